@@ -25,8 +25,11 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
 			}
 			runs = f.withDrift(p, t, runs)
+			// Runs before the start of an instance belong to its predecessor.
+			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return t.Range(r).End < p.Started })
 			found := f.episodes(p.Source, t, runs, q)
 			for i, r := range runs {
+				found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
 				// An outage is never usual.
 				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
 					found[i].Usual = false
@@ -71,7 +74,7 @@ func scanned(prepared []series.Prepared) (selected []*series.Prepared) {
 	}
 	classified := []semantics.Class{semantics.Latency, semantics.Errors, semantics.CPU, semantics.Memory, semantics.Lag, semantics.Pool}
 	for i := range prepared {
-		switch p := &prepared[i]; {
+		switch p := prepared[i].WithHistory(); {
 		case len(p.Times) <= baseline.MinPoints, p.Indirect, p.Class == semantics.Traffic, p.Class == semantics.Network:
 		case p.Class == semantics.Latency && p.Client && p.Peer == "" && hasServerLatency:
 			// Calls to all peers include long polls. Those that matter show in the latency of a server.

@@ -34,6 +34,16 @@ const (
 	resourceDuration = 40 * time.Second
 )
 
+// ErrorEffect returns the smallest relevant deviation of an error ratio.
+func ErrorEffect() baseline.Effect {
+	return baseline.Effect{Factor: errorFactor, Increase: ErrorIncrease, Duration: baseline.MinDuration}
+}
+
+// LatencyEffect returns the smallest relevant deviation of a mean duration in seconds.
+func LatencyEffect() baseline.Effect {
+	return baseline.Effect{Factor: LatencyFactor, Increase: latencyIncrease, Duration: baseline.MinDuration}
+}
+
 // Track returns the track of a column of p, oriented so that a change in the given direction is an
 // increase. The values of a decreasing track are reciprocals.
 func (p *Prepared) Track(column []float64, direction semantics.Direction) *baseline.Track {
@@ -46,8 +56,13 @@ func (p *Prepared) Track(column []float64, direction semantics.Direction) *basel
 		}
 		effect.Increase = 0
 	}
-	t := baseline.NewTrack(p.Times, column, p.Counts, effect)
-	t.Events = p.Ratio && len(p.Counts) > 0
+	counts := p.Counts
+	if p.Ratio && p.load != nil && p.Instance != "" {
+		// Replicas divide the requests among many series, some of which have a few failures by chance.
+		counts = p.estimatedRequests()
+	}
+	t := baseline.NewTrack(p.Times, column, counts, effect)
+	t.Events = p.Ratio && len(counts) > 0
 	return t
 }
 
@@ -93,7 +108,7 @@ func (p *Prepared) effect(peers []float64) baseline.Effect {
 	case p.Class == semantics.Latency:
 		return effect(p.slowdown(), median*(LatencyFactor-1), baseline.MinDuration)
 	case p.Ratio:
-		return effect(errorFactor, ErrorIncrease, baseline.MinDuration)
+		return ErrorEffect()
 	case p.Class == semantics.Errors:
 		return effect(errorFactor, 0, baseline.MinDuration)
 	case p.Class == semantics.Traffic:

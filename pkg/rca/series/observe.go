@@ -107,7 +107,7 @@ func (o *observer) testAll(group []*Prepared) []result {
 		if hasSpans && p.Class != semantics.Pool && o.straddlesStart(p) {
 			continue
 		}
-		if r, ok := o.test(p, o.reference(p, group), p.Harmful); ok {
+		if r, ok := o.testSettled(p, o.reference(p, group)); ok {
 			results = append(results, r)
 		}
 	}
@@ -137,12 +137,13 @@ func (o *observer) straddlesStart(p *Prepared) bool {
 	return p.Source == evidence.Metrics && from > 0 && to-from <= 2 && p.Times[from-1] < o.window.Fault.Start
 }
 
-// reference returns the series that provides the baseline of p. An instance that started recently is
-// compared with the one that has the most history.
+// reference returns the series that provides the baseline of p. A series that began recently, as it
+// does with a new instance or version, is compared with an older one.
 func (o *observer) reference(p *Prepared, group []*Prepared) *Prepared {
-	best, most := p, pointsIn(&p.Series, o.window.Baseline...)
+	best := p.WithHistory()
+	most := pointsIn(&best.Series, o.window.Baseline...)
 	if most > baseline.MinCompared {
-		return p
+		return best
 	}
 	for _, other := range group {
 		if n := pointsIn(&other.Series, o.window.Baseline...); n > most && p.sameMeasure(other) {
@@ -204,7 +205,7 @@ func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 		if len(p.Counts) > 0 && len(reference.Counts) > 0 {
 			j.Counts = append(j.Counts, s.Counts[from:to]...)
 		}
-		if len(s.P50) > 0 {
+		if len(p.P50) > 0 && len(reference.P50) > 0 {
 			j.P50 = append(j.P50, s.P50[from:to]...)
 		}
 	}
@@ -248,36 +249,6 @@ func (r result) narrowness() float64 {
 		}
 	}
 	return n
-}
-
-// affectedInstances returns the sorted instances that show a symptom, if another instance was running
-// at the same time and changed much less. Otherwise it returns nil.
-func affectedInstances(results []result, fault evidence.Range) []string {
-	const maxNormalShare = 0.2 // of the change in the worst instance
-	results = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Instance == "" })
-	if len(results) < 2 {
-		return nil
-	}
-	worst := representative(results)
-	if worst.Strength < present {
-		return nil
-	}
-	var affected []string
-	confined := false
-	for _, r := range results {
-		switch {
-		case !r.sameMeasure(worst.Prepared):
-		case (r.During-r.Before)/(worst.During-worst.Before) > maxNormalShare:
-			affected = append(affected, r.Instance)
-		case 2*pointsIn(&r.Series, fault) > pointsIn(&worst.Series, fault):
-			confined = true
-		}
-	}
-	if !confined {
-		return nil
-	}
-	slices.Sort(affected)
-	return slices.Compact(affected)
 }
 
 func (r result) observation(instances []string) symptom.Observation {

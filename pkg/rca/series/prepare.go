@@ -28,8 +28,11 @@ type Prepared struct {
 	Effect baseline.Effect
 	// Origin is the series of the snapshot, or the first of several that were combined.
 	Origin *evidence.Series
+	// Started is the first time of an instance that started after others, or 0.
+	Started evidence.Time
 
-	load *Prepared // the traffic behind a gauge, if known
+	load        *Prepared // the traffic behind a gauge, if known
+	predecessor *Prepared // the same measure of an older instance, if Started is set
 }
 
 // Prepare returns the series of a snapshot that can show a symptom, in a deterministic order.
@@ -73,6 +76,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	deriveErrorRatios(prepared)
 	linkLoads(prepared)
 	setEffects(prepared)
+	linkPredecessors(prepared)
 	return prepared
 }
 

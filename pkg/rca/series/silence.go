@@ -78,7 +78,7 @@ func (o *observer) observeSilence(snapshot *evidence.Snapshot, prepared []Prepar
 		}
 		var silent []string
 		if g.length < silentGaps {
-			if instances, longest := o.silentInstances(ofEntity, fault); len(instances) > 0 {
+			if instances, longest := o.silentInstances(snapshot, ofEntity, fault); len(instances) > 0 {
 				silent, g = instances, longest
 			}
 		}
@@ -88,7 +88,7 @@ func (o *observer) observeSilence(snapshot *evidence.Snapshot, prepared []Prepar
 }
 
 // silentInstances returns the instances that stopped without being replaced, and their longest gap.
-func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Range) (silent []string, longest gap) {
+func (o *observer) silentInstances(snapshot *evidence.Snapshot, items []*evidence.Series, fault evidence.Range) (silent []string, longest gap) {
 	instances := groupBy(items, func(s *evidence.Series) string { return s.Instance })
 	starts := make([]evidence.Time, len(instances))
 	for i, instance := range instances {
@@ -101,7 +101,7 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 		}
 		step := baseline.Interval(timesOf(instance))
 		replacement := evidence.Range{Start: max(starts[i].Add(step), g.Start.Add(-maxSilenceLead)), End: g.Start.Add(2 * step)}
-		if slices.ContainsFunc(starts, replacement.Contains) {
+		if slices.ContainsFunc(starts, replacement.Contains) || endedInRollout(snapshot, instance[0], g.Start) {
 			continue
 		}
 		silent = append(silent, instance[0].Instance)
@@ -111,6 +111,22 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 	}
 	slices.Sort(silent)
 	return silent, longest
+}
+
+// endedInRollout reports whether the instance of s, which stopped at end, was superseded by another
+// version. A canary runs for minutes before the old instances stop.
+func endedInRollout(snapshot *evidence.Snapshot, s *evidence.Series, end evidence.Time) bool {
+	for _, e := range snapshot.Entities {
+		at := slices.IndexFunc(e.Instances, func(i evidence.Instance) bool { return e.ID == s.Entity && i.ID == s.Instance })
+		if at < 0 {
+			continue
+		}
+		old := e.Instances[at]
+		return slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool {
+			return i.Version != old.Version && i.Seen.Start > old.Seen.Start && i.Seen.End > end && end.Sub(i.Seen.Start).Abs() <= MaxRollout
+		})
+	}
+	return false
 }
 
 // longestGap returns the longest period of the fault in which none of the series has a point. It

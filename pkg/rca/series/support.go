@@ -30,10 +30,25 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 	if from == to {
 		return 1
 	}
-	perPoint := min(baseline.Interval(p.Times), max(time.Minute, baseline.Interval(p.load.Times)))
-	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
-	requests := rate * perPoint.Seconds() * float64(pointsIn(&p.Series, r))
+	requests := stat.Mean(p.load.Values[from:to], nil) * p.periodsPerPoint() * float64(pointsIn(&p.Series, r))
 	return min(baseline.Exceeds(requests, minRequests), baseline.Exceeds(requests*p.decidingShare(r), minEvents))
+}
+
+// periodsPerPoint returns the factor that converts the traffic behind the gauge p to requests per point.
+func (p *Prepared) periodsPerPoint() float64 {
+	perPoint := min(baseline.Interval(p.Times), max(time.Minute, baseline.Interval(p.load.Times)))
+	return perPoint.Seconds() / p.load.period().Seconds()
+}
+
+// estimatedRequests returns the number of requests behind each point of the gauge p, at least 1.
+func (p *Prepared) estimatedRequests() []float64 {
+	requests, periods := make([]float64, len(p.Times)), p.periodsPerPoint()
+	load := p.load.WithHistory()
+	for i, t := range p.Times {
+		at, _ := slices.BinarySearch(load.Times, t)
+		requests[i] = max(1, load.Values[min(at, len(load.Values)-1)]*periods)
+	}
+	return requests
 }
 
 // decidingShare returns the fraction of the requests in r that determine the values of p.
