@@ -47,7 +47,7 @@ func TestSimultaneousDeploysAreSeparateIncidents(t *testing.T) {
 		checkCauses(t, incidents, want...)
 		for _, i := range incidents {
 			require.Equal(t, knowledge.BadDeploy, i.Diagnosis.Causes[0].Kind)
-			require.Equal(t, rank.Confirmed, i.Diagnosis.Verdict)
+			require.Equal(t, rank.Likely, i.Diagnosis.Verdict, "no old instance ran at the same time")
 		}
 	}
 }

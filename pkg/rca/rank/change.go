@@ -14,62 +14,78 @@ import (
 )
 
 const (
-	// changeLookback is the age up to which a change is assessed.
+	// changeLookback is the age up to which a change is assessed by its timing and reported.
 	changeLookback = 30 * time.Minute
 	// changeDelay is the time that a change may need to take effect and to appear in telemetry, in
 	// addition to the sampling interval.
 	changeDelay = 15 * time.Second
 	// rolloutSamples is the number of normal samples that clear a deploy whose instances are not known.
 	rolloutSamples = 6
-	// clearingTraces is the number of normal requests that clear a version.
-	clearingTraces = 20
 	// timingStrength is the probability that a change caused the fault of its entity if only the
 	// timing connects them. It is too low for a confirmed verdict.
 	timingStrength = 0.75
 	maxChanges     = 20
 )
 
-// assessChanges adds a symptom for each change that coincides with symptoms of the changed entity.
-// Unless the entity has a local symptom, the change does not count as evidence for it.
+// assessChanges assesses each recent change, and adds a finding for those that it implicates.
 func (a *analysis) assessChanges() {
-	recent := evidence.Range{Start: a.window.Fault.Start.Add(-changeLookback), End: a.window.Fault.End}
+	// latest has the last rollout of each entity, and first the one with which its fault began.
+	latest, first := map[*node]*rollout{}, map[*node]*rollout{}
 	for _, c := range a.snapshot.Changes {
-		if !recent.Contains(c.Time) {
+		n, assessed := a.byID[c.Entity], Change{Change: c}
+		isRecent := a.window.Fault.Start.Sub(c.Time) < changeLookback
+		switch {
+		case c.Time > a.window.Fault.End:
 			continue
+		case n == nil:
+			assessed.Assessment = entity.ServiceName(c.Entity) + " has no symptoms."
+		case c.Kind == evidence.Deploy:
+			if !latest[n].includes(c) {
+				latest[n] = a.newRollout(n, c)
+				a.assessRollout(n, latest[n], first[n])
+			}
+			assessed.Assessment, assessed.Implicated = latest[n].Assessment, latest[n].Implicated
+			if assessed.Implicated && first[n] == nil {
+				first[n] = latest[n]
+			}
+		case isRecent:
+			assessed = a.assessConfig(n, c)
 		}
-		n := a.byID[c.Entity]
-		if first, ok := a.supersededDeploy(n, c); ok {
-			a.addSuccessor(n, first, c)
-			continue
+		if isRecent || assessed.Implicated {
+			a.changes = append(a.changes, assessed)
 		}
-		assessment, implicated := a.assess(n, c)
-		if implicated && c.Kind != evidence.Deploy && !n.corroborates(c) {
-			assessment += " No other evidence connects them with this change."
-			implicated, n.coincident = false, true
-		}
-		a.changes = append(a.changes, Change{c, implicated, assessment})
-		if !implicated {
-			continue
-		}
-		o := derived(n, newConfig, "%s", assessment)
-		if c.Kind == evidence.Deploy {
-			o.Kind, n.version = newVersion, c.Version
-		}
-		if !slices.ContainsFunc(n.present(), func(f *finding) bool { return f.local() && f.evidence() > 0 }) {
-			o.Score = 0
-		}
-		if c.Kind != evidence.Deploy || len(n.instancesOf(c.Version)) == 0 {
-			o.Strength = timingStrength
-		}
-		o.Onset = c.Time
-		a.addFinding(n, o)
 	}
 }
 
-// assess reports whether a change would explain a fault of the changed entity n, which may be nil.
-func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implicated bool) {
-	if n == nil || len(n.present()) == 0 {
-		return entity.ServiceName(c.Entity) + " has no symptoms.", false
+// assessConfig assesses a change other than a deploy, and adds its finding.
+func (a *analysis) assessConfig(n *node, c evidence.Change) Change {
+	assessment, coincides := a.assessTiming(n, c)
+	if coincides && !n.corroborates(c) {
+		n.coincident = true
+		return Change{c, false, assessment + " No other evidence connects them with this change."}
+	}
+	assessed := Change{c, coincides, assessment}
+	if coincides {
+		a.addFinding(n, n.coincidence(newConfig, assessed))
+	}
+	return assessed
+}
+
+// coincidence returns the observation of a change that only timing connects with the symptoms of n.
+// Unless n has a local symptom, it determines the type but is no evidence for n.
+func (n *node) coincidence(kind symptom.Kind, c Change) symptom.Observation {
+	o := derived(n, kind, "%s", c.Assessment)
+	o.Strength, o.Onset = timingStrength, c.Time
+	if !slices.ContainsFunc(n.present(), func(f *finding) bool { return f.local() && f.Score > 0 && f.definition.Weight > 0 }) {
+		o.Score = 0
+	}
+	return o
+}
+
+// assessTiming reports whether the symptoms of n began with a change.
+func (a *analysis) assessTiming(n *node, c evidence.Change) (assessment string, coincides bool) {
+	if len(n.present()) == 0 {
+		return n.name() + " has no symptoms.", false
 	}
 	onset, resolution := a.onset(n)
 	delay := onset.Sub(c.Time).Round(time.Second)
@@ -77,37 +93,21 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 	if delay < -allowed {
 		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.name(), -delay), false
 	}
-	if a.isRollback(c) {
-		return "This change reverts a deploy after the symptoms began.", false
-	}
 	subject := "a " + string(c.Kind) + " event"
 	switch c.Kind {
 	case evidence.Config, evidence.Flag:
 	case evidence.Deploy:
 		subject = "the deploy of version " + cmp.Or(c.Version, "unknown")
-		if assessment, implicated = a.compareVersions(n, c.Version); assessment != "" {
-			return assessment, implicated
-		}
-		if served := a.tracesOfVersion(n, c.Version, evidence.Range{Start: c.Time, End: min(onset, a.window.Fault.Start).Add(-resolution)}); served >= clearingTraces {
-			return fmt.Sprintf("Version %s served %d sampled requests before the symptoms began.", c.Version, served), false
-		}
 		allowed += n.startupTime(c, max(changeDelay, rolloutSamples*resolution))
 	default:
 		if delay <= allowed && !n.has(newConfig) {
 			return "No change of code or configuration is known for this event.", false
 		}
 	}
-	if delay > allowed {
+	if delay > min(allowed, changeLookback) {
 		return fmt.Sprintf("%s had no symptoms for %s after this change.", n.name(), delay), false
 	}
 	return fmt.Sprintf("The symptoms of %s began within %s of %s.", n.name(), max(delay.Abs(), resolution, time.Second), subject), true
-}
-
-// isRollback reports whether c replaces an implicated version during the fault.
-func (a *analysis) isRollback(c evidence.Change) bool {
-	return c.Kind == evidence.Deploy && c.Time > a.window.Fault.Start && slices.ContainsFunc(a.changes, func(earlier Change) bool {
-		return earlier.Implicated && earlier.Entity == c.Entity && c.Version != "" && earlier.Previous == c.Version
-	})
 }
 
 // startupTime returns the time from a deploy to the first telemetry of its version, up to limit.
@@ -121,43 +121,6 @@ func (n *node) startupTime(deploy evidence.Change, limit time.Duration) time.Dur
 
 func (n *node) instancesOf(version string) []evidence.Instance {
 	return slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool { return version == "" || i.Version != version })
-}
-
-// tracesOfVersion returns the number of sampled traces in r that passed through a version of n.
-func (a *analysis) tracesOfVersion(n *node, version string, r evidence.Range) int {
-	instances := map[string]bool{}
-	for _, i := range n.instancesOf(version) {
-		instances[i.ID] = true
-	}
-	count := 0
-	for _, t := range a.snapshot.Traces {
-		if r.Contains(t.Start) && slices.ContainsFunc(t.Spans, func(s evidence.Span) bool { return s.Entity == n.ID && instances[s.Instance] }) {
-			count++
-		}
-	}
-	return count
-}
-
-// compareVersions assesses a version by comparing instances that ran at the same time. It returns no
-// assessment if there is nothing to compare.
-func (a *analysis) compareVersions(n *node, version string) (assessment string, implicated bool) {
-	if !n.has(someInstances) || n.has(symptom.Silence) {
-		return "", false
-	}
-	affected := a.affectedInstances(n)
-	healthy := slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool {
-		return slices.Contains(affected, i) || !i.Seen.Overlaps(a.window.Fault)
-	})
-	hasVersion := func(i evidence.Instance) bool { return i.Version == version }
-	switch faulty := common(affected, func(i evidence.Instance) string { return i.Version }); {
-	case faulty == "" || len(healthy) == 0:
-		return "", false
-	case faulty != version:
-		return fmt.Sprintf("The affected instances of %s run version %s.", n.name(), faulty), false
-	case !slices.ContainsFunc(healthy, hasVersion):
-		return fmt.Sprintf("Only the instances of %s with version %s have symptoms.", n.name(), version), true
-	}
-	return "", false
 }
 
 // onset returns the start of the main symptoms of n and the sampling interval of their series. A

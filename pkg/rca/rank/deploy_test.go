@@ -39,7 +39,7 @@ func TestEachFaultyDeployIsAFault(t *testing.T) {
 	causes := map[string]bool{}
 	for _, fault := range append(d.Concurrent, d) {
 		require.Equal(t, knowledge.BadDeploy, fault.Causes[0].Kind)
-		require.Equal(t, Confirmed, fault.Verdict)
+		require.Equal(t, Likely, fault.Verdict, "no old instance ran at the same time")
 		causes[fault.Causes[0].Entity] = true
 	}
 	require.Len(t, causes, size)

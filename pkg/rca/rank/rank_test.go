@@ -110,7 +110,7 @@ func TestExplanationThroughCycle(t *testing.T) {
 	s.snapshot.Edges = append(s.snapshot.Edges, evidence.Edge{Caller: "pay", Callee: "api"})
 	d := s.rank()
 	c := d.Causes[0]
-	require.Equal(t, Confirmed, d.Verdict)
+	require.Equal(t, Likely, d.Verdict)
 	require.Equal(t, []string{"pay", "api", "web"}, c.Path)
 	require.Equal(t, []string{"api", "pay", "web"}, c.Affected)
 	require.Equal(t, "card declined", c.ErrorText)
@@ -265,10 +265,8 @@ func TestHangIsAttributedToDependencyWithoutCompletedCalls(t *testing.T) {
 func TestTimingAloneDoesNotConfirmAChange(t *testing.T) {
 	require.Equal(t, Likely, shop().slowPay().change(evidence.Deploy, "pay", time.Second, 0).rank().Verdict)
 
-	s := shop().slowPay().change(evidence.Deploy, "pay", 10*time.Second, 2)
-	normal := evidence.Trace{Start: faultStart.Add(-5 * time.Second), Spans: []evidence.Span{{Parent: -1, Entity: "pay", Instance: "pay-0"}}}
-	s.snapshot.Traces = slices.Repeat([]evidence.Trace{normal}, clearingTraces)
-	require.Equal(t, "pay/slow_code", label(s.rank()))
+	replaced := shop().slowPay().change(evidence.Deploy, "pay", time.Second, 2)
+	require.Equal(t, Likely, replaced.rank().Verdict, "no old instance ran at the same time")
 }
 
 func TestNewAddressAfterRestartIsBadConfiguration(t *testing.T) {

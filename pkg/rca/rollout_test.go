@@ -1,0 +1,114 @@
+package rca_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+)
+
+// fleetWithRollouts returns a fleet with harmless rollouts of three services.
+func fleetWithRollouts() *fleet {
+	f := newFleet(1)
+	f.canary("web", defect{})
+	f.canary("prices", defect{})
+	f.roll("catalog", 40, defect{})
+	return f
+}
+
+func TestRolloutsAreJudgedByTheirInstances(t *testing.T) {
+	canary := func(d defect) func(*fleet) { return func(f *fleet) { f.canary("pay", d) } }
+	roll := func(interval float64, d defect) func(*fleet) { return func(f *fleet) { f.roll("pay", interval, d) } }
+	outage := func(f *fleet) {
+		for _, p := range f.pods["pay"] {
+			p.defect = defect{errors: 0.3, from: rolloutStart + 20}
+		}
+	}
+	all, gauges := []int{5, 15, 60}, []int{15, 60}
+	for _, test := range []struct {
+		name  string
+		steps []int
+		apply func(*fleet)
+		want  string
+	}{
+		{"harmless canary", all, canary(defect{}), ""},
+		{"harmless rolling update", all, roll(40, defect{}), ""},
+		{"harmless replacement", all, roll(0, defect{}), ""},
+		{"errors", all, canary(defect{errors: 0.4}), "pay/bad_deploy"},
+		{"rare errors", all, canary(defect{errors: 0.1}), "pay/bad_deploy"},
+		{"late errors", all, canary(defect{errors: 0.4, from: rolloutStart + 240}), "pay/bad_deploy"},
+		{"delay", all, canary(defect{delay: 0.3}), "pay/bad_deploy"},
+		{"CPU usage", gauges, canary(defect{cpu: 0.8}), "pay/bad_deploy"},
+		{"leak", all, canary(defect{leak: 2}), "pay/bad_deploy"},
+		{"slow rolling update", all, roll(150, defect{delay: 0.3}), "pay/bad_deploy"},
+		{"faulty replacement", all, roll(0, defect{errors: 0.4}), "pay/bad_deploy"},
+		{"outage of an unchanged service", all, outage, "pay/errors"},
+		{"outage of both versions", all, func(f *fleet) {
+			f.canary("pay", defect{})
+			outage(f)
+		}, "pay/errors"},
+		{"faulty old pod", all, func(f *fleet) {
+			f.canary("pay", defect{})
+			f.pods["pay"][1].defect = defect{errors: 0.4, from: rolloutStart + 20}
+		}, "pay/bad_instance pay-1"},
+		{"one faulty new pod", all, func(f *fleet) {
+			f.canary("pay", defect{})
+			f.canary("pay", defect{delay: 0.3})
+		}, "pay/bad_instance pay-4"},
+		{"old pods that ended in a rollout", all, func(f *fleet) {
+			f.canary("pay", defect{errors: 0.3, from: rolloutStart + 300})
+			f.canary("pay", defect{errors: 0.3, from: rolloutStart + 300})
+			for _, old := range f.pods["pay"][:3] {
+				old.end = rolloutStart + 280
+			}
+		}, "pay/errors"},
+		{"pod that ended before the fault", all, func(f *fleet) {
+			outage(f)
+			f.pods["pay"][0].end = rolloutStart - 30
+		}, "pay/errors"},
+	} {
+		for _, step := range test.steps {
+			t.Run(fmt.Sprintf("%s every %d s", test.name, step), func(t *testing.T) {
+				f := fleetWithRollouts()
+				test.apply(f)
+				var causes []string
+				for _, incident := range rca.Analyze(f.snapshot(step), rca.Model{}) {
+					require.NotEmpty(t, incident.Diagnosis.Causes)
+					c := incident.Diagnosis.Causes[0]
+					causes = append(causes, strings.Join(slices.Insert(c.Instances, 0, c.Entity+"/"+string(c.Kind)), " "))
+				}
+				require.Equal(t, test.want, strings.Join(causes, ", "))
+			})
+		}
+	}
+}
+
+func TestOnlyAComparisonConfirmsADeploy(t *testing.T) {
+	for interval, want := range map[float64]rank.Verdict{0: rank.Likely, 150: rank.Confirmed} {
+		f := fleetWithRollouts()
+		f.roll("pay", interval, defect{errors: 0.4})
+		d := rca.Analyze(f.snapshot(5), rca.Model{})[0].Diagnosis
+		require.Equal(t, "2", d.Causes[0].Version)
+		require.Equal(t, want, d.Verdict)
+	}
+}
+
+func TestDeployThatFailsOnlyItsCallersIsACause(t *testing.T) {
+	f := fleetWithRollouts()
+	f.canary("pay", defect{wrongResults: 0.8})
+	incidents := rca.Analyze(f.snapshot(5), rca.Model{})
+	require.Len(t, incidents, 1)
+	var deploys []string
+	for _, c := range incidents[0].Diagnosis.Causes {
+		if c.Kind == knowledge.BadDeploy {
+			deploys = append(deploys, c.Entity)
+		}
+	}
+	require.Equal(t, []string{"pay"}, deploys)
+}
