@@ -83,7 +83,7 @@ func (a *analysis) followExit(n *node) {
 	a.addFinding(dependency, o)
 	a.moveFindings(n, dependency, symptom.Unanswered)
 	n.dismiss(symptom.ErrorOrigin, symptom.OwnErrors, symptom.CodePath)
-	n.waiting = true
+	n.victim = true
 	dependency.doubt = "Send the metrics of {entity}, to show whether it is down or its address is wrong."
 }
 

@@ -78,7 +78,7 @@ func (a *analysis) features(explained findingSet) []Features {
 		if cause.outsideGraph {
 			f.compareHarm(cause, harms[cause], system)
 		}
-		if cause.lacks(impactKinds...) && !cause.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) && cause.badState() == nil {
+		if cause.lacks(impactKinds...) && !cause.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) && !cause.hasWorseVersion() && cause.badState() == nil {
 			f[Unharmed] = backgroundHarm/total - 1
 		}
 		if a.traced {
@@ -118,7 +118,7 @@ func shortfall(value, largest float64) float64 {
 func (f Features) addSymptoms(n *node, r role, s systemHarm) {
 	for _, found := range n.findings {
 		feature, value := featureOf(found.definition), found.value()
-		if feature == "" || !r.explains(found) || n.waiting || n.tracesRefute(found) {
+		if feature == "" || !r.explains(found) || n.victim || n.tracesRefute(found) {
 			continue
 		}
 		switch feature {

@@ -77,7 +77,7 @@ func (a *analysis) connect() {
 // propagation returns the degree, 0 to 1, to which the symptoms of a callee account for those of its
 // caller.
 func propagation(callee, caller *node) float64 {
-	if callee.has(symptom.Silence) || callee.badState() != nil || callee.find(newVersion).strength() == 1 {
+	if callee.has(symptom.Silence) || callee.badState() != nil || callee.hasWorseVersion() {
 		return 1
 	}
 	if !callee.measured() {
@@ -132,6 +132,9 @@ func (n *node) exhaustion() float64 { return min(1, n.find(resourceKinds...).val
 
 // localFault returns the strength of the strongest symptom of n that no dependency could explain.
 func (n *node) localFault() (strength float64) {
+	if n.victim {
+		return 0
+	}
 	for _, f := range n.findings {
 		if f.local() && f.evidence() > 0 && !n.tracesRefute(f) {
 			strength = max(strength, f.Strength)

@@ -192,7 +192,7 @@ func (h *hypothesis) explain(n *node, r role) {
 	}
 	h.affected = append(h.affected, n)
 	for _, f := range n.findings {
-		if r.explains(f) || n.waiting {
+		if r.explains(f) || n.victim {
 			h.explained[f] = true
 		}
 	}
