@@ -5,9 +5,19 @@
 //	re1-*                RCAEval RE1 (Pham et al. 2025): metrics per second
 //	pymicro              PyMicro: one latency series per service
 //	rootcausebench       RootCauseBench: scripted metrics, traces, logs and deploys
-//	*/*/truth.json       recordings, each beside an otlp.jsonl.zst
+//	*/*/truth.json       recordings, beside otlp.jsonl.zst or, if annotated, telemetry.jsonl.zst
 //
 // The converters document their files. The telemetry never depends on the true cause.
+//
+// A recording has one OTLP/JSON export request per line, in arrival order. Its truth.json is a
+// grade.Truth or, for an annotated recording, has these fields:
+//
+//	start_unix, end_unix  the time of the fault, in seconds
+//	entities              the accepted names of the faulty entity; empty for a healthy case
+//	kinds                 the accepted fault types; empty if the type is unknown
+//	also                  further accepted [entity, type] pairs
+//	faults                the number of simultaneous faults; if above 1, entities has one name for each
+//	labelled              anomalous ranges without a known cause; such a case is skipped
 package dataset
 
 import (
@@ -50,7 +60,8 @@ type Request struct {
 func Find(dir string) []Set {
 	var sets []Set
 	for _, d := range glob(dir, "*") {
-		sets = append(sets, Set{Name: filepath.Base(d), Cases: casesWith(d, "*/otlp.jsonl.zst", LoadRecording)})
+		cases := append(casesWith(d, "*/otlp.jsonl.zst", LoadRecording), annotatedCases(d)...)
+		sets = append(sets, Set{Name: filepath.Base(d), Cases: cases})
 	}
 	for _, d := range glob(dir, "re1-*") {
 		sets = append(sets, re1Set(d))

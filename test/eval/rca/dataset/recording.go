@@ -19,15 +19,23 @@ func LoadRecording(dir string) (*Data, error) {
 	if err := readJSON(filepath.Join(dir, "truth.json"), &d.Truth); err != nil {
 		return nil, err
 	}
-	path := filepath.Join(dir, "otlp.jsonl.zst")
+	var err error
+	if d.Requests, err = readRequests(filepath.Join(dir, "otlp.jsonl.zst")); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func readRequests(path string) ([]Request, error) {
 	lines, err := decompress(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if d.Requests, err = batchLines(lines); err != nil {
+	requests, err := batchLines(lines)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return d, nil
+	return requests, nil
 }
 
 // linesPerBatch is about 10 s of a recording.
@@ -36,10 +44,11 @@ const linesPerBatch = 40
 // batchLines merges consecutive requests by signal, which makes a replay much cheaper.
 func batchLines(text []byte) (requests []Request, err error) {
 	prefixes := []string{otlp.SignalTraces: `{"resourceSpans":[`, otlp.SignalLogs: `{"resourceLogs":[`, otlp.SignalMetrics: `{"resourceMetrics":[`}
-	suffix := []byte("]}\n")
+	suffix := []byte("]}")
 	for lines := range slices.Chunk(slices.Collect(bytes.Lines(text)), linesPerBatch) {
 		resources := make([][][]byte, len(prefixes))
 		for _, line := range lines {
+			line = bytes.TrimSpace(line)
 			signal := slices.IndexFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) })
 			if signal < 0 || !bytes.HasSuffix(line, suffix) {
 				return nil, fmt.Errorf("not a compact export request: %.40q", line)
