@@ -23,7 +23,7 @@ func (r *reconciler) isFinal(old *diagnosisv1.IncidentRecord) bool {
 
 // hasMoreSupport reports whether s has telemetry that was missing from an earlier measurement.
 func hasMoreSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Support) bool {
-	now := measureSupport(s, fromProto(earlier.GetRange()))
+	now := completeSupport(s, fromProto(earlier.GetRange()))
 	return now.GetPoints() > earlier.GetPoints() || now.GetSpans() && !earlier.GetSpans() || now.GetLogs() && !earlier.GetLogs()
 }
 

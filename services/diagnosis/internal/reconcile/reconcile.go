@@ -169,7 +169,8 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
 	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
 	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
-	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || r.isRewritten(old))
+	refuted := !old.GetIncident().GetLive() && hasMoreSupport(r.Snapshot, old.GetSupport())
+	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || refuted || r.isRewritten(old))
 	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
 	switch {
 	case !withdraw && !resolve, !replaced && r.hold(old):

@@ -100,6 +100,26 @@ func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
 	}
 }
 
+func resolved(cause string, from, to int) rca.Incident {
+	f := ongoing(cause, from, to)
+	f.Ongoing = false
+	return f
+}
+
+func TestAnalysisOfIncompleteDataIsReplacedAtAnyAge(t *testing.T) {
+	pass := func(now, complete int, found ...rca.Incident) Pass {
+		p := livePass(300, found...)
+		p.Snapshot.Series[0].Times = []evidence.Time{150_000}
+		p.Snapshot.Complete = seconds(0, complete).End
+		p.Provisional = false
+		p.Now = seconds(0, now).End.UTC()
+		return p
+	}
+	first := pass(1000, 0, resolved("a", 100, 200))
+	require.Equal(t, "1000 b revised", apply([]Pass{first, pass(1100, 300, resolved("b", 100, 200))}))
+	require.Empty(t, apply([]Pass{first, pass(1100, 300)}))
+}
+
 func apply(passes []Pass) string {
 	stored := map[string]*diagnosisv1.IncidentRecord{}
 	for _, p := range passes {

@@ -20,7 +20,7 @@ const maxSignals = 100
 
 func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord {
 	record := &diagnosisv1.IncidentRecord{
-		Incident: report.Incident(s, f), Support: measureSupport(s, f.Window.Fault),
+		Incident: report.Incident(s, f), Support: completeSupport(s, f.Window.Fault),
 		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
 	}
 	for _, e := range f.Episodes[:min(len(f.Episodes), maxSignals)] {
@@ -63,6 +63,16 @@ func measureSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.Inciden
 			support.Spans = support.GetSpans() || len(t.Spans) > 0
 			support.Logs = support.GetLogs() || len(t.Logs) > 0
 		}
+	}
+	return support
+}
+
+// completeSupport counts only the points up to s.Complete. A diagnosis from later points lacks the
+// deploys and silences of their time, so the same points are new evidence once they are complete.
+func completeSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.IncidentRecord_Support {
+	support := measureSupport(s, r)
+	if s.Complete < r.End {
+		support.Points = measureSupport(s, evidence.Range{Start: r.Start, End: s.Complete}).GetPoints()
 	}
 	return support
 }
