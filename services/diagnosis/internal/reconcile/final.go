@@ -21,6 +21,20 @@ func (r *reconciler) isFinal(old *diagnosisv1.IncidentRecord) bool {
 	return r.Written.Start > fault(old).End && (r.isEstablished(old) || r.HasFeedback)
 }
 
+// isRefuted reports whether new telemetry explains why an incident was not found again: there is more
+// of its time, or its symptoms were the start of a longer fault. Notifications link to a live
+// incident, so it is never refuted.
+func (r *reconciler) isRefuted(old *diagnosisv1.IncidentRecord) bool {
+	if old.GetIncident().GetLive() {
+		return false
+	}
+	continues := func(f *diagnosisv1.IncidentRecord) bool {
+		return fault(f).Start.Sub(fault(old).Start).Abs() <= onsetTolerance && outlasts(f, old)
+	}
+	merged := r.Written.Duration() > 0 && !r.HasFeedback && slices.ContainsFunc(r.found, continues)
+	return merged || hasMoreSupport(r.Snapshot, old.GetSupport())
+}
+
 // hasMoreSupport reports whether s has telemetry that was missing from an earlier measurement.
 func hasMoreSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Support) bool {
 	now := completeSupport(s, fromProto(earlier.GetRange()))

@@ -64,6 +64,7 @@ func (u Update) ID() string { return cmp.Or(u.New, u.Old).GetIncident().GetId() 
 
 type reconciler struct {
 	Pass
+	found    []*diagnosisv1.IncidentRecord
 	updates  []Update
 	deferred bool
 }
@@ -71,17 +72,16 @@ type reconciler struct {
 // Reconcile returns the updates that follow from p, and whether it deferred any to a later pass.
 func Reconcile(p Pass) (updates []Update, deferred bool) {
 	r := reconciler{Pass: p}
-	found := make([]*diagnosisv1.IncidentRecord, len(p.Found))
-	for i, f := range p.Found {
+	for _, f := range p.Found {
 		f.Window.Fault.Start = r.onset(f)
-		found[i] = newRecord(p.Snapshot, f)
+		r.found = append(r.found, newRecord(p.Snapshot, f))
 	}
-	matches, unmatched := r.match(found)
+	matches, unmatched := r.match(r.found)
 	for _, old := range p.Stored {
 		switch next := matches[old]; {
 		case next != nil:
 			r.revise(old, next)
-		case r.isFinal(old):
+		case r.isFinal(old) && !r.isRefuted(old):
 			// Another interpretation of the same symptoms is not a new incident.
 			unmatched = slices.DeleteFunc(unmatched, func(f *diagnosisv1.IncidentRecord) bool {
 				return coincide(fault(f), fault(old)) && !outlasts(f, old)
@@ -169,8 +169,7 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
 	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
 	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
-	refuted := !old.GetIncident().GetLive() && hasMoreSupport(r.Snapshot, old.GetSupport())
-	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || refuted || r.isRewritten(old))
+	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || r.isRefuted(old) || r.isRewritten(old))
 	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
 	switch {
 	case !withdraw && !resolve, !replaced && r.hold(old):

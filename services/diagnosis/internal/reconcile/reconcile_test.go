@@ -120,6 +120,16 @@ func TestAnalysisOfIncompleteDataIsReplacedAtAnyAge(t *testing.T) {
 	require.Empty(t, apply([]Pass{first, pass(1100, 300)}))
 }
 
+func TestIncidentIsWithdrawnWhenMergedIntoAnother(t *testing.T) {
+	split := livePass(140, ongoing("a", 100, 135), resolved("b", 101, 115))
+	merged := []Pass{livePass(220, ongoing("a", 100, 215)), livePass(230, ongoing("a", 100, 225))}
+	notified := livePass(125, ongoing("a", 100, 120), ongoing("b", 101, 120))
+	later := livePass(160, ongoing("a", 100, 155), resolved("b", 135, 150))
+	require.Equal(t, "140 a open", apply(append([]Pass{split}, merged...)))
+	require.Equal(t, "125 a open 125 b", apply(append([]Pass{notified, split}, merged...)), "a notification links to b")
+	require.Equal(t, "160 a open 160 b", apply(append([]Pass{later}, merged...)), "b has another onset")
+}
+
 func apply(passes []Pass) string {
 	stored := map[string]*diagnosisv1.IncidentRecord{}
 	for _, p := range passes {
