@@ -3,9 +3,12 @@ package rca
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -13,8 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"
+	"github.com/triflow/triflow/test/eval/rca/perturb"
 	"github.com/triflow/triflow/test/eval/rca/replay"
 	"github.com/triflow/triflow/test/program"
 )
@@ -29,19 +35,28 @@ type replayed struct {
 	tenant    replay.Tenant
 	truth     grade.Truth
 	incidents []grade.Incident
+	// reordered is the result of sending the same requests in random order, or nil.
+	reordered *replayed
 }
 
-func (r *replayed) run(ctx context.Context) error {
+func (r *replayed) run(ctx context.Context, reorder func([]dataset.Request)) error {
 	data, err := dataset.LoadRecording(r.dir)
 	if err != nil {
 		return err
 	}
+	reorder(data.Requests)
 	if err := r.tenant.Send(ctx, data.Requests); err != nil {
 		return err
 	}
 	r.truth = data.Truth
 	r.incidents, err = r.tenant.Incidents(ctx)
 	return err
+}
+
+func keepOrder([]dataset.Request) {}
+
+func shuffle(requests []dataset.Request) {
+	rand.New(rand.NewPCG(1, 2)).Shuffle(len(requests), reflect.Swapper(requests))
 }
 
 // replayRecordings sends all committed recordings to one server, and returns them by name.
@@ -60,8 +75,13 @@ func replayRecordings(t *testing.T, binary string) map[string]*replayed {
 			dir := filepath.Dir(file)
 			r := &replayed{dir: dir, tenant: replay.Tenant{Server: server, ID: filepath.Base(dir)}}
 			recordings[r.tenant.ID] = r
-			group.Go(func() error { return r.run(ctx) })
+			group.Go(func() error { return r.run(ctx, keepOrder) })
 		}
+	}
+	for _, name := range []string{"10", "pair"} {
+		r := &replayed{dir: recordings[name].dir, tenant: replay.Tenant{Server: server, ID: name + "-reordered"}}
+		recordings[name].reordered = r
+		group.Go(func() error { return r.run(ctx, shuffle) })
 	}
 	require.NoError(t, group.Wait())
 	return recordings
@@ -80,6 +100,10 @@ func TestIntegrationRecordedFaults(t *testing.T) {
 			require.Len(t, r.incidents, len(r.truth.Faults))
 			for _, o := range r.truth.Match(r.incidents).Outcomes {
 				require.True(t, o.Exact(), "want %s/%s, got %v", o.Fault.Service, o.Fault.Kind, o.Causes)
+			}
+			r.testExactPerturbations(t)
+			if r.reordered != nil {
+				t.Run("reordered delivery", func(t *testing.T) { requireSameAnswers(t, r.incidents, r.reordered.incidents) })
 			}
 		})
 	}
@@ -102,6 +126,30 @@ func TestIntegrationRecordedFaults(t *testing.T) {
 		told := diagnoseOffline(t, binary, path, "--start", fault.Start.Format(time.RFC3339))
 		require.True(t, grade.Outcome{Fault: fault, Causes: told.Diagnosis.Causes}.Exact(), "got %v", told)
 	})
+}
+
+// testExactPerturbations checks that names, units and the order of a snapshot change no answer.
+func (r *replayed) testExactPerturbations(t *testing.T) {
+	snapshot, err := r.tenant.Evidence(t.Context(), r.truth.Start, r.truth.End)
+	require.NoError(t, err)
+	want := answers(snapshot, func(id string) string { return id })
+	for _, p := range perturb.All() {
+		if p.Exact {
+			t.Run(p.Name, func(t *testing.T) { require.ElementsMatch(t, want, answers(p.Apply(snapshot), p.Original)) })
+		}
+	}
+}
+
+// answers describes the time, verdict and first cause of each incident in s.
+func answers(s *evidence.Snapshot, original func(entityID string) string) (out []string) {
+	for _, i := range rca.Analyze(s, rca.Model{}) {
+		answer := fmt.Sprint(i.Window.Fault, " ", i.Diagnosis.Verdict)
+		if causes := i.Diagnosis.Causes; len(causes) > 0 {
+			answer += fmt.Sprintf(" %s/%s", original(causes[0].Entity), causes[0].Kind)
+		}
+		out = append(out, answer)
+	}
+	return out
 }
 
 type offlineResult struct {
