@@ -100,6 +100,36 @@ func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
 	}
 }
 
+func resolved(cause string, from, to int) rca.Incident {
+	f := ongoing(cause, from, to)
+	f.Ongoing = false
+	return f
+}
+
+func TestAnalysisOfIncompleteDataIsReplacedAtAnyAge(t *testing.T) {
+	pass := func(now, complete int, found ...rca.Incident) Pass {
+		p := livePass(300, found...)
+		p.Snapshot.Series[0].Times = []evidence.Time{150_000}
+		p.Snapshot.Complete = seconds(0, complete).End
+		p.Provisional = false
+		p.Now = seconds(0, now).End.UTC()
+		return p
+	}
+	first := pass(1000, 0, resolved("a", 100, 200))
+	require.Equal(t, "1000 b revised", apply([]Pass{first, pass(1100, 300, resolved("b", 100, 200))}))
+	require.Empty(t, apply([]Pass{first, pass(1100, 300)}))
+}
+
+func TestIncidentIsWithdrawnWhenMergedIntoAnother(t *testing.T) {
+	split := livePass(140, ongoing("a", 100, 135), resolved("b", 101, 115))
+	merged := []Pass{livePass(220, ongoing("a", 100, 215)), livePass(230, ongoing("a", 100, 225))}
+	notified := livePass(125, ongoing("a", 100, 120), ongoing("b", 101, 120))
+	later := livePass(160, ongoing("a", 100, 155), resolved("b", 135, 150))
+	require.Equal(t, "140 a open", apply(append([]Pass{split}, merged...)))
+	require.Equal(t, "125 a open 125 b", apply(append([]Pass{notified, split}, merged...)), "a notification links to b")
+	require.Equal(t, "160 a open 160 b", apply(append([]Pass{later}, merged...)), "b has another onset")
+}
+
 func apply(passes []Pass) string {
 	stored := map[string]*diagnosisv1.IncidentRecord{}
 	for _, p := range passes {
