@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -190,4 +191,28 @@ func TestUsualJobIsNoCauseOfSimultaneousFault(t *testing.T) {
 	incidents := Analyze(s, Model{})
 	require.Len(t, incidents, 1)
 	require.Equal(t, "pay", incidents[0].Diagnosis.Causes[0].Entity)
+}
+
+func TestLargeMemoryGrowthExplainsCPUUsage(t *testing.T) {
+	for growth, want := range map[float64]string{10: "cpu", 250: "memory"} {
+		added := map[string]float64{"stock cpu": 95, "stock mem": growth, "stock latency": 50, "api latency": 150}
+		cause := Analyze(gaugeSystem(added, 300), Model{})[0].Diagnosis.Causes[0]
+		require.Equal(t, "stock/"+want, cause.Entity+"/"+string(cause.Kind))
+	}
+}
+
+func TestNamesAreNoEvidence(t *testing.T) {
+	confidence := func(name string) float64 {
+		s := gaugeSystem(map[string]float64{"stock latency": 200, "api latency": 600, "web latency": 900}, 300)
+		s.Entities[1].ID = name
+		for i := range s.Series {
+			s.Series[i].Entity = strings.Replace(s.Series[i].Entity, "stock", name, 1)
+		}
+		cause := Analyze(s, Model{})[0].Diagnosis.Causes[0]
+		require.Equal(t, name, cause.Entity)
+		return cause.Confidence
+	}
+	for _, name := range []string{"stock-db", "stock-gateway", "api/stock"} {
+		require.InDelta(t, confidence("stock"), confidence(name), 1e-9)
+	}
 }

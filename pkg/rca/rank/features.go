@@ -1,6 +1,7 @@
 package rank
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -13,9 +14,8 @@ const (
 	// backgroundHarm is the evidence of harm that a healthy system shows. It keeps the shares of a
 	// slight deviation small.
 	backgroundHarm = 1
-	// halfScore and halfEffect are the deviations at which a symptom has half of its full value.
-	halfScore  = 10
-	halfEffect = 2
+	// halfScore is the deviation at which a symptom has half of its full value: three times the noise.
+	halfScore = 10
 	// onsetTolerance is the time in which a fault spreads, in addition to the sampling interval.
 	onsetTolerance = 20 * time.Second
 )
@@ -27,6 +27,8 @@ type systemHarm struct {
 	highest harm
 	// mostTime and mostFailures are the largest added time and the most failures per second.
 	mostTime, mostFailures float64
+	// fastest is the lowest usual latency among the entities with most of the failures.
+	fastest float64
 }
 
 func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
@@ -42,6 +44,11 @@ func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
 		s.highest.failures = max(s.highest.failures, h.failures)
 		s.mostTime = max(s.mostTime, h.delay*s.traffic(h))
 		s.mostFailures = max(s.mostFailures, h.failures*s.traffic(h))
+	}
+	for _, n := range order {
+		if h := harms[n]; h.failures > 0 && h.usual > 0 && share(h.failures*s.traffic(h), s.mostFailures) == 1 {
+			s.fastest = min(cmp.Or(s.fastest, h.usual), h.usual)
+		}
 	}
 	return s
 }
@@ -66,6 +73,11 @@ func (a *analysis) features(explained findingSet) []Features {
 	all := make([]Features, len(a.candidates))
 	for i, cause := range a.candidates {
 		f := Features{}
+		all[i] = f
+		if len(remaining[cause].findings) == 0 {
+			f[Unharmed] = -1 // it is the cause of another fault
+			continue
+		}
 		for _, n := range a.candidates {
 			role, p := roleOf(n, cause)
 			f[ExplainedHarm] += p * harms[n].total() / total
@@ -75,11 +87,13 @@ func (a *analysis) features(explained findingSet) []Features {
 				f.addSymptoms(remaining[n], role, system)
 			}
 		}
+		// Some resource always deviates in a large system, so it counts only with the harm that it explains.
+		f[Resources] *= f[ExplainedHarm] + backgroundHarm/total
 		if cause.outsideGraph {
 			f.compareHarm(cause, harms[cause], system)
 		}
 		if cause.lacks(impactKinds...) && !cause.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) && !cause.hasWorseVersion() && cause.badState() == nil {
-			f[Unharmed] = backgroundHarm/total - 1
+			f[Unharmed] = (backgroundHarm/total - 1) * (1 - cause.exhaustion())
 		}
 		if a.traced {
 			f[Unlocated] = remaining[cause].localFault() - 1
@@ -87,7 +101,6 @@ func (a *analysis) features(explained findingSet) []Features {
 		if a.beganLate(remaining[cause]) {
 			f[Late] = -1
 		}
-		all[i] = f
 	}
 	return all
 }
@@ -101,6 +114,7 @@ func (f Features) compareHarm(n *node, h harm, s systemHarm) {
 	f[AddedTime] = weight * h.slow * shortfall(share(h.delay*s.traffic(h), s.mostTime), 1) // queueing in a caller adds time
 	f[FailureRatio] = weight * h.failing * shortfall(h.failures, s.highest.failures)
 	f[Failures] = weight * h.failing * shortfall(h.failures*s.traffic(h), s.mostFailures)
+	f[Depth] = weight * h.failing * shortfall(s.fastest, max(h.usual, s.fastest))
 }
 
 // shortfall returns the decimal logarithm of a quantity relative to its largest value, or 0 if it is
@@ -152,7 +166,7 @@ func (f *finding) value() float64 {
 	case f.isShare():
 		size = min(1, f.Score)
 	case f.Effect > 0 && slices.Contains(resourceKinds, f.Kind):
-		size = f.Effect / (f.Effect + halfEffect)
+		size = f.Effect * f.Effect / (f.Effect*f.Effect + 1)
 	}
 	return f.definition.Weight * f.Strength * size
 }
@@ -164,9 +178,10 @@ func (n *node) tracesRefute(f *finding) bool {
 }
 
 // beganLate reports whether the strongest local symptom of n with a known onset followed the fault.
+// Sampled traces are too sparse to show an onset.
 func (a *analysis) beganLate(n *node) bool {
 	for _, f := range n.present() {
-		if f.local() && f.Onset != 0 {
+		if f.local() && f.Onset != 0 && f.Series != nil {
 			return f.Onset.Sub(a.window.Fault.Start) > onsetTolerance+interval(f.Series)
 		}
 	}

@@ -20,6 +20,8 @@ type harm struct {
 	slow, failing float64
 	// delay is the added latency, and slowdown its ratio to the usual latency.
 	delay, slowdown float64
+	// usual is the normal latency, or 0 if it is unknown.
+	usual float64
 	// failures is the added error ratio.
 	failures float64
 	// rate is the request rate in the sender's unit, or 0 if it is unknown.
@@ -35,6 +37,9 @@ func (n *node) measureHarm() harm {
 	}
 	if f := n.find(symptom.TrafficUp); f != nil {
 		h.rate = max(f.Before, f.During)
+	}
+	if f := n.find(symptom.Latency); f != nil {
+		h.usual = f.Before
 	}
 	if f := n.incoming(symptom.Latency, symptom.CallLatency); f != nil && f.Before > 0 {
 		h.delay = f.Strength * f.breadth() * (f.During - f.Before)

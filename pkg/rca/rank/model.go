@@ -31,6 +31,9 @@ const (
 	// FailureRatio and Failures are the rise of its error ratio, and of its errors per second.
 	FailureRatio Feature = "failure_ratio"
 	Failures     Feature = "failures"
+	// Depth is the usual speed of a failing entity. Errors pass unchanged from a callee to its slower
+	// caller.
+	Depth Feature = "depth"
 )
 
 // Features that stand for groups of symptoms, from 0 to the weight of the symptom in the knowledge base.

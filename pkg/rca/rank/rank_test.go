@@ -351,7 +351,7 @@ func TestRejectedCalls(t *testing.T) {
 func TestLaterFaultDoesNotDisplaceCause(t *testing.T) {
 	s := shop().failingPay("TypeError").change(evidence.Deploy, "pay", time.Second, 2).
 		add(symptom.OwnErrors, "pay", symptom.Observation{Strength: 1, Score: 101, Onset: faultStart}).
-		add(symptom.CPU, "api", symptom.Observation{Strength: 1, Score: maxScore, Onset: faultStart.Add(40 * time.Second)})
+		add(symptom.CPU, "api", symptom.Observation{Strength: 1, Score: maxScore, Onset: faultStart.Add(40 * time.Second), Series: &evidence.Series{}})
 	require.Equal(t, "pay/bad_deploy", label(s.rank()))
 }
 

@@ -44,7 +44,7 @@ func shop() *scenario {
 func (s *scenario) add(kind symptom.Kind, subjects string, o symptom.Observation) *scenario {
 	for subject := range strings.FieldsSeq(subjects) {
 		o.Kind, o.Statement = kind, fmt.Sprintf("%s of %s.", kind, subject)
-		if kind == symptom.CriticalPath || kind == symptom.ErrorOrigin {
+		if kind == symptom.CriticalPath || kind == symptom.ErrorOrigin || kind == symptom.OwnErrors {
 			o.TraceIDs = []string{"trace"}
 		}
 		o.Entity, o.Peer, _ = strings.Cut(subject, ">")

@@ -1,7 +1,11 @@
 package rank
 
 import (
+	"slices"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -24,5 +28,22 @@ func TestFewRequestsDoNotConfirmACause(t *testing.T) {
 				t.Errorf("%v %s: %s is %v, want pay to be %v", requests, name, label(d), d.Verdict, want)
 			}
 		}
+	}
+}
+
+func TestOnlyDirectEvidenceConfirms(t *testing.T) {
+	withoutCPU := shop().slowPay()
+	withoutCPU.observations = slices.DeleteFunc(withoutCPU.observations, func(o symptom.Observation) bool { return o.Kind == symptom.CPU })
+	guessed := symptom.Observation{Strength: 1, Score: 100, Guessed: true}
+	for check, s := range map[string]*scenario{
+		"Send the CPU usage":             withoutCPU,
+		"Send the traces of the callers": shop().with(symptom.Silence, "pay"),
+		"Send traces":                    shop().with(symptom.Errors, "pay"),
+		"is a guess":                     shop().slowPay().add(symptom.CPU, "pay", guessed),
+		"Only timing":                    shop().slowPay().change(evidence.Deploy, "pay", time.Second, 2),
+	} {
+		d := s.rank()
+		require.Equal(t, Likely, d.Verdict, check)
+		require.Contains(t, d.Causes[0].NextSteps[len(d.Causes[0].NextSteps)-1], check)
 	}
 }
