@@ -5,17 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
+	"github.com/triflow/triflow/test/eval/rca/fit"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/eval/rca/replay"
 )
@@ -24,9 +26,11 @@ const (
 	// concurrentCases is high because a case mostly waits for sampling and analysis timers.
 	concurrentCases = 16
 	setTimeout      = 30 * time.Minute
+	// maxSnapshot is the longest case that is also analyzed in one piece.
+	maxSnapshot = 72 * time.Hour
 )
 
-// Methods that are told the time of the fault. The ablation adds one per rank.Method.
+// Methods that are told the time of the fault. The ablation adds one per rank.Feature.
 const (
 	onDemand   = "on demand"
 	nSigma     = "n-sigma"
@@ -42,6 +46,8 @@ type setResult struct {
 type caseResult struct {
 	grade.Result
 	duration time.Duration
+	// evidence has no Snapshot in a variant.
+	evidence fit.Case
 	// told holds the outcomes of the methods that are told the time.
 	told map[string][]grade.Outcome
 }
@@ -62,7 +68,11 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, err erro
 	if err != nil || len(sets) == 0 && edges == "" {
 		return "", err
 	}
-	return "## Root cause analysis\n" + report(sets) + edges, nil
+	validation, err := validate(sets)
+	if err != nil {
+		return "", err
+	}
+	return "## Root cause analysis\n" + validation + report(sets) + edges, nil
 }
 
 func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, error) {
@@ -79,7 +89,8 @@ func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, 
 		group.Go(func() error {
 			tenant := replay.Tenant{Server: server, ID: fmt.Sprint("case-", i)}
 			truth, err := results[i].replay(ctx, tenant, c)
-			if err == nil && !set.Variant && len(truth.Faults) > 0 {
+			if err == nil && !set.Variant && truth.End.Sub(truth.Start) <= maxSnapshot {
+				results[i].evidence = fit.Case{Set: set.Name, Name: c.Name, Truth: truth}
 				err = results[i].diagnose(ctx, tenant, truth)
 			}
 			if err != nil {
@@ -111,6 +122,7 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 	if err != nil {
 		return err
 	}
+	r.evidence.Snapshot = snapshot
 	r.told = make(map[string][]grade.Outcome)
 	for _, f := range truth.Faults {
 		during := evidence.Range{Start: evidence.TimeOf(f.Start), End: evidence.TimeOf(f.End)}
@@ -127,19 +139,25 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 	return nil
 }
 
-// ablate returns the causes by omitted method, and those of allMethods.
+// ablate returns the causes by omitted feature, and those of allMethods.
 func ablate(s *evidence.Snapshot, fault evidence.Range) map[string][]grade.Cause {
-	diagnose := func(weights rank.Weights) (causes []grade.Cause) {
-		for _, c := range rca.Diagnose(s, fault, "", rca.Model{Weights: weights}).Causes {
-			causes = append(causes, grade.Cause{Service: entity.ServiceName(c.Entity), Kind: string(c.Kind), Confidence: c.Confidence})
+	d := rca.Diagnose(s, fault, "", rca.Model{})
+	answers := map[string][]grade.Cause{allMethods: fit.Causes(d)}
+	for _, feature := range features() {
+		answers[string(feature)] = answers[allMethods]
+		if slices.ContainsFunc(d.Candidates, func(c rank.Candidate) bool { return c.Features[feature] != 0 }) {
+			weights := rank.DefaultWeights()
+			delete(weights, feature)
+			answers[string(feature)] = fit.Causes(rca.Diagnose(s, fault, "", rca.Model{Weights: weights}))
 		}
-		return causes
-	}
-	answers := map[string][]grade.Cause{allMethods: diagnose(rank.DefaultWeights())}
-	for method := range rank.DefaultWeights() {
-		weights := rank.DefaultWeights()
-		delete(weights, method)
-		answers[string(method)] = diagnose(weights)
 	}
 	return answers
+}
+
+// features returns the sorted features without the calibration.
+func features() []rank.Feature {
+	weights := rank.DefaultWeights()
+	delete(weights, rank.Unlisted)
+	delete(weights, rank.Scale)
+	return slices.Sorted(maps.Keys(weights))
 }

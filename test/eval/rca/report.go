@@ -103,7 +103,7 @@ func calibrationTable(sets []setResult) string {
 }
 
 func ablationTable(sets []setResult) string {
-	header := []any{"Omitted method", "Weight", "Brier", "All sets"}
+	header := []any{"Omitted feature", "Weight", "Brier", "All sets"}
 	for _, s := range sets {
 		header = append(header, s.Name)
 	}
@@ -118,8 +118,8 @@ func ablationTable(sets []setResult) string {
 	}
 	add("none", math.NaN(), allMethods)
 	weights := rank.DefaultWeights()
-	for _, method := range slices.Sorted(maps.Keys(weights)) {
-		add(method, weights[method], string(method))
+	for _, feature := range features() {
+		add(feature, weights[feature], string(feature))
 	}
 	return t.String()
 }

@@ -12,7 +12,10 @@ func fault(service string, start int64) Fault {
 }
 
 func incident(service string, start int64) Incident {
-	return Incident{service, time.Unix(start, 0), time.Unix(start+60, 0), []Cause{{service, "cpu", 0.9}}}
+	return Incident{
+		ID: service, StartTime: time.Unix(start, 0), EndTime: time.Unix(start+60, 0),
+		Causes: []Cause{{Service: service, Kind: "cpu", Confidence: 0.9}},
+	}
 }
 
 func TestMatchChoosesByTimeOnly(t *testing.T) {
@@ -37,8 +40,8 @@ func TestSimultaneousFaultsNeedOneIncidentEach(t *testing.T) {
 func TestTotals(t *testing.T) {
 	f := fault("a", 0)
 	var totals Totals
-	totals.Add(Outcome{f, nil}, Outcome{f, []Cause{{"a", "memory", 0.8}}},
-		Outcome{f, []Cause{{"b", "cpu", 0.9}, {"b", "memory", 0}, {"c", "cpu", 0}, {"a", "cpu", 0}}})
+	totals.Add(Outcome{Fault: f}, Outcome{Fault: f, Causes: []Cause{{"a", "", "memory", 0.8}}},
+		Outcome{Fault: f, Causes: []Cause{{"b", "", "cpu", 0.9}, {"b", "", "memory", 0}, {"c", "", "cpu", 0}, {"a", "", "cpu", 0}}})
 	require.EqualExportedValues(t, Totals{Faults: 3, Missed: 1, First: 1, TopThree: 2, Confident: 1}, totals)
 	require.InDelta(t, (0.04+0.81)/2, totals.Brier(), 1e-12)
 }
