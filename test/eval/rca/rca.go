@@ -56,7 +56,12 @@ type caseResult struct {
 func Run(ctx context.Context, dataDir, binary string) (markdown string, err error) {
 	dir := filepath.Join(dataDir, "rca")
 	var sets []setResult
-	for _, set := range dataset.Find(dir) {
+	found := dataset.Find(dir)
+	if len(found) > 0 {
+		// The recordings in this repository, relative to the module test.
+		found = append(found, dataset.Recordings("testbed", "../examples/incidents", "eval/rca/testdata"))
+	}
+	for _, set := range found {
 		fmt.Fprintf(os.Stderr, "  %s: %d cases\n", set.Name, len(set.Cases))
 		results, err := runSet(ctx, binary, set)
 		if err != nil {

@@ -76,6 +76,15 @@ func Find(dir string) []Set {
 	return slices.DeleteFunc(sets, func(s Set) bool { return len(s.Cases) == 0 })
 }
 
+// Recordings returns one set with the recordings in the subdirectories of dirs.
+func Recordings(name string, dirs ...string) Set {
+	s := Set{Name: name}
+	for _, dir := range dirs {
+		s.Cases = append(s.Cases, casesWith(dir, "*/otlp.jsonl.zst", LoadRecording)...)
+	}
+	return s
+}
+
 // casesWith returns a case for the directory of each file that matches pattern.
 func casesWith(dir, pattern string, load func(dir string) (*Data, error)) []Case {
 	var cases []Case
