@@ -108,6 +108,13 @@ func TestBackgroundDiskActivityIsNoCause(t *testing.T) {
 	require.Equal(t, "api", incidents[0].Diagnosis.Causes[0].Entity)
 }
 
+func TestSlightThrottlingIsNoShortageOfCPU(t *testing.T) {
+	for level, want := range map[float64]string{0.011: "unknown", 0.6: "cpu"} {
+		s := addStep(gaugeSystem(map[string]float64{"api latency": 2500}, 300), "api", "cpu.throttling.ratio", level)
+		require.Equal(t, want, string(Analyze(s, Model{})[0].Diagnosis.Causes[0].Kind))
+	}
+}
+
 func TestLoadRampIsNoIncident(t *testing.T) {
 	const rampPoints = 36
 	s := edit(gaugeSystem(nil, 0), "latency", func(values []float64) { floats.Scale(0.4, values[:rampPoints/2]) })

@@ -21,7 +21,7 @@ const (
 var (
 	resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 	// failedConnection matches the errors of a client whose server is gone.
-	failedConnection = regexp.MustCompile(`(?i)connection refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
+	failedConnection = regexp.MustCompile(`(?i)connection (to \S+ )?refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
 	networkAddress   = regexp.MustCompile(`[\w.-]*[a-zA-Z.][\w.-]*:\d{2,5}\b`)
 )
 
@@ -48,43 +48,59 @@ func (a *analysis) addResolver() {
 	}
 }
 
-// followExit blames the dependency whose failed connection stopped n. If n was changed, the address
-// may be wrong instead. Restarts follow from the exit.
-func (a *analysis) followExit(n *node) {
+// followConnectionError blames the dependency whose failed connections stop n or fail its requests. If
+// n was changed, the address may be wrong instead. Restarts in a crash loop follow from the exit.
+func (a *analysis) followConnectionError(n *node) {
 	stopped := n.has(symptom.Unanswered, symptom.Silence, crashLoop)
-	if !stopped || n.Kind != evidence.Service || n.has(newVersion, newConfig) || !n.has(crashLoop) && a.changedAtOnset(n) {
+	text := a.reasonOfFailure(n, stopped)
+	changed := n.has(newVersion, newConfig) || !n.has(crashLoop) && a.changedAtOnset(n)
+	if n.Kind != evidence.Service || changed || !failedConnection.MatchString(text) {
 		return
-	}
-	text := a.exitLog(n)
-	if logs := n.find(symptom.ErrorLogs); logs.present() {
-		text = cmp.Or(text, logs.ErrorText)
 	}
 	address := networkAddress.FindString(text[strings.LastIndex(text, "dial")+1:])
-	if !failedConnection.MatchString(text) {
-		return
-	}
+	i := slices.IndexFunc(n.callees, func(callee *node) bool {
+		return callee.has(failureKinds...) || callee.badState() != nil || address != "" && strings.HasSuffix(callee.name(), address)
+	})
+	hasUnidentified := slices.ContainsFunc(n.callees, func(callee *node) bool { return entity.Identified(callee.ID) != callee.ID })
 	var dependency *node
-	for _, callee := range n.callees {
-		if callee.has(failureKinds...) || callee.badState() != nil || address != "" && strings.HasSuffix(callee.name(), address) {
-			dependency = callee
-		}
-	}
-	if dependency == nil {
-		// Otherwise n may have been restarted with a wrong address, which only Kubernetes would show.
-		hasUnidentified := slices.ContainsFunc(n.callees, func(callee *node) bool { return entity.Identified(callee.ID) != callee.ID })
-		if !hasUnidentified && !n.has(crashLoop) {
-			n.doubt = "Check the address in the last error of {entity}, and whether that dependency is running."
-			return
-		}
+	switch {
+	case i >= 0 && !stopped:
+		return // the causal graph connects them
+	case i >= 0:
+		dependency = n.callees[i]
+	case stopped && !hasUnidentified && !n.has(crashLoop):
+		// It may have been restarted with a wrong address, which only Kubernetes would show.
+		n.doubt = "Check the address in the last error of {entity}, and whether that dependency is running."
+		return
+	default:
 		dependency = a.addDependency(entity.Unidentified(n.ID, ""), n)
 	}
-	o := derived(dependency, symptom.ErrorOrigin, "%s stopped after a connection failed.", n.name())
-	o.ErrorText = text
-	a.addFinding(dependency, o)
-	a.moveFindings(n, dependency, symptom.Unanswered)
-	n.dismiss(symptom.ErrorOrigin, symptom.OwnErrors, symptom.CodePath)
+	a.moveFindings(n, dependency, symptom.Unanswered, symptom.OwnErrors)
+	a.addFinding(dependency, derived(dependency, symptom.ErrorOrigin, "%s fails because it cannot connect to %s.", n.name(), dependency.name()))
+	for _, f := range dependency.findings {
+		if f.Entity == dependency.ID || f.Peer == n.ID {
+			f.ErrorText = text
+		}
+	}
 	n.victim = true
-	dependency.doubt = "Send the metrics of {entity}, to show whether it is down or its address is wrong."
+	dependency.doubt = "Send the metrics of the server that the error names, to show whether it is down or its address is wrong."
+}
+
+// reasonOfFailure returns the message with which n has stopped or fails most of its failed requests,
+// or "".
+func (a *analysis) reasonOfFailure(n *node, stopped bool) string {
+	logs, h := n.find(symptom.ErrorLogs), n.measureHarm()
+	switch origin := n.find(symptom.ErrorOrigin); {
+	case stopped && logs.present():
+		return cmp.Or(a.exitLog(n), logs.ErrorText)
+	case stopped:
+		return a.exitLog(n)
+	case origin.present() && failedConnection.MatchString(origin.ErrorText):
+		return origin.ErrorText
+	case logs.present() && h.failures*h.rate > 0 && share(logs.During, h.failures*h.rate) == 1:
+		return logs.ErrorText
+	}
+	return ""
 }
 
 // addDependency adds an entity that only error messages show.
@@ -133,8 +149,14 @@ func (a *analysis) findFaultyHosts() {
 		onlyAffectedHost := len(services) > 2 && len(affected) == 1 && len(residents) > 1
 		// A service that uses more resources itself may be the reason why the host has none left.
 		machine := a.byID[host]
-		exhausted := machine != nil && machine.has(resourceKinds...) && !slices.ContainsFunc(services, func(n *node) bool { return n.has(resourceKinds...) })
+		busy := machine != nil && machine.has(resourceKinds...)
+		exhausted := busy && !slices.ContainsFunc(services, func(n *node) bool { return n.has(resourceKinds...) })
 		if !healthyElsewhere && !onlyAffectedHost && !exhausted {
+			for _, n := range services {
+				if busy {
+					n.doubt = "Check which processes use the resources of " + host + ", where most services are affected."
+				}
+			}
 			continue
 		}
 		for _, n := range services {

@@ -46,7 +46,9 @@ func TestSaturatedHostIsOneFault(t *testing.T) {
 	require.Equal(t, knowledge.CPU, d.Causes[0].Mechanism)
 	require.Empty(t, d.Concurrent)
 
-	require.Equal(t, "api3/cpu", label(slow().with(symptom.CPU, "vm api3").rank()), "the service uses the CPU of the host")
+	d = slow().with(symptom.CPU, "vm api3").rank()
+	require.Equal(t, "api3/cpu", label(d), "the service uses the CPU of the host")
+	require.NotEqual(t, Confirmed, d.Verdict)
 }
 
 func TestHostExplainsOnlyWhatRunsOnIt(t *testing.T) {
@@ -73,5 +75,15 @@ func TestExitPointsToItsDependency(t *testing.T) {
 		if test.message == refused {
 			require.Equal(t, Likely, d.Verdict)
 		}
+	}
+}
+
+func TestConnectionErrorsPointToAnUntracedDependency(t *testing.T) {
+	for perSecond, want := range map[float64]string{4: "unidentified dependency of pay/unavailable_dependency", 0.1: "pay/errors"} {
+		s := shop().failingPay("HTTP 500").add(symptom.TrafficUp, "pay", symptom.Observation{Before: 10, During: 10}).
+			add(symptom.ErrorLogs, "pay", symptom.Observation{Strength: 1, Score: 50, During: perSecond, ErrorText: "Connection to 10.0.4.10:5432 refused."})
+		d := s.rank()
+		require.Equal(t, want, label(d))
+		require.Empty(t, d.Concurrent)
 	}
 }

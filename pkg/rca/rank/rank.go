@@ -107,7 +107,7 @@ func (a *analysis) attributeSymptoms() {
 	a.findFaultyHosts()
 	a.assessChanges()
 	for _, n := range a.nodes {
-		a.followExit(n)
+		a.followConnectionError(n)
 	}
 }
 

@@ -84,8 +84,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 		c.Title = cmp.Or(h.expand(state.definition.Title), c.Title)
 		c.NextSteps = slices.Clone(state.definition.NextSteps)
 	}
-	for _, f := range slices.Compact([]*knowledge.Fault{fault, h.mechanism.fault}) {
-		c.NextSteps = append(c.NextSteps, f.NextSteps...)
+	c.NextSteps = append(c.NextSteps, fault.NextSteps...)
+	if fault != h.mechanism.fault && fault.Kind != knowledge.BadNode {
+		c.NextSteps = append(c.NextSteps, h.mechanism.fault.NextSteps...)
 	}
 	if h.coincident {
 		c.NextSteps = append(c.NextSteps, "Review the configuration or flag change of {entity} that coincides with the fault.")

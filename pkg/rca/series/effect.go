@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -118,7 +119,8 @@ func (p *Prepared) effect(peers []float64) baseline.Effect {
 	case p.Harmful == semantics.Down:
 		return effect(baseline.GrossFactor, 0, resourceDuration)
 	case p.Class == semantics.CPU:
-		e := effect(cpuFactor, max(usual/2, cpuIncrease*p.fullCPU()), resourceDuration)
+		// Throttling is usually zero everywhere. Whether it is a share or a time per second, 1 is its scale.
+		e := effect(cpuFactor, cmp.Or(max(usual/2, cpuIncrease*p.fullCPU()), cpuIncrease/2), resourceDuration)
 		e.Saturated = cpuSaturation * p.Capacity
 		return e
 	case p.Class == semantics.Memory && p.Unit == "By":
