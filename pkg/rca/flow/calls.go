@@ -45,8 +45,14 @@ func (x *index) lostContextEpisodes() (episodes []symptom.Episode) {
 	return episodes
 }
 
-// unanswered reports whether a call failed before its peer started to process it.
+// unanswered reports whether a call failed before its peer started to process it. A call for a request
+// that had already been abandoned is canceled before it is sent.
 func (x *index) unanswered(c *call) bool {
+	for r := c.from; r.caller != nil; r = r.caller.from {
+		if r.caller.abandoned() && end(r.caller.Span) < c.Offset {
+			return false
+		}
+	}
 	return c.Failed && (x.lacksCallee(c) || c.callee != nil && !c.async() && c.callee.Offset > end(c.Span))
 }
 

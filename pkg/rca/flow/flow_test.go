@@ -443,3 +443,19 @@ func TestRunNearTheSmallestRatioStaysOngoing(t *testing.T) {
 		t.Errorf("%d of %d runs ended during the fault", ended, seeds)
 	}
 }
+
+func TestCallsOfAnAbandonedRequestAreNotUnanswered(t *testing.T) {
+	for timeout, want := range map[time.Duration]bool{ms: false, 0: true} {
+		r := recording{before: 20, during: 20, fault: func(s *shop) {
+			s.orders.timeout = timeout
+			s.payments.untraced = true
+			s.payments.err = "context canceled"
+		}}
+		unanswered := slices.ContainsFunc(Observe(r.snapshot(), r.window()), func(o symptom.Observation) bool {
+			return o.Kind == symptom.Unanswered && o.Peer == "payments" && o.Strength >= presentStrength
+		})
+		if unanswered != want {
+			t.Errorf("with a timeout of %v, unanswered is %v, want %v", timeout, unanswered, want)
+		}
+	}
+}
