@@ -190,6 +190,10 @@ func (d *directory) peerOf(s *Series) string {
 	if name != "" && name != address {
 		scope.Namespace = cmp.Or(m.Subject[semantics.PeerNamespace], scope.Namespace, scope.Service.Namespace)
 		r := d.resolve(entity.Resource{Service: scope.PeerAt("", name), Dependency: entity.External})
+		// Addresses are compared in lower case, but the name of a service is not one.
+		if found := d.index.Find(entity.Service{Name: name, Environment: scope.Service.Environment}); r.Dependency == entity.External && found.Service.Name == name {
+			r = d.alias(found)
+		}
 		// Traefik names a Kubernetes service NAMESPACE-NAME.
 		for i := 0; i < len(name) && r.Dependency == entity.External; i++ {
 			if name[i] == '-' {

@@ -284,3 +284,11 @@ func TestTemplatesOfExcludedSpansAreExcluded(t *testing.T) {
 	markExcludedTemplates([]evidence.Trace{trace}, templates)
 	require.Equal(t, []evidence.Template{{Excluded: true}, {}, {}, {Excluded: true}}, templates)
 }
+
+func TestServiceGraphNamesAServiceInMixedCase(t *testing.T) {
+	s := build(t, Input{Series: []Series{
+		metric(&resource{ServiceId: "OrderService"}, "http.server.request.duration", nil),
+		metric(&resource{ServiceId: entity.UnknownService}, "traces_service_graph_request_total", attrs{"client": "Web", "server": "OrderService"}),
+	}})
+	require.Equal(t, []evidence.Edge{{Caller: "Web", Callee: "OrderService"}}, s.Edges)
+}
