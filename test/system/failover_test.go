@@ -158,7 +158,7 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 
 	for _, p := range holders {
 		p.kill()
-		require.NoError(t, os.RemoveAll(p.cmd.Args[3]))
+		require.NoError(t, os.RemoveAll(p.args[2]))
 	}
 	failedOver.Store(true)
 	s.gateway.await(2*time.Minute, "the end of the run", func() bool { return strings.Contains(notifications.String(), `"plan.finished"`) })

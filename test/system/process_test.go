@@ -47,6 +47,7 @@ const shutdownTimeout = 10 * time.Second
 type process struct {
 	t      *testing.T
 	name   string
+	args   []string
 	cmd    *exec.Cmd
 	output *output
 	exited chan struct{}
@@ -70,7 +71,7 @@ func launch(t *testing.T, path string, args ...string) *process {
 	if args[0] == "shop" || slices.Contains(args, "--demo") {
 		cmd = exec.Command(path, args...)
 	}
-	p := &process{t: t, name: args[0], cmd: cmd, output: &output{}, exited: make(chan struct{})}
+	p := &process{t: t, name: args[0], args: args, cmd: cmd, output: &output{}, exited: make(chan struct{})}
 	stdout, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)
 	stderr, err := p.cmd.StderrPipe()
