@@ -1,6 +1,7 @@
 package rca
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -169,8 +171,15 @@ func diagnoseOffline(t *testing.T, binary string, args ...string) (result offlin
 	return result
 }
 
+// requireSameAnswers ignores the order of incidents. The API sorts them by ID, which holds the first
+// estimate of their start and therefore depends on how the data arrived.
 func requireSameAnswers(t *testing.T, want, got []grade.Incident) {
 	require.Len(t, got, len(want))
+	byStartAndCause := func(a, b grade.Incident) int {
+		return cmp.Or(a.StartTime.Compare(b.StartTime), cmp.Compare(a.Causes[0].Service, b.Causes[0].Service))
+	}
+	want = slices.SortedFunc(slices.Values(want), byStartAndCause)
+	got = slices.SortedFunc(slices.Values(got), byStartAndCause)
 	for i, w := range want {
 		require.Equal(t, w.StartTime, got[i].StartTime)
 		require.Equal(t, w.EndTime, got[i].EndTime)
