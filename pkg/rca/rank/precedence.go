@@ -50,10 +50,14 @@ func (a *analysis) derivePrecedence() {
 	}
 }
 
-// canAffect reports whether the call graph allows a fault to propagate from n to another entity.
-// Other links are due to a common cause.
+// canAffect reports whether a fault can propagate from n to another entity. Other links are due to a
+// common cause. Without a call graph, n must have a symptom that no dependency explains: a request is
+// measured when it ends, so the delays of a caller and its callee appear in either order.
 func (n *node) canAffect(other *node) bool {
-	return n != other && (!n.connected() || !other.connected() || slices.Contains(other.descendants(), n))
+	if n.connected() && other.connected() {
+		return slices.Contains(other.descendants(), n)
+	}
+	return n != other && (n.has(symptom.ErrorLogs) || n.localFault() >= presentStrength)
 }
 
 // testableFindings returns the strongest finding with a log series and that with any other series.

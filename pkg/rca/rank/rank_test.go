@@ -192,6 +192,11 @@ func TestLogSeriesPrecedesSpanSeries(t *testing.T) {
 	s.model.Weights = DefaultWeights()
 	delete(s.model.Weights, Precedence)
 	require.NotContains(t, s.rank().Symptoms["b"], precedence)
+
+	logs.Signal = evidence.Errors
+	s = new(scenario).add(symptom.Errors, "a", symptom.Observation{Strength: 1, Score: 10, Series: spans}).
+		add(symptom.Errors, "b", symptom.Observation{Strength: 1, Score: 10, Series: logs})
+	require.NotContains(t, s.rank().Symptoms["b"], precedence, "b may be the caller")
 }
 
 func TestHealth(t *testing.T) {
