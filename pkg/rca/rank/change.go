@@ -24,7 +24,8 @@ const (
 	// timingStrength is the probability that a change caused the fault of its entity if only the
 	// timing connects them. It is too low for a confirmed verdict.
 	timingStrength = 0.75
-	maxChanges     = 20
+	// maxChanges keeps a report short during a rollout of many services.
+	maxChanges = 20
 )
 
 // assessChanges assesses each recent change, and adds a finding for those that it implicates.

@@ -18,6 +18,10 @@ const (
 	crashLoop symptom.Kind = "crash_loop"
 )
 
+// minCoincidence is the least number of entities whose shared symptom suggests a common cause. With no
+// further evidence it takes more, because two affected services are often a caller and its callee.
+const minCoincidence = 2
+
 var (
 	resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 	// failedConnection matches the errors of a client whose server is gone.
@@ -140,13 +144,13 @@ func (a *analysis) findFaultyHosts() {
 	}
 	for _, host := range slices.Sorted(maps.Keys(affected)) {
 		services := affected[host]
-		if len(services) < 2 || 2*len(services) <= len(residents[host]) {
+		if len(services) < minCoincidence || 2*len(services) <= len(residents[host]) {
 			continue
 		}
 		healthyElsewhere := slices.ContainsFunc(services, func(n *node) bool {
 			return n.has(someInstances) && slices.ContainsFunc(n.Instances, func(i evidence.Instance) bool { return i.Host != host })
 		})
-		onlyAffectedHost := len(services) > 2 && len(affected) == 1 && len(residents) > 1
+		onlyAffectedHost := len(services) > minCoincidence && len(affected) == 1 && len(residents) > 1
 		// A service that uses more resources itself may be the reason why the host has none left.
 		machine := a.byID[host]
 		busy := machine != nil && machine.has(resourceKinds...)

@@ -26,7 +26,10 @@ const (
 	longHoldFactor, usualQuantile, minLongHolds = 5, 0.95, 2
 	// minRejectionGrowth separates new rejections from routine ones, such as lookups of missing keys.
 	minRejectionGrowth = 4
-	maxExampleTraces   = 3
+	// uncertainShare is the part at each end of a fault that may have normal requests.
+	uncertainShare = 0.25
+	// maxExampleTraces is the number of traces that a finding links to.
+	maxExampleTraces = 3
 )
 
 // malformedRequest matches the response codes that report a defect of the caller.
@@ -143,7 +146,7 @@ func (n *node) affectsCallerOtherThan(excluded *node) bool {
 // calls describes the calls from one entity to another in the sampled traces.
 type calls struct {
 	caller, callee *node
-	// settled omits the first and last quarter of the fault, because its bounds are uncertain.
+	// settled omits both ends of the fault.
 	before, during, settled traceCounts
 	// offset is the time from the start of a normal trace to its first call.
 	offset time.Duration
@@ -168,7 +171,8 @@ type hold struct {
 
 func (a *analysis) sampleCalls(caller, callee *node) *calls {
 	fault := a.window.Fault
-	settled := evidence.Range{Start: fault.Start.Add(fault.Duration() / 4), End: fault.End.Add(-fault.Duration() / 4)}
+	margin := time.Duration(uncertainShare * float64(fault.Duration()))
+	settled := evidence.Range{Start: fault.Start.Add(margin), End: fault.End.Add(-margin)}
 	fault.Start = fault.Start.Add(-poolFillTime)
 	c := &calls{caller: caller, callee: callee}
 	var normal []time.Duration

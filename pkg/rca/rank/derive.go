@@ -19,8 +19,12 @@ const (
 	newConfig       symptom.Kind = "new_config"
 )
 
-// ordinaryAmplification is slightly above the three attempts of common retry policies.
-const ordinaryAmplification = 3.5
+const (
+	// ordinaryAmplification is slightly above the three attempts of common retry policies.
+	ordinaryAmplification = 3.5
+	// mostCalls is the error ratio above which retries visibly raise the traffic of a callee.
+	mostCalls = 0.5
+)
 
 // derived returns a certain observation without a magnitude.
 func derived(n *node, kind symptom.Kind, format string, args ...any) symptom.Observation {
@@ -34,7 +38,7 @@ func (a *analysis) deriveRetries(n *node) {
 		return
 	}
 	for _, callee := range n.callees {
-		if failed := n.sees(callee, symptom.CallErrors); failed.present() && failed.During > 0.5 && callee.has(symptom.TrafficUp) {
+		if failed := n.sees(callee, symptom.CallErrors); failed.present() && failed.During > mostCalls && callee.has(symptom.TrafficUp) {
 			o := derived(n, symptom.Retries, "Most calls from %s to %s fail, and their number rose without more requests to %[1]s.", n.name(), callee.name())
 			o.Peer = callee.ID
 			a.addFinding(n, o)
@@ -75,7 +79,7 @@ func (a *analysis) deriveStalls(n *node) {
 			slow++
 		}
 	}
-	if slow >= 2 && 2*slow > len(n.callees) && n.has(symptom.SelfTime, symptom.CPU) {
+	if slow >= minCoincidence && 2*slow > len(n.callees) && n.has(symptom.SelfTime, symptom.CPU) {
 		a.addFinding(n, derived(n, stalls, "%s is late in reading the responses of %d dependencies that are otherwise normal.", n.name(), slow))
 	}
 }

@@ -14,6 +14,8 @@ const failingRatio = 0.3
 type stateValues [3]float64
 
 // The naive Bayes model of health: the prior, and the probability of each indicator given the state.
+// The values are set by hand so that an outage means failing, affected requests mean degraded, and a
+// warning counts only while requests are not measured. They do not affect the ranking.
 var (
 	healthPrior       = stateValues{0.9, 0.07, 0.03}
 	outageGivenState  = stateValues{0.001, 0.01, 0.95}

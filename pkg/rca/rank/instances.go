@@ -3,7 +3,6 @@ package rank
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -26,7 +25,7 @@ func (a *analysis) deriveInstances(n *node) {
 	// a fault that began much later.
 	silence := n.find(symptom.Silence)
 	if silence.present() && len(silence.Instances) > 0 && !n.has(symptom.Unanswered) &&
-		(n.has(symptom.Errors, symptom.OwnErrors) || a.window.Fault.Start.Sub(silence.Onset) > time.Minute+interval(silence.Series)) {
+		(n.has(symptom.Errors, symptom.OwnErrors) || a.window.Fault.Start.Sub(silence.Onset) > exitMargin+interval(silence.Series)) {
 		silence.Strength = 0
 	}
 	// Nor does it explain the delays of the running instances, unless calls fail as well.

@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	// maxCauses is the number of alternatives that a diagnosis lists.
 	maxCauses = 5
 	// maxConfidence allows for faults that the model does not describe.
 	maxConfidence = 0.98

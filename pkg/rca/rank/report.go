@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	confirmedConfidence = 0.9
-	likelyConfidence    = 0.5
+	// A likely cause is more probable than all others together, and a confirmed one nine times as probable.
+	likelyConfidence, confirmedConfidence = 0.5, 0.9
 	// circumstantialConfidence is the highest confidence of a cause without direct evidence.
 	circumstantialConfidence = 0.85
 	// tieRatio is the ratio of two confidences above which their order is not meaningful.
-	tieRatio         = 0.8
-	maxEvidence      = 5
-	maxRejectedTypes = 3
+	tieRatio = 0.8
+	// maxEvidence and maxRejectedTypes keep a report short.
+	maxEvidence, maxRejectedTypes = 5, 3
 )
 
 // report completes a diagnosis with the causes of one fault.

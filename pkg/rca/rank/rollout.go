@@ -13,8 +13,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// minRemainingShare is the part of a deviation that must remain for a symptom to continue.
-const minRemainingShare = 0.2
+// A symptom continues if minRemainingShare of its deviation remains for minRemainingPoints. A single
+// point may be an outlier.
+const minRemainingShare, minRemainingPoints = 0.2, 2
 
 // rollout is the deploy of one version. Its suspects are the new instances, and its peers the old ones.
 type rollout struct {
@@ -165,7 +166,7 @@ func (a *analysis) continuesAfter(n *node, r *rollout, healthy string) bool {
 	// The first point may include requests to the previous version.
 	step := max(interval(main.Series), time.Second)
 	after.Start = after.Start.Add(step)
-	if after.Duration() < 2*step {
+	if after.Duration() < minRemainingPoints*step {
 		return false
 	}
 	own := *a.snapshot

@@ -8,7 +8,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-const maxWhySteps = 5
+const (
+	maxWhySteps = 5
+	// maxHops leaves one step each for the mechanism and the trigger of the cause.
+	maxHops = maxWhySteps - 2
+)
 
 // chain builds a 5-Why chain. Each question asks for the reason of the previous evidence.
 type chain struct {
@@ -22,12 +26,12 @@ func (a *analysis) why(cause *node, path []string) []Step {
 	first := a.byID[path[len(path)-1]]
 	c := chain{question: question(first, first.visibleFinding())}
 
-	// The last steps are reserved for the cause, so a long path skips its outer entities.
-	hops := min(len(path)-1, maxWhySteps-2)
+	// A long path skips its outer entities.
+	hops := min(len(path)-1, maxHops)
 	dependent := first
 	for _, id := range slices.Backward(path[:hops]) {
 		n := a.byID[id]
-		if wait := dependent.find(symptom.PoolWait); n == cause && wait.present() && wait.Peer == n.ID && hops < maxWhySteps-2 {
+		if wait := dependent.find(symptom.PoolWait); n == cause && wait.present() && wait.Peer == n.ID && hops < maxHops {
 			c.add(dependent, fmt.Sprintf("Requests in %s wait for a connection to %s.", dependent.name(), n.name()), wait)
 		}
 		if f := n.findingSeenBy(dependent); f.present() && (n != cause || len(cause.present()) > 1) {
