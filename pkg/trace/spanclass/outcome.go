@@ -46,6 +46,20 @@ func (a *attributes) expectsHTTPStatus() bool {
 	return a.httpMethod != nil && (a.url != nil || a.address != nil) && !a.rpc && a.dbSystem == nil && a.broker == nil
 }
 
+// panicked reports whether an HTTP handler ended with an exception before it responded. otelhttp 0.72
+// sets neither a status nor a status code then (findings/otelhttp-recovered-panic.sh).
+func (a *attributes) panicked(t *otlp.Traces, s *otlp.Span) bool {
+	if a.httpMethod == nil || a.httpStatus != 0 || s.Status == otlp.StatusOK {
+		return false
+	}
+	for event := range t.Events(s) {
+		if _, ok := t.EventOrLinkAttr(event, "exception.type"); ok {
+			return true
+		}
+	}
+	return false
+}
+
 // isCanceled reports whether the span ended because its result was no longer needed.
 func (a *attributes) isCanceled(t *otlp.Traces, s *otlp.Span, outcome Outcome) bool {
 	switch {

@@ -106,6 +106,8 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Outcome = a.outcome(t, s, c.Outcome)
 	} else if s.Kind == otlp.KindServer && a.outcome(t, s, c.Outcome) == CallerError {
 		c.Outcome = CallerError
+	} else if s.Kind == otlp.KindServer && a.panicked(t, s) {
+		c.Outcome = Error
 	}
 	duration := s.End - min(s.Start, s.End)
 	c.Purpose = a.purpose(&c, name, duration)

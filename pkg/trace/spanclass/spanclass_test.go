@@ -14,7 +14,8 @@ import (
 )
 
 // scan returns a request with one span. attrs has the form "key=text key=1 key='1'". A tilde
-// stands for a space. The keys "message" and "ms" set the status message and the duration.
+// stands for a space. The keys "message" and "ms" set the status message and the duration, and
+// "exception" adds such an event.
 func scan(t testing.TB, name string, kind, status uint8, attrs string) (*otlp.Traces, *otlp.Span) {
 	s := &tracev1.Span{Name: name, Kind: tracev1.Span_SpanKind(kind), Status: &tracev1.Status{Code: tracev1.Status_StatusCode(status)}}
 	for attr := range strings.FieldsSeq(attrs) {
@@ -23,6 +24,8 @@ func scan(t testing.TB, name string, kind, status uint8, attrs string) (*otlp.Tr
 		switch key {
 		case "message":
 			s.Status.Message = text
+		case "exception":
+			s.Events = []*tracev1.Span_Event{{Name: key, Attributes: []*commonv1.KeyValue{{Key: "exception.type", Value: &commonv1.AnyValue{}}}}}
 		case "ms":
 			s.EndTimeUnixNano = uint64(parseNumber([]byte(text))) * 1e6
 		}
@@ -66,6 +69,16 @@ func TestRole(t *testing.T) {
 		{"commit", otlp.KindClient, kafka + "messaging.operation.type=settle", Internal},
 	} {
 		require.Equal(t, c.want, Classify(scan(t, c.name, c.kind, 0, c.attrs)).Role, "%+v", c)
+	}
+}
+
+func TestHandlerThatPanicsFails(t *testing.T) {
+	for attrs, want := range map[string]Outcome{
+		"http.request.method=GET exception":                               Error,
+		"http.request.method=GET exception http.response.status_code=200": OK,
+		"http.request.method=GET":                                         OK,
+	} {
+		require.Equal(t, want, Classify(scan(t, "GET", otlp.KindServer, 0, attrs)).Outcome, attrs)
 	}
 }
 

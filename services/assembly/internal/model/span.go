@@ -29,8 +29,8 @@ type Traits struct {
 	// Endpoint is the target of a call to an address or peer.service, and otherwise zero. It aliases the
 	// request.
 	Endpoint spanclass.Peer
-	// Connect is spanclass.IsConnect. Failed reports an error other than a response such as 404, or a
-	// call without a response.
+	// Connect is spanclass.IsConnect. Failed reports an error other than a response such as 404, a
+	// call without a response, or a handler that panicked.
 	Connect, Failed bool
 }
 
@@ -41,8 +41,10 @@ func NewTraits(view *otlp.Traces, s *otlp.Span, class *spanclass.Class) Traits {
 	if class != nil && class.Role == spanclass.Call && class.Peer.Kind == spanclass.Endpoint {
 		t.Endpoint = class.Peer
 	}
+	failedCall := s.Kind == otlp.KindClient && t.Failed
+	unanswered := (s.Kind == otlp.KindClient || s.Kind == otlp.KindServer && !t.Failed) && spanclass.MayLackResponse(&s.Keys)
 	switch {
-	case s.Kind != otlp.KindClient || !t.Failed && !spanclass.MayLackResponse(&s.Keys):
+	case !failedCall && !unanswered:
 	case class != nil:
 		t.Failed = class.Failed()
 	default:
