@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -101,6 +103,9 @@ func (f *finder) followsMix(p *series.Prepared, q quantity, during evidence.Rang
 	if p.Class != semantics.Latency || p.Operation != "" {
 		return false
 	}
+	if p.Source == evidence.Spans && (p.Kind == symptom.SelfTime || p.Kind == symptom.CallLatency || p.Kind == symptom.Latency && p.Instance != "") {
+		return f.latencyFollowsMix(cmp.Or(p.Peer, p.Entity), q, during)
+	}
 	var covered, expected, actual float64
 	for i := range f.prepared {
 		o := &f.prepared[i]
@@ -115,6 +120,21 @@ func (f *finder) followsMix(p *series.Prepared, q quantity, during evidence.Rang
 	}
 	_, requests := q.mean(p, during)
 	return covered >= minCoverage*requests && actual < minLoadGrowth*expected
+}
+
+// latencyFollowsMix reports whether the latency of an entity rose, and only because of its mix of
+// operations. That also explains its self time, its instances and the calls to it, whose series have
+// no operations.
+func (f *finder) latencyFollowsMix(entity string, q quantity, during evidence.Range) bool {
+	for i := range f.prepared {
+		p := &f.prepared[i]
+		if p.Entity == entity && p.Source == evidence.Spans && p.Kind == symptom.Latency && p.Operation == "" && p.Instance == "" {
+			usual, _ := q.mean(p, evidence.Range{End: during.Start})
+			mean, _ := q.mean(p, during)
+			return mean >= minLoadGrowth*usual && f.followsMix(p, q, during)
+		}
+	}
+	return false
 }
 
 // mean returns the mean of q in p during r, and the number of its requests. Both are 0 without counts.
