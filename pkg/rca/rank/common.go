@@ -35,8 +35,11 @@ func (a *analysis) addResolver() {
 	destinations := slices.DeleteFunc(slices.Clone(a.nodes), func(n *node) bool {
 		return !hasLookupErrors(n) || n.has(symptom.Silence) || n.badState() != nil || slices.ContainsFunc(n.callees, hasLookupErrors)
 	})
-	// Several callers may report the same name.
-	if !slices.ContainsFunc(destinations, func(n *node) bool { return n.find(dnsErrors).ErrorText != destinations[0].find(dnsErrors).ErrorText }) {
+	// Entities whose own requests fail may be callers that report the same name.
+	isOtherName := func(n *node) bool {
+		return n != destinations[0] && (!n.has(symptom.Errors) || n.find(dnsErrors).ErrorText != destinations[0].find(dnsErrors).ErrorText)
+	}
+	if !slices.ContainsFunc(destinations, isOtherName) {
 		return
 	}
 	name := "DNS resolver"
@@ -150,7 +153,9 @@ func (a *analysis) findFaultyHosts() {
 		healthyElsewhere := slices.ContainsFunc(services, func(n *node) bool {
 			return n.has(someInstances) && slices.ContainsFunc(n.Instances, func(i evidence.Instance) bool { return i.Host != host })
 		})
-		onlyAffectedHost := len(services) > minCoincidence && len(affected) == 1 && len(residents) > 1
+		// The services of a host share its network, which their callers measure.
+		sharedPath := !slices.ContainsFunc(services, func(n *node) bool { return !n.has(symptom.Transit) || n.has(symptom.SelfTime) })
+		onlyAffectedHost := (len(services) > minCoincidence || sharedPath) && len(affected) == 1 && len(residents) > 1
 		// A service that uses more resources itself may be the reason why the host has none left.
 		machine := a.byID[host]
 		busy := machine != nil && machine.has(resourceKinds...)

@@ -45,7 +45,8 @@ var waitingKinds = []symptom.Kind{
 // show the symptoms on the other side. Of several dependencies, the one that is called first decides.
 func (a *analysis) attribute(n *node) {
 	changed := a.changedAtOnset(n)
-	if !changed && !n.has(waitingKinds...) && !n.has(symptom.PoolWait) {
+	hasFailingCallee := slices.ContainsFunc(n.callees, func(callee *node) bool { return callee.has(symptom.ErrorOrigin) })
+	if !changed && !hasFailingCallee && !n.has(waitingKinds...) && !n.has(symptom.PoolWait) {
 		return
 	}
 	var all []*calls
@@ -58,8 +59,8 @@ func (a *analysis) attribute(n *node) {
 		switch holds := c.blockingHolds(); {
 		case changed && !isTraced && c.before.called == 0 && callee.has(symptom.ErrorOrigin):
 			a.blameNewAddress(n, callee)
-		case changed && n.sees(callee, symptom.Unanswered).present() && callee.answersCallersOtherThan(n) && !a.changedAtOnset(callee):
-			a.blameUnreachable(n, callee)
+		case !isTraced && c.before.called == 0 && c.before.all > 0 && callee.has(symptom.ErrorOrigin):
+			callee.doubt = "Check why " + n.name() + " calls {entity}. No sampled trace shows such a call before the fault."
 		case !isTraced && len(holds) >= minLongHolds:
 			o := derived(callee, heldConnections, "In %d sampled traces, %s obtained a connection and then waited unusually long for %s.",
 				len(holds), n.name(), callee.name())
@@ -98,21 +99,6 @@ func (a *analysis) blameNewAddress(n, callee *node) {
 	for _, previous := range n.callees {
 		previous.dismiss(symptom.Silence)
 	}
-}
-
-// blameUnreachable blames n for calls that stopped reaching a running callee when n was changed.
-func (a *analysis) blameUnreachable(n, callee *node) {
-	a.moveFindings(callee, n, symptom.ErrorOrigin)
-	a.addFinding(n, derived(n, newConfig, "Calls from %s to %s have been unanswered since %[1]s was restarted or changed, while %[2]s answers its other callers.",
-		n.name(), callee.name()))
-	callee.dismiss(symptom.Unanswered, symptom.CallErrors)
-	n.doubt = "Check the address, credentials and network policy with which {entity} calls " + callee.name() + "."
-}
-
-// answersCallersOtherThan reports whether n has other callers, and the calls of none of them fail.
-func (n *node) answersCallersOtherThan(excluded *node) bool {
-	isAnswered := func(caller *node) bool { return caller != excluded && caller.sees(n, symptom.CallErrors) != nil }
-	return slices.ContainsFunc(n.callers, isAnswered) && !n.affectsCallerOtherThan(excluded) && !n.has(symptom.Silence)
 }
 
 // blameRejections moves errors to the callee. Responses such as HTTP 403 are not failures, so the

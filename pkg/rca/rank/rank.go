@@ -108,6 +108,7 @@ func (a *analysis) attributeSymptoms() {
 	a.assessChanges()
 	for _, n := range a.nodes {
 		a.followConnectionError(n)
+		a.compareCallers(n)
 	}
 }
 

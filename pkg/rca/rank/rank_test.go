@@ -282,18 +282,6 @@ func TestNewAddressAfterRestartIsBadConfiguration(t *testing.T) {
 	require.Equal(t, "db/unavailable_dependency", label(s.rank()))
 }
 
-func TestRestartedCallerThatAloneGetsNoAnswerIsBadConfiguration(t *testing.T) {
-	unanswered := func() *scenario {
-		return shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay").
-			with(symptom.ErrorOrigin, "pay").change(evidence.Restart, "api", time.Second, 0)
-	}
-	d := unanswered().add(symptom.CallErrors, "web>pay", symptom.Observation{}).rank()
-	require.Equal(t, "api/bad_config", label(d))
-	require.Equal(t, Likely, d.Verdict)
-	require.Empty(t, d.Concurrent)
-	require.Equal(t, "pay/down", label(unanswered().with(symptom.CallErrors, "web>pay").rank()))
-}
-
 func TestExtremeValues(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	values := []float64{0, -1, 0.5, 1, 100, 1e-17, 1e-300, math.MaxFloat64, math.Inf(-1), math.NaN()}
