@@ -2,12 +2,18 @@ package rank
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
+
+// invalidRequest matches the responses with which a working database refuses credentials or a
+// statement: SQLSTATE classes 28 and 42, and their equivalents in MySQL and Redis.
+var invalidRequest = regexp.MustCompile(`(?i)authentication failed|access denied for|permission denied for|NOAUTH|WRONGPASS|WRONGTYPE|` +
+	`syntax error|SQL syntax|(column|relation|function|table) \S+ does(n't| not) exist|unknown (column|command)|wrong number of arguments`)
 
 // compareCallers examines a callee whose symptoms only one caller measures. A fault of the callee
 // would affect its other callers, and all instances of that one. If they are unaffected, the requests
@@ -18,17 +24,34 @@ func (a *analysis) compareCallers(callee *node) {
 		return
 	}
 	caller := affected[0]
-	seen := caller.sees(callee, calleeKinds...)
-	hasControl := slices.ContainsFunc(callee.callers, func(n *node) bool { return n != caller && n.sees(callee, family(seen.Kind)...) != nil })
+	hasControl := slices.ContainsFunc(callee.callers, func(n *node) bool { return a.isSpared(n, caller, callee) })
+	origin := callee.find(symptom.ErrorOrigin)
+	isInvalid := origin.present() && invalidRequest.MatchString(origin.ErrorText)
 	changed := caller.has(newVersion) || a.changedAtOnset(caller)
+	// A recognized error, such as a full disk, may affect only the one caller that writes.
+	isExplained := slices.ContainsFunc(callee.present(), func(f *finding) bool { return f.definition.Text != nil })
 	switch {
-	case len(caller.instances()) > 0, caller.hasWorseVersion(), hasControl && (changed || callee.has(symptom.Unanswered)):
+	case isInvalid, len(caller.instances()) > 0, caller.hasWorseVersion(), hasControl && (changed && !isExplained || callee.has(symptom.Unanswered)):
 		a.blameCaller(caller, callee)
 	case hasControl:
 		callee.doubt = "Only the calls from " + caller.name() + " are affected. Check its credentials, queries and address for {entity}, and the data that only it uses."
 	case changed:
 		callee.doubt = "The only caller, " + caller.name() + ", was changed when the fault began. Check whether its requests to {entity} have changed."
 	}
+}
+
+// isSpared reports whether enough calls from n to callee show that they lack the symptom that those
+// of another caller have. A caller with few calls shows no symptom even if all of them fail.
+func (a *analysis) isSpared(n, affected, callee *node) bool {
+	kind := symptom.CallLatency
+	if affected.sees(callee, symptom.CallErrors).present() {
+		kind = symptom.CallErrors
+	}
+	own, other := n.sees(callee, kind), affected.sees(callee, kind)
+	if own == nil || other == nil || own.Series != nil && eventsIn(own.Series, a.window.Fault) < minMissingCalls {
+		return false
+	}
+	return own.During-own.Before < minRemainingShare*(other.During-other.Before)
 }
 
 // reportsFault reports whether n has a symptom that does not depend on the calls of one caller.

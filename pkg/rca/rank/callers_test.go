@@ -17,6 +17,8 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 			add(symptom.ErrorOrigin, callee, symptom.Observation{Strength: 1, Score: 1})
 	}
 	var normal symptom.Observation
+	invalid := shop().failingAPI().with(symptom.CallErrors, "api>db").
+		add(symptom.ErrorOrigin, "db", symptom.Observation{Strength: 1, Score: 1, ErrorText: `column "discount" does not exist`})
 	for name, test := range map[string]struct {
 		*scenario
 		want      string
@@ -25,6 +27,7 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 		"all callers":          {failing("db").with(symptom.CallErrors, "pay>db"), "db/unavailable_dependency", true},
 		"the only caller":      {failing("db"), "db/unavailable_dependency", true},
 		"one of two callers":   {failing("db").add(symptom.CallErrors, "pay>db", normal), "db/unavailable_dependency", false},
+		"an invalid statement": {invalid, "api/errors", false},
 		"one instance":         {failing("db", "api-0"), "api/bad_instance", false},
 		"one deployed caller":  {failing("db").add(symptom.CallErrors, "pay>db", normal).change(evidence.Deploy, "api", time.Second, 2), "api/bad_deploy", false},
 		"one restarted caller": {failing("pay").add(symptom.CallErrors, "web>pay", normal).change(evidence.Restart, "api", time.Second, 0), "api/bad_config", false},
@@ -36,6 +39,9 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 			require.Empty(t, d.Concurrent)
 		})
 	}
+	fewCalls := symptom.Observation{Strength: 0.1, During: 1}
+	d := failing("db").add(symptom.CallErrors, "pay>db", fewCalls).change(evidence.Restart, "api", time.Second, 0).rank()
+	require.Contains(t, d.Symptoms, "db", "the few calls of the other caller fail too")
 }
 
 func TestDelaysOnTheWayToOneHostAreOneFault(t *testing.T) {

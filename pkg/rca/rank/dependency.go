@@ -56,10 +56,11 @@ func (a *analysis) attribute(n *node) {
 	slices.SortStableFunc(all, func(x, y *calls) int { return cmp.Compare(x.offset, y.offset) })
 	for _, c := range all {
 		callee, isTraced := c.callee, c.callee.Kind == evidence.Service
+		isNewAndFailing := !isTraced && c.before.all > 0 && c.before.called == 0 && callee.has(symptom.ErrorOrigin)
 		switch holds := c.blockingHolds(); {
-		case changed && !isTraced && c.before.called == 0 && callee.has(symptom.ErrorOrigin):
+		case isNewAndFailing && changed:
 			a.blameNewAddress(n, callee)
-		case !isTraced && c.before.called == 0 && c.before.all > 0 && callee.has(symptom.ErrorOrigin):
+		case isNewAndFailing:
 			callee.doubt = "Check why " + n.name() + " calls {entity}. No sampled trace shows such a call before the fault."
 		case !isTraced && len(holds) >= minLongHolds:
 			o := derived(callee, heldConnections, "In %d sampled traces, %s obtained a connection and then waited unusually long for %s.",
