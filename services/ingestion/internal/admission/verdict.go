@@ -22,7 +22,7 @@ const (
 
 var reasonNames = [...]string{
 	"admitted", "malformed", "rate", "overload",
-	"too_large", "unsupported", "full", "draining", "not_stored", "deadline", "canceled", "internal",
+	"too_large", "unsupported", "full", "disk_full", "draining", "not_stored", "deadline", "canceled", "internal",
 	"trace_id", "span_id", "parent_id", "utf8", "depth", "count", "buckets", "value", "future_timestamp", "negative_delta",
 }
 
