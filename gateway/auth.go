@@ -229,12 +229,11 @@ func (a authorizer) identifier(r *http.Request) identifyFunc {
 		case session == "" || auth.BearerToken(authorization) != "":
 			return a.control.AuthorizeRequest(ctx, authorization, requested, auth.Read)
 		}
-		// The tenant that a tab has selected is ignored, because the web UI cannot see the cookie.
 		caller, err := a.control.AuthenticateSession(ctx, session)
 		if err != nil {
 			return auth.Caller{}, err
 		}
-		return caller, a.control.Authorize(ctx, caller, auth.Read)
+		return a.control.AuthorizeTenant(ctx, caller, requested, auth.Read)
 	}
 }
 

@@ -101,6 +101,12 @@ export const withSession: Interceptor = (next) => async (request) => {
     return response;
   } catch (caught) {
     const error = ConnectError.from(caught);
+    // A link has selected a tenant other than that of the session, which takes precedence.
+    if (request.header.has("X-Scope-OrgID") && error.rawMessage.endsWith("the request names another")) {
+      sessionStorage.removeItem(tenantKey);
+      request.header.delete("X-Scope-OrgID");
+      if (!request.stream) return withSession(next)(request);
+    }
     if (error.code === Code.Unauthenticated || (error.code === Code.PermissionDenied && isGetCaller)) {
       otherTabs(); // listen for a sign-in in another tab
       authError.set(error.rawMessage);

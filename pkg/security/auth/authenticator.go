@@ -157,6 +157,11 @@ func (a *Authenticator) AuthorizeRequest(ctx context.Context, authorization, req
 	if err != nil {
 		return Caller{}, err
 	}
+	return a.AuthorizeTenant(ctx, caller, requestedTenant, required)
+}
+
+// AuthorizeTenant is like AuthorizeRequest for a caller that has been authenticated.
+func (a *Authenticator) AuthorizeTenant(ctx context.Context, caller Caller, requestedTenant string, required Role) (Caller, error) {
 	if err := a.Authorize(ctx, caller, required); err != nil {
 		return Caller{}, err
 	}
