@@ -1,5 +1,5 @@
 # Triflow pods can reach each other on any port. Other clients can reach only OTLP, the SDK sampling
-# endpoints, the gateway and the admin ports, not Raft or the internal gRPC APIs.
+# endpoints, OpAMP, the gateway and the admin ports, not Raft or the internal gRPC APIs.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -17,5 +17,6 @@ spec:
         - {port: otlp-http}
         - {port: remote-grpc}
         - {port: remote-http}
+        - {port: opamp}
         - {port: http}
         - {port: admin}
