@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
+	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -20,6 +21,10 @@ const (
 	normalShare, noiseShare, abnormalShare = 1.0 / 3, 0.5, 0.1
 	// improvedShare is the largest share of its deviation that an improved signal retains.
 	improvedShare = 0.5
+	// worsenedFactor multiplies the deviation of a worsened signal, or divides its successes.
+	worsenedFactor = 2
+	// pausePoints exceeds the two adjacent points that a brief pause affects.
+	pausePoints = 3
 	// regressionFactor widens the tolerance of a signal that was not part of the incident.
 	regressionFactor = 4
 	// spikeInterval is the number of points of which one may be a spike.
@@ -110,6 +115,7 @@ func (c *checker) judge(s Subject, r reference) Signal {
 		before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
 		signal.State = NotRecovered
 		signal.Improved = len(before) > 0 && period.mean()-r.baseline <= improvedShare*(before.mean()-r.baseline)
+		signal.Worsened = r.hasWorsened(before, recent, c.after.Start)
 	case !c.hasTraffic(s.Entity, r.Source, covered):
 		signal.State = NoData
 	case covered.Duration() < c.StableFor && r.Source == evidence.Spans, !r.isNormal(period):
@@ -144,7 +150,6 @@ func (r reference) strayError(ps points) float64 {
 
 // isAbnormal reports whether the fault lasts until the end of a period.
 func (r reference) isAbnormal(ps points) bool {
-	const pausePoints = 3 // a brief pause affects two adjacent points
 	n := pausePoints
 	if r.step >= time.Minute/2 {
 		n = 1
@@ -155,6 +160,27 @@ func (r reference) isAbnormal(ps points) bool {
 	exceeds := func(ps points) bool { return len(ps) > 0 && ps.mean() > r.abnormal+r.strayError(ps) }
 	last, half := ps[len(ps)-n:], len(ps)/2
 	return last.above(r.abnormal) == n && exceeds(last) || r.intermittent && exceeds(ps[:half]) && exceeds(ps[half:])
+}
+
+// hasWorsened reports whether the latest points exceed the worst period before a change.
+// Signals other than errors are also high while restarted processes warm up.
+func (r reference) hasWorsened(before, after points, change evidence.Time) bool {
+	if len(before) == 0 || len(after) < pausePoints {
+		return false
+	}
+	last := after[len(after)-pausePoints:]
+	if r.counted && last.weight() < minRequests || r.Class != semantics.Errors && last[0].time.Sub(change) <= series.WarmUp {
+		return false
+	}
+	worst := r.abnormal
+	for end := min(len(before), pausePoints); end <= len(before); end++ {
+		worst = max(worst, before[max(0, end-pausePoints):end].mean())
+	}
+	limit := r.baseline + worsenedFactor*(worst-r.baseline)
+	if r.Ratio {
+		limit = min(limit, 1-(1-worst)/worsenedFactor)
+	}
+	return last.above(limit+r.strayError(last)) == len(last)
 }
 
 // isNormal reports whether a period is normal, apart from spikes that cannot be the fault.

@@ -64,6 +64,8 @@ type Signal struct {
 	Baseline, During, Current float64
 	// Improved is true if the signal has lost at least half of the deviation that it had before Since.
 	Improved bool
+	// Worsened is true if the signal is clearly worse than it was at any time before Since.
+	Worsened bool
 }
 
 // Result is the outcome of Check.
@@ -81,6 +83,11 @@ func (r Result) Improved() bool {
 	return r.State == NotRecovered && !slices.ContainsFunc(r.Signals, func(s Signal) bool {
 		return s.State == NotRecovered && !s.Improved && (isFailure(s.Kind) || !fewerFailures)
 	})
+}
+
+// Worsened reports whether a signal has worsened, and fewer failures do not make up for it.
+func (r Result) Worsened() bool {
+	return !r.Improved() && slices.ContainsFunc(r.Signals, func(s Signal) bool { return s.Worsened })
 }
 
 func isFailure(k symptom.Kind) bool {

@@ -110,6 +110,33 @@ func traced(c curve) Input {
 	return in
 }
 
+func TestWorsened(t *testing.T) {
+	for want, cases := range map[bool]map[string]Input{
+		true: {
+			"more errors":             failing(levels(0, 0.27, 1)),
+			"no successes remain":     failing(levels(0, 0.7, 1)),
+			"slower":                  slow(levels(0.02, 0.3, 2)),
+			"errors, still slow":      slow(levels(0.02, 0.3, 0.3), spans(evidence.Errors, levels(0, 0, 0.9))),
+			"errors, fast again":      slow(levels(0.02, 0.3, 0.02), spans(evidence.Errors, levels(0, 0, 0.9))),
+			"errors in the last 15 s": failing(levels(0, 0.27, 0.27).with(1, end-15, end)),
+		},
+		false: {
+			"unchanged":           failing(levels(0, 0.27, 0.3)),
+			"outage continues":    failing(levels(0, 1, 1)),
+			"as an earlier burst": failing(levels(0, 0.1, 0.8).with(0.8, onset+60, onset+80)),
+			"brief pause":         failing(levels(0, 0.27, 0.27).with(1, end-10, end)),
+			"slow without errors": failing(levels(0, 0.9, 0), spans(evidence.Latency, levels(0.02, 0.02, 3))),
+		},
+	} {
+		for name, in := range cases {
+			require.Equal(t, want, Check(in).Worsened(), name)
+		}
+	}
+	warmUp := slow(levels(0.02, 0.3, 0.3).with(2, end-45, end))
+	warmUp.Since = at(end - 45)
+	require.False(t, Check(warmUp).Worsened())
+}
+
 func TestCheck(t *testing.T) {
 	fixed, unfixed, steady := levels(0.02, 0.6, 0.02), levels(0.02, 0.6, 0.6), levels(4, 4, 4)
 	early, idle, untreated := slow(fixed), slow(unfixed), slow(unfixed)

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -174,7 +175,7 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
 	active := func(e store.Entry) bool { return isOpen(e) || e.Live && srv.Now().Sub(e.Updated) < recentlyResolved }
 	tenants := slices.DeleteFunc(srv.Store.Tenants(), func(name string) bool { return !slices.ContainsFunc(srv.Store.View(name).Entries, active) })
-	return &diagnosisv1.ListTenantsResponse{Tenants: tenants}, nil
+	return &diagnosisv1.ListTenantsResponse{Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay())}, nil
 }
 
 func isOpen(e store.Entry) bool { return e.Ongoing && e.Dismissed == 0 }

@@ -5,6 +5,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,7 @@ type Deps struct {
 // for concurrent use.
 type Monitor struct {
 	deps                  Deps
+	started               time.Time
 	transitions, failures metric.Int64Counter
 	duration              metric.Float64Histogram
 
@@ -99,7 +101,7 @@ func (s *tenantState) following(t evidence.Time, now time.Time) (evidence.Range,
 func New(deps Deps) (*Monitor, error) {
 	inst := instrument.NewSet(deps.Meter, "triflow.diagnosis.")
 	m := &Monitor{
-		deps: deps, schedule: schedule.New(collect.SettleTime), tenants: map[string]*tenantState{},
+		deps: deps, started: deps.Now(), schedule: schedule.New(collect.SettleTime), tenants: map[string]*tenantState{},
 		transitions: inst.Counter("incidents", "{incident}", "Incidents opened or resolved."),
 		failures:    inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents."),
 		duration:    inst.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
@@ -276,6 +278,13 @@ func (m *Monitor) AnalyzedTime(tenant string) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.schedule.AnalyzedTime(tenant, m.polled)
+}
+
+// Delay returns how long the oldest analysis has been due, or for how long polls have failed.
+func (m *Monitor) Delay() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return max(m.schedule.Delay(m.deps.Now()), m.deps.Now().Sub(cmp.Or(m.polled, m.started)))
 }
 
 // IdleTime returns how long polls have found no new telemetry of a tenant, up to a day.

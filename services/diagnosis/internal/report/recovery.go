@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/recovery"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -22,7 +23,9 @@ const maxRecoverySignals = 8
 
 // Recovery converts the result of a recovery check.
 func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
-	out := &diagnosisv1.CheckRecoveryResponse{Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + ".", Improved: r.Improved()}
+	out := &diagnosisv1.CheckRecoveryResponse{
+		Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + ".", Improved: r.Improved(), Worsened: r.Worsened(),
+	}
 	for _, s := range r.Signals[:min(len(r.Signals), maxRecoverySignals)] {
 		signal := &diagnosisv1.RecoverySignal{
 			Title: text(chartTitle(s.Series)), Unit: chartUnit(s.Series), Baseline: s.Baseline, During: s.During, Recovery: recoveries[s.State].value,
@@ -34,6 +37,9 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 	}
 	if len(r.Signals) == 0 {
 		out.Reason = "No signal of the incident can be compared with a baseline."
+	} else if out.GetWorsened() {
+		s := r.Signals[slices.IndexFunc(r.Signals, func(s recovery.Signal) bool { return s.Worsened })]
+		out.Reason = fmt.Sprintf("A signal is worse than before the change (%s).", text(chartTitle(s.Series)))
 	} else if r.State != recovery.Recovered {
 		out.Reason = fmt.Sprintf("%s (%s).", recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
 	}

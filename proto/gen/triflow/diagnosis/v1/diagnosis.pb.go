@@ -2762,7 +2762,9 @@ type CheckRecoveryResponse struct {
 	Signals  []*RecoverySignal      `protobuf:"bytes,3,rep,name=signals,proto3" json:"signals,omitempty"`
 	// Set with NOT_RECOVERED if every abnormal signal has lost at least half of the deviation that it
 	// had before start_time, or if the incident's errors have and only latency remains abnormal.
-	Improved      bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
+	Improved bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
+	// Set with NOT_RECOVERED if a signal is clearly worse than it was at any time before start_time.
+	Worsened      bool `protobuf:"varint,5,opt,name=worsened,proto3" json:"worsened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2821,6 +2823,13 @@ func (x *CheckRecoveryResponse) GetSignals() []*RecoverySignal {
 func (x *CheckRecoveryResponse) GetImproved() bool {
 	if x != nil {
 		return x.Improved
+	}
+	return false
+}
+
+func (x *CheckRecoveryResponse) GetWorsened() bool {
+	if x != nil {
+		return x.Worsened
 	}
 	return false
 }
@@ -3738,8 +3747,10 @@ func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
 
 // ListTenantsResponse lists tenants in sorted order.
 type ListTenantsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenants       []string               `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenants []string               `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// How far the analysis is behind its schedule, in the tenant with the longest delay.
+	AnalysisDelay *durationpb.Duration `protobuf:"bytes,2,opt,name=analysis_delay,json=analysisDelay,proto3" json:"analysis_delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3777,6 +3788,13 @@ func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
 func (x *ListTenantsResponse) GetTenants() []string {
 	if x != nil {
 		return x.Tenants
+	}
+	return nil
+}
+
+func (x *ListTenantsResponse) GetAnalysisDelay() *durationpb.Duration {
+	if x != nil {
+		return x.AnalysisDelay
 	}
 	return nil
 }
@@ -4202,12 +4220,13 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x128\n" +
 	"\n" +
-	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xc7\x01\n" +
+	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xe3\x01\n" +
 	"\x15CheckRecoveryResponse\x12:\n" +
 	"\brecovery\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecovery\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12>\n" +
 	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
-	"\bimproved\x18\x04 \x01(\bR\bimproved\"s\n" +
+	"\bimproved\x18\x04 \x01(\bR\bimproved\x12\x1a\n" +
+	"\bworsened\x18\x05 \x01(\bR\bworsened\"s\n" +
 	"\x13ReportActionRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12%\n" +
@@ -4281,9 +4300,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x18ListServiceStatesRequest\"W\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
 	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
-	"\x12ListTenantsRequest\"/\n" +
+	"\x12ListTenantsRequest\"q\n" +
 	"\x13ListTenantsResponse\x12\x18\n" +
-	"\atenants\x18\x01 \x03(\tR\atenants\"c\n" +
+	"\atenants\x18\x01 \x03(\tR\atenants\x12@\n" +
+	"\x0eanalysis_delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\ranalysisDelay\"c\n" +
 	"\x19ListMetricMeaningsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x1a\n" +
@@ -4535,40 +4555,41 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	7,  // 61: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
 	47, // 62: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
 	46, // 63: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	54, // 64: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	22, // 65: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	24, // 66: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	26, // 67: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	28, // 68: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	30, // 69: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	32, // 70: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	35, // 71: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	37, // 72: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	39, // 73: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	42, // 74: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	44, // 75: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	48, // 76: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	52, // 77: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	50, // 78: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	23, // 79: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	25, // 80: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	27, // 81: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	29, // 82: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	31, // 83: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	33, // 84: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	36, // 85: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	38, // 86: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	40, // 87: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	43, // 88: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	45, // 89: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	49, // 90: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	53, // 91: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	51, // 92: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	79, // [79:93] is the sub-list for method output_type
-	65, // [65:79] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	57, // 64: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	54, // 65: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	22, // 66: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	24, // 67: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	26, // 68: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	28, // 69: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	30, // 70: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	32, // 71: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	35, // 72: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	37, // 73: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	39, // 74: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	42, // 75: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	44, // 76: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	48, // 77: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	52, // 78: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	50, // 79: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	23, // 80: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	25, // 81: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	27, // 82: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	29, // 83: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	31, // 84: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	33, // 85: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	36, // 86: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	38, // 87: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	40, // 88: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	43, // 89: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	45, // 90: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	49, // 91: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	53, // 92: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	51, // 93: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	80, // [80:94] is the sub-list for method output_type
+	66, // [66:80] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }

@@ -702,7 +702,9 @@ type Verification struct {
 	// Set when the last step has been applied.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// The signals, with their latest values.
-	Signals       []*v1.RecoverySignal `protobuf:"bytes,5,rep,name=signals,proto3" json:"signals,omitempty"`
+	Signals []*v1.RecoverySignal `protobuf:"bytes,5,rep,name=signals,proto3" json:"signals,omitempty"`
+	// Whether the latest check found the incident clearly worse than before the first step.
+	Worsened      bool `protobuf:"varint,6,opt,name=worsened,proto3" json:"worsened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -770,6 +772,13 @@ func (x *Verification) GetSignals() []*v1.RecoverySignal {
 		return x.Signals
 	}
 	return nil
+}
+
+func (x *Verification) GetWorsened() bool {
+	if x != nil {
+		return x.Worsened
+	}
+	return false
 }
 
 // GuardResult is the result of a safety check.
@@ -2304,7 +2313,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\bsnapshot\x18\x0e \x01(\fR\bsnapshot\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x02\n" +
 	"\fVerification\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x128\n" +
 	"\n" +
@@ -2312,7 +2321,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x129\n" +
 	"\n" +
 	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12>\n" +
-	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"Q\n" +
+	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
+	"\bworsened\x18\x06 \x01(\bR\bworsened\"Q\n" +
 	"\vGuardResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
