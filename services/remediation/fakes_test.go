@@ -29,6 +29,7 @@ type world struct {
 	cure            remediationv1.ActionKind
 	recovered       bool
 	improved        bool
+	worsened        bool
 	replicas        int32
 	updated         int // replicas of an unfinished rollout
 	generation      byte
@@ -72,6 +73,7 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 		out.Incident = incident
 	case *diagnosisv1.CheckRecoveryResponse:
 		out.Recovery, out.Signals = diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, []*diagnosisv1.RecoverySignal{{Title: "latency"}}
+		out.Worsened = f.worsened && len(f.applied) > len(f.undone)
 		if out.Improved = f.improved; f.recovered {
 			out.Recovery = diagnosisv1.Recovery_RECOVERY_RECOVERED
 		}

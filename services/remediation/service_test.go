@@ -226,6 +226,21 @@ func TestSlowRolloutIsUndoneOnlyIfStuck(t *testing.T) {
 	})
 }
 
+func TestWorseningIsUndoneBeforeTheTimeout(t *testing.T) {
+	// The progress of the rollout keeps moving the timeout. Without ready replicas, it causes the outage.
+	for replicas, want := range map[int32][]string{0: {"first not_recovered", "second planned"}, 1: {"first verifying"}} {
+		withService(t, "approval", func(t *testing.T, f *fixture) {
+			f.do(func() { f.cure, f.rollingOut = rollback, true })
+			f.do(func() { f.worsened, f.replicas = true, replicas })
+			require.NoError(t, f.approve(f.expect(time.Second, "first planned")))
+			f.expect(25*time.Second, "first verifying")
+			f.do(func() { f.updated++ })
+			f.expect(10*time.Second, want...)
+			require.Len(t, f.undone, len(want)-1)
+		})
+	}
+}
+
 func TestImprovementIsNotUndone(t *testing.T) {
 	withService(t, "automatic", func(t *testing.T, f *fixture) {
 		f.do(func() { f.cure, f.improved = rollback, true })

@@ -24,6 +24,10 @@ import (
 // improvedSuffix explains why a change remains although the incident has not recovered.
 const improvedSuffix = "; the incident has improved, so nothing was undone"
 
+// settleTime is how long after a change the signals may still show the previous state: a few points,
+// and the time to store them.
+const settleTime = 30 * time.Second
+
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
 	_ = e.acquire(ctx) // verification changes nothing, so it continues without the leases
@@ -34,6 +38,13 @@ func (e *execution) verify(ctx context.Context) error {
 	v := e.plan.GetVerification()
 	overdue := e.Now().Sub(e.timeoutStart(progress)) - v.GetTimeout().AsDuration()
 	out, err := e.checkRecovery(ctx, v.GetStartTime())
+	if err == nil {
+		err = e.setWorsened(out.GetWorsened() && e.hasSettled(progress), out.GetReason())
+	}
+	// If the signals have become unavailable, the latest result applies.
+	if stored := e.Store.Get(e.plan.GetTenant(), e.plan.GetId()); stored.GetVerification().GetWorsened() && e.isUndoable() {
+		return e.revert(ctx, stored.GetReason())
+	}
 	if err != nil {
 		if status.Code(err) != codes.NotFound && (overdue < 0 || e.mayRetry()) {
 			return err
@@ -50,16 +61,52 @@ func (e *execution) verify(ctx context.Context) error {
 	case out.GetImproved() && overdue >= 0:
 		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
-		if kept, err := e.keepChange(ctx, reason); kept || err != nil {
-			return err
-		}
-		return e.conclude(ctx, plan.Undoing, reason)
+		return e.revert(ctx, reason)
 	case overdue < v.GetStableFor().AsDuration(): // the signals may have just become normal
 		return errWaiting
 	case progress != nil && !errors.Is(progress, errWaiting) && e.mayRetry():
 		return progress
 	}
 	return e.setState(plan.Inconclusive, reason)
+}
+
+// hasSettled reports whether worse signals can be attributed to the result of the plan. A step that
+// leaves no replica ready causes an outage until its rollout has finished.
+func (e *execution) hasSettled(progress error) bool {
+	interrupts := slices.ContainsFunc(e.plan.GetSteps(), func(s *remediationv1.Step) bool {
+		return s.GetBlastRadius().GetTotalReplicas() > 0 && s.GetBlastRadius().GetMinReadyReplicas() == 0
+	})
+	if interrupts {
+		return progress == nil && e.Now().Sub(e.timeoutStart(progress)) >= settleTime
+	}
+	return e.Now().Sub(e.plan.GetVerification().GetStartTime().AsTime()) >= settleTime
+}
+
+// setWorsened stores a change of Verification.Worsened, from which a notification follows.
+func (e *execution) setWorsened(worsened bool, reason string) error {
+	if worsened == e.plan.GetVerification().GetWorsened() {
+		return nil
+	}
+	var event store.Event
+	if worsened {
+		event = store.Event{Name: "worsened", Detail: strings.TrimSuffix(reason, ".")}
+	}
+	return e.update(event, func(p *remediationv1.Remediation) {
+		p.Verification.Worsened = worsened
+		p.Reason = event.Detail
+	})
+}
+
+func (e *execution) isUndoable() bool {
+	return slices.ContainsFunc(e.plan.GetSteps(), (*remediationv1.Step).GetUndoable)
+}
+
+// revert starts the undo of a change that did not help.
+func (e *execution) revert(ctx context.Context, reason string) error {
+	if kept, err := e.keepChange(ctx, reason); kept || err != nil {
+		return err
+	}
+	return e.conclude(ctx, plan.Undoing, reason)
 }
 
 // keepChange ends the run without an undo if a user has resolved the incident. It returns an error
@@ -72,7 +119,7 @@ func (e *execution) keepChange(ctx context.Context, reason string) (kept bool, e
 	if manual := out.GetIncident().GetManualResolution(); manual != nil {
 		return true, e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s resolved the incident, so nothing was undone", reason, cmp.Or(manual.GetActor(), "a user")))
 	}
-	if !slices.ContainsFunc(e.plan.GetSteps(), (*remediationv1.Step).GetUndoable) {
+	if !e.isUndoable() {
 		return false, nil
 	}
 	return false, e.checkMayChange(ctx)
