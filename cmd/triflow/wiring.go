@@ -174,7 +174,7 @@ func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File
 	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
 		return remediation.New(cfg, remediation.Deps{
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: random,
-			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"),
+			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
 		})
 	})

@@ -28,6 +28,7 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/planner"
 	"github.com/triflow/triflow/services/remediation/internal/playbooks"
 	"github.com/triflow/triflow/services/remediation/internal/run"
+	"github.com/triflow/triflow/services/remediation/internal/selfcheck"
 	"github.com/triflow/triflow/services/remediation/internal/store"
 	"github.com/triflow/triflow/services/remediation/internal/watch"
 )
@@ -44,7 +45,7 @@ type Deps struct {
 	// Rand returns random bits for IDs. It must be safe for concurrent use.
 	Rand func() uint32
 	// Connections to the peer services.
-	Diagnosis, Assembly, Sampling grpc.ClientConnInterface
+	Diagnosis, Assembly, Sampling, Ingestion grpc.ClientConnInterface
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
@@ -90,6 +91,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
 		Shared: deps.Shared, Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
+		Conditions: selfcheck.New(deps.Ingestion, deps.Diagnosis, deps.Now().UTC()).Check,
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.store.Close())
@@ -100,7 +102,8 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	})
 	s.watcher = watch.New(watch.Deps{
 		Log: deps.Log, Now: deps.Now, FailedPolls: s.metrics.failedPolls, Diagnosis: diagnosis,
-		Tenants: s.activeTenants, Plans: s.store.Plans, Notify: s.notifier.Observe, Reconcile: s.planner.Reconcile,
+		Tenants: s.activeTenants, Plans: s.store.Plans, Reconcile: s.planner.Reconcile,
+		Notify: s.notifier.Observe, NotifyPlans: s.notifier.ObservePlans,
 	})
 	s.runner = run.New(run.Deps{
 		Log: deps.Log, Now: deps.Now, Store: s.store, Actions: s.actions, Preflight: s.planner.Preflight,
@@ -166,7 +169,7 @@ func (s *Service) handleChange(p *remediationv1.Remediation, e *remediationv1.Au
 		return
 	}
 	s.runner.Wake()
-	s.metrics.events.Add(context.Background(), 1, metric.WithAttributes(attribute.String("tenant", e.GetTenant()), attribute.String("event", e.GetEvent())))
+	s.metrics.events.Add(context.Background(), 1, metric.WithAttributes(attribute.String("event", e.GetEvent())))
 	s.deps.Log.Info("remediation event", "event", e.GetEvent(), "tenant", e.GetTenant(), "incident", p.GetIncidentId(),
 		"plan", p.GetId(), "playbook", p.GetPlaybook(), "actor", e.GetActor(), "detail", e.GetDetail())
 }

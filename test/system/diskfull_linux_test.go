@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,12 +33,14 @@ func TestIntegrationFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	data, otherFile := filepath.Join(d.Dir, "data"), filepath.Join(d.Dir, "other")
 	require.NoError(t, os.WriteFile(otherFile, make([]byte, 60<<20), 0o600))
-	l := &diskLoad{system: startAll(t, data)}
+	flags, notifications := startNotificationSink(t)
+	l := &diskLoad{system: startAll(t, data, flags...)}
 	l.requireRecovery()
 
 	require.True(t, l.sendBatch(), "this batch is still in memory when the disk fills")
 	require.NoError(t, d.Fill())
 	l.requireReadOnly()
+	l.gateway.await(time.Minute, "a notification", func() bool { return strings.Contains(notifications.String(), "TriflowRejectingTelemetry") })
 	l.gateway.kill()
 	l.system = startAll(t, data)
 	l.requireReadOnly()

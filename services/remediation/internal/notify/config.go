@@ -18,6 +18,7 @@ type Config struct {
 	Slack         URLs            `name:"slack" placeholder:"URL" help:"URLs of Slack-compatible incoming webhooks. TENANT=URL limits a receiver to one tenant."`
 	Webhook       URLs            `name:"webhook" placeholder:"URL" help:"URLs that receive signed JSON notifications. TENANT=URL limits a receiver to one tenant."`
 	WebhookSecret settings.Secret `name:"webhook-secret" help:"Secret that signs notification webhooks in the Standard Webhooks format."`
+	Heartbeat     bool            `name:"heartbeat" help:"Send the alert TriflowHeartbeat to Alertmanagers and generic webhooks every minute, for a dead man's switch."`
 	ExternalURL   string          `name:"external-url" placeholder:"URL" help:"URL of the web UI for links in notifications. Defaults to the gateway's address in a single process, and otherwise to http://127.0.0.1:8080."`
 }
 

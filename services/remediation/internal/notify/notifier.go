@@ -48,6 +48,8 @@ type Deps struct {
 	Dir       string
 	Shared    *table.Shared
 	Diagnosis IncidentGetter
+	// Conditions returns the current problems of Triflow itself. Its calls do not overlap.
+	Conditions func(ctx context.Context, now time.Time) []event.Condition
 	// GatewayURL returns the default of Config.ExternalURL, or "" if it is unknown. It may be nil.
 	// New does not call it.
 	GatewayURL func() string
@@ -66,6 +68,7 @@ type Notifier struct {
 	wake      []chan struct{} // one for each receiver
 	table     *table.Table[row]
 	metrics   metrics
+	heartbeat bool
 
 	mu       sync.Mutex         // guards outboxes
 	outboxes map[string]*outbox // by tenant, for tenants that have had an incident
@@ -77,7 +80,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Notifier{deps: deps, receivers: receivers, outboxes: map[string]*outbox{}}
+	n := &Notifier{deps: deps, receivers: receivers, heartbeat: cfg.Heartbeat, outboxes: map[string]*outbox{}}
 	n.client = receiver.Client{Transport: deps.Transport, Now: deps.Now, ExternalURL: func() string {
 		if cfg.ExternalURL == "" && deps.GatewayURL != nil {
 			return cmp.Or(deps.GatewayURL(), defaultExternalURL)
@@ -107,6 +110,7 @@ func (n *Notifier) Run(ctx context.Context) {
 	for i, r := range n.receivers {
 		workers.Go(func() { n.deliver(ctx, r, n.wake[i]) })
 	}
+	n.reportConditions(ctx)
 	<-ctx.Done()
 	workers.Wait()
 }
@@ -141,7 +145,20 @@ func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Inciden
 	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
 		return err
 	}
-	if err := o.update(event.Snapshot{Incidents: incidents, Plans: plans}, n.deps.Now().UTC()); err != nil {
+	return n.update(o, event.Snapshot{Incidents: incidents, Plans: plans})
+}
+
+// ObservePlans is like Observe for a tenant whose incidents are unavailable.
+func (n *Notifier) ObservePlans(ctx context.Context, plans []*remediationv1.Remediation) error {
+	o, err := n.openOutbox(tenant.FromContext(ctx))
+	if err != nil {
+		return err
+	}
+	return n.update(o, event.Snapshot{Plans: plans, PlansOnly: true})
+}
+
+func (n *Notifier) update(o *outbox, snapshot event.Snapshot) error {
+	if err := o.update(snapshot, n.deps.Now().UTC()); err != nil {
 		return err
 	}
 	for _, wake := range n.wake {

@@ -34,9 +34,16 @@ type fixture struct {
 	stop   func()
 	getErr error
 
-	mu     sync.Mutex // guards the fields below
-	code   int
-	bodies map[string][]string // by host
+	mu         sync.Mutex // guards the fields below
+	code       int
+	bodies     map[string][]string // by host
+	conditions []event.Condition
+}
+
+func (f *fixture) check(context.Context, time.Time) []event.Condition {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.conditions
 }
 
 func withNotifier(t *testing.T, cfg Config, test func(*testing.T, *fixture)) {
@@ -51,7 +58,7 @@ func withNotifier(t *testing.T, cfg Config, test func(*testing.T, *fixture)) {
 
 func (f *fixture) restart() {
 	f.stop()
-	n, err := New(f.cfg, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: f.dir, Diagnosis: f, Transport: f})
+	n, err := New(f.cfg, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: f.dir, Diagnosis: f, Transport: f, Conditions: f.check})
 	require.NoError(f.t, err)
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup

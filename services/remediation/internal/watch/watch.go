@@ -48,6 +48,8 @@ type Deps struct {
 	Plans func(tenant string) []*remediationv1.Remediation
 	// Notify receives the open and recently resolved incidents of a tenant.
 	Notify func(context.Context, []*diagnosisv1.Incident, []*remediationv1.Remediation) error
+	// NotifyPlans is called instead if they are unavailable.
+	NotifyPlans func(context.Context, []*remediationv1.Remediation) error
 	// Reconcile updates the plans of an incident and explains why it has none. Calls for one incident
 	// do not overlap.
 	Reconcile func(ctx context.Context, incidentID string) (string, error)
@@ -91,7 +93,13 @@ func (w *Watcher) poll(ctx context.Context) error {
 	var g errgroup.Group
 	g.SetLimit(parallelTenants)
 	for _, name := range slices.Compact(tenants) {
-		g.Go(func() error { return w.pollTenant(tenant.NewContext(ctx, name)) })
+		g.Go(func() error {
+			ctx := tenant.NewContext(ctx, name)
+			if err := w.pollTenant(ctx); err != nil {
+				return errors.Join(err, w.deps.NotifyPlans(ctx, w.deps.Plans(name)))
+			}
+			return nil
+		})
 	}
 	return errors.Join(err, g.Wait())
 }

@@ -18,13 +18,22 @@ type Labels struct {
 }
 
 // Alert is a condition that requires attention: an open incident, or one of its plans that awaits
-// approval or did not succeed.
+// approval, runs without it or did not succeed.
 type Alert struct {
 	Labels Labels
 	// Event describes the latest state of the condition. Its time is the start of the incident.
 	Event Event
 	// EndTime is zero while the alert is firing.
 	EndTime time.Time
+}
+
+// ConditionAlert returns the alert for the condition of e.
+func (e Event) ConditionAlert() Alert {
+	a := Alert{Labels: Labels{Name: e.Condition.Name, Severity: e.Condition.Severity}, Event: Event{Type: Failing, Time: e.Condition.Since, Condition: e.Condition}}
+	if e.Type == Recovered {
+		a.EndTime = e.Time
+	}
+	return a
 }
 
 // updateAlerts derives the firing alerts from the records and ends all other previous alerts.
@@ -59,9 +68,11 @@ func (r record) alerts(plans []*remediationv1.Remediation) []Alert {
 	}
 	alerts := []Alert{a}
 	for _, p := range plans {
-		if a.Event.Type, a.Labels.Name = classifyPlan(p); a.Labels.Name != "" {
-			a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)
-			alerts = append(alerts, a)
+		a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)
+		for _, c := range classifyPlan(p) {
+			if a.Event.Type, a.Labels.Name = c.event, c.alert; c.alert != "" {
+				alerts = append(alerts, a)
+			}
 		}
 	}
 	return alerts

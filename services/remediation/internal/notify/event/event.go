@@ -23,7 +23,12 @@ const (
 	Escalated        Type = "incident.escalated"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
+	PlanStarted      Type = "plan.started"
+	PlanWorsened     Type = "plan.worsened"
 	PlanFinished     Type = "plan.finished"
+	Failing          Type = "triflow.failing"
+	Recovered        Type = "triflow.recovered"
+	Heartbeat        Type = "triflow.heartbeat"
 	Test             Type = "test"
 )
 
@@ -37,6 +42,17 @@ type Event struct {
 	Time     time.Time `json:"timestamp"`
 	Incident Incident  `json:"incident,omitzero"`
 	Plan     Plan      `json:"plan,omitzero"`
+	// Condition is set in the events about Triflow itself.
+	Condition Condition `json:"condition,omitzero"`
+}
+
+// Condition is a problem of Triflow itself, or its heartbeat.
+type Condition struct {
+	// Name is also the name of its alert.
+	Name     string    `json:"name"`
+	Severity string    `json:"severity"`
+	Summary  string    `json:"summary"`
+	Since    time.Time `json:"since"`
 }
 
 // Incident summarizes an incident.

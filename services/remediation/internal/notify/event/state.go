@@ -7,6 +7,7 @@ import (
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 const (
@@ -45,6 +46,8 @@ type Snapshot struct {
 	// Incidents must include those in State.OpenIncidents, unless they were withdrawn.
 	Incidents []*diagnosisv1.Incident
 	Plans     []*remediationv1.Remediation
+	// PlansOnly is true if the incidents are unavailable, so that their records remain unchanged.
+	PlansOnly bool
 }
 
 // Transition is the result of State.Next.
@@ -78,7 +81,12 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 	}
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.Records))) {
 		if _, listed := t.State.Records[id]; !listed {
-			t.updateUnlisted(s.Records[id], plans[id])
+			r := s.Records[id]
+			if r.Incident.isOpen() && !snapshot.PlansOnly {
+				r.Incident.Resolution, r.Incident.EndTime = Withdrawn, t.now
+				t.emit(Resolved, r.Incident, Plan{})
+			}
+			t.updateUnlisted(r, plans[id])
 		}
 	}
 	t.updateAlerts(s.Alerts, plans)
@@ -112,12 +120,8 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 // updateUnlisted handles a recorded incident that is not in the snapshot.
 func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation) {
-	if r.Incident.isOpen() {
-		r.Incident.Resolution, r.Incident.EndTime = Withdrawn, t.now
-		t.emit(Resolved, r.Incident, Plan{})
-	}
 	t.updatePlans(&r, plans)
-	if !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords {
+	if r.Incident.isOpen() || !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords {
 		t.State.Records[r.Incident.ID] = r
 	}
 }
@@ -143,33 +147,46 @@ func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident) {
 
 func (t *Transition) updatePlans(r *record, plans []*remediationv1.Remediation) {
 	for _, p := range plans {
-		typ, _ := classifyPlan(p)
-		if typ == "" || typ == ApprovalRequired && !r.Incident.isOpen() {
-			continue
-		}
-		if key := p.GetId() + " " + string(typ); !slices.Contains(r.PlanEvents, key) {
-			r.PlanEvents = append(slices.Clip(r.PlanEvents), key)
-			t.emit(typ, r.Incident, summarizePlan(p))
+		for _, c := range classifyPlan(p) {
+			key := p.GetId() + " " + string(c.event)
+			if !slices.Contains(r.PlanEvents, key) && (c.event != ApprovalRequired || r.Incident.isOpen()) {
+				r.PlanEvents = append(slices.Clip(r.PlanEvents), key)
+				t.emit(c.event, r.Incident, summarizePlan(p))
+			}
 		}
 	}
 }
 
-// classifyPlan returns the event and the alert for the state of a plan. Either may be empty.
-func classifyPlan(p *remediationv1.Remediation) (typ Type, alertName string) {
-	switch p.GetState() {
-	case remediationv1.RemediationState_REMEDIATION_STATE_PLANNED:
-		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
-			return ApprovalRequired, "TriflowApprovalRequired"
+// planEvent is an event that a plan has reached, with the name of its alert while that is firing.
+type planEvent struct {
+	event Type
+	alert string
+}
+
+// classifyPlan returns the events that the state of a plan implies, in order.
+func classifyPlan(p *remediationv1.Remediation) (events []planEvent) {
+	// Plans without a verification only collect evidence.
+	if p.GetMode() == remediationv1.Mode_MODE_AUTOMATIC && p.GetVerification() != nil && p.GetStartTime() != nil {
+		started := planEvent{event: PlanStarted}
+		if !plan.IsFinal(p.GetState()) {
+			started.alert = "TriflowPlanRunning"
 		}
-	case remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED,
-		remediationv1.RemediationState_REMEDIATION_STATE_COMPLETED:
-		return PlanFinished, ""
-	case remediationv1.RemediationState_REMEDIATION_STATE_FAILED,
-		remediationv1.RemediationState_REMEDIATION_STATE_NOT_RECOVERED,
-		remediationv1.RemediationState_REMEDIATION_STATE_INCONCLUSIVE:
-		return PlanFinished, "TriflowPlanUnsuccessful"
+		events = append(events, started)
 	}
-	return "", ""
+	if p.GetVerification().GetWorsened() {
+		events = append(events, planEvent{PlanWorsened, "TriflowPlanWorsened"})
+	}
+	switch p.GetState() {
+	case plan.Planned:
+		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
+			events = append(events, planEvent{ApprovalRequired, "TriflowApprovalRequired"})
+		}
+	case plan.Recovered, plan.Completed:
+		events = append(events, planEvent{event: PlanFinished})
+	case plan.Failed, plan.NotRecovered, plan.Inconclusive:
+		events = append(events, planEvent{PlanFinished, "TriflowPlanUnsuccessful"})
+	}
+	return events
 }
 
 func (t *Transition) emit(typ Type, in Incident, p Plan) {

@@ -87,6 +87,22 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 	expect(Opened)
 }
 
+func TestAutomaticRunIsReportedWhileIncidentsAreUnavailable(t *testing.T) {
+	h := newHistory()
+	p := h.addPlan(remediationv1.Mode_MODE_AUTOMATIC)
+	require.Equal(t, []Type{Opened}, h.after(0))
+	h.Incidents, h.PlansOnly = nil, true
+	p.State = remediationv1.RemediationState_REMEDIATION_STATE_VERIFYING
+	p.StartTime, p.Verification = timestamppb.New(h.now), new(remediationv1.Verification)
+	require.Equal(t, []Type{PlanStarted}, h.after(time.Second))
+	p.Verification.Worsened = true
+	require.Equal(t, []Type{PlanWorsened}, h.after(time.Second))
+	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowPlanRunning cart warning", "TriflowPlanWorsened cart warning"}, h.firing())
+	p.State = remediationv1.RemediationState_REMEDIATION_STATE_INCONCLUSIVE
+	require.Equal(t, []Type{PlanFinished}, h.after(time.Second))
+	require.NotContains(t, h.firing(), "TriflowPlanRunning cart warning")
+}
+
 func TestReplayedIncidentIsIgnored(t *testing.T) {
 	h := newHistory()
 	h.incident.Live = false

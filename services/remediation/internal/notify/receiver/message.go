@@ -47,6 +47,14 @@ func summary(e event.Event) string {
 		return "Resolved: " + e.Incident.Title
 	case event.ApprovalRequired:
 		return "Approval required: " + e.Plan.Title
+	case event.PlanStarted:
+		return "Automatic change started: " + e.Plan.Title
+	case event.PlanWorsened:
+		return "The incident is worse after this change: " + e.Plan.Title
+	case event.Failing, event.Heartbeat:
+		return e.Condition.Summary
+	case event.Recovered:
+		return "Resolved: " + e.Condition.Summary
 	case event.PlanFinished:
 		return fmt.Sprintf("Plan finished (%s): %s", strings.ReplaceAll(e.Plan.State, "_", " "), e.Plan.Title)
 	default:

@@ -78,11 +78,14 @@ type Client struct {
 	ExternalURL func() string
 }
 
-// Send posts an event. The only event that may be sent to an Alertmanager is event.Test.
+// Send posts an event. Only tests and events with a condition may be sent to an Alertmanager.
 func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 	switch r.Kind {
 	case Alertmanager:
-		return c.sendTestAlert(ctx, r, e)
+		if e.Type == event.Test {
+			return c.sendTestAlert(ctx, r, e)
+		}
+		return c.SendAlerts(ctx, r, []event.Alert{e.ConditionAlert()})
 	case Slack:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
 	default:

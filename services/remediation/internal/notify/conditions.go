@@ -1,0 +1,75 @@
+package notify
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+const checkInterval = 10 * time.Second
+
+// reportConditions reports the conditions of Triflow itself to the receivers of the default tenant until
+// ctx is done. They bypass the event log, which a full disk would block.
+func (n *Notifier) reportConditions(ctx context.Context) {
+	receivers := n.receiversOf(tenant.Default)
+	if len(receivers) == 0 {
+		return
+	}
+	ctx = tenant.NewContext(ctx, tenant.Default)
+	heartbeat := event.Condition{Name: "TriflowHeartbeat", Severity: "none", Summary: "Triflow is running", Since: n.deps.Now().UTC()}
+	sent := make([]map[string]event.Event, len(receivers))
+	for range ctxtime.Ticks(ctx, checkInterval) {
+		now, current := n.deps.Now().UTC(), map[string]event.Event{}
+		for _, c := range n.deps.Conditions(ctx, now) {
+			current[c.Name] = event.Event{ID: rand.Text(), Type: event.Failing, Time: now, Condition: c}
+		}
+		if n.heartbeat {
+			current[heartbeat.Name] = event.Event{ID: rand.Text(), Type: event.Heartbeat, Time: now, Condition: heartbeat}
+		}
+		var requests sync.WaitGroup
+		for i, r := range receivers {
+			requests.Go(func() { sent[i] = n.sendConditions(ctx, r, sent[i], current) })
+		}
+		requests.Wait()
+	}
+}
+
+// sendConditions sends the differences between the events that r has received and the current ones,
+// both by condition name. It returns those that r has received afterward, so a failure is retried.
+func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent, current map[string]event.Event) map[string]event.Event {
+	due := map[string]event.Event{}
+	for name, e := range sent {
+		if _, ok := current[name]; !ok {
+			due[name] = event.Event{ID: rand.Text(), Type: event.Recovered, Time: n.deps.Now().UTC(), Condition: e.Condition}
+		}
+	}
+	for name, e := range current {
+		last, isSent := sent[name]
+		repeats := r.Kind == receiver.Alertmanager || e.Type == event.Heartbeat
+		if (!isSent || repeats && e.Time.Sub(last.Time) >= resendInterval) && (e.Type != event.Heartbeat || r.Kind != receiver.Slack) {
+			due[name] = e
+		}
+	}
+	received := map[string]event.Event{}
+	maps.Copy(received, sent)
+	for _, name := range slices.Sorted(maps.Keys(due)) {
+		err := n.client.Send(ctx, r, due[name])
+		n.metrics.countRequest(ctx, r.Name, err)
+		if err != nil && !receiver.IsRejected(err) {
+			n.deps.Log.Warn("notification failed", "receiver", r.Name, "condition", name, "error", err)
+			break
+		}
+		if received[name] = due[name]; due[name].Type == event.Recovered {
+			delete(received, name)
+		}
+	}
+	return received
+}
