@@ -196,8 +196,23 @@ func (p *process) ready() error {
 	return errors.Join(errs...)
 }
 
+// serveMetrics omits the names of tenants and their services, unless the request could read them
+// through the API.
+func (p *process) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	allowed := !p.auth.RequiresToken()
+	if authorization := r.Header.Get("Authorization"); !allowed && authorization != "" {
+		caller, err := p.auth.AuthorizeRequest(r.Context(), authorization, "", auth.Read)
+		allowed = err == nil && p.auth.HasClusterAccess(caller)
+	}
+	if allowed {
+		p.metrics.Handler().ServeHTTP(w, r)
+	} else {
+		p.metrics.PublicHandler().ServeHTTP(w, r)
+	}
+}
+
 // admin returns the handler for health checks and metrics.
-func (p *process) admin() http.Handler {
+func (p *process) admin(metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "ok\n")
@@ -213,7 +228,7 @@ func (p *process) admin() http.Handler {
 		}
 		_, _ = io.WriteString(w, "ok\n")
 	})
-	mux.Handle("GET /metrics", p.metrics.Handler())
+	mux.Handle("GET /metrics", metrics)
 	return mux
 }
 
@@ -236,7 +251,7 @@ func (p *process) serveAdmin(address string) error {
 	if err != nil {
 		return fmt.Errorf("admin: %w", err)
 	}
-	server := &http.Server{Handler: p.guard.Handler(p.withPprof(p.admin())), ReadHeaderTimeout: rpcTimeout}
+	server := &http.Server{Handler: p.guard.Handler(p.withPprof(p.admin(http.HandlerFunc(p.serveMetrics)))), ReadHeaderTimeout: rpcTimeout}
 	p.add(stageAdmin, "admin", func(ctx context.Context) error {
 		served := make(chan error, 1)
 		go func() { served <- server.Serve(listener) }()

@@ -207,7 +207,7 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
 		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: p.connFor, Access: p.auth, Guard: p.guard, Listen: p.listen,
-		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(), Version: version,
+		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version,
 	})
 	if err != nil {
 		return nil, err

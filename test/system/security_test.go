@@ -61,6 +61,26 @@ func TestListenersRejectForeignHostsAndOrigins(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, code, "WebSocket handshake")
 }
 
+func TestAdminPortNamesTenantsOnlyWithClusterAccess(t *testing.T) {
+	t.Parallel()
+	file, admin := tempPath(t, "access.yaml"), "127.0.0.1:"+freePorts(t, 1)[0]
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "tokens: [{name: ann, role: operate, sha256: %x}, {name: bo, role: send, tenant: acme, sha256: %x}]",
+		sha256.Sum256([]byte("ann")), sha256.Sum256([]byte("bo"))), 0o600))
+	s := startAll(t, t.TempDir(), "--auth-file", file, "--admin", admin)
+	const logs = `{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"payroll"}}]},"scopeLogs":[{"logRecords":[{}]}]}]}`
+	code, text := doRequest(t, http.MethodPost, s.otlpHTTP+"/v1/logs", logs, "Authorization", "Bearer bo")
+	require.Equal(t, http.StatusOK, code, text)
+	scrape := func(header ...string) string {
+		_, text := doRequest(t, http.MethodGet, "http://"+admin+"/metrics", "", header...)
+		return text
+	}
+	s.gateway.await(time.Minute, "the gauges of the service", func() bool { return strings.Contains(scrape("Authorization", "Bearer ann"), "payroll") })
+	for _, text := range []string{scrape(), scrape("Authorization", "Bearer bo")} {
+		require.Contains(t, text, "triflow_ingestion_accepted")
+		require.NotRegexp(t, "payroll|acme", text)
+	}
+}
+
 func TestDocumentsRecordCredentialAndHideSecrets(t *testing.T) {
 	t.Parallel()
 	file := tempPath(t, "access.yaml")
