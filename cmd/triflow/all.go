@@ -58,6 +58,12 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if external, err := url.Parse(c.Remediation.Notify.ExternalURL); err == nil && external.Hostname() != "" && net.ParseIP(external.Hostname()) == nil {
 		c.AllowedHosts = append(c.AllowedHosts, external.Hostname()) // links in notifications must work
 	}
+	if c.Access.File == "" && c.Access.ClientCAFile == "" {
+		public := map[string]string{"gateway-listen": c.Gateway.Listen, "ingestion-grpc": c.Ingestion.GRPC, "ingestion-http": c.Ingestion.HTTP}
+		if err := c.Remediation.CheckExposure(public); err != nil {
+			return err
+		}
+	}
 	p, err := newProcess("all", c.commonFlags, os.Stderr)
 	if err != nil {
 		return err

@@ -57,6 +57,24 @@ func TestStartupErrors(t *testing.T) {
 	require.Contains(t, stderr, "admin: listen tcp 192.0.2.1:1")
 }
 
+func TestActionsRequireAuthenticationOnPublicAddresses(t *testing.T) {
+	const actions = " --remediation-webhook-allow hooks.example --remediation-webhook-secret key --redis nowhere"
+	const started = "redis must have the form" // the next error
+	for line, want := range map[string]string{
+		"all":                               started,
+		"all --gateway-listen :8080":        "--gateway-listen=:8080 is reachable without authentication",
+		"all --ingestion-grpc 0.0.0.0:4317": "--ingestion-grpc=0.0.0.0:4317 is reachable",
+		"all --ingestion-http localhost:4318 --gateway-listen [::1]:80":  started,
+		"all --gateway-listen :8080 --auth-file access.yaml":             started,
+		"all --gateway-listen :8080 --remediation-allow-unauthenticated": started,
+		"remediation --listen :7407":                                     "--listen=:7407 is reachable",
+		"remediation --listen :7407 --auth-file access.yaml":             started,
+	} {
+		_, _, stderr := triflow(strings.Fields(line + actions)...)
+		require.Contains(t, stderr, want, line)
+	}
+}
+
 func TestHelpAndVersion(t *testing.T) {
 	code, stdout, _ := triflow("--help")
 	require.Zero(t, code)

@@ -76,6 +76,7 @@ type diagnosisCmd struct {
 type remediationCmd struct {
 	serviceFlags
 	Remediation remediation.Config `embed:"" prefix:"remediation-"`
+	AuthFile    string             `name:"auth-file" help:"The auth file of the gateway and of ingestion. It is not read. Setting it states that they require authentication, so that actions are allowed on a non-loopback address." placeholder:"FILE"`
 }
 
 // gatewayCmd runs the gateway, which has no internal gRPC API.
@@ -134,7 +135,15 @@ func (c *diagnosisCmd) Run(ctx context.Context) error {
 
 // Run serves until ctx is canceled.
 func (c *remediationCmd) Run(ctx context.Context) error {
-	return c.serve(ctx, "remediation", func(p *process) (rpcService, error) { return p.remediation(c.Remediation) })
+	if err := c.Remediation.CheckExposure(map[string]string{"listen": c.Listen}); err != nil && c.AuthFile == "" {
+		return err
+	}
+	return c.serve(ctx, "remediation", func(p *process) (rpcService, error) {
+		if err := p.enableIngestionFanout(); err != nil {
+			return nil, err
+		}
+		return p.remediation(c.Remediation)
+	})
 }
 
 // Run serves until ctx is canceled.

@@ -62,7 +62,7 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	c := &cluster{t: t, network: network, hosts: map[string]netns.Namespace{}, wanted: map[*localcluster.Process]bool{}}
 	o := localcluster.Options{Dir: dir, Binary: binaryPath, Replicas: maxReplicas, Flags: map[string][]string{
 		"assembly":    {"--assembly-trace-idle-timeout=" + idleTimeout.String()},
-		"remediation": {"--remediation-playbooks=" + playbooks, "--remediation-webhook-allow=127.0.0.1", "--remediation-webhook-secret=key"},
+		"remediation": {"--remediation-playbooks=" + playbooks, "--remediation-webhook-allow=127.0.0.1", "--remediation-webhook-secret=key", "--remediation-allow-unauthenticated"},
 	}}
 	var hub netns.Namespace
 	if network != nil {
