@@ -37,6 +37,41 @@ func TestApprovedPlanRunsOnce(t *testing.T) {
 	})
 }
 
+func TestOverrideAppliesToNamedGuardsOfOnePlan(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		override := func(p *remediationv1.Remediation, reason string, guards ...string) error {
+			_, err := f.api.ApproveRemediation(f.ctx, &remediationv1.ApproveRemediationRequest{
+				Id: p.GetId(), PlanHash: p.GetPlanHash(), Approver: "ann", OverrideGuards: guards, OverrideReason: reason,
+			})
+			return err
+		}
+		require.NoError(t, f.approve(f.expect(time.Second, "first planned")))
+		f.expect(time.Minute, "first recovered")
+		f.openIncident("b", "cart")
+		p := f.expect(time.Second, "first planned")
+		for _, name := range []string{"stop_switch", "allowed_namespace", "lease", "unknown"} {
+			require.Equal(t, codes.InvalidArgument, status.Code(override(p, "outage", name)), name)
+		}
+		require.ErrorContains(t, override(p, " ", "cooldown"), "override_reason")
+		require.ErrorContains(t, override(p, "outage", "rate_limit"), "guard cooldown failed")
+		f.setStopped(true)
+		require.ErrorContains(t, override(p, "outage", "cooldown"), "guard stop_switch failed")
+		f.setStopped(false)
+		require.ErrorContains(t, f.approve(p), "guard cooldown failed", "a failed approval overrides nothing")
+
+		require.NoError(t, override(p, "outage", "cooldown", "rate_limit"))
+		require.Equal(t, []string{"cooldown"}, f.expect(time.Minute, "first recovered").GetOverriddenGuards())
+		out, err := f.api.GetRemediation(f.ctx, &remediationv1.GetRemediationRequest{Id: p.GetId()})
+		require.NoError(t, err)
+		approval := out.GetAudit()[1]
+		require.Equal(t, "ann (unverified)", approval.GetActor())
+		require.Regexp(t, `^overrode cooldown \(.*\), with the reason: outage;`, approval.GetDetail())
+
+		f.openIncident("c", "cart")
+		require.ErrorContains(t, f.approve(f.expect(time.Second, "first planned")), "guard cooldown failed")
+	})
+}
+
 func TestChangeBeforeApproval(t *testing.T) {
 	replaced := []string{"first void", "first planned"}
 	for message, tc := range map[string]struct {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -54,6 +55,20 @@ type Request struct {
 	Cause    *diagnosisv1.Cause
 	// Parameters come from the playbook, after template expansion.
 	Parameters map[string]string
+}
+
+// SilenceOnly reports whether the cause is down according to the diagnosis although no call has failed.
+// A broken exporter has the same symptoms.
+func (r Request) SilenceOnly() bool {
+	const down = diagnosisv1.CauseKind_CAUSE_KIND_DOWN
+	if r.Cause.GetKind() != down && r.Cause.GetMechanism() != down {
+		return false
+	}
+	// The impact omits failures that retries or fallbacks hide from users.
+	failedCalls := slices.ContainsFunc(r.Cause.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
+		return slices.Contains([]string{"unanswered", "call_errors", "unreachable"}, e.GetSymptom())
+	})
+	return !failedCalls && r.Incident.GetImpact().GetFailedRequests() == 0
 }
 
 // Call identifies a step of a plan. The plan is read-only.

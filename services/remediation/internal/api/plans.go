@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/planner"
 )
 
 const (
@@ -69,6 +72,14 @@ func (s *Server) ApproveRemediation(ctx context.Context, in *remediationv1.Appro
 	if in.GetPlanHash() == "" {
 		violations.Add("plan_hash", "must be set to the hash of the reviewed plan")
 	}
+	override := planner.Override{Guards: in.GetOverrideGuards(), Reason: strings.TrimSpace(in.GetOverrideReason())}
+	for _, name := range override.Guards {
+		violations.Check("override_guards", guard.CheckOverridable(name))
+	}
+	if (len(override.Guards) == 0) != (override.Reason == "") {
+		violations.Add("override_reason", "must be set if and only if guards are overridden")
+	}
+	violations.Check("override_reason", checkLength(override.Reason, maxReasonBytes))
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
@@ -76,7 +87,7 @@ func (s *Server) ApproveRemediation(ctx context.Context, in *remediationv1.Appro
 	if err != nil {
 		return nil, err
 	}
-	if p, err = s.Planner.Approve(ctx, p, in.GetPlanHash(), auth.Author(ctx, in.GetApprover())); err != nil {
+	if p, err = s.Planner.Approve(ctx, p, in.GetPlanHash(), auth.Author(ctx, in.GetApprover()), override); err != nil {
 		return nil, toStatus(err)
 	}
 	return &remediationv1.ApproveRemediationResponse{Remediation: withoutSnapshots(p)}, nil

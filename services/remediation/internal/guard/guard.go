@@ -50,7 +50,7 @@ type Input struct {
 func Evaluate(in Input) []*remediationv1.GuardResult {
 	var results []*remediationv1.GuardResult
 	add := func(name string, err error, passed string) {
-		r := &remediationv1.GuardResult{Name: name, Passed: err == nil, Detail: passed}
+		r := &remediationv1.GuardResult{Name: name, Passed: err == nil, Detail: passed, Overridable: CheckOverridable(name) == nil}
 		if err != nil {
 			r.Detail = err.Error()
 		}
@@ -65,16 +65,27 @@ func Evaluate(in Input) []*remediationv1.GuardResult {
 	add("lease", in.checkIdle(), "no other plan of the tenant is running on the target")
 	add("cooldown", in.checkCooldown(), "the target is not in a cooldown period")
 	add("rate_limit", in.checkRate(), fmt.Sprintf("fewer than %d runs started in the last hour", in.MaxRunsPerHour))
-	add("min_healthy_share", in.checkHealthyShare(), fmt.Sprintf("no step is known to reduce the working replicas to less than %.3g%%", 100*in.MinHealthyShare))
+	add("min_healthy_share", in.CheckHealthyShare(), fmt.Sprintf("no step is known to reduce the working replicas to less than %.3g%%", 100*in.MinHealthyShare))
 	add("no_repeat", in.CheckRepeat(), "the action has not recently failed to help")
 	return results
 }
 
-// Err returns an error that lists the failed guards, or nil.
-func Err(results []*remediationv1.GuardResult) error {
+// CheckOverridable returns an error unless an approver can override the named guard. The others
+// enforce decisions of an administrator, or the exclusion of concurrent runs.
+func CheckOverridable(name string) error {
+	names := []string{"fresh_evidence", "cooldown", "rate_limit", "min_healthy_share", "no_repeat"}
+	if !slices.Contains(names, name) {
+		return fmt.Errorf("must be one of %s, got %q", strings.Join(names, ", "), name)
+	}
+	return nil
+}
+
+// Err returns an error that lists the failed guards of p that are not overridden, or nil.
+func Err(p *remediationv1.Remediation) error {
 	var failed []string
-	for _, r := range results {
-		if !r.GetPassed() {
+	for _, r := range p.GetGuards() {
+		overridden := r.GetOverridable() && slices.Contains(p.GetOverriddenGuards(), r.GetName())
+		if !r.GetPassed() && !overridden {
 			failed = append(failed, fmt.Sprintf("guard %s failed: %s", r.GetName(), r.GetDetail()))
 		}
 	}
@@ -159,11 +170,11 @@ func (in Input) checkRate() error {
 	return nil
 }
 
-// checkHealthyShare limits only the loss that a step causes, so a workload that is already down can
-// be fixed.
-func (in Input) checkHealthyShare() error {
-	if in.Plan.GetCauseKind() == diagnosisv1.CauseKind_CAUSE_KIND_DOWN && len(in.Plan.GetInstances()) == 0 {
-		return nil // even the ready replicas do not respond
+// CheckHealthyShare returns an error if too few replicas would remain ready. It limits only the loss
+// that a step causes, so a workload that is already down can be fixed.
+func (in Input) CheckHealthyShare() error {
+	if in.Plan.GetCauseKind() == diagnosisv1.CauseKind_CAUSE_KIND_DOWN && len(in.Plan.GetInstances()) == 0 && !in.Plan.GetSilenceOnly() {
+		return nil // calls to the ready replicas fail
 	}
 	for _, s := range in.Plan.GetSteps() {
 		b := s.GetBlastRadius()

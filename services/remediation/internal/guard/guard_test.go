@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -63,6 +64,10 @@ func TestEvaluate(t *testing.T) {
 		{"degraded without further loss", "", func(in *Input) { setReplicas(in, 4, 1, 1) }},
 		{"none is ready", "", func(in *Input) { setReplicas(in, 4, 0, 0) }},
 		{"ready but down", "", func(in *Input) { setReplicas(in, 1, 1, 0); in.Plan.CauseKind = diagnosisv1.CauseKind_CAUSE_KIND_DOWN }},
+		{"ready but silent", "min_healthy_share", func(in *Input) {
+			setReplicas(in, 2, 1, 0)
+			in.Plan.CauseKind, in.Plan.SilenceOnly = diagnosisv1.CauseKind_CAUSE_KIND_DOWN, true
+		}},
 		{"did not help recently", "no_repeat", func(in *Input) { ran(in, plan.NotRecovered, 30) }},
 		{"did not help long ago", "", func(in *Input) { ran(in, plan.NotRecovered, 90) }},
 		{"did not help in this incident", "no_repeat", func(in *Input) { ran(in, plan.NotRecovered, 90).IncidentId = in.Plan.IncidentId }},
@@ -87,7 +92,9 @@ func TestEvaluate(t *testing.T) {
 				}
 			}
 			require.Equal(t, tc.failed, failed)
-			require.Equal(t, tc.failed == "", Err(results) == nil)
+			require.Equal(t, tc.failed == "", Err(&remediationv1.Remediation{Guards: results}) == nil)
+			absolute := slices.Contains([]string{"stop_switch", "allowed_namespace", "lease"}, failed)
+			require.Equal(t, absolute, Err(&remediationv1.Remediation{Guards: results, OverriddenGuards: []string{failed}}) != nil)
 		})
 	}
 }

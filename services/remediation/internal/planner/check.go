@@ -36,7 +36,7 @@ func checkReady(p *remediationv1.Remediation, state remediationv1.RemediationSta
 	if p.GetState() != state {
 		return stateError(p)
 	}
-	if err := guard.Err(p.GetGuards()); err != nil {
+	if err := guard.Err(p); err != nil {
 		return fmt.Errorf("%w: %w", ErrPrecondition, err)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 		return "the incident has ended"
 	}
 	cause := proto.CloneOf(playbook.CauseOf(incident))
-	if !addresses(p, cause) {
+	if !addresses(p, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {
 		return "the diagnosis has changed"
 	}
 	if p.GetMode() != remediationv1.Mode_MODE_AUTOMATIC {
@@ -120,7 +120,7 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 		if mode == p.GetMode() || mode == remediationv1.Mode_MODE_AUTOMATIC && p.GetState() == plan.Approved {
 			return ""
 		}
-		return "the verdict or the playbook now requires a different mode"
+		return "the verdict, the target or the playbook now requires a different mode"
 	}
 	return "the playbook was removed"
 }

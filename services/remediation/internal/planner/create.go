@@ -22,15 +22,14 @@ import (
 // draft returns the plan that m describes, before its dry run.
 func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbook.Match) *remediationv1.Remediation {
 	c, now := playbook.CauseOf(incident), pl.deps.Now()
-	p := &remediationv1.Remediation{
+	return &remediationv1.Remediation{
 		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, PlaybookDigest: m.Digest, State: plan.Planned,
 		Service: c.GetService(), ServiceId: c.GetServiceId(), CauseKind: c.GetKind(), FaultType: c.GetFaultType(), Confidence: c.GetConfidence(),
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
-		Steps: m.Steps, Verification: m.Verification,
+		SilenceOnly: action.Request{Incident: incident, Cause: c}.SilenceOnly(),
+		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
 		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(pl.cfg.ApprovalTimeout)),
 	}
-	p.Mode, p.Reason = pl.mode(p, m.Mode, incident)
-	return p
 }
 
 // try completes and stores a draft. It returns a skipError if the playbook cannot be used.
@@ -65,6 +64,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 		return skipError{err}
 	}
 	p.Title = title(p)
+	p.Mode, p.Reason = pl.mode(p, m.Mode, incident)
 	pl.addTrafficShare(ctx, p)
 	pl.evaluateGuards(ctx, p, incident)
 	if p, err = pl.create(p, incident); err != nil {

@@ -3,6 +3,8 @@ package planner
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -12,9 +14,15 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
+// Override names the failed guards that an approver accepts for one plan. The zero value names none.
+type Override struct {
+	Guards []string
+	Reason string
+}
+
 // Approve approves p if it has the given hash and may start now. Otherwise it returns
 // ErrPrecondition, or another error if the diagnosis or the target cannot be read.
-func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, hash, actor string) (*remediationv1.Remediation, error) {
+func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, hash, actor string, override Override) (*remediationv1.Remediation, error) {
 	switch {
 	case p.GetState() != plan.Planned:
 		return nil, stateError(p)
@@ -27,18 +35,29 @@ func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, ha
 	if err != nil {
 		return nil, err
 	}
-	return pl.approve(p, actor, p.GetTitle())
+	return pl.approve(p, actor, p.GetTitle(), override)
 }
 
 func (pl *Planner) approveAutomatic(p *remediationv1.Remediation) (err error) {
 	if p.GetMode() == remediationv1.Mode_MODE_AUTOMATIC && checkReady(p, plan.Planned) == nil {
-		_, err = pl.approve(p, store.SystemActor, "the playbook is automatic and the verdict is confirmed")
+		_, err = pl.approve(p, store.SystemActor, "the playbook is automatic and the verdict is confirmed", Override{})
 	}
 	return err
 }
 
-func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string) (*remediationv1.Remediation, error) {
+func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string, override Override) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
+		var accepted []string
+		for _, g := range next.GetGuards() {
+			// A guard that passes now still blocks the plan if it fails later.
+			if !g.GetPassed() && slices.Contains(override.Guards, g.GetName()) {
+				next.OverriddenGuards = append(next.OverriddenGuards, g.GetName())
+				accepted = append(accepted, fmt.Sprintf("%s (%s)", g.GetName(), g.GetDetail()))
+			}
+		}
+		if len(accepted) > 0 { // first, because the audit log truncates long details
+			detail = fmt.Sprintf("overrode %s, with the reason: %s; %s", strings.Join(accepted, " and "), override.Reason, detail)
+		}
 		err := checkReady(next, plan.Planned)
 		next.State, next.DecidedBy, next.Reason = plan.Approved, actor, ""
 		return store.Event{Actor: actor, Detail: detail}, err
@@ -63,12 +82,12 @@ func (pl *Planner) end(p *remediationv1.Remediation, state remediationv1.Remedia
 // storeChecks stores the guard results, signals and blast radii of p.
 func (pl *Planner) storeChecks(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
-		var event store.Event
-		if err := guard.Err(p.GetGuards()); err != nil && guard.Err(next.GetGuards()) == nil {
-			event = store.Event{Name: "blocked", Detail: err.Error()}
-		}
+		wasBlocked := guard.Err(next) != nil
 		next.Guards, next.Verification, next.Steps = p.GetGuards(), p.GetVerification(), p.GetSteps()
-		return event, nil
+		if err := guard.Err(next); err != nil && !wasBlocked {
+			return store.Event{Name: "blocked", Detail: err.Error()}, nil
+		}
+		return store.Event{}, nil
 	})
 }
 

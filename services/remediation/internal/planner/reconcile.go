@@ -130,15 +130,21 @@ func replanTime(next *remediationv1.Remediation, plans []*remediationv1.Remediat
 	return void[0].GetUpdateTime().AsTime().Add(replanDelay << min(len(void)-immediateReplans-1, 6))
 }
 
-// mode returns the mode of p, and the reason if it differs from the configured one.
+// mode returns the mode of p after its dry run, and the reason if it differs from the configured one.
 func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.Mode, incident *diagnosisv1.Incident) (remediationv1.Mode, string) {
 	attempted := func(q *remediationv1.Remediation) bool {
 		return q.GetId() != p.GetId() && guard.IsFix(q) && (q.GetStartTime() != nil || q.GetState() == plan.Rejected)
 	}
+	managed := slices.IndexFunc(p.GetSteps(), func(s *remediationv1.Step) bool { return s.GetManagedBy() != "" })
 	var reason string
 	switch causes := incident.GetCauses(); {
 	case configured != remediationv1.Mode_MODE_AUTOMATIC:
 		return configured, ""
+	case managed >= 0:
+		reason = "the workload is managed by " + p.GetSteps()[managed].GetManagedBy()
+	case guard.Input{Limits: pl.cfg.Limits, Plan: p}.CheckHealthyShare() != nil:
+		// Unlike the other guards, this one may never pass, as with a single replica.
+		reason = "too few replicas would remain ready"
 	case len(causes) == 0 || !addresses(p, causes[0]):
 		reason = "a user corrected the cause"
 	case causes[0].GetTied():

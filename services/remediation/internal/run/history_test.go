@@ -65,7 +65,7 @@ func (s *simulation) restart() {
 func dryRuns(t *testing.T) (steps []*remediationv1.Step) {
 	s := newSimulation(t, 0)
 	add := func(kind remediationv1.ActionKind, service string, parameters map[string]string) {
-		cause := &diagnosisv1.Cause{ServiceId: "service:" + service, Version: "2", Instances: []string{"web-0"}, Node: "node"}
+		cause := &diagnosisv1.Cause{Service: service, ServiceId: "service:" + service, Version: "2", Instances: []string{"web-0"}, Node: "node"}
 		step, err := s.actions[kind].DryRun(t.Context(), action.Request{Cause: cause, Parameters: parameters})
 		require.NoError(t, err, kind)
 		step.State = stepPending

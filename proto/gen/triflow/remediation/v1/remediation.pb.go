@@ -558,9 +558,13 @@ type Step struct {
 	// Side effects that the approver should know about.
 	Warnings []string `protobuf:"bytes,13,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Preconditions and values that the action saved in the dry run. Omitted from API responses.
-	Snapshot      []byte `protobuf:"bytes,14,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Snapshot []byte `protobuf:"bytes,14,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// The tool or operator that manages the workload, such as "Helm". If set, the plan requires approval.
+	ManagedBy string `protobuf:"bytes,15,opt,name=managed_by,json=managedBy,proto3" json:"managed_by,omitempty"`
+	// The command that makes the change through that tool, if there is one. A warning explains it.
+	PreferredCommand string `protobuf:"bytes,16,opt,name=preferred_command,json=preferredCommand,proto3" json:"preferred_command,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Step) Reset() {
@@ -691,6 +695,20 @@ func (x *Step) GetSnapshot() []byte {
 	return nil
 }
 
+func (x *Step) GetManagedBy() string {
+	if x != nil {
+		return x.ManagedBy
+	}
+	return ""
+}
+
+func (x *Step) GetPreferredCommand() string {
+	if x != nil {
+		return x.PreferredCommand
+	}
+	return ""
+}
+
 // Verification is the check that follows the last step.
 type Verification struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -776,9 +794,11 @@ func (x *Verification) GetSignals() []*v1.RecoverySignal {
 type GuardResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "cooldown".
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Passed        bool   `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"`
-	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	Name   string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Passed bool   `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"`
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	// Whether an approver can override a failure.
+	Overridable   bool `protobuf:"varint,4,opt,name=overridable,proto3" json:"overridable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +854,13 @@ func (x *GuardResult) GetDetail() string {
 	return ""
 }
 
+func (x *GuardResult) GetOverridable() bool {
+	if x != nil {
+		return x.Overridable
+	}
+	return false
+}
+
 // Remediation is a plan for one incident.
 type Remediation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -868,7 +895,7 @@ type Remediation struct {
 	Reason string `protobuf:"bytes,18,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Unset if the steps only collect evidence.
 	Verification *Verification `protobuf:"bytes,19,opt,name=verification,proto3" json:"verification,omitempty"`
-	// The latest results. The plan cannot start while a guard fails.
+	// The latest results. The plan cannot start while a guard fails, unless it is overridden.
 	Guards []*GuardResult `protobuf:"bytes,20,rep,name=guards,proto3" json:"guards,omitempty"`
 	// Further fields of the cause.
 	FaultType string   `protobuf:"bytes,21,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
@@ -879,8 +906,13 @@ type Remediation struct {
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Identifies the steps and verification settings that the playbook had when the plan was created.
 	PlaybookDigest string `protobuf:"bytes,26,opt,name=playbook_digest,json=playbookDigest,proto3" json:"playbook_digest,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if the cause is reported as down although no call has failed. Kubernetes actions then
+	// require a pod or node that is not ready.
+	SilenceOnly bool `protobuf:"varint,27,opt,name=silence_only,json=silenceOnly,proto3" json:"silence_only,omitempty"`
+	// Names of the guards that the approver has overridden. The audit log has the reason.
+	OverriddenGuards []string `protobuf:"bytes,28,rep,name=overridden_guards,json=overriddenGuards,proto3" json:"overridden_guards,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Remediation) Reset() {
@@ -1093,6 +1125,20 @@ func (x *Remediation) GetPlaybookDigest() string {
 		return x.PlaybookDigest
 	}
 	return ""
+}
+
+func (x *Remediation) GetSilenceOnly() bool {
+	if x != nil {
+		return x.SilenceOnly
+	}
+	return false
+}
+
+func (x *Remediation) GetOverriddenGuards() []string {
+	if x != nil {
+		return x.OverriddenGuards
+	}
+	return nil
 }
 
 // AuditEntry is an entry in the append-only audit log.
@@ -1462,9 +1508,14 @@ type ApproveRemediationRequest struct {
 	PlanHash string `protobuf:"bytes,2,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
 	// Optional name, at most 128 bytes. It is ignored if the caller is authenticated, and recorded as
 	// unverified otherwise.
-	Approver      string `protobuf:"bytes,3,opt,name=approver,proto3" json:"approver,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Approver string `protobuf:"bytes,3,opt,name=approver,proto3" json:"approver,omitempty"`
+	// Names of failed guards to override for this plan. Guards that pass are ignored. stop_switch,
+	// allowed_namespace and lease cannot be overridden.
+	OverrideGuards []string `protobuf:"bytes,4,rep,name=override_guards,json=overrideGuards,proto3" json:"override_guards,omitempty"`
+	// Required with override_guards, and recorded in the audit log. At most 1,024 bytes.
+	OverrideReason string `protobuf:"bytes,5,opt,name=override_reason,json=overrideReason,proto3" json:"override_reason,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ApproveRemediationRequest) Reset() {
@@ -1514,6 +1565,20 @@ func (x *ApproveRemediationRequest) GetPlanHash() string {
 func (x *ApproveRemediationRequest) GetApprover() string {
 	if x != nil {
 		return x.Approver
+	}
+	return ""
+}
+
+func (x *ApproveRemediationRequest) GetOverrideGuards() []string {
+	if x != nil {
+		return x.OverrideGuards
+	}
+	return nil
+}
+
+func (x *ApproveRemediationRequest) GetOverrideReason() string {
+	if x != nil {
+		return x.OverrideReason
 	}
 	return ""
 }
@@ -2283,7 +2348,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x12min_ready_replicas\x18\x04 \x01(\x05R\x10minReadyReplicas\x12(\n" +
 	"\rtraffic_share\x18\x05 \x01(\x01H\x00R\ftrafficShare\x88\x01\x01\x12%\n" +
 	"\x0eother_replicas\x18\x06 \x01(\x05R\rotherReplicasB\x10\n" +
-	"\x0e_traffic_share\"\x90\x05\n" +
+	"\x0e_traffic_share\"\xdc\x05\n" +
 	"\x04Step\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".triflow.remediation.v1.ActionKindR\x04kind\x12L\n" +
 	"\n" +
@@ -2301,7 +2366,10 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\bundoable\x18\v \x01(\bR\bundoable\x12\x12\n" +
 	"\x04undo\x18\f \x01(\tR\x04undo\x12\x1a\n" +
 	"\bwarnings\x18\r \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bsnapshot\x18\x0e \x01(\fR\bsnapshot\x1a=\n" +
+	"\bsnapshot\x18\x0e \x01(\fR\bsnapshot\x12\x1d\n" +
+	"\n" +
+	"managed_by\x18\x0f \x01(\tR\tmanagedBy\x12+\n" +
+	"\x11preferred_command\x18\x10 \x01(\tR\x10preferredCommand\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x02\n" +
@@ -2312,11 +2380,12 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x129\n" +
 	"\n" +
 	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12>\n" +
-	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"Q\n" +
+	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"s\n" +
 	"\vGuardResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xa8\b\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12 \n" +
+	"\voverridable\x18\x04 \x01(\bR\voverridable\"\xf8\b\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
@@ -2355,7 +2424,9 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x04node\x18\x18 \x01(\tR\x04node\x129\n" +
 	"\n" +
 	"start_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12'\n" +
-	"\x0fplaybook_digest\x18\x1a \x01(\tR\x0eplaybookDigest\"\xb1\x02\n" +
+	"\x0fplaybook_digest\x18\x1a \x01(\tR\x0eplaybookDigest\x12!\n" +
+	"\fsilence_only\x18\x1b \x01(\bR\vsilenceOnly\x12+\n" +
+	"\x11overridden_guards\x18\x1c \x03(\tR\x10overriddenGuards\"\xb1\x02\n" +
 	"\n" +
 	"AuditEntry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -2384,11 +2455,13 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x99\x01\n" +
 	"\x16GetRemediationResponse\x12E\n" +
 	"\vremediation\x18\x01 \x01(\v2#.triflow.remediation.v1.RemediationR\vremediation\x128\n" +
-	"\x05audit\x18\x02 \x03(\v2\".triflow.remediation.v1.AuditEntryR\x05audit\"d\n" +
+	"\x05audit\x18\x02 \x03(\v2\".triflow.remediation.v1.AuditEntryR\x05audit\"\xb6\x01\n" +
 	"\x19ApproveRemediationRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
 	"\tplan_hash\x18\x02 \x01(\tR\bplanHash\x12\x1a\n" +
-	"\bapprover\x18\x03 \x01(\tR\bapprover\"c\n" +
+	"\bapprover\x18\x03 \x01(\tR\bapprover\x12'\n" +
+	"\x0foverride_guards\x18\x04 \x03(\tR\x0eoverrideGuards\x12'\n" +
+	"\x0foverride_reason\x18\x05 \x01(\tR\x0eoverrideReason\"c\n" +
 	"\x1aApproveRemediationResponse\x12E\n" +
 	"\vremediation\x18\x01 \x01(\v2#.triflow.remediation.v1.RemediationR\vremediation\"^\n" +
 	"\x18RejectRemediationRequest\x12\x0e\n" +

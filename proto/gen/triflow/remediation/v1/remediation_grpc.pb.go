@@ -45,7 +45,7 @@ type RemediationServiceClient interface {
 	GetRemediation(ctx context.Context, in *GetRemediationRequest, opts ...grpc.CallOption) (*GetRemediationResponse, error)
 	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails.
+	// the diagnosis has changed, or a guard fails and is not overridden.
 	ApproveRemediation(ctx context.Context, in *ApproveRemediationRequest, opts ...grpc.CallOption) (*ApproveRemediationResponse, error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION.
@@ -162,7 +162,7 @@ type RemediationServiceServer interface {
 	GetRemediation(context.Context, *GetRemediationRequest) (*GetRemediationResponse, error)
 	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails.
+	// the diagnosis has changed, or a guard fails and is not overridden.
 	ApproveRemediation(context.Context, *ApproveRemediationRequest) (*ApproveRemediationResponse, error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION.

@@ -53,6 +53,10 @@ func targetOf(call action.Call) ref {
 
 func (r ref) String() string { return r.Kind + " " + path.Join(r.Namespace, r.Name) }
 
+func (r ref) isWorkload() bool {
+	return r.Kind == kindDeployment || r.Kind == kindStatefulSet || r.Kind == kindDaemonSet
+}
+
 // target returns r as a target that is changed under the lease of owner.
 func (r ref) target(owner ref) *remediationv1.Target {
 	return &remediationv1.Target{

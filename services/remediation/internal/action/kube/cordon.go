@@ -51,7 +51,7 @@ func (a cordonAction) DryRun(ctx context.Context, r action.Request) (*remediatio
 		if n.Spec.Unschedulable {
 			return refused("%s is already cordoned", target)
 		}
-		return a.cordon(ctx, dryRun, &n, "dry-run")
+		return a.cordon(ctx, dryRun, &n, action.Call{Plan: &remediationv1.Remediation{Id: "dry-run", SilenceOnly: r.SilenceOnly()}})
 	})
 	if err != nil {
 		return nil, err
@@ -91,17 +91,20 @@ func (a cordonAction) resolveNode(ctx context.Context, r action.Request) (ref, e
 	return target, err
 }
 
-func (a cordonAction) cordon(ctx context.Context, mode writeMode, n *node, key string) error {
+func (a cordonAction) cordon(ctx context.Context, mode writeMode, n *node, call action.Call) error {
 	if n.Spec.Unschedulable {
 		return changed("%s was cordoned by another client", n.ref())
 	}
 	if isControlPlane(n.Labels) {
 		return refused("%s is a control plane node", n.ref())
 	}
+	if call.Plan.GetSilenceOnly() && isReady(n.Status.Conditions) {
+		return refuseReady(n.ref())
+	}
 	if err := a.checkCapacity(ctx, n); err != nil {
 		return err
 	}
-	metav1.SetMetaDataAnnotation(&n.ObjectMeta, cordonedBy, key)
+	metav1.SetMetaDataAnnotation(&n.ObjectMeta, cordonedBy, call.Key())
 	return a.patch(ctx, mode, n.ref(), n.ResourceVersion, map[string]any{"/spec/unschedulable": true, "/metadata/annotations": n.Annotations}, nil)
 }
 
@@ -133,7 +136,7 @@ func (a cordonAction) update(ctx context.Context, call action.Call, change func(
 }
 
 func (a cordonAction) Check(ctx context.Context, call action.Call) (*remediationv1.BlastRadius, error) {
-	return &remediationv1.BlastRadius{}, a.update(ctx, call, func(n *node) error { return a.cordon(ctx, dryRun, n, call.Key()) })
+	return &remediationv1.BlastRadius{}, a.update(ctx, call, func(n *node) error { return a.cordon(ctx, dryRun, n, call) })
 }
 
 func (a cordonAction) Apply(ctx context.Context, call action.Call) (string, error) {
@@ -141,7 +144,7 @@ func (a cordonAction) Apply(ctx context.Context, call action.Call) (string, erro
 		if n.Annotations[cordonedBy] == call.Key() {
 			return nil
 		}
-		return a.cordon(ctx, persist, n, call.Key())
+		return a.cordon(ctx, persist, n, call)
 	})
 }
 

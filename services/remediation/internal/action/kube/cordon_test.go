@@ -29,6 +29,9 @@ func TestIntegrationCordon(t *testing.T) {
 	f.reportPod(f.pods()[0], "1")
 	f.requireError(cordonKind, action.ErrRefused, "kube-node-tenants")
 	f.cluster.cfg.NodeTenants = []string{tenant.Default}
+	f.request.Cause.Mechanism = down
+	f.requireError(cordonKind, action.ErrRefused, "no call has failed")
+	f.request.Cause.Mechanism = 0
 	p := f.plan(cordonKind)
 	for _, tc := range []struct {
 		node                ref

@@ -33,6 +33,9 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 	if err != nil {
 		return nil, err
 	}
+	if r.SilenceOnly() && p.ready() {
+		return nil, refuseReady(p.ref())
+	}
 	w, err := a.soleWorkload(ctx, sets.New(p.Metadata.controller()))
 	if err != nil {
 		return nil, err
@@ -50,6 +53,7 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 		BlastRadius: radius,
 		Undo:        fmt.Sprintf("An eviction cannot be undone. %s creates a new pod.", w.ref()),
 		Snapshot:    snapshot,
+		ManagedBy:   managerOf(w).name,
 	}, err
 }
 
@@ -117,16 +121,31 @@ func (a evictAction) Check(ctx context.Context, call action.Call) (*remediationv
 	if p == nil || p.terminating() {
 		return nil, changed("%s was deleted or replaced", targetOf(call))
 	}
-	w := new(workload)
-	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
+	w, err := a.precondition(ctx, call, s, *p)
+	if err != nil {
 		return nil, err
 	}
 	return a.check(ctx, *p, w)
 }
 
+// precondition checks that p still fits the diagnosis, and returns its workload.
+func (a evictAction) precondition(ctx context.Context, call action.Call, s evictSnapshot, p pod) (*workload, error) {
+	if call.Plan.GetSilenceOnly() && p.ready() {
+		return nil, refuseReady(p.ref())
+	}
+	w := new(workload)
+	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
+		return nil, err
+	}
+	return w, checkManager(call, w)
+}
+
 func (a evictAction) Apply(ctx context.Context, call action.Call) (string, error) {
-	_, p, err := a.load(ctx, call)
-	if p != nil {
+	s, p, err := a.load(ctx, call)
+	if p != nil && !p.terminating() {
+		_, err = a.precondition(ctx, call, s, *p)
+	}
+	if p != nil && err == nil {
 		err = a.evict(ctx, persist, *p)
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -81,7 +82,7 @@ func newFixture(t *testing.T, kind string) *fixture {
 	f.cluster.client.Client.Transport = f.transport
 	f.request = action.Request{
 		Incident: &diagnosisv1.Incident{StartTime: timestamppb.New(time.Now().Add(10 * time.Minute))},
-		Cause:    &diagnosisv1.Cause{ServiceId: "cart", Version: "2"},
+		Cause:    &diagnosisv1.Cause{Service: "cart", ServiceId: "cart", Version: "2"},
 	}
 	f.reportWorkload("", f.ref)
 	return f
@@ -149,6 +150,24 @@ func (f *fixture) reportPod(p pod, version string) string {
 	container := add("container", []string{m.Namespace, m.Name, "app"}, add("pod", []string{m.Namespace, m.Name}, add("host", []string{p.Spec.NodeName})))
 	add("instance", []string{"cart", "id-" + m.Name}, container, add("version", []string{"cart", version}))
 	return "id-" + m.Name
+}
+
+// reportResource adds an instance whose telemetry names its cluster, pod and workload.
+func (f *fixture) reportResource(cluster string, owner ref, podName, version string) {
+	add := f.entities.add
+	p := add("pod", []string{cluster, owner.Namespace, podName}, add("workload", []string{cluster, owner.Namespace, owner.Kind, owner.Name}))
+	add("instance", []string{"cart", path.Join(cluster, owner.Namespace, podName)}, p, add("version", []string{"cart", version}))
+}
+
+// setReady sets the readiness of a pod, and waits for the workload's status.
+func (f *fixture) setReady(p pod, ready bool) {
+	f.t.Helper()
+	label, want := unready, f.workload().replicas().ready-1
+	if ready {
+		label, want = kubetest.UnreadyLabel+": null", want+2
+	}
+	f.patch(p.ref(), "metadata: {labels: {"+label+"}}")
+	f.await(func() bool { return f.workload().replicas().ready == want })
 }
 
 // blame confines the cause to the given pods.
@@ -245,7 +264,7 @@ type planned struct {
 
 func (f *fixture) plan(kind remediationv1.ActionKind) planned {
 	f.t.Helper()
-	return planned{f: f, call: action.Call{Plan: &remediationv1.Remediation{Id: rand.Text()}}}.then(kind)
+	return planned{f: f, call: action.Call{Plan: &remediationv1.Remediation{Id: rand.Text(), SilenceOnly: f.request.SilenceOnly()}}}.then(kind)
 }
 
 // then appends a step to the plan.

@@ -111,6 +111,12 @@ func (w *workload) replicas() replicaCounts {
 	return replicaCounts{w.Spec.Replicas, s.Replicas, s.UpdatedReplicas, s.ReadyReplicas, s.AvailableReplicas}
 }
 
+// allReady reports whether w has replicas and all of them are ready.
+func (w *workload) allReady() bool {
+	n := w.replicas()
+	return n.desired > 0 && n.ready >= n.desired
+}
+
 // progress relies on replica counts, because a stuck rollout can be Available and have equal current
 // and update revisions.
 func (w *workload) progress() action.Progress {

@@ -3,9 +3,7 @@ package kube
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -58,26 +56,6 @@ func soleApplier(w *workload) string {
 	owners := fieldOwners(w, "f:spec", "f:template", "f:spec")
 	if len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationApply {
 		return owners[0].Manager
-	}
-	return ""
-}
-
-// managedBy names the GitOps tool or operator that reconciles w, or returns "".
-func managedBy(w *workload) string {
-	if owner := metav1.GetControllerOf(w); owner != nil {
-		return owner.Kind + " " + owner.Name
-	}
-	markers := slices.Concat(slices.Sorted(maps.Keys(w.Labels)), slices.Sorted(maps.Keys(w.Annotations)))
-	for _, e := range w.ManagedFields {
-		markers = append(markers, e.Manager)
-	}
-	for _, marker := range markers {
-		switch prefix, _, _ := strings.Cut(marker, "/"); prefix {
-		case "argocd.argoproj.io", "argocd-controller":
-			return "Argo CD"
-		case "kustomize.toolkit.fluxcd.io", "helm.toolkit.fluxcd.io":
-			return "Flux"
-		}
 	}
 	return ""
 }

@@ -14,24 +14,30 @@ import (
 // digests, because revision numbers change and templates may contain secrets.
 type rollback struct{ rollout }
 
-func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
-	w := in.workload
-	history, err := r.revisions(ctx, w)
+// faultyTimeline returns the timeline of the workload, or an error unless it runs the version at fault.
+func (r rollback) faultyTimeline(ctx context.Context, in planInput) (timeline, error) {
+	history, err := r.revisions(ctx, in.workload)
 	if err != nil {
-		return nil, err
+		return timeline{}, err
 	}
-	pods, err := r.podsOf(ctx, w)
+	pods, err := r.podsOf(ctx, in.workload)
 	if err != nil {
-		return nil, err
+		return timeline{}, err
 	}
 	// The baseline ended with the rollout at fault, which can be long before the incident.
 	reports, err := r.serviceReports(ctx, in.Request, recentRollout+lookback)
 	if err != nil {
-		return nil, err
+		return timeline{}, err
 	}
 	reports = filter(reports, func(rep report) bool { return rep.cluster == r.cfg.Cluster })
 	t := newTimeline(in, history, reports, pods)
-	if err := r.checkAtFault(ctx, t); err != nil {
+	return t, r.checkAtFault(ctx, t)
+}
+
+func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
+	w := in.workload
+	t, err := r.faultyTimeline(ctx, in)
+	if err != nil {
 		return nil, err
 	}
 	good, err := t.baseline()
@@ -44,7 +50,7 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 		DryRun: fmt.Sprintf("Roll back %s to revision %d", w.ref(), good.number),
 		Undo:   "The rollback cannot be undone, because the revision history does not retain the current template.",
 	}
-	if current, ok := findRevision(history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
+	if current, ok := findRevision(t.history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
 		step.Undoable, step.Undo = true, fmt.Sprintf("Restore the pod template of revision %d.", current.number)
 	}
 	restoresFields := slices.ContainsFunc(diff("", w.Spec.Template, good.template), func(c *remediationv1.FieldChange) bool { return c.GetBefore() == "" })

@@ -30,42 +30,58 @@ func (c *cluster) inCluster(reports []report) ([]report, error) {
 		return nil, notApplicable("the telemetry is from cluster %q, but remediation.kube-cluster is %q", reports[0].cluster, c.cfg.Cluster)
 	}
 	for _, r := range reports {
-		if r.cluster != c.cfg.Cluster && r.cluster != "" {
-			return nil, refused("the target is ambiguous: the cause is also reported from cluster %q", r.cluster)
+		if r.cluster == c.cfg.Cluster {
+			continue
 		}
+		if r.cluster == "" {
+			return nil, refused("the target is ambiguous: the cause is also reported without a cluster name; " +
+				"set k8s.cluster.name in all telemetry of the service")
+		}
+		return nil, refused("the target is ambiguous: the cause is also reported from cluster %q", r.cluster)
 	}
 	return local, nil
 }
 
-// existingPods returns the reported pods that still exist.
-func (c *cluster) existingPods(ctx context.Context, reports []report) ([]reportedPod, error) {
-	namespaces, byPod := sets.New[string](), map[ref][]report{}
+// podsInNamespaces returns all pods in the namespaces of the reported pods.
+func (c *cluster) podsInNamespaces(ctx context.Context, reports []report) ([]pod, error) {
+	namespaces := sets.New[string]()
 	for _, r := range reports {
-		if key := (ref{kindPod, r.namespace, r.pod}); r.pod != "" && r.cluster == c.cfg.Cluster {
-			namespaces.Insert(r.namespace)
-			byPod[key] = append(byPod[key], r)
-		}
+		namespaces.Insert(r.namespace)
 	}
-	var found []reportedPod
+	var all []pod
 	for _, namespace := range sets.List(namespaces) {
 		pods, err := list[pod](ctx, c, kindPod, namespace, nil)
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range pods {
-			versions := sets.New[string]()
-			for _, r := range slices.Concat(byPod[p.ref()], byPod[ref{kindPod, namespace, string(p.Metadata.UID)}]) {
-				// A StatefulSet reuses names, so an earlier report is from a previous pod.
-				if p.Metadata.controller().Kind != kindStatefulSet || !r.lastSeen.Before(p.Metadata.CreationTimestamp) {
-					versions.Insert(r.version)
-				}
-			}
-			if len(versions) > 0 {
-				found = append(found, reportedPod{p, sets.List(versions.Delete(""))})
+		all = append(all, pods...)
+	}
+	return all, nil
+}
+
+// existingPods returns the reported pods that still exist.
+func (c *cluster) existingPods(ctx context.Context, reports []report) ([]reportedPod, error) {
+	reports = filter(reports, func(r report) bool { return r.pod != "" && r.cluster == c.cfg.Cluster })
+	byPod := map[ref][]report{}
+	for _, r := range reports {
+		key := ref{kindPod, r.namespace, r.pod}
+		byPod[key] = append(byPod[key], r)
+	}
+	pods, err := c.podsInNamespaces(ctx, reports)
+	var found []reportedPod
+	for _, p := range pods {
+		versions := sets.New[string]()
+		for _, r := range slices.Concat(byPod[p.ref()], byPod[ref{kindPod, p.Metadata.Namespace, string(p.Metadata.UID)}]) {
+			// A StatefulSet reuses names, so an earlier report is from a previous pod.
+			if p.Metadata.controller().Kind != kindStatefulSet || !r.lastSeen.Before(p.Metadata.CreationTimestamp) {
+				versions.Insert(r.version)
 			}
 		}
+		if len(versions) > 0 {
+			found = append(found, reportedPod{p, sets.List(versions.Delete(""))})
+		}
 	}
-	return found, nil
+	return found, err
 }
 
 func ofInstances(reports []report, cause *diagnosisv1.Cause) []report {
@@ -84,12 +100,38 @@ func atFault(reports []report, cause *diagnosisv1.Cause) []report {
 	return reports
 }
 
-// resolveWorkload returns the workload at fault, given the reports of its service.
+// resolveWorkload returns the workload at fault, given the reports of its service. The cluster must
+// connect the two: the workload owns a reported pod or its replacement or, if the telemetry names no
+// pods, has the name of the service.
 func (c *cluster) resolveWorkload(ctx context.Context, all []report, cause *diagnosisv1.Cause) (*workload, error) {
 	reports, err := c.inCluster(atFault(all, cause))
 	if err != nil {
 		return nil, err
 	}
+	pods := filter(reports, func(r report) bool { return r.pod != "" })
+	if len(pods) == 0 {
+		named := sets.New[ref]()
+		for _, r := range reports {
+			named.Insert(r.workload)
+		}
+		w, err := c.soleWorkload(ctx, named)
+		if err == nil && w.Name != cause.GetService() {
+			return nil, refused("nothing confirms that %s runs service %q; add k8s.pod.name to its telemetry", w.ref(), cause.GetService())
+		}
+		return w, err
+	}
+	w, err := c.ownerOf(ctx, pods, all)
+	if err != nil {
+		return nil, err
+	}
+	if other, ok := first(reports, func(r report) bool { return r.workload.isWorkload() && r.workload != w.ref() }); ok {
+		return nil, refused("the target is ambiguous: the reported pods belong to %s, but the telemetry names %s", w.ref(), other.workload)
+	}
+	return w, nil
+}
+
+// ownerOf returns the workload that owns the reported pods or, if none exists, their replacements.
+func (c *cluster) ownerOf(ctx context.Context, reports, all []report) (*workload, error) {
 	pods, err := c.existingPods(ctx, reports)
 	if err == nil && len(pods) == 0 {
 		pods, err = c.replacements(ctx, reports, all)
@@ -97,14 +139,11 @@ func (c *cluster) resolveWorkload(ctx context.Context, all []report, cause *diag
 	if err != nil {
 		return nil, err
 	}
-	if c.cfg.Cluster == "" && len(pods) == 0 && slices.ContainsFunc(reports, func(r report) bool { return r.pod != "" }) {
-		return nil, refused("none of the reported pods exists, so they were replaced or are in another cluster; " +
-			"set k8s.cluster.name and remediation.kube-cluster to identify the cluster")
+	if len(pods) == 0 {
+		return nil, refused("none of the reported pods exists, such as %q, and no replacement is known; "+
+			"check k8s.pod.name, k8s.cluster.name and remediation.kube-cluster", reports[0].pod)
 	}
 	controllers := sets.New[ref]()
-	for _, r := range reports {
-		controllers.Insert(r.workload)
-	}
 	for _, p := range pods {
 		controllers.Insert(p.Metadata.controller())
 	}
@@ -114,14 +153,27 @@ func (c *cluster) resolveWorkload(ctx context.Context, all []report, cause *diag
 // replacements returns the existing pods that have replaced the reported pods in gone. Pods that still
 // report have not been replaced, but are in another cluster.
 func (c *cluster) replacements(ctx context.Context, gone, all []report) ([]reportedPod, error) {
-	gone = filter(gone, func(r report) bool { return r.pod != "" })
-	if len(gone) == 0 {
-		return nil, nil
-	}
 	last := slices.MaxFunc(gone, func(a, b report) int { return a.lastSeen.Compare(b.lastSeen) })
-	return c.existingPods(ctx, filter(all, func(r report) bool {
+	found, err := c.existingPods(ctx, filter(all, func(r report) bool {
 		return r.firstSeen.After(last.firstSeen) && r.lastSeen.After(last.lastSeen) && slices.ContainsFunc(gone, r.sameWorkload)
 	}))
+	if err != nil || len(found) > 0 || c.cfg.Cluster == "" {
+		return found, err
+	}
+	// A replacement that fails to start never reports. Its name identifies it only in a known cluster.
+	pods, err := c.podsInNamespaces(ctx, gone)
+	for _, p := range pods {
+		byName := report{namespace: p.Metadata.Namespace, pod: p.Metadata.Name}
+		if !p.ready() && !p.terminating() && slices.ContainsFunc(gone, byName.sameWorkload) {
+			found = append(found, reportedPod{pod: p})
+		}
+	}
+	return found, err
+}
+
+// refuseReady is the error for a target that is ready, if missing telemetry is the only sign of a fault.
+func refuseReady(target ref) error {
+	return refused("telemetry from %s is missing, but it is ready and no call has failed; check the exporter and the Collector", target)
 }
 
 // sameWorkload reports whether two pods belong to one workload. If the telemetry does not name it,
@@ -148,7 +200,7 @@ func (c *cluster) soleWorkload(ctx context.Context, controllers sets.Set[ref]) (
 			}
 			r = replicaSet.Metadata.controller()
 		}
-		if r.Kind == kindDeployment || r.Kind == kindStatefulSet || r.Kind == kindDaemonSet {
+		if r.isWorkload() {
 			candidates[r.String()] = r
 		}
 	}

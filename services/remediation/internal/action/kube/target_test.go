@@ -106,3 +106,117 @@ func TestIntegrationForgedAttributes(t *testing.T) {
 	f.reportWorkload("", ref{kindDeployment, "other", "cart"})
 	require.ErrorContains(t, errorOf(f.actions[restartKind].DryRun(other, f.request)), "forbidden", "the role is not bound")
 }
+
+// A copied manifest names another workload in the telemetry of the service at fault.
+func TestIntegrationWorkloadNameDoesNotSelectTarget(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	cart, cartPod := f.ref, f.pods()[0].Metadata.Name
+	f.ref.Name = "payments"
+	f.deploy(v1)
+	f.apply(`{apiVersion: v1, kind: Pod, metadata: {name: standalone}, spec: {containers: [{name: app, image: cart}]}}`)
+	for _, cluster := range []string{"", "prod"} {
+		f.cluster.cfg.Cluster = cluster
+		for podName, want := range map[string]string{
+			"cart-7d9f8b6c5d-x2k4q":     "none of the reported pods exists",
+			"payments-7d9f8b6c5d-x2k4q": "none of the reported pods exists",
+			cartPod:                     "pods belong to " + cart.String(),
+			"standalone":                "does not belong to",
+		} {
+			clear(f.entities)
+			f.reportResource(cluster, f.ref, podName, "1")
+			require.ErrorContains(t, errorOf(f.dryRun(restartKind)), want, podName)
+		}
+		clear(f.entities)
+		f.reportWorkload(cluster, f.ref)
+		f.requireError(restartKind, action.ErrRefused, `runs service "cart"`)
+	}
+}
+
+func TestIntegrationReplacementThatNeverReports(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.cluster.cfg.Cluster = "prod"
+	clear(f.entities)
+	const recreate = "strategy: {type: Recreate}"
+	f.deploy(release{version: "1", spec: recreate})
+	f.reportResource("prod", f.ref, f.pods()[0].Metadata.Name, "1")
+	f.deploy(release{version: "2", spec: recreate, labels: unready})
+	require.Contains(t, f.plan(rollbackKind).changes(), "containers[app].image: cart:2 -> cart:1")
+}
+
+func TestIntegrationSameNameInTwoNamespaces(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	clear(f.entities)
+	f.deploy(v1, v2)
+	healthy, healthyPod := f.ref, f.pods()[0].Metadata.Name
+	f.ref.Namespace += "-second"
+	require.NoError(t, shared.AddNamespace(t.Context(), f.ref.Namespace))
+	f.cluster.cfg.Namespaces = append(f.cluster.cfg.Namespaces, f.ref.Namespace)
+	f.deploy(v1, v2)
+	f.reportResource("", healthy, healthyPod, "2")
+	f.reportResource("", f.ref, f.pods()[0].Metadata.Name, "2")
+	f.requireError(rollbackKind, action.ErrRefused, "ambiguous")
+
+	f.blame(f.pods()[0])
+	f.plan(rollbackKind).run()
+	require.Equal(t, "cart:1", f.image())
+	f.ref = healthy
+	require.Equal(t, "cart:2", f.image())
+}
+
+// The pods of a StatefulSet have the same names in every cluster.
+func TestIntegrationSameNameInTwoClusters(t *testing.T) {
+	f := newFixture(t, kindStatefulSet)
+	f.cluster.cfg.Cluster = "prod"
+	f.deploy(v1, v2)
+	for other, want := range map[string]string{"staging": `from cluster "staging"`, "": "without a cluster name"} {
+		clear(f.entities)
+		f.reportResource(other, f.ref, "cart-0", "2")
+		f.requireError(rollbackKind, action.ErrNotApplicable, "remediation.kube-cluster")
+
+		clear(f.entities)
+		f.reportResource("prod", f.ref, "cart-0", "2")
+		f.reportResource(other, f.ref, "cart-0", "3")
+		p := f.plan(rollbackKind) // the other cluster does not run the version at fault
+		f.reportResource(other, f.ref, "cart-0", "2")
+		f.requireError(rollbackKind, action.ErrRefused, want)
+		require.ErrorContains(t, p.apply(), want)
+	}
+	require.Equal(t, "cart:2", f.image())
+}
+
+func TestIntegrationTargetIsCheckedBeforeChange(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	clear(f.entities)
+	f.deploy(v1, v2)
+	cart, cartPod := f.ref, f.pods()[0]
+	f.reportPod(cartPod, "2")
+	p := f.plan(rollbackKind)
+
+	f.reportPod(cartPod, "2.1") // the image tag was reused
+	require.ErrorContains(t, p.apply(), `does not run version "2"`)
+
+	f.ref.Name = "canary"
+	f.deploy(v2)
+	f.reportPod(f.pods()[0], "2")
+	require.ErrorContains(t, p.apply(), "now belongs to "+f.ref.String())
+	f.ref = cart
+	require.Equal(t, "cart:2", f.image())
+}
+
+func TestIntegrationSilenceRequiresUnreadyPod(t *testing.T) {
+	f := newFixture(t, kindStatefulSet)
+	f.deploy(v1)
+	only := f.pods()[0]
+	f.blame(only)
+	f.request.Cause.Mechanism = down
+	f.setReady(only, false)
+	plans := []planned{f.plan(restartKind), f.plan(evictKind)}
+	f.setReady(only, true)
+	for _, p := range plans {
+		f.requireError(p.Kind, action.ErrRefused, "no call has failed")
+		require.ErrorContains(t, p.check(), "no call has failed")
+		require.ErrorContains(t, p.apply(), "no call has failed")
+	}
+	require.Equal(t, []pod{only}, f.pods())
+}

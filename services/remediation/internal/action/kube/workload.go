@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"k8s.io/apimachinery/pkg/types"
 
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
@@ -45,6 +48,26 @@ type workloadSnapshot struct {
 	Deployer string
 	// Evict holds the pods that would block the rollout, by name.
 	Evict map[string]types.UID
+	Fault fault
+}
+
+// fault has the parts of a diagnosis that select a workload.
+type fault struct {
+	Start                       time.Time
+	Service, ServiceID, Version string
+	Instances                   []string
+}
+
+func faultOf(r action.Request) fault {
+	c := r.Cause
+	return fault{r.Incident.GetStartTime().AsTime(), c.GetService(), c.GetServiceId(), c.GetVersion(), c.GetInstances()}
+}
+
+func (f fault) request() action.Request {
+	return action.Request{
+		Incident: &diagnosisv1.Incident{StartTime: timestamppb.New(f.Start)},
+		Cause:    &diagnosisv1.Cause{Service: f.Service, ServiceId: f.ServiceID, Version: f.Version, Instances: f.Instances},
+	}
 }
 
 func (s *workloadSnapshot) specDigest(w *workload) string {
@@ -88,11 +111,14 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 
 func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.Step, error) {
 	w := in.workload
+	if in.SilenceOnly() && w.allReady() {
+		return nil, refuseReady(w.ref())
+	}
 	autoscaler, err := a.autoscalerOf(ctx, w)
 	if err != nil {
 		return nil, err
 	}
-	s := workloadSnapshot{UID: w.UID, Autoscaled: autoscaler != "", Before: a.edit.value(w)}
+	s := workloadSnapshot{UID: w.UID, Autoscaled: autoscaler != "", Before: a.edit.value(w), Fault: faultOf(in.Request)}
 	step, err := a.edit.plan(ctx, in, &s)
 	if err != nil {
 		return nil, err
@@ -112,9 +138,7 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	}
 	step.Parameters, step.Target = in.Parameters, w.ref().target(w.ref())
 	step.Diff = append(diff("spec", w.Spec.raw, result.Spec.raw), step.Diff...)
-	if manager := managedBy(w); manager != "" {
-		step.Warnings = append(step.Warnings, fmt.Sprintf("%s is managed by %s, which may revert this change.", w.ref(), manager))
-	}
+	managerOf(w).describe(step, w.ref())
 	if usesServerSideApply(w) {
 		step.Warnings = append(step.Warnings, conflictWarning)
 	}
@@ -140,21 +164,49 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 	if err != nil {
 		return nil, err
 	}
-	return a.precondition(ctx, w, s)
+	return a.precondition(ctx, call, w, s)
 }
 
 // precondition checks that the step can be applied to w.
-func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot) (*remediationv1.BlastRadius, error) {
+func (a workloadAction) precondition(ctx context.Context, call action.Call, w *workload, s workloadSnapshot) (*remediationv1.BlastRadius, error) {
 	if s.specDigest(w) != s.SpecDigest {
 		return nil, changed("the spec of %s was modified after the dry run", w.ref())
 	}
 	if err := a.expect(ctx, w, s.Before, s.Sequence); err != nil {
 		return nil, err
 	}
+	if err := checkManager(call, w); err != nil {
+		return nil, err
+	}
+	if call.Plan.GetSilenceOnly() && w.allReady() {
+		return nil, refuseReady(w.ref())
+	}
+	if err := a.checkTarget(ctx, s.Fault.request(), w); err != nil {
+		return nil, err
+	}
 	if err := a.evictBlockingPods(ctx, dryRun, w, s); err != nil {
 		return nil, err
 	}
 	return a.edit.check(ctx, w, s.Requested)
+}
+
+// checkTarget checks that the current pods and telemetry still select w.
+func (a workloadAction) checkTarget(ctx context.Context, r action.Request, w *workload) error {
+	reports, err := a.serviceReports(ctx, r, lookback)
+	if err != nil {
+		return err
+	}
+	target, err := a.resolveWorkload(ctx, reports, r.Cause)
+	if err != nil {
+		return err
+	}
+	if target.UID != w.UID {
+		return changed("the cause now belongs to %s", target.ref())
+	}
+	if edit, ok := a.edit.(rollback); ok {
+		_, err = edit.faultyTimeline(ctx, planInput{r, w})
+	}
+	return err
 }
 
 // expect checks that the field has had the given value since sequence. The value alone would not
@@ -176,7 +228,7 @@ func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, er
 		if a.edit.value(w) == s.After {
 			return nil
 		}
-		_, err := a.precondition(ctx, w, s)
+		_, err := a.precondition(ctx, call, w, s)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Requested)
 		}

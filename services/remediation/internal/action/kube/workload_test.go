@@ -18,9 +18,8 @@ func TestIntegrationPlanIsBoundToUIDAndSpec(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1)
 	p := f.plan(restartKind)
-	f.patch(f.ref, "metadata: {annotations: {argocd.argoproj.io/tracking-id: shop}}")
+	f.patch(f.ref, "metadata: {annotations: {team: shop}}")
 	require.NoError(t, p.check(), "the resource version and generation have changed")
-	require.Contains(t, fmt.Sprint(f.plan(restartKind).Warnings), "managed by Argo CD")
 
 	require.NoError(t, resource(f.ref).Delete(t.Context(), f.ref.Name, metav1.DeleteOptions{}))
 	require.ErrorIs(t, p.check(), action.ErrTargetChanged)

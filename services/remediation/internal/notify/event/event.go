@@ -30,6 +30,9 @@ const (
 // maxTextBytes limits each string that may derive from telemetry.
 const maxTextBytes = 500
 
+// maxWarnings limits the size of a notification. A step can have a warning for each pod.
+const maxWarnings = 5
+
 // Event is a notification. Its JSON form is part of the public webhook format.
 type Event struct {
 	ID       string    `json:"id"`
@@ -81,6 +84,8 @@ type Plan struct {
 	Reason     string    `json:"reason,omitempty"`
 	Hash       string    `json:"planHash"`
 	ExpireTime time.Time `json:"expireTime"`
+	// Warnings has the first maxWarnings warnings of the steps.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func summarizeIncident(in *diagnosisv1.Incident) Incident {
@@ -111,10 +116,18 @@ func faultOf(c *diagnosisv1.Cause) Fault {
 }
 
 func summarizePlan(p *remediationv1.Remediation) Plan {
-	return Plan{
+	out := Plan{
 		ID: p.GetId(), Title: clip(p.GetTitle()), State: enumWord(p.GetState(), "REMEDIATION_STATE_"),
 		Reason: clip(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
 	}
+	for _, step := range p.GetSteps() {
+		for _, warning := range step.GetWarnings() {
+			if len(out.Warnings) < maxWarnings {
+				out.Warnings = append(out.Warnings, clip(warning))
+			}
+		}
+	}
+	return out
 }
 
 func clip(s string) string { return truncate.Valid(s, maxTextBytes) }

@@ -78,6 +78,9 @@ func (m message) details() []string {
 	add("Impact", m.Incident.Impact)
 	add("Severity", m.Incident.Severity)
 	add("Plan status", m.Plan.Reason)
+	for _, warning := range m.Plan.Warnings {
+		add("Warning", warning)
+	}
 	if m.Type == event.ApprovalRequired {
 		add("Expires", m.Plan.ExpireTime.Format(time.RFC3339))
 	}

@@ -61,6 +61,11 @@ func TestSlackEscapesTelemetry(t *testing.T) {
 	}, strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n"))
 }
 
+func TestMessageIncludesWarningsOfPlan(t *testing.T) {
+	e := event.Event{Type: event.ApprovalRequired, Plan: event.Plan{Warnings: []string{"Prefer helm rollback."}}}
+	require.Contains(t, client.newMessage(t.Context(), e).details(), "Warning: Prefer helm rollback.")
+}
+
 func TestErrorsOmitURL(t *testing.T) {
 	redirect := httptest.NewServer(http.RedirectHandler("/token", http.StatusFound))
 	defer redirect.Close()

@@ -69,7 +69,7 @@ type RemediationServiceClient interface {
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
 	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails.
+	// the diagnosis has changed, or a guard fails and is not overridden.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION.
@@ -208,7 +208,7 @@ type RemediationServiceHandler interface {
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
 	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails.
+	// the diagnosis has changed, or a guard fails and is not overridden.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
 	// FAILED_PRECONDITION.

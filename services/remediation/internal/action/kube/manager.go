@@ -1,0 +1,103 @@
+package kube
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+// manager is a deployment tool or operator that writes a workload from a source of its own.
+type manager struct {
+	name, source string
+	// deploy is the command that applies the source, and rollback the one that restores its previous
+	// version. Either may be empty.
+	deploy, rollback string
+}
+
+// managerOf returns the manager of w, or the zero value.
+func managerOf(w *workload) manager {
+	if owner := metav1.GetControllerOf(w); owner != nil {
+		return manager{name: owner.Kind + " " + owner.Name, source: "resource"}
+	}
+	markers := slices.Concat(slices.Sorted(maps.Keys(w.Labels)), slices.Sorted(maps.Keys(w.Annotations)))
+	for _, e := range w.ManagedFields {
+		markers = append(markers, e.Manager)
+	}
+	// Argo CD and Flux take precedence, because both can install Helm charts.
+	for _, marker := range markers {
+		switch prefix, _, _ := strings.Cut(marker, "/"); prefix {
+		case "argocd.argoproj.io", "argocd-controller":
+			app, _, _ := strings.Cut(w.Annotations["argocd.argoproj.io/tracking-id"], ":")
+			app = cmp.Or(app, w.Labels["argocd.argoproj.io/instance"], w.Labels["app.kubernetes.io/instance"])
+			return manager{name: "Argo CD", source: "repository", deploy: "argocd app sync " + argument(app)}
+		case "kustomize.toolkit.fluxcd.io":
+			return flux("kustomization", w.Labels[prefix+"/name"], w.Labels[prefix+"/namespace"])
+		case "helm.toolkit.fluxcd.io":
+			return flux("helmrelease", w.Labels[prefix+"/name"], w.Labels[prefix+"/namespace"])
+		}
+	}
+	// The label app.kubernetes.io/managed-by is also in the output of "helm template", which has no release.
+	if name, ok := w.Annotations["meta.helm.sh/release-name"]; ok {
+		namespace := " --namespace " + argument(w.Annotations["meta.helm.sh/release-namespace"])
+		return manager{
+			name: "Helm", source: "release",
+			deploy:   "helm upgrade " + argument(name) + " CHART" + namespace,
+			rollback: "helm rollback " + argument(name) + namespace,
+		}
+	}
+	return manager{}
+}
+
+func flux(kind, name, namespace string) manager {
+	deploy := fmt.Sprintf("flux reconcile %s %s --namespace %s --with-source", kind, argument(name), argument(namespace))
+	return manager{name: "Flux", source: "repository", deploy: deploy}
+}
+
+// argument returns name, or a placeholder if it is not safe to paste into a shell.
+func argument(name string) string {
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return "NAME"
+	}
+	return name
+}
+
+// describe adds the manager, if there is one, to a step that changes the spec of target. Its warning is
+// the first, because notifications omit later ones.
+func (m manager) describe(step *remediationv1.Step, target ref) {
+	if m.name == "" {
+		return
+	}
+	step.ManagedBy = m.name
+	warning := fmt.Sprintf("%s is managed by %s, which may revert this change.", target, m.name)
+	switch step.GetKind() {
+	case remediationv1.ActionKind_ACTION_KIND_ROLLBACK:
+		warning += fmt.Sprintf(" The %s and its ConfigMaps and Secrets remain at the faulty version. Prefer to revert the %[1]s", m.source)
+		step.PreferredCommand = cmp.Or(m.rollback, m.deploy)
+	case remediationv1.ActionKind_ACTION_KIND_SCALE:
+		warning += fmt.Sprintf(" The %s keeps the previous replica count. Prefer to change it there", m.source)
+		step.PreferredCommand = m.deploy
+	default:
+		warning += fmt.Sprintf(" The restart adds an annotation that is not in the %s", m.source)
+	}
+	if step.PreferredCommand != "" {
+		warning += fmt.Sprintf(", using %q", step.PreferredCommand)
+	}
+	step.Warnings = slices.Insert(step.Warnings, 0, warning+".")
+}
+
+// checkManager returns an error if the manager of w has changed since the dry run, because it
+// determines whether the plan requires approval.
+func checkManager(call action.Call, w *workload) error {
+	if managerOf(w).name != call.Step().GetManagedBy() {
+		return changed("the tool that manages %s has changed since the dry run", w.ref())
+	}
+	return nil
+}
