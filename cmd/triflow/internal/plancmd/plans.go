@@ -86,12 +86,16 @@ type decisionArgs struct {
 
 type approveCmd struct {
 	decisionArgs
-	PlanHash string `env:"-" placeholder:"HASH" help:"Approve without a prompt if the plan has this hash, as printed by 'triflow plans show'."`
+	PlanHash string   `env:"-" placeholder:"HASH" help:"Approve without a prompt if the plan has this hash, as printed by 'triflow plans show'."`
+	Override []string `env:"-" placeholder:"GUARD" and:"override" help:"Failed guards to override for this plan. Requires --reason."`
+	Reason   string   `env:"-" and:"override" help:"Reason for the override, to record in the audit log."`
 }
 
 // Run approves the plan with the hash that the user has reviewed.
 func (c approveCmd) Run(ctx context.Context, k *kong.Context) (err error) {
-	req := &remediationv1.ApproveRemediationRequest{Id: c.ID, PlanHash: c.PlanHash, Approver: c.Approver}
+	req := &remediationv1.ApproveRemediationRequest{
+		Id: c.ID, PlanHash: c.PlanHash, Approver: c.Approver, OverrideGuards: c.Override, OverrideReason: c.Reason,
+	}
 	if c.PlanHash == "" {
 		if req.PlanHash, err = c.review(ctx, k.Stderr); err != nil {
 			return err

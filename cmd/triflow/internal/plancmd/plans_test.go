@@ -31,6 +31,9 @@ func TestRequests(t *testing.T) {
 		"plans stop --reason freeze":      `{"stopped": true, "reason": "freeze"}`,
 		"plans resume":                    `{"stopped": false}`,
 		"audit":                           `{"pageSize": 1000}`,
+
+		"plans approve p1 --plan-hash ab --override cooldown,rate_limit --reason outage": `{"id": "p1", "planHash": "ab", "approver": "ada",
+			"overrideGuards": ["cooldown", "rate_limit"], "overrideReason": "outage"}`,
 	} {
 		requests := make(chan string, 2)
 		url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {

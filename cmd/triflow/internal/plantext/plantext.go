@@ -54,7 +54,7 @@ func Details(r *remediationv1.GetRemediationResponse) string {
 		trail.Row(cli.FormatTime(e.GetTime()), e.GetEvent(), e.GetActor(), e.GetDetail())
 	}
 	return cli.Join("\n", append(sections,
-		cli.Section("Guards", guards(p.GetGuards())),
+		cli.Section("Guards", guards(p)),
 		cli.Section("Verification", verification(p.GetVerification())),
 		cli.Section("Audit trail", trail))...)
 }
@@ -97,6 +97,7 @@ func step(s *remediationv1.Step) (t cli.Table) {
 	t.Field("Dry run:", s.GetDryRun())
 	t.Field("Refused:", s.GetDryRunError())
 	t.Field("Target:", cli.Join(" ", target.GetKind(), cli.Join("/", target.GetNamespace(), target.GetName())))
+	t.Field("Managed by:", s.GetManagedBy())
 	t.Field("Parameters:", parameters...)
 	t.Field("Diff:", diff(s.GetDiff())...)
 	t.Field("Blast radius:", blastRadius(s.GetBlastRadius())...)
@@ -138,11 +139,16 @@ func blastRadius(b *remediationv1.BlastRadius) []string {
 	return []string{"replicas: " + replicas, "share of traffic: " + traffic}
 }
 
-func guards(results []*remediationv1.GuardResult) (t cli.Table) {
-	for _, g := range results {
+func guards(p *remediationv1.Remediation) (t cli.Table) {
+	for _, g := range p.GetGuards() {
 		result := "FAILED"
-		if g.GetPassed() {
+		switch {
+		case g.GetPassed():
 			result = "passed"
+		case slices.Contains(p.GetOverriddenGuards(), g.GetName()):
+			result = "overridden"
+		case g.GetOverridable():
+			result = "FAILED (overridable)"
 		}
 		t.Row(result, cli.Join(": ", g.GetName(), g.GetDetail()))
 	}

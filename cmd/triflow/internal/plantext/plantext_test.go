@@ -19,7 +19,8 @@ func TestDetailsShowExactDiffAndUnknownValues(t *testing.T) {
 			 "diff": [{"path": "args", "before": "a\nb", "after": "a b"}, {"path": "env", "before": "1"}], "undoable": true, "undo": "Restore revision 4.",
 			 "blastRadius": {"affectedReplicas": 4, "totalReplicas": 4, "readyReplicas": 3, "minReadyReplicas": 2, "trafficShare": 0.4}},
 			{"kind": "ACTION_KIND_WEBHOOK", "blastRadius": {}, "undo": "No undo_url."}],
-		"guards": [{"name": "cooldown", "detail": "2m left"}, {"name": "rate_limit", "passed": true}],
+		"guards": [{"name": "cooldown", "detail": "2m left"}, {"name": "rate_limit", "passed": true},
+			{"name": "no_repeat", "overridable": true}, {"name": "min_healthy_share", "overridable": true}], "overriddenGuards": ["no_repeat"],
 		"verification": {"description": "Normal for 30s.", "signals": [
 			{"title": "Errors", "unit": "1", "during": 0.5, "current": 0}, {"title": "Latency", "unit": "s", "baseline": 0.02, "during": 0.2}]}}}`), &r))
 	require.Equal(t, `Roll back\x1b[2J
@@ -46,8 +47,10 @@ Step 2: webhook
   No undo:       No undo_url.
 
 Guards
-  FAILED  cooldown: 2m left
-  passed  rate_limit
+  FAILED                cooldown: 2m left
+  passed                rate_limit
+  overridden            no_repeat
+  FAILED (overridable)  min_healthy_share
 
 Verification
   Check:   Normal for 30s.
