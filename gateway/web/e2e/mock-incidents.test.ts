@@ -127,6 +127,17 @@ test("shows a plan on the first screen and follows its progress", async () => {
   await expect.poll(() => region.textContent()).toMatch(/Not recovered.*Undone.*latest 190 ms/s);
 });
 
+test("overrides a failed guard with a reason", async () => {
+  const plan = rollbackPlan();
+  Object.assign(plan.guards[0]!, { passed: false, overridable: true, detail: "Changed 1 min ago." });
+  const page = await open("/incidents/i1", [plan]);
+  await page.getByRole("button", { name: "Override guards" }).click();
+  await page.getByRole("dialog").getByText("cooldown failed: Changed 1 min ago.").waitFor();
+  await page.getByLabel("Reason for overriding").fill("Outage");
+  await page.getByRole("button", { name: "Approve and run" }).click();
+  await page.getByText("cooldown overridden: Changed 1 min ago.").waitFor();
+});
+
 test("does not approve a plan that changed or was replaced during the review", async () => {
   const plans = [rollbackPlan()];
   const page = await open("/incidents/i1", plans);

@@ -79,9 +79,10 @@ export function remediationHandlers(plans = [rollbackPlan()]): Handlers {
       return { remediation, audit: [entry(1n, "planned", "triflow"), ...approval] };
     },
     "RemediationService/ApproveRemediation": (request) => {
-      const { planHash, approver } = request as ApproveRemediationRequest;
+      const { planHash, approver, overrideGuards, overrideReason } = request as ApproveRemediationRequest;
       if (planHash !== find(request).planHash) throw new RpcError("failed_precondition", "plan_hash does not match");
       Object.assign(find(request), { state: RemediationState.VERIFYING, decidedBy: approver });
+      if (overrideReason) find(request).overriddenGuards = overrideGuards;
       return {};
     },
     "RemediationService/RejectRemediation": (request) => {

@@ -3,6 +3,7 @@
 import { Recovery } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import {
   type BlastRadius,
+  type GuardResult,
   Mode,
   type Remediation,
   RemediationState,
@@ -62,6 +63,18 @@ export function awaitsApproval({ state, mode }: PlanState): boolean {
 /** Reports whether a plan has neither started nor ended. */
 export function isPending({ state }: PlanState): boolean {
   return state === RemediationState.PLANNED || state === RemediationState.APPROVED;
+}
+
+/** Returns the guards that fail and are not overridden. */
+export function blockingGuards(plan: Remediation): GuardResult[] {
+  return plan.guards.filter((g) => !g.passed && !plan.overriddenGuards.includes(g.name));
+}
+
+/** Reports whether a plan is blocked, and an approver can start it by overriding guards. */
+export function canOverride(plan: Remediation): boolean {
+  const blocking = blockingGuards(plan);
+  const approvable = plan.state === RemediationState.PLANNED && plan.mode !== Mode.RECOMMEND;
+  return approvable && blocking.length > 0 && blocking.every((g) => g.overridable);
 }
 
 export function isRunning({ state }: PlanState): boolean {

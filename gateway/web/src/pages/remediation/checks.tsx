@@ -44,13 +44,13 @@ function Signal({ signal: { title, unit, baseline, during, current, recovery } }
 }
 
 /** Lists the guards that fail, and collapses the others. */
-export function Guards({ guards }: { guards: GuardResult[] }) {
+export function Guards({ plan: { guards, overriddenGuards } }: { plan: Remediation }) {
   if (guards.length === 0) return null;
   const passed = guards.filter((g) => g.passed);
   return (
     <div>
       <h3>Guards</h3>
-      <GuardList guards={guards.filter((g) => !g.passed)} />
+      <GuardList guards={guards.filter((g) => !g.passed)} overridden={overriddenGuards} />
       <details>
         <summary>
           {passed.length} of {guards.length} passed
@@ -61,7 +61,8 @@ export function Guards({ guards }: { guards: GuardResult[] }) {
   );
 }
 
-function GuardList({ guards }: { guards: GuardResult[] }) {
+/** Lists guards with their results. */
+export function GuardList({ guards, overridden = [] }: { guards: GuardResult[]; overridden?: string[] }) {
   return (
     <ul class="plan-list">
       {guards.map((g, i) => (
@@ -69,7 +70,7 @@ function GuardList({ guards }: { guards: GuardResult[] }) {
           <StatusIcon tone={g.passed ? "good" : "bad"} />{" "}
           <strong>
             {g.name.replaceAll("_", " ")}
-            {!g.passed && " failed"}
+            {!g.passed && (overridden.includes(g.name) ? " overridden" : " failed")}
           </strong>
           {g.detail && `: ${g.detail}`}
         </li>

@@ -13,7 +13,7 @@ import {
 } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { useKeys } from "../../keys";
 import { formatPercent } from "../../model/number";
-import { awaitsApproval, isPending } from "../../model/plan";
+import { awaitsApproval, blockingGuards, canOverride, isPending } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { Guards, Verification } from "./checks";
@@ -44,7 +44,7 @@ export function Plan({ id, expandAudit = false }: { id: string; expandAudit?: bo
               <div class="plan-columns">
                 <Steps steps={plan.steps} />
                 <div class="plan">
-                  <Guards guards={plan.guards} />
+                  <Guards plan={plan} />
                   <Verification plan={plan} />
                 </div>
               </div>
@@ -73,7 +73,7 @@ function Origin({ plan }: { plan: Remediation }) {
 function Decision({ plan }: { plan: Remediation }) {
   const [review, setReview] = useState<Review>();
   const readOnly = useReadOnly();
-  const blocked = plan.guards.some((g) => !g.passed);
+  const blocked = blockingGuards(plan).length > 0;
   const approve = () => !readOnly && awaitsApproval(plan) && !blocked && setReview({ action: "approve", plan });
   const reject = () => !readOnly && isPending(plan) && setReview({ action: "reject", plan });
   useKeys({ a: approve, x: reject });
@@ -96,6 +96,11 @@ function Decision({ plan }: { plan: Remediation }) {
       {!readOnly && awaitsApproval(plan) && (
         <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
           Approve plan
+        </button>
+      )}
+      {!readOnly && canOverride(plan) && (
+        <button type="button" class="button" onClick={() => setReview({ action: "approve", plan })}>
+          Override guards
         </button>
       )}
       {!readOnly && isPending(plan) && (

@@ -5,6 +5,8 @@ import { FormDialog } from "../../components/form-dialog";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import type { Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { notifyChange } from "../../live";
+import { blockingGuards } from "../../model/plan";
+import { GuardList } from "./checks";
 import { Steps } from "./steps";
 
 export interface Review {
@@ -13,14 +15,18 @@ export interface Review {
   plan: Remediation;
 }
 
-/** Confirms the approval or rejection of a plan. */
+/** Confirms the approval or rejection of a plan. An approval overrides the failed guards that it shows. */
 export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () => void }) {
   const approving = action === "approve";
+  const overridden = approving ? blockingGuards(plan) : [];
   const submit = async (form: FormData) => {
     const approver = submittedAuthor(form);
+    const reason = String(form.get("reason") ?? "");
+    const override = { overrideGuards: overridden.map((g) => g.name), overrideReason: reason };
     try {
-      if (approving) await remediation.approveRemediation({ id: plan.id, planHash: plan.planHash, approver });
-      else await remediation.rejectRemediation({ id: plan.id, approver, reason: String(form.get("reason")) });
+      if (approving)
+        await remediation.approveRemediation({ id: plan.id, planHash: plan.planHash, approver, ...override });
+      else await remediation.rejectRemediation({ id: plan.id, approver, reason });
     } finally {
       notifyChange(ChangeKind.REMEDIATION, plan.id); // a failure usually means that the plan has changed
     }
@@ -33,6 +39,15 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
       onClose={onClose}
     >
       <Steps steps={plan.steps} />
+      {overridden.length > 0 && (
+        <>
+          <GuardList guards={overridden} />
+          <label class="field">
+            Reason for overriding these guards
+            <textarea name="reason" maxLength={1024} required />
+          </label>
+        </>
+      )}
       {!approving && (
         <label class="field">
           Reason (optional)

@@ -40,6 +40,7 @@ function StepItem({ step }: { step: Step }) {
           label="Target"
           text={target && `${target.kind} ${[target.namespace, target.name].filter(Boolean).join("/")}`}
         />
+        <Field label="Managed by" text={step.managedBy} />
         <Field label="Parameters" text={parameters.map((p) => p.join("=")).join(", ")} />
         <Field label="Blast radius" text={blastRadius && formatBlastRadius(blastRadius)} />
         <Field label={step.undoable ? "Undo" : "No undo"} text={step.undo} />
