@@ -7,16 +7,32 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/triflow/triflow/pkg/storage/format"
 )
 
-// formatMarker names an empty file in each service's data directory. Change the number whenever a
-// stored format changes incompatibly.
-const formatMarker = "format-5"
+// formatMarker is the name of an empty file in each service's data directory.
+const formatMarker = "format-%d"
 
-// checkFormat marks a new data directory, and rejects one that holds stores of another format, which
-// could otherwise be misread or ignored.
-func checkFormat(dir string) error {
-	marker := filepath.Join(dir, formatMarker)
+// checkFormats returns an error if this version cannot read the directory of any service in data,
+// including services that it does not run or know. It changes nothing.
+func checkFormats(data string) error {
+	markers, _ := fs.Glob(os.DirFS(data), "*/format-*") // fails only for an invalid pattern
+	for _, marker := range markers {
+		var number int
+		if _, err := fmt.Sscanf(filepath.Base(marker), formatMarker, &number); err != nil {
+			continue
+		}
+		if err := format.Check(filepath.Join(data, filepath.Dir(marker)), number); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markFormat marks a new service directory. It rejects one that has stores but no marker.
+func markFormat(dir string) error {
+	marker := filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current))
 	if _, err := os.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -25,7 +41,7 @@ func checkFormat(dir string) error {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && e.Name() != "lost+found" }) {
-		return fmt.Errorf("%s was written by an incompatible version of Triflow; use an empty data directory", dir)
+		return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", marker)
 	}
 	f, err := os.Create(marker)
 	if err != nil {

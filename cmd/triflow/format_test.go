@@ -1,20 +1,53 @@
 package main
 
 import (
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/storage/format"
 )
 
-func TestDataOfAnotherFormatIsRejected(t *testing.T) {
+func TestUnreadableFormatIsRefusedWithoutChanges(t *testing.T) {
+	for number, want := range map[int]string{format.Current + 10: "run the newer version", format.Oldest - 1: "predates the first stable format"} {
+		for _, command := range []string{"all", "sampling"} {
+			data := t.TempDir()
+			dir := filepath.Join(data, "remediation") // opened last by all, and never by sampling
+			require.NoError(t, os.Mkdir(dir, 0o700))
+			require.NoError(t, markFormat(dir))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf(formatMarker, number)), nil, 0o600))
+			before := listFiles(t, data)
+			code, _, stderr := triflow(command, "--data", data)
+			require.NotZero(t, code)
+			require.Contains(t, stderr, dir)
+			require.Contains(t, stderr, want)
+			require.Equal(t, before, listFiles(t, data))
+		}
+	}
+}
+
+// listFiles returns the name, size and modification time of everything in dir.
+func listFiles(t *testing.T, dir string) (files []string) {
+	require.NoError(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			files = append(files, fmt.Sprint(path, info.Size(), info.ModTime()))
+		}
+		return err
+	}))
+	return files
+}
+
+func TestStoresWithoutMarkerAreRejected(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
-	require.NoError(t, checkFormat(dir))
+	require.NoError(t, markFormat(dir))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "traces"), 0o700))
-	require.NoError(t, checkFormat(dir))
+	require.NoError(t, markFormat(dir))
 
-	require.NoError(t, os.Rename(filepath.Join(dir, formatMarker), filepath.Join(dir, "format-1")))
-	require.ErrorContains(t, checkFormat(dir), "incompatible version")
+	require.NoError(t, os.Remove(filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current))))
+	require.ErrorContains(t, markFormat(dir), "format of the directory is unknown")
 }

@@ -118,6 +118,9 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		}
 		p.closers = append(p.closers, func() error { return os.RemoveAll(p.flags.Data) })
 	}
+	if err := checkFormats(p.flags.Data); err != nil {
+		return nil, err
+	}
 	if p.clickhouse, err = clickhouse.Open(s.ClickHouse); err != nil {
 		return nil, err
 	}
@@ -169,7 +172,7 @@ func (p *process) dir(service string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory for %s: %w", service, err)
 	}
-	return dir, checkFormat(dir)
+	return dir, markFormat(dir)
 }
 
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }

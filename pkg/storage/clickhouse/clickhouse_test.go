@@ -59,3 +59,15 @@ func TestIntegrationClusterStatementsParse(t *testing.T) {
 		require.Contains(t, formatted, engine)
 	}
 }
+
+func TestIntegrationNewerFormatIsRefused(t *testing.T) {
+	db := clickhousetest.New(t).Open(t)
+	require.NoError(t, db.CheckFormat(t.Context()))
+	marker := table
+	marker.Name = "triflow_format_1000"
+	require.NoError(t, db.CreateTable(t.Context(), marker))
+	require.ErrorContains(t, db.CreateTable(t.Context(), table), "has format 1000")
+	var exists uint8
+	require.NoError(t, db.QueryRow(t.Context(), "EXISTS TABLE rows").Scan(&exists))
+	require.Zero(t, exists)
+}

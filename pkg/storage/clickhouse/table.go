@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+
+	"github.com/triflow/triflow/pkg/storage/format"
 )
 
 // Table describes a table of the MergeTree family. Its fields are SQL and must not contain user input.
@@ -19,9 +21,23 @@ type Table struct {
 	ShardKey string
 }
 
-// CreateTable creates t unless it exists. On a cluster, t.Name is a distributed table over
-// replicated tables named t.Name + "_local".
+// CheckFormat returns an error if a newer version has changed the format of the database, which it
+// marks with a table named triflow_format_N. A database without such a table has format.Oldest.
+func (db *DB) CheckFormat(ctx context.Context) error {
+	var number uint16
+	err := db.QueryRow(ctx, "SELECT max(toUInt16OrZero(extract(name, '^triflow_format_([0-9]+)'))) FROM system.tables WHERE database = currentDatabase()").Scan(&number)
+	if err != nil {
+		return fmt.Errorf("read format: %w", err)
+	}
+	return format.Check("ClickHouse database "+db.database, max(int(number), format.Oldest))
+}
+
+// CreateTable calls CheckFormat and creates t unless it exists. On a cluster, t.Name is a distributed
+// table over replicated tables named t.Name + "_local".
 func (db *DB) CreateTable(ctx context.Context, t Table) error {
+	if err := db.CheckFormat(ctx); err != nil {
+		return err
+	}
 	for _, statement := range db.createStatements(t) {
 		if err := db.Exec(ctx, statement); err != nil {
 			return fmt.Errorf("create table %s: %w", t.Name, err)

@@ -78,6 +78,9 @@ func (r *remote) open() error {
 func (r *remote) create() error {
 	ctx, cancel := r.context(context.Background(), statementTimeout)
 	defer cancel()
+	if err := r.DB.CheckFormat(ctx); err != nil {
+		return err
+	}
 	var exists uint8
 	if err := r.DB.QueryRow(ctx, "EXISTS TABLE "+r.name).Scan(&exists); err != nil || exists == 1 {
 		return err

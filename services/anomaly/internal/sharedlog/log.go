@@ -81,6 +81,9 @@ func wrap(operation, name string, err error) error {
 func (l *Log) Create(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ddlTimeout)
 	defer cancel()
+	if err := l.db.CheckFormat(ctx); err != nil {
+		return wrap("open", logTable, err)
+	}
 	for _, t := range []clickhouse.Table{{
 		Name: logTable,
 		Columns: "epoch UInt64, idx UInt64, time_us Int64, metrics_bytes UInt64, other_bytes UInt64, " +
