@@ -201,7 +201,9 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 		w.Header().Set("Cache-Control", "no-store") // the response depends on the tenant
 		identify := a.identifier(r)
 		caller, err := identify()
-		if err == nil && pattern == "/metrics" && !a.control.HasClusterAccess(caller) {
+		// authorize would reject a restore only after its large body has been read.
+		restricted := pattern == "/metrics" || bodyLimit(r.URL.Path) == maxRestoreBytes
+		if err == nil && restricted && !a.control.HasClusterAccess(caller) {
 			err = errClusterAccess
 		}
 		if err != nil {

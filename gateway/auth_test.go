@@ -91,8 +91,8 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"AcknowledgeIncident", "ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange",
-	"ResolveIncident", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
+	"AcknowledgeIncident", "ApproveRemediation", "CreateBackup", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange",
+	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
 	"UpdateStopSwitch", "UpdateVoters",
 }
 

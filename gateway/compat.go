@@ -9,6 +9,7 @@ import (
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
 	"github.com/triflow/triflow/gateway/internal/route"
@@ -21,10 +22,13 @@ const compatTimeout = time.Minute
 // jaegerPath is the URL prefix of the Jaeger API.
 const jaegerPath = "/jaeger"
 
-// bodyLimit returns the maximum request size in bytes. Jaeger UI uploads have a higher limit.
-func bodyLimit(r *http.Request) int64 {
-	if r.URL.Path == jaegerPath+"/api/transform" {
+// bodyLimit returns the maximum request size in bytes. Jaeger UI uploads and backups have higher limits.
+func bodyLimit(path string) int64 {
+	switch path {
+	case jaegerPath + "/api/transform":
 		return jaegerapi.MaxUpload
+	case "/api/v1/restore", remediationv1.BackupService_RestoreBackup_FullMethodName:
+		return maxRestoreBytes
 	}
 	return maxBodyBytes
 }

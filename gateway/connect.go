@@ -45,7 +45,7 @@ type methodProxy struct {
 func (p methodProxy) handler() http.Handler {
 	options := []connect.HandlerOption{
 		connect.WithSchema(p.method),
-		connect.WithReadMaxBytes(maxBodyBytes),
+		connect.WithReadMaxBytes(int(bodyLimit(p.procedure))),
 		connect.WithRequestInitializer(func(_ connect.Spec, m any) error {
 			in, ok := m.(*message)
 			if !ok {

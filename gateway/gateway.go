@@ -28,10 +28,11 @@ import (
 )
 
 const (
-	headerTimeout = 10 * time.Second
-	idleTimeout   = 2 * time.Minute
-	drainTimeout  = 3 * time.Second
-	maxBodyBytes  = 4 << 20
+	headerTimeout   = 10 * time.Second
+	idleTimeout     = 2 * time.Minute
+	drainTimeout    = 3 * time.Second
+	maxBodyBytes    = 4 << 20
+	maxRestoreBytes = 88 << 20 // the largest backup in base64
 )
 
 // Deps holds the gateway's dependencies.
@@ -184,7 +185,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 			writeAuthError(w, r, status.Error(codes.PermissionDenied, err.Error()))
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
+		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r.URL.Path))
 		handler.ServeHTTP(w, withHeader(r, w.Header()))
 	}), nil
 }

@@ -39,6 +39,7 @@ func services() []service {
 		newService(diagnosisv1.File_triflow_diagnosis_v1_evidence_proto, "EvidenceService", diagnosisv1.RegisterEvidenceServiceHandlerClient, diagnosisv1.NewEvidenceServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_remediation_proto, "RemediationService", remediationv1.RegisterRemediationServiceHandlerClient, remediationv1.NewRemediationServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_notification_proto, "NotificationService", remediationv1.RegisterNotificationServiceHandlerClient, remediationv1.NewNotificationServiceClient),
+		newService(remediationv1.File_triflow_remediation_v1_backup_proto, "BackupService", remediationv1.RegisterBackupServiceHandlerClient, remediationv1.NewBackupServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),
 	}

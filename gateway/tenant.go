@@ -45,6 +45,8 @@ func isClusterWide(method, callerTenant string, request any) bool {
 	case gatewayv1.ConfigService_GetConfig_FullMethodName,
 		ingestionv1.IngestionService_ListDestinations_FullMethodName,
 		ingestionv1.IngestionService_ListRuntimeConfigs_FullMethodName,
+		remediationv1.BackupService_CreateBackup_FullMethodName,
+		remediationv1.BackupService_RestoreBackup_FullMethodName,
 		remediationv1.RemediationService_UpdateStopSwitch_FullMethodName,
 		samplingv1.LeaseService_ListLeases_FullMethodName,
 		samplingv1.SamplingService_GetCluster_FullMethodName,

@@ -7,9 +7,10 @@ import (
 	"google.golang.org/grpc"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// analysisTimeout limits the methods that read all telemetry of a time range.
+// analysisTimeout limits the methods that read all telemetry of a time range, and backups.
 const analysisTimeout = 2 * time.Minute
 
 // analysisTimeoutConn applies analysisTimeout instead of the shorter default timeout.
@@ -17,7 +18,9 @@ type analysisTimeoutConn struct{ grpc.ClientConnInterface }
 
 // Invoke implements grpc.ClientConnInterface.
 func (c analysisTimeoutConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if method == diagnosisv1.DiagnosisService_Diagnose_FullMethodName || method == diagnosisv1.EvidenceService_ExportEvidence_FullMethodName {
+	switch method {
+	case diagnosisv1.DiagnosisService_Diagnose_FullMethodName, diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
+		remediationv1.BackupService_CreateBackup_FullMethodName, remediationv1.BackupService_RestoreBackup_FullMethodName:
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, analysisTimeout)
 		defer cancel()

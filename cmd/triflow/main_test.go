@@ -36,7 +36,7 @@ func TestUsageErrors(t *testing.T) {
 		"assembly --discovery dns":               "--discovery must be one of",
 		"config --config /does/not/exist":        "/does/not/exist",
 		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m, got 2h",
-		"config --logs-retention 1s":             "logs.retention must be between 1m and 365d, got 1s",
+		"config --logs-retention 1s":             "logs.retention must be between 1m and 3650d, got 1s",
 		"gateway --gateway-listen 8080":          `gateway.listen must be host:port, got "8080"`,
 		"sampling --sampling-voters b=a:1":       `sampling.voters must include this node ("node-1")`,
 	} {

@@ -91,6 +91,7 @@ var serviceImports = map[string]map[string][]string{
 	},
 	"remediation": {
 		"api":             {"planner", "store"},
+		"backup":          {"store"},
 		"planner":         {"store"},
 		"run":             {"store"},
 		"notify":          {"notify/receiver"},

@@ -9,7 +9,7 @@ import (
 
 // Config configures log retention, template mining and search.
 type Config struct {
-	Retention    time.Duration `name:"retention" default:"3d" help:"Retention period, measured from when a record was received (1m to 365d)."`
+	Retention    time.Duration `name:"retention" default:"3d" help:"Retention period, measured from when a record was received (1m to 3650d)."`
 	MaxBytes     int64         `name:"max-bytes" type:"bytes" default:"4GiB" help:"Maximum size of stored records, excluding the index (at least 1MiB). The oldest records of the largest tenant are deleted first. Ignored with --clickhouse."`
 	MaxTemplates int           `name:"max-templates" default:"1000" help:"Maximum templates per service (1 to 100000). Further lines are counted under \"other\"."`
 	MaxServices  int           `name:"max-services" default:"500" help:"Maximum services mined separately per tenant (1 to 100000). Further services share one set of templates."`
@@ -21,7 +21,7 @@ type Config struct {
 // Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		settings.CheckRange("logs.retention", c.Retention, time.Minute, 8760*time.Hour),
+		settings.CheckRange("logs.retention", c.Retention, time.Minute, 3650*24*time.Hour),
 		settings.CheckRange("logs.max-bytes", settings.Bytes(c.MaxBytes), 1<<20, 1<<60),
 		settings.CheckRange("logs.max-templates", c.MaxTemplates, 1, 100_000),
 		settings.CheckRange("logs.max-services", c.MaxServices, 1, 100_000),

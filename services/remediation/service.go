@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action/kube"
 	"github.com/triflow/triflow/services/remediation/internal/action/webhook"
 	"github.com/triflow/triflow/services/remediation/internal/api"
+	"github.com/triflow/triflow/services/remediation/internal/backup"
 	"github.com/triflow/triflow/services/remediation/internal/notify"
 	"github.com/triflow/triflow/services/remediation/internal/planner"
 	"github.com/triflow/triflow/services/remediation/internal/playbooks"
@@ -124,15 +125,19 @@ func (s *Service) createActions() (err error) {
 
 // APIs returns the gRPC services that Register registers.
 func APIs() []*grpc.ServiceDesc {
-	return []*grpc.ServiceDesc{&remediationv1.RemediationService_ServiceDesc, &remediationv1.NotificationService_ServiceDesc}
+	return []*grpc.ServiceDesc{&remediationv1.RemediationService_ServiceDesc, &remediationv1.NotificationService_ServiceDesc, &remediationv1.BackupService_ServiceDesc}
 }
 
-// Register registers RemediationService and NotificationService with r.
+// Register registers the APIs with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	remediationv1.RegisterRemediationServiceServer(r, &api.Server{
 		Store: s.store, Planner: s.planner, NoPlanReason: s.watcher.NoPlanReason, PlaybookErr: s.playbooks.Err,
 	})
 	remediationv1.RegisterNotificationServiceServer(r, s.notifier)
+	remediationv1.RegisterBackupServiceServer(r, &backup.Server{
+		Now: s.deps.Now, Store: s.store,
+		Diagnosis: diagnosisv1.NewEvidenceServiceClient(s.deps.Diagnosis), Documents: samplingv1.NewDocumentServiceClient(s.deps.Sampling),
+	})
 }
 
 // Run processes incidents and plans until ctx is canceled, and then closes the stores. Interrupted

@@ -62,6 +62,9 @@ var methodProbes = map[string]probe{
 	"StoreService/AggregateTraces":      {request: `{"group_by":["service_id"]}`},
 	"StoreService/DeleteTraces":         {kind: probeWrite, request: `{"tenant":"$TENANT"}`},
 
+	"BackupService/CreateBackup":  {kind: probeCluster},
+	"BackupService/RestoreBackup": {kind: probeCluster},
+
 	"CallerService/GetCaller": {want: `"tenant":"$TENANT"`},
 	"ConfigService/GetConfig": {kind: probeCluster},
 	"LiveService/Watch":       {kind: probeWatch, want: "$INCIDENT"},

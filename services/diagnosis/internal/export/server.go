@@ -106,3 +106,12 @@ func (srv *server) parseRange(ctx context.Context, in *diagnosisv1.ExportEvidenc
 	}
 	return r, violations.Err()
 }
+
+func (srv *server) ExportTables(context.Context, *diagnosisv1.ExportTablesRequest) (*diagnosisv1.ExportTablesResponse, error) {
+	tables, err := srv.store.Export()
+	return &diagnosisv1.ExportTablesResponse{Tables: tables}, err
+}
+
+func (srv *server) RestoreTables(_ context.Context, in *diagnosisv1.RestoreTablesRequest) (*diagnosisv1.RestoreTablesResponse, error) {
+	return new(diagnosisv1.RestoreTablesResponse), srv.store.Restore(in.GetTables())
+}

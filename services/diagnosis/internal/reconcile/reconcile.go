@@ -212,6 +212,7 @@ func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
 func (r *reconciler) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
 	after.Live = before.GetLive() || r.isLive(after, before)
+	after.Restored = before.GetRestored() && (report.IsOpen(before) || !report.IsOpen(after)) // reopening is reported
 	if after.UpdateTime = before.GetUpdateTime(); !proto.Equal(before, after) {
 		after.UpdateTime = timestamppb.New(r.Now)
 	}

@@ -52,7 +52,7 @@ type Entry struct {
 type View struct {
 	// Entries is sorted by ID.
 	Entries []Entry
-	// Edits and Redactions count the calls of Edit and Redact since Open.
+	// Edits and Redactions increase with each call of Edit and Redact.
 	Edits, Redactions int
 }
 
@@ -84,19 +84,27 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 		return nil, errors.Join(err, incidents.Close(), changes.Close())
 	}
 	s := &Store{incidents: incidents, changes: changes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
-	for _, name := range incidents.Tenants() {
+	if err := s.loadViews(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// loadViews indexes the stored incidents. It counts as an edit, so that pending commits conflict.
+func (s *Store) loadViews() error {
+	for _, name := range s.incidents.Tenants() {
 		var entries []Entry
-		_, _, err := incidents.List(name, "", 1, func(r *diagnosisv1.IncidentRecord) bool {
+		_, _, err := s.incidents.List(name, "", 1, func(r *diagnosisv1.IncidentRecord) bool {
 			entries = append(entries, newEntry(r))
 			return false
 		})
 		if err != nil {
-			return nil, errors.Join(err, s.Close())
+			return err
 		}
 		slices.Reverse(entries)
-		s.views[name] = View{Entries: entries}
+		s.views[name] = View{Entries: entries, Edits: s.views[name].Edits + 1, Redactions: s.views[name].Redactions}
 	}
-	return s, nil
+	return nil
 }
 
 func newEntry(r *diagnosisv1.IncidentRecord) Entry {

@@ -24,7 +24,7 @@ type checkpoint struct {
 
 func entryID(sequence uint64) string { return fmt.Sprintf("%020d", sequence) }
 
-// load reads the state of a tenant and verifies its audit log.
+// load reads the state of a tenant and verifies its audit log. It does not lock s.mu.
 func (s *Store) load(tenant string) error {
 	t := s.tenants.Get(tenant)
 	data, err := s.plans.Checkpoint(tenant)
@@ -40,7 +40,7 @@ func (s *Store) load(tenant string) error {
 	for _, p := range t.plans {
 		t.trails[p.GetId()] = nil
 	}
-	log, _, err := s.Audit(tenant, "", maxEntries)
+	log, _, err := s.auditPage(tenant, "", maxEntries)
 	if err != nil {
 		return err
 	}
@@ -121,6 +121,10 @@ func (s *Store) copyHead(t *state) error {
 func (s *Store) Audit(tenant, before string, limit int) (page *remediationv1.ListAuditEntriesResponse, next string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.auditPage(tenant, before, limit)
+}
+
+func (s *Store) auditPage(tenant, before string, limit int) (page *remediationv1.ListAuditEntriesResponse, next string, err error) {
 	t := s.tenants.Peek(tenant)
 	if err := s.copyHead(t); err != nil {
 		return nil, "", err

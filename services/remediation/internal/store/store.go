@@ -64,6 +64,8 @@ type Store struct {
 	onChange ChangeFunc
 	plans    Table[*remediationv1.Remediation]
 	entries  Table[*remediationv1.AuditEntry]
+	// backupSet is set by Open.
+	backupSet table.BackupSet
 
 	mu      sync.Mutex // guards tenants and serializes writes
 	tenants *tenant.Map[*state]
@@ -88,7 +90,11 @@ func Open(shared *table.Shared, dir string, now func() time.Time, onChange Chang
 	if err != nil {
 		return nil, errors.Join(err, plans.Close())
 	}
-	return New(plans, entries, now, onChange)
+	s, err := New(plans, entries, now, onChange)
+	if err == nil {
+		s.backupSet = table.BackupSet{"plans": plans, "audit": entries}
+	}
+	return s, err
 }
 
 // New takes ownership of the tables and loads them. If the audit log of a tenant is corrupt or does

@@ -69,9 +69,9 @@ func (c *Controller) step() {
 	next := map[string]string{
 		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budget.FromPolicies(c.documents.Policies()), now)),
 		remote.ProbabilitiesDocument: budget.EncodeThresholds(c.sdk.Step(now)),
-		shadowCountsDocument:         c.shadow.checkpoint(now),
+		ShadowCountsDocument:         c.shadow.checkpoint(now),
 	}
-	etags := map[string]string{document.Thresholds: c.etags[document.Thresholds], remote.ProbabilitiesDocument: c.etags[remote.ProbabilitiesDocument], shadowCountsDocument: c.documents.Document(shadowCountsDocument).GetEtag()}
+	etags := map[string]string{document.Thresholds: c.etags[document.Thresholds], remote.ProbabilitiesDocument: c.etags[remote.ProbabilitiesDocument], ShadowCountsDocument: c.documents.Document(ShadowCountsDocument).GetEtag()}
 	if overflowed := c.budget.Overflowed(); !slices.Equal(overflowed, c.overflowed) {
 		c.log.Warn("policy key limit exceeded; additional keys share a threshold", "policies", overflowed, "limit", budget.MaxKeys)
 		c.overflowed = overflowed

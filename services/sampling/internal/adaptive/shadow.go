@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// shadowCountsDocument checkpoints the counts, so a leader change loses at most one interval.
-	shadowCountsDocument = "shadow.counts"
+	// ShadowCountsDocument checkpoints the counts, so a leader change loses at most one interval.
+	ShadowCountsDocument = "shadow.counts"
 	checkpointInterval   = time.Minute
 
 	maxOutcomes = 1000 // additional combinations are counted under the policy "*"
@@ -44,7 +44,7 @@ func (s *shadow) refresh(d Store) {
 	}
 	*s = shadow{set: now.GetShadow(), epoch: now.GetEpoch(), counts: map[outcomePair]*samplingv1.ShadowCount{}}
 	saved := &samplingv1.GetShadowResponse{}
-	content := d.Document(shadowCountsDocument).GetContent()
+	content := d.Document(ShadowCountsDocument).GetContent()
 	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), saved) != nil || saved.GetPolicySet().GetEtag() != s.set.GetEtag() {
 		return
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/adaptive"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/fleet"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
@@ -115,6 +116,23 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 			return toStatus(raftgroup.ErrStopped)
 		}
 	}
+}
+
+// ExportDocuments omits internal owners, which are not valid tenants, and computed documents.
+func (s *Server) ExportDocuments(context.Context, *samplingv1.ExportDocumentsRequest) (*samplingv1.ExportDocumentsResponse, error) {
+	if !s.primary.FSM.Initialized() {
+		return nil, notCaughtUp()
+	}
+	computed := []string{document.Thresholds, remote.ProbabilitiesDocument, adaptive.ShadowCountsDocument}
+	out := new(samplingv1.ExportDocumentsResponse)
+	for _, owner := range s.primary.FSM.DocumentOwners() {
+		for _, d := range s.primary.FSM.Documents(owner, "") {
+			if tenant.Validate(owner) == nil && !slices.Contains(computed, d.GetName()) {
+				out.Documents = append(out.Documents, &samplingv1.TenantDocument{Tenant: owner, Document: d})
+			}
+		}
+	}
+	return out, nil
 }
 
 func (s *Server) get(ctx context.Context, name string, version uint64) (*samplingv1.Document, error) {

@@ -60,6 +60,13 @@ func (f *FSM) Documents(tenant, prefix string) []*samplingv1.Document {
 	return f.documents.For(tenant).Changes(prefix, map[string]uint64{})
 }
 
+// DocumentOwners returns the result of document.Tenants.Owners.
+func (f *FSM) DocumentOwners() []string {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.documents.Owners()
+}
+
 // DocumentsChanged returns a channel that is closed at the next change by any tenant.
 func (f *FSM) DocumentsChanged() <-chan struct{} {
 	f.mu.RLock()

@@ -653,6 +653,8 @@ type Incident struct {
 	// Whether the services send no telemetry although nothing shows a fault. The incident then has no
 	// causes.
 	TelemetryLost bool `protobuf:"varint,23,opt,name=telemetry_lost,json=telemetryLost,proto3" json:"telemetry_lost,omitempty"`
+	// Whether the incident comes from a restored backup. Its earlier notifications are not repeated.
+	Restored      bool `protobuf:"varint,24,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -844,6 +846,13 @@ func (x *Incident) GetManualResolution() *UserAction {
 func (x *Incident) GetTelemetryLost() bool {
 	if x != nil {
 		return x.TelemetryLost
+	}
+	return false
+}
+
+func (x *Incident) GetRestored() bool {
+	if x != nil {
+		return x.Restored
 	}
 	return false
 }
@@ -4012,7 +4021,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xa0\t\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xbc\t\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -4040,7 +4049,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x04live\x18\x14 \x01(\bR\x04live\x12J\n" +
 	"\x0facknowledgement\x18\x15 \x01(\v2 .triflow.diagnosis.v1.UserActionR\x0facknowledgement\x12M\n" +
 	"\x11manual_resolution\x18\x16 \x01(\v2 .triflow.diagnosis.v1.UserActionR\x10manualResolution\x12%\n" +
-	"\x0etelemetry_lost\x18\x17 \x01(\bR\rtelemetryLost\"l\n" +
+	"\x0etelemetry_lost\x18\x17 \x01(\bR\rtelemetryLost\x12\x1a\n" +
+	"\brestored\x18\x18 \x01(\bR\brestored\"l\n" +
 	"\n" +
 	"UserAction\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +

@@ -7,6 +7,7 @@
 package diagnosisv1
 
 import (
+	v1 "github.com/triflow/triflow/proto/gen/triflow/backup/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -206,11 +207,175 @@ func (*DeleteEvidenceResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{3}
 }
 
+// ExportTablesRequest has no fields.
+type ExportTablesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportTablesRequest) Reset() {
+	*x = ExportTablesRequest{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportTablesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportTablesRequest) ProtoMessage() {}
+
+func (x *ExportTablesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportTablesRequest.ProtoReflect.Descriptor instead.
+func (*ExportTablesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{4}
+}
+
+// ExportTablesResponse contains the tables.
+type ExportTablesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tables        []*v1.Table            `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportTablesResponse) Reset() {
+	*x = ExportTablesResponse{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportTablesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportTablesResponse) ProtoMessage() {}
+
+func (x *ExportTablesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportTablesResponse.ProtoReflect.Descriptor instead.
+func (*ExportTablesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ExportTablesResponse) GetTables() []*v1.Table {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// RestoreTablesRequest contains the tables.
+type RestoreTablesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tables        []*v1.Table            `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreTablesRequest) Reset() {
+	*x = RestoreTablesRequest{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreTablesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreTablesRequest) ProtoMessage() {}
+
+func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreTablesRequest.ProtoReflect.Descriptor instead.
+func (*RestoreTablesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RestoreTablesRequest) GetTables() []*v1.Table {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// RestoreTablesResponse has no fields.
+type RestoreTablesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreTablesResponse) Reset() {
+	*x = RestoreTablesResponse{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreTablesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreTablesResponse) ProtoMessage() {}
+
+func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreTablesResponse.ProtoReflect.Descriptor instead.
+func (*RestoreTablesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{7}
+}
+
 var File_triflow_diagnosis_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\n" +
-	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x01\n" +
+	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/backup/v1/backup.proto\"\xaa\x01\n" +
 	"\x15ExportEvidenceRequest\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
@@ -220,10 +385,18 @@ const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\x16ExportEvidenceResponse\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\fR\x06bundle\"\x17\n" +
 	"\x15DeleteEvidenceRequest\"\x18\n" +
-	"\x16DeleteEvidenceResponse2\x86\x02\n" +
+	"\x16DeleteEvidenceResponse\"\x15\n" +
+	"\x13ExportTablesRequest\"H\n" +
+	"\x14ExportTablesResponse\x120\n" +
+	"\x06tables\x18\x01 \x03(\v2\x18.triflow.backup.v1.TableR\x06tables\"H\n" +
+	"\x14RestoreTablesRequest\x120\n" +
+	"\x06tables\x18\x01 \x03(\v2\x18.triflow.backup.v1.TableR\x06tables\"\x17\n" +
+	"\x15RestoreTablesResponse2\xd7\x03\n" +
 	"\x0fEvidenceService\x12\x85\x01\n" +
 	"\x0eExportEvidence\x12+.triflow.diagnosis.v1.ExportEvidenceRequest\x1a,.triflow.diagnosis.v1.ExportEvidenceResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/evidence\x12k\n" +
-	"\x0eDeleteEvidence\x12+.triflow.diagnosis.v1.DeleteEvidenceRequest\x1a,.triflow.diagnosis.v1.DeleteEvidenceResponseB\xe2\x01\n" +
+	"\x0eDeleteEvidence\x12+.triflow.diagnosis.v1.DeleteEvidenceRequest\x1a,.triflow.diagnosis.v1.DeleteEvidenceResponse\x12e\n" +
+	"\fExportTables\x12).triflow.diagnosis.v1.ExportTablesRequest\x1a*.triflow.diagnosis.v1.ExportTablesResponse\x12h\n" +
+	"\rRestoreTables\x12*.triflow.diagnosis.v1.RestoreTablesRequest\x1a+.triflow.diagnosis.v1.RestoreTablesResponseB\xe2\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\rEvidenceProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (
@@ -238,26 +411,37 @@ func file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_evidence_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_triflow_diagnosis_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_triflow_diagnosis_v1_evidence_proto_goTypes = []any{
 	(*ExportEvidenceRequest)(nil),  // 0: triflow.diagnosis.v1.ExportEvidenceRequest
 	(*ExportEvidenceResponse)(nil), // 1: triflow.diagnosis.v1.ExportEvidenceResponse
 	(*DeleteEvidenceRequest)(nil),  // 2: triflow.diagnosis.v1.DeleteEvidenceRequest
 	(*DeleteEvidenceResponse)(nil), // 3: triflow.diagnosis.v1.DeleteEvidenceResponse
-	(*timestamppb.Timestamp)(nil),  // 4: google.protobuf.Timestamp
+	(*ExportTablesRequest)(nil),    // 4: triflow.diagnosis.v1.ExportTablesRequest
+	(*ExportTablesResponse)(nil),   // 5: triflow.diagnosis.v1.ExportTablesResponse
+	(*RestoreTablesRequest)(nil),   // 6: triflow.diagnosis.v1.RestoreTablesRequest
+	(*RestoreTablesResponse)(nil),  // 7: triflow.diagnosis.v1.RestoreTablesResponse
+	(*timestamppb.Timestamp)(nil),  // 8: google.protobuf.Timestamp
+	(*v1.Table)(nil),               // 9: triflow.backup.v1.Table
 }
 var file_triflow_diagnosis_v1_evidence_proto_depIdxs = []int32{
-	4, // 0: triflow.diagnosis.v1.ExportEvidenceRequest.start_time:type_name -> google.protobuf.Timestamp
-	4, // 1: triflow.diagnosis.v1.ExportEvidenceRequest.end_time:type_name -> google.protobuf.Timestamp
-	0, // 2: triflow.diagnosis.v1.EvidenceService.ExportEvidence:input_type -> triflow.diagnosis.v1.ExportEvidenceRequest
-	2, // 3: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:input_type -> triflow.diagnosis.v1.DeleteEvidenceRequest
-	1, // 4: triflow.diagnosis.v1.EvidenceService.ExportEvidence:output_type -> triflow.diagnosis.v1.ExportEvidenceResponse
-	3, // 5: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:output_type -> triflow.diagnosis.v1.DeleteEvidenceResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	8, // 0: triflow.diagnosis.v1.ExportEvidenceRequest.start_time:type_name -> google.protobuf.Timestamp
+	8, // 1: triflow.diagnosis.v1.ExportEvidenceRequest.end_time:type_name -> google.protobuf.Timestamp
+	9, // 2: triflow.diagnosis.v1.ExportTablesResponse.tables:type_name -> triflow.backup.v1.Table
+	9, // 3: triflow.diagnosis.v1.RestoreTablesRequest.tables:type_name -> triflow.backup.v1.Table
+	0, // 4: triflow.diagnosis.v1.EvidenceService.ExportEvidence:input_type -> triflow.diagnosis.v1.ExportEvidenceRequest
+	2, // 5: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:input_type -> triflow.diagnosis.v1.DeleteEvidenceRequest
+	4, // 6: triflow.diagnosis.v1.EvidenceService.ExportTables:input_type -> triflow.diagnosis.v1.ExportTablesRequest
+	6, // 7: triflow.diagnosis.v1.EvidenceService.RestoreTables:input_type -> triflow.diagnosis.v1.RestoreTablesRequest
+	1, // 8: triflow.diagnosis.v1.EvidenceService.ExportEvidence:output_type -> triflow.diagnosis.v1.ExportEvidenceResponse
+	3, // 9: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:output_type -> triflow.diagnosis.v1.DeleteEvidenceResponse
+	5, // 10: triflow.diagnosis.v1.EvidenceService.ExportTables:output_type -> triflow.diagnosis.v1.ExportTablesResponse
+	7, // 11: triflow.diagnosis.v1.EvidenceService.RestoreTables:output_type -> triflow.diagnosis.v1.RestoreTablesResponse
+	8, // [8:12] is the sub-list for method output_type
+	4, // [4:8] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_evidence_proto_init() }
@@ -271,7 +455,7 @@ func file_triflow_diagnosis_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_evidence_proto_rawDesc), len(file_triflow_diagnosis_v1_evidence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

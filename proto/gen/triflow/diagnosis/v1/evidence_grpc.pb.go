@@ -21,6 +21,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	EvidenceService_ExportEvidence_FullMethodName = "/triflow.diagnosis.v1.EvidenceService/ExportEvidence"
 	EvidenceService_DeleteEvidence_FullMethodName = "/triflow.diagnosis.v1.EvidenceService/DeleteEvidence"
+	EvidenceService_ExportTables_FullMethodName   = "/triflow.diagnosis.v1.EvidenceService/ExportTables"
+	EvidenceService_RestoreTables_FullMethodName  = "/triflow.diagnosis.v1.EvidenceService/RestoreTables"
 )
 
 // EvidenceServiceClient is the client API for EvidenceService service.
@@ -35,6 +37,11 @@ type EvidenceServiceClient interface {
 	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
 	// The gateway calls it when traces or logs are deleted, and does not expose it.
 	DeleteEvidence(ctx context.Context, in *DeleteEvidenceRequest, opts ...grpc.CallOption) (*DeleteEvidenceResponse, error)
+	// ExportTables returns the incidents and changes of all tenants for a backup. The gateway does not
+	// expose it.
+	ExportTables(ctx context.Context, in *ExportTablesRequest, opts ...grpc.CallOption) (*ExportTablesResponse, error)
+	// RestoreTables stores the result of ExportTables. It is idempotent. The gateway does not expose it.
+	RestoreTables(ctx context.Context, in *RestoreTablesRequest, opts ...grpc.CallOption) (*RestoreTablesResponse, error)
 }
 
 type evidenceServiceClient struct {
@@ -65,6 +72,26 @@ func (c *evidenceServiceClient) DeleteEvidence(ctx context.Context, in *DeleteEv
 	return out, nil
 }
 
+func (c *evidenceServiceClient) ExportTables(ctx context.Context, in *ExportTablesRequest, opts ...grpc.CallOption) (*ExportTablesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExportTablesResponse)
+	err := c.cc.Invoke(ctx, EvidenceService_ExportTables_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *evidenceServiceClient) RestoreTables(ctx context.Context, in *RestoreTablesRequest, opts ...grpc.CallOption) (*RestoreTablesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreTablesResponse)
+	err := c.cc.Invoke(ctx, EvidenceService_RestoreTables_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EvidenceServiceServer is the server API for EvidenceService service.
 // All implementations must embed UnimplementedEvidenceServiceServer
 // for forward compatibility.
@@ -77,6 +104,11 @@ type EvidenceServiceServer interface {
 	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
 	// The gateway calls it when traces or logs are deleted, and does not expose it.
 	DeleteEvidence(context.Context, *DeleteEvidenceRequest) (*DeleteEvidenceResponse, error)
+	// ExportTables returns the incidents and changes of all tenants for a backup. The gateway does not
+	// expose it.
+	ExportTables(context.Context, *ExportTablesRequest) (*ExportTablesResponse, error)
+	// RestoreTables stores the result of ExportTables. It is idempotent. The gateway does not expose it.
+	RestoreTables(context.Context, *RestoreTablesRequest) (*RestoreTablesResponse, error)
 	mustEmbedUnimplementedEvidenceServiceServer()
 }
 
@@ -92,6 +124,12 @@ func (UnimplementedEvidenceServiceServer) ExportEvidence(context.Context, *Expor
 }
 func (UnimplementedEvidenceServiceServer) DeleteEvidence(context.Context, *DeleteEvidenceRequest) (*DeleteEvidenceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteEvidence not implemented")
+}
+func (UnimplementedEvidenceServiceServer) ExportTables(context.Context, *ExportTablesRequest) (*ExportTablesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExportTables not implemented")
+}
+func (UnimplementedEvidenceServiceServer) RestoreTables(context.Context, *RestoreTablesRequest) (*RestoreTablesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreTables not implemented")
 }
 func (UnimplementedEvidenceServiceServer) mustEmbedUnimplementedEvidenceServiceServer() {}
 func (UnimplementedEvidenceServiceServer) testEmbeddedByValue()                         {}
@@ -150,6 +188,42 @@ func _EvidenceService_DeleteEvidence_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _EvidenceService_ExportTables_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExportTablesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EvidenceServiceServer).ExportTables(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EvidenceService_ExportTables_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EvidenceServiceServer).ExportTables(ctx, req.(*ExportTablesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EvidenceService_RestoreTables_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreTablesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EvidenceServiceServer).RestoreTables(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EvidenceService_RestoreTables_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EvidenceServiceServer).RestoreTables(ctx, req.(*RestoreTablesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // EvidenceService_ServiceDesc is the grpc.ServiceDesc for EvidenceService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -164,6 +238,14 @@ var EvidenceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteEvidence",
 			Handler:    _EvidenceService_DeleteEvidence_Handler,
+		},
+		{
+			MethodName: "ExportTables",
+			Handler:    _EvidenceService_ExportTables_Handler,
+		},
+		{
+			MethodName: "RestoreTables",
+			Handler:    _EvidenceService_RestoreTables_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

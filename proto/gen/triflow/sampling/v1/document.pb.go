@@ -959,6 +959,141 @@ func (x *WatchDocumentsResponse) GetDocument() *Document {
 	return nil
 }
 
+// ExportDocumentsRequest has no fields.
+type ExportDocumentsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportDocumentsRequest) Reset() {
+	*x = ExportDocumentsRequest{}
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportDocumentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportDocumentsRequest) ProtoMessage() {}
+
+func (x *ExportDocumentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportDocumentsRequest.ProtoReflect.Descriptor instead.
+func (*ExportDocumentsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{17}
+}
+
+// ExportDocumentsResponse lists documents with their content.
+type ExportDocumentsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Documents     []*TenantDocument      `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportDocumentsResponse) Reset() {
+	*x = ExportDocumentsResponse{}
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportDocumentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportDocumentsResponse) ProtoMessage() {}
+
+func (x *ExportDocumentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportDocumentsResponse.ProtoReflect.Descriptor instead.
+func (*ExportDocumentsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ExportDocumentsResponse) GetDocuments() []*TenantDocument {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+// TenantDocument is a document and its owner.
+type TenantDocument struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Document      *Document              `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TenantDocument) Reset() {
+	*x = TenantDocument{}
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TenantDocument) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TenantDocument) ProtoMessage() {}
+
+func (x *TenantDocument) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TenantDocument.ProtoReflect.Descriptor instead.
+func (*TenantDocument) Descriptor() ([]byte, []int) {
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *TenantDocument) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *TenantDocument) GetDocument() *Document {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
 // Lease is an exclusive lock with an expiry time.
 type Lease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -977,7 +1112,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[17]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1124,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[17]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1137,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{17}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Lease) GetName() string {
@@ -1047,7 +1182,7 @@ type AcquireLeaseRequest struct {
 
 func (x *AcquireLeaseRequest) Reset() {
 	*x = AcquireLeaseRequest{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[18]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1194,7 @@ func (x *AcquireLeaseRequest) String() string {
 func (*AcquireLeaseRequest) ProtoMessage() {}
 
 func (x *AcquireLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[18]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1207,7 @@ func (x *AcquireLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireLeaseRequest.ProtoReflect.Descriptor instead.
 func (*AcquireLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{18}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AcquireLeaseRequest) GetName() string {
@@ -1106,7 +1241,7 @@ type AcquireLeaseResponse struct {
 
 func (x *AcquireLeaseResponse) Reset() {
 	*x = AcquireLeaseResponse{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[19]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1253,7 @@ func (x *AcquireLeaseResponse) String() string {
 func (*AcquireLeaseResponse) ProtoMessage() {}
 
 func (x *AcquireLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[19]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1266,7 @@ func (x *AcquireLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireLeaseResponse.ProtoReflect.Descriptor instead.
 func (*AcquireLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{19}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AcquireLeaseResponse) GetLease() *Lease {
@@ -1153,7 +1288,7 @@ type ReleaseLeaseRequest struct {
 
 func (x *ReleaseLeaseRequest) Reset() {
 	*x = ReleaseLeaseRequest{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[20]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1300,7 @@ func (x *ReleaseLeaseRequest) String() string {
 func (*ReleaseLeaseRequest) ProtoMessage() {}
 
 func (x *ReleaseLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[20]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1313,7 @@ func (x *ReleaseLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLeaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{20}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseLeaseRequest) GetName() string {
@@ -1204,7 +1339,7 @@ type ReleaseLeaseResponse struct {
 
 func (x *ReleaseLeaseResponse) Reset() {
 	*x = ReleaseLeaseResponse{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[21]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1351,7 @@ func (x *ReleaseLeaseResponse) String() string {
 func (*ReleaseLeaseResponse) ProtoMessage() {}
 
 func (x *ReleaseLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[21]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1364,7 @@ func (x *ReleaseLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLeaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{21}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{24}
 }
 
 // ListLeasesRequest selects leases.
@@ -1243,7 +1378,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[22]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1390,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[22]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1403,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{22}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListLeasesRequest) GetPrefix() string {
@@ -1289,7 +1424,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[23]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1436,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_document_proto_msgTypes[23]
+	mi := &file_triflow_sampling_v1_document_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1449,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{23}
+	return file_triflow_sampling_v1_document_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -1382,7 +1517,13 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x15WatchDocumentsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"S\n" +
 	"\x16WatchDocumentsResponse\x129\n" +
-	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"\x86\x01\n" +
+	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"\x18\n" +
+	"\x16ExportDocumentsRequest\"\\\n" +
+	"\x17ExportDocumentsResponse\x12A\n" +
+	"\tdocuments\x18\x01 \x03(\v2#.triflow.sampling.v1.TenantDocumentR\tdocuments\"c\n" +
+	"\x0eTenantDocument\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x129\n" +
+	"\bdocument\x18\x02 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"\x86\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x14\n" +
@@ -1402,7 +1543,8 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x11ListLeasesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"H\n" +
 	"\x12ListLeasesResponse\x122\n" +
-	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases2\x9d\t\n" +
+	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases2\x8b\n" +
+	"\n" +
 	"\x0fDocumentService\x12\x82\x01\n" +
 	"\vGetDocument\x12'.triflow.sampling.v1.GetDocumentRequest\x1a(.triflow.sampling.v1.GetDocumentResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/documents/{name}\x12\x8e\x01\n" +
 	"\x0eUpdateDocument\x12*.triflow.sampling.v1.UpdateDocumentRequest\x1a+.triflow.sampling.v1.UpdateDocumentResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/documents/{name}\x12\x8b\x01\n" +
@@ -1411,7 +1553,8 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x14ListDocumentVersions\x120.triflow.sampling.v1.ListDocumentVersionsRequest\x1a1.triflow.sampling.v1.ListDocumentVersionsResponse\")\x82\xd3\xe4\x93\x02#\x12!/api/v1/documents/{name}/versions\x12\x8a\x01\n" +
 	"\fDiffDocument\x12(.triflow.sampling.v1.DiffDocumentRequest\x1a).triflow.sampling.v1.DiffDocumentResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/documents/{name}/diff\x12\x9d\x01\n" +
 	"\x10RollbackDocument\x12,.triflow.sampling.v1.RollbackDocumentRequest\x1a-.triflow.sampling.v1.RollbackDocumentResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/documents/{name}/rollback\x12\x8b\x01\n" +
-	"\x0eWatchDocuments\x12*.triflow.sampling.v1.WatchDocumentsRequest\x1a+.triflow.sampling.v1.WatchDocumentsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/documents0\x012\xcf\x02\n" +
+	"\x0eWatchDocuments\x12*.triflow.sampling.v1.WatchDocumentsRequest\x1a+.triflow.sampling.v1.WatchDocumentsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/documents0\x01\x12l\n" +
+	"\x0fExportDocuments\x12+.triflow.sampling.v1.ExportDocumentsRequest\x1a,.triflow.sampling.v1.ExportDocumentsResponse2\xcf\x02\n" +
 	"\fLeaseService\x12c\n" +
 	"\fAcquireLease\x12(.triflow.sampling.v1.AcquireLeaseRequest\x1a).triflow.sampling.v1.AcquireLeaseResponse\x12c\n" +
 	"\fReleaseLease\x12(.triflow.sampling.v1.ReleaseLeaseRequest\x1a).triflow.sampling.v1.ReleaseLeaseResponse\x12u\n" +
@@ -1431,7 +1574,7 @@ func file_triflow_sampling_v1_document_proto_rawDescGZIP() []byte {
 	return file_triflow_sampling_v1_document_proto_rawDescData
 }
 
-var file_triflow_sampling_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_triflow_sampling_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_triflow_sampling_v1_document_proto_goTypes = []any{
 	(*Document)(nil),                     // 0: triflow.sampling.v1.Document
 	(*GetDocumentRequest)(nil),           // 1: triflow.sampling.v1.GetDocumentRequest
@@ -1450,55 +1593,62 @@ var file_triflow_sampling_v1_document_proto_goTypes = []any{
 	(*RollbackDocumentResponse)(nil),     // 14: triflow.sampling.v1.RollbackDocumentResponse
 	(*WatchDocumentsRequest)(nil),        // 15: triflow.sampling.v1.WatchDocumentsRequest
 	(*WatchDocumentsResponse)(nil),       // 16: triflow.sampling.v1.WatchDocumentsResponse
-	(*Lease)(nil),                        // 17: triflow.sampling.v1.Lease
-	(*AcquireLeaseRequest)(nil),          // 18: triflow.sampling.v1.AcquireLeaseRequest
-	(*AcquireLeaseResponse)(nil),         // 19: triflow.sampling.v1.AcquireLeaseResponse
-	(*ReleaseLeaseRequest)(nil),          // 20: triflow.sampling.v1.ReleaseLeaseRequest
-	(*ReleaseLeaseResponse)(nil),         // 21: triflow.sampling.v1.ReleaseLeaseResponse
-	(*ListLeasesRequest)(nil),            // 22: triflow.sampling.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),           // 23: triflow.sampling.v1.ListLeasesResponse
-	(*timestamppb.Timestamp)(nil),        // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),          // 25: google.protobuf.Duration
+	(*ExportDocumentsRequest)(nil),       // 17: triflow.sampling.v1.ExportDocumentsRequest
+	(*ExportDocumentsResponse)(nil),      // 18: triflow.sampling.v1.ExportDocumentsResponse
+	(*TenantDocument)(nil),               // 19: triflow.sampling.v1.TenantDocument
+	(*Lease)(nil),                        // 20: triflow.sampling.v1.Lease
+	(*AcquireLeaseRequest)(nil),          // 21: triflow.sampling.v1.AcquireLeaseRequest
+	(*AcquireLeaseResponse)(nil),         // 22: triflow.sampling.v1.AcquireLeaseResponse
+	(*ReleaseLeaseRequest)(nil),          // 23: triflow.sampling.v1.ReleaseLeaseRequest
+	(*ReleaseLeaseResponse)(nil),         // 24: triflow.sampling.v1.ReleaseLeaseResponse
+	(*ListLeasesRequest)(nil),            // 25: triflow.sampling.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),           // 26: triflow.sampling.v1.ListLeasesResponse
+	(*timestamppb.Timestamp)(nil),        // 27: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 28: google.protobuf.Duration
 }
 var file_triflow_sampling_v1_document_proto_depIdxs = []int32{
-	24, // 0: triflow.sampling.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	27, // 0: triflow.sampling.v1.Document.update_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: triflow.sampling.v1.GetDocumentResponse.document:type_name -> triflow.sampling.v1.Document
 	0,  // 2: triflow.sampling.v1.UpdateDocumentResponse.document:type_name -> triflow.sampling.v1.Document
 	0,  // 3: triflow.sampling.v1.ListDocumentsResponse.documents:type_name -> triflow.sampling.v1.Document
 	0,  // 4: triflow.sampling.v1.ListDocumentVersionsResponse.versions:type_name -> triflow.sampling.v1.Document
 	0,  // 5: triflow.sampling.v1.RollbackDocumentResponse.document:type_name -> triflow.sampling.v1.Document
 	0,  // 6: triflow.sampling.v1.WatchDocumentsResponse.document:type_name -> triflow.sampling.v1.Document
-	24, // 7: triflow.sampling.v1.Lease.expire_time:type_name -> google.protobuf.Timestamp
-	25, // 8: triflow.sampling.v1.AcquireLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	17, // 9: triflow.sampling.v1.AcquireLeaseResponse.lease:type_name -> triflow.sampling.v1.Lease
-	17, // 10: triflow.sampling.v1.ListLeasesResponse.leases:type_name -> triflow.sampling.v1.Lease
-	1,  // 11: triflow.sampling.v1.DocumentService.GetDocument:input_type -> triflow.sampling.v1.GetDocumentRequest
-	3,  // 12: triflow.sampling.v1.DocumentService.UpdateDocument:input_type -> triflow.sampling.v1.UpdateDocumentRequest
-	5,  // 13: triflow.sampling.v1.DocumentService.DeleteDocument:input_type -> triflow.sampling.v1.DeleteDocumentRequest
-	7,  // 14: triflow.sampling.v1.DocumentService.ListDocuments:input_type -> triflow.sampling.v1.ListDocumentsRequest
-	9,  // 15: triflow.sampling.v1.DocumentService.ListDocumentVersions:input_type -> triflow.sampling.v1.ListDocumentVersionsRequest
-	11, // 16: triflow.sampling.v1.DocumentService.DiffDocument:input_type -> triflow.sampling.v1.DiffDocumentRequest
-	13, // 17: triflow.sampling.v1.DocumentService.RollbackDocument:input_type -> triflow.sampling.v1.RollbackDocumentRequest
-	15, // 18: triflow.sampling.v1.DocumentService.WatchDocuments:input_type -> triflow.sampling.v1.WatchDocumentsRequest
-	18, // 19: triflow.sampling.v1.LeaseService.AcquireLease:input_type -> triflow.sampling.v1.AcquireLeaseRequest
-	20, // 20: triflow.sampling.v1.LeaseService.ReleaseLease:input_type -> triflow.sampling.v1.ReleaseLeaseRequest
-	22, // 21: triflow.sampling.v1.LeaseService.ListLeases:input_type -> triflow.sampling.v1.ListLeasesRequest
-	2,  // 22: triflow.sampling.v1.DocumentService.GetDocument:output_type -> triflow.sampling.v1.GetDocumentResponse
-	4,  // 23: triflow.sampling.v1.DocumentService.UpdateDocument:output_type -> triflow.sampling.v1.UpdateDocumentResponse
-	6,  // 24: triflow.sampling.v1.DocumentService.DeleteDocument:output_type -> triflow.sampling.v1.DeleteDocumentResponse
-	8,  // 25: triflow.sampling.v1.DocumentService.ListDocuments:output_type -> triflow.sampling.v1.ListDocumentsResponse
-	10, // 26: triflow.sampling.v1.DocumentService.ListDocumentVersions:output_type -> triflow.sampling.v1.ListDocumentVersionsResponse
-	12, // 27: triflow.sampling.v1.DocumentService.DiffDocument:output_type -> triflow.sampling.v1.DiffDocumentResponse
-	14, // 28: triflow.sampling.v1.DocumentService.RollbackDocument:output_type -> triflow.sampling.v1.RollbackDocumentResponse
-	16, // 29: triflow.sampling.v1.DocumentService.WatchDocuments:output_type -> triflow.sampling.v1.WatchDocumentsResponse
-	19, // 30: triflow.sampling.v1.LeaseService.AcquireLease:output_type -> triflow.sampling.v1.AcquireLeaseResponse
-	21, // 31: triflow.sampling.v1.LeaseService.ReleaseLease:output_type -> triflow.sampling.v1.ReleaseLeaseResponse
-	23, // 32: triflow.sampling.v1.LeaseService.ListLeases:output_type -> triflow.sampling.v1.ListLeasesResponse
-	22, // [22:33] is the sub-list for method output_type
-	11, // [11:22] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	19, // 7: triflow.sampling.v1.ExportDocumentsResponse.documents:type_name -> triflow.sampling.v1.TenantDocument
+	0,  // 8: triflow.sampling.v1.TenantDocument.document:type_name -> triflow.sampling.v1.Document
+	27, // 9: triflow.sampling.v1.Lease.expire_time:type_name -> google.protobuf.Timestamp
+	28, // 10: triflow.sampling.v1.AcquireLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	20, // 11: triflow.sampling.v1.AcquireLeaseResponse.lease:type_name -> triflow.sampling.v1.Lease
+	20, // 12: triflow.sampling.v1.ListLeasesResponse.leases:type_name -> triflow.sampling.v1.Lease
+	1,  // 13: triflow.sampling.v1.DocumentService.GetDocument:input_type -> triflow.sampling.v1.GetDocumentRequest
+	3,  // 14: triflow.sampling.v1.DocumentService.UpdateDocument:input_type -> triflow.sampling.v1.UpdateDocumentRequest
+	5,  // 15: triflow.sampling.v1.DocumentService.DeleteDocument:input_type -> triflow.sampling.v1.DeleteDocumentRequest
+	7,  // 16: triflow.sampling.v1.DocumentService.ListDocuments:input_type -> triflow.sampling.v1.ListDocumentsRequest
+	9,  // 17: triflow.sampling.v1.DocumentService.ListDocumentVersions:input_type -> triflow.sampling.v1.ListDocumentVersionsRequest
+	11, // 18: triflow.sampling.v1.DocumentService.DiffDocument:input_type -> triflow.sampling.v1.DiffDocumentRequest
+	13, // 19: triflow.sampling.v1.DocumentService.RollbackDocument:input_type -> triflow.sampling.v1.RollbackDocumentRequest
+	15, // 20: triflow.sampling.v1.DocumentService.WatchDocuments:input_type -> triflow.sampling.v1.WatchDocumentsRequest
+	17, // 21: triflow.sampling.v1.DocumentService.ExportDocuments:input_type -> triflow.sampling.v1.ExportDocumentsRequest
+	21, // 22: triflow.sampling.v1.LeaseService.AcquireLease:input_type -> triflow.sampling.v1.AcquireLeaseRequest
+	23, // 23: triflow.sampling.v1.LeaseService.ReleaseLease:input_type -> triflow.sampling.v1.ReleaseLeaseRequest
+	25, // 24: triflow.sampling.v1.LeaseService.ListLeases:input_type -> triflow.sampling.v1.ListLeasesRequest
+	2,  // 25: triflow.sampling.v1.DocumentService.GetDocument:output_type -> triflow.sampling.v1.GetDocumentResponse
+	4,  // 26: triflow.sampling.v1.DocumentService.UpdateDocument:output_type -> triflow.sampling.v1.UpdateDocumentResponse
+	6,  // 27: triflow.sampling.v1.DocumentService.DeleteDocument:output_type -> triflow.sampling.v1.DeleteDocumentResponse
+	8,  // 28: triflow.sampling.v1.DocumentService.ListDocuments:output_type -> triflow.sampling.v1.ListDocumentsResponse
+	10, // 29: triflow.sampling.v1.DocumentService.ListDocumentVersions:output_type -> triflow.sampling.v1.ListDocumentVersionsResponse
+	12, // 30: triflow.sampling.v1.DocumentService.DiffDocument:output_type -> triflow.sampling.v1.DiffDocumentResponse
+	14, // 31: triflow.sampling.v1.DocumentService.RollbackDocument:output_type -> triflow.sampling.v1.RollbackDocumentResponse
+	16, // 32: triflow.sampling.v1.DocumentService.WatchDocuments:output_type -> triflow.sampling.v1.WatchDocumentsResponse
+	18, // 33: triflow.sampling.v1.DocumentService.ExportDocuments:output_type -> triflow.sampling.v1.ExportDocumentsResponse
+	22, // 34: triflow.sampling.v1.LeaseService.AcquireLease:output_type -> triflow.sampling.v1.AcquireLeaseResponse
+	24, // 35: triflow.sampling.v1.LeaseService.ReleaseLease:output_type -> triflow.sampling.v1.ReleaseLeaseResponse
+	26, // 36: triflow.sampling.v1.LeaseService.ListLeases:output_type -> triflow.sampling.v1.ListLeasesResponse
+	25, // [25:37] is the sub-list for method output_type
+	13, // [13:25] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_triflow_sampling_v1_document_proto_init() }
@@ -1512,7 +1662,7 @@ func file_triflow_sampling_v1_document_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_sampling_v1_document_proto_rawDesc), len(file_triflow_sampling_v1_document_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -27,6 +27,7 @@ const (
 	DocumentService_DiffDocument_FullMethodName         = "/triflow.sampling.v1.DocumentService/DiffDocument"
 	DocumentService_RollbackDocument_FullMethodName     = "/triflow.sampling.v1.DocumentService/RollbackDocument"
 	DocumentService_WatchDocuments_FullMethodName       = "/triflow.sampling.v1.DocumentService/WatchDocuments"
+	DocumentService_ExportDocuments_FullMethodName      = "/triflow.sampling.v1.DocumentService/ExportDocuments"
 )
 
 // DocumentServiceClient is the client API for DocumentService service.
@@ -62,6 +63,9 @@ type DocumentServiceClient interface {
 	// WatchDocuments sends the current version of each matching document, then each change in order.
 	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(ctx context.Context, in *WatchDocumentsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchDocumentsResponse], error)
+	// ExportDocuments returns the current documents of all tenants for a backup, except those that the
+	// service computes. The gateway does not expose it.
+	ExportDocuments(ctx context.Context, in *ExportDocumentsRequest, opts ...grpc.CallOption) (*ExportDocumentsResponse, error)
 }
 
 type documentServiceClient struct {
@@ -161,6 +165,16 @@ func (c *documentServiceClient) WatchDocuments(ctx context.Context, in *WatchDoc
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DocumentService_WatchDocumentsClient = grpc.ServerStreamingClient[WatchDocumentsResponse]
 
+func (c *documentServiceClient) ExportDocuments(ctx context.Context, in *ExportDocumentsRequest, opts ...grpc.CallOption) (*ExportDocumentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExportDocumentsResponse)
+	err := c.cc.Invoke(ctx, DocumentService_ExportDocuments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DocumentServiceServer is the server API for DocumentService service.
 // All implementations must embed UnimplementedDocumentServiceServer
 // for forward compatibility.
@@ -194,6 +208,9 @@ type DocumentServiceServer interface {
 	// WatchDocuments sends the current version of each matching document, then each change in order.
 	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(*WatchDocumentsRequest, grpc.ServerStreamingServer[WatchDocumentsResponse]) error
+	// ExportDocuments returns the current documents of all tenants for a backup, except those that the
+	// service computes. The gateway does not expose it.
+	ExportDocuments(context.Context, *ExportDocumentsRequest) (*ExportDocumentsResponse, error)
 	mustEmbedUnimplementedDocumentServiceServer()
 }
 
@@ -227,6 +244,9 @@ func (UnimplementedDocumentServiceServer) RollbackDocument(context.Context, *Rol
 }
 func (UnimplementedDocumentServiceServer) WatchDocuments(*WatchDocumentsRequest, grpc.ServerStreamingServer[WatchDocumentsResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchDocuments not implemented")
+}
+func (UnimplementedDocumentServiceServer) ExportDocuments(context.Context, *ExportDocumentsRequest) (*ExportDocumentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExportDocuments not implemented")
 }
 func (UnimplementedDocumentServiceServer) mustEmbedUnimplementedDocumentServiceServer() {}
 func (UnimplementedDocumentServiceServer) testEmbeddedByValue()                         {}
@@ -386,6 +406,24 @@ func _DocumentService_WatchDocuments_Handler(srv interface{}, stream grpc.Server
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DocumentService_WatchDocumentsServer = grpc.ServerStreamingServer[WatchDocumentsResponse]
 
+func _DocumentService_ExportDocuments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExportDocumentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DocumentServiceServer).ExportDocuments(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DocumentService_ExportDocuments_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DocumentServiceServer).ExportDocuments(ctx, req.(*ExportDocumentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DocumentService_ServiceDesc is the grpc.ServiceDesc for DocumentService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -420,6 +458,10 @@ var DocumentService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RollbackDocument",
 			Handler:    _DocumentService_RollbackDocument_Handler,
+		},
+		{
+			MethodName: "ExportDocuments",
+			Handler:    _DocumentService_ExportDocuments_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -88,6 +88,9 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 // updateListed handles an incident in the snapshot. r is zero if the incident is new.
 func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*remediationv1.Remediation) {
 	isNew, wasOpen := r.Incident.ID == "", r.Incident.isOpen()
+	if isNew && in.GetRestored() { // record its events without repeating them
+		defer func(earlier int) { t.Events = t.Events[:earlier] }(len(t.Events))
+	}
 	escalated := in.GetSeverity() > r.PeakSeverity
 	r.Incident, r.PeakSeverity = summarizeIncident(in), max(r.PeakSeverity, in.GetSeverity())
 	open := r.Incident.isOpen()

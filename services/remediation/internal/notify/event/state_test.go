@@ -159,3 +159,18 @@ func TestCorrectedCauseIsReportedImmediately(t *testing.T) {
 	require.Equal(t, []Type{CauseChanged}, h.after(time.Second))
 	require.Equal(t, []string{"TriflowIncident web warning"}, h.firing())
 }
+
+func TestRestoredIncidentIsNotReportedAgain(t *testing.T) {
+	h := newHistory()
+	h.incident.Restored = true
+	h.addPlan(remediationv1.Mode_MODE_APPROVAL).State = remediationv1.RemediationState_REMEDIATION_STATE_COMPLETED
+	require.Empty(t, h.after(time.Second))
+	require.True(t, h.Changed)
+	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing())
+	require.Empty(t, h.after(time.Second))
+	h.resolve()
+	require.Equal(t, []Type{Resolved}, h.after(time.Second))
+
+	h.State = State{}
+	require.Empty(t, h.after(time.Second), "the incident was resolved before the backup")
+}

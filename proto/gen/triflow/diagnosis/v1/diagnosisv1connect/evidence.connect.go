@@ -39,6 +39,12 @@ const (
 	// EvidenceServiceDeleteEvidenceProcedure is the fully-qualified name of the EvidenceService's
 	// DeleteEvidence RPC.
 	EvidenceServiceDeleteEvidenceProcedure = "/triflow.diagnosis.v1.EvidenceService/DeleteEvidence"
+	// EvidenceServiceExportTablesProcedure is the fully-qualified name of the EvidenceService's
+	// ExportTables RPC.
+	EvidenceServiceExportTablesProcedure = "/triflow.diagnosis.v1.EvidenceService/ExportTables"
+	// EvidenceServiceRestoreTablesProcedure is the fully-qualified name of the EvidenceService's
+	// RestoreTables RPC.
+	EvidenceServiceRestoreTablesProcedure = "/triflow.diagnosis.v1.EvidenceService/RestoreTables"
 )
 
 // EvidenceServiceClient is a client for the triflow.diagnosis.v1.EvidenceService service.
@@ -49,6 +55,11 @@ type EvidenceServiceClient interface {
 	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
 	// The gateway calls it when traces or logs are deleted, and does not expose it.
 	DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error)
+	// ExportTables returns the incidents and changes of all tenants for a backup. The gateway does not
+	// expose it.
+	ExportTables(context.Context, *connect.Request[v1.ExportTablesRequest]) (*connect.Response[v1.ExportTablesResponse], error)
+	// RestoreTables stores the result of ExportTables. It is idempotent. The gateway does not expose it.
+	RestoreTables(context.Context, *connect.Request[v1.RestoreTablesRequest]) (*connect.Response[v1.RestoreTablesResponse], error)
 }
 
 // NewEvidenceServiceClient constructs a client for the triflow.diagnosis.v1.EvidenceService
@@ -74,6 +85,18 @@ func NewEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(evidenceServiceMethods.ByName("DeleteEvidence")),
 			connect.WithClientOptions(opts...),
 		),
+		exportTables: connect.NewClient[v1.ExportTablesRequest, v1.ExportTablesResponse](
+			httpClient,
+			baseURL+EvidenceServiceExportTablesProcedure,
+			connect.WithSchema(evidenceServiceMethods.ByName("ExportTables")),
+			connect.WithClientOptions(opts...),
+		),
+		restoreTables: connect.NewClient[v1.RestoreTablesRequest, v1.RestoreTablesResponse](
+			httpClient,
+			baseURL+EvidenceServiceRestoreTablesProcedure,
+			connect.WithSchema(evidenceServiceMethods.ByName("RestoreTables")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -81,6 +104,8 @@ func NewEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 type evidenceServiceClient struct {
 	exportEvidence *connect.Client[v1.ExportEvidenceRequest, v1.ExportEvidenceResponse]
 	deleteEvidence *connect.Client[v1.DeleteEvidenceRequest, v1.DeleteEvidenceResponse]
+	exportTables   *connect.Client[v1.ExportTablesRequest, v1.ExportTablesResponse]
+	restoreTables  *connect.Client[v1.RestoreTablesRequest, v1.RestoreTablesResponse]
 }
 
 // ExportEvidence calls triflow.diagnosis.v1.EvidenceService.ExportEvidence.
@@ -93,6 +118,16 @@ func (c *evidenceServiceClient) DeleteEvidence(ctx context.Context, req *connect
 	return c.deleteEvidence.CallUnary(ctx, req)
 }
 
+// ExportTables calls triflow.diagnosis.v1.EvidenceService.ExportTables.
+func (c *evidenceServiceClient) ExportTables(ctx context.Context, req *connect.Request[v1.ExportTablesRequest]) (*connect.Response[v1.ExportTablesResponse], error) {
+	return c.exportTables.CallUnary(ctx, req)
+}
+
+// RestoreTables calls triflow.diagnosis.v1.EvidenceService.RestoreTables.
+func (c *evidenceServiceClient) RestoreTables(ctx context.Context, req *connect.Request[v1.RestoreTablesRequest]) (*connect.Response[v1.RestoreTablesResponse], error) {
+	return c.restoreTables.CallUnary(ctx, req)
+}
+
 // EvidenceServiceHandler is an implementation of the triflow.diagnosis.v1.EvidenceService service.
 type EvidenceServiceHandler interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
@@ -101,6 +136,11 @@ type EvidenceServiceHandler interface {
 	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
 	// The gateway calls it when traces or logs are deleted, and does not expose it.
 	DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error)
+	// ExportTables returns the incidents and changes of all tenants for a backup. The gateway does not
+	// expose it.
+	ExportTables(context.Context, *connect.Request[v1.ExportTablesRequest]) (*connect.Response[v1.ExportTablesResponse], error)
+	// RestoreTables stores the result of ExportTables. It is idempotent. The gateway does not expose it.
+	RestoreTables(context.Context, *connect.Request[v1.RestoreTablesRequest]) (*connect.Response[v1.RestoreTablesResponse], error)
 }
 
 // NewEvidenceServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -122,12 +162,28 @@ func NewEvidenceServiceHandler(svc EvidenceServiceHandler, opts ...connect.Handl
 		connect.WithSchema(evidenceServiceMethods.ByName("DeleteEvidence")),
 		connect.WithHandlerOptions(opts...),
 	)
+	evidenceServiceExportTablesHandler := connect.NewUnaryHandler(
+		EvidenceServiceExportTablesProcedure,
+		svc.ExportTables,
+		connect.WithSchema(evidenceServiceMethods.ByName("ExportTables")),
+		connect.WithHandlerOptions(opts...),
+	)
+	evidenceServiceRestoreTablesHandler := connect.NewUnaryHandler(
+		EvidenceServiceRestoreTablesProcedure,
+		svc.RestoreTables,
+		connect.WithSchema(evidenceServiceMethods.ByName("RestoreTables")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.diagnosis.v1.EvidenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case EvidenceServiceExportEvidenceProcedure:
 			evidenceServiceExportEvidenceHandler.ServeHTTP(w, r)
 		case EvidenceServiceDeleteEvidenceProcedure:
 			evidenceServiceDeleteEvidenceHandler.ServeHTTP(w, r)
+		case EvidenceServiceExportTablesProcedure:
+			evidenceServiceExportTablesHandler.ServeHTTP(w, r)
+		case EvidenceServiceRestoreTablesProcedure:
+			evidenceServiceRestoreTablesHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -143,4 +199,12 @@ func (UnimplementedEvidenceServiceHandler) ExportEvidence(context.Context, *conn
 
 func (UnimplementedEvidenceServiceHandler) DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.EvidenceService.DeleteEvidence is not implemented"))
+}
+
+func (UnimplementedEvidenceServiceHandler) ExportTables(context.Context, *connect.Request[v1.ExportTablesRequest]) (*connect.Response[v1.ExportTablesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.EvidenceService.ExportTables is not implemented"))
+}
+
+func (UnimplementedEvidenceServiceHandler) RestoreTables(context.Context, *connect.Request[v1.RestoreTablesRequest]) (*connect.Response[v1.RestoreTablesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.EvidenceService.RestoreTables is not implemented"))
 }

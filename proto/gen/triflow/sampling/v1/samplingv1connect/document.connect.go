@@ -59,6 +59,9 @@ const (
 	// DocumentServiceWatchDocumentsProcedure is the fully-qualified name of the DocumentService's
 	// WatchDocuments RPC.
 	DocumentServiceWatchDocumentsProcedure = "/triflow.sampling.v1.DocumentService/WatchDocuments"
+	// DocumentServiceExportDocumentsProcedure is the fully-qualified name of the DocumentService's
+	// ExportDocuments RPC.
+	DocumentServiceExportDocumentsProcedure = "/triflow.sampling.v1.DocumentService/ExportDocuments"
 	// LeaseServiceAcquireLeaseProcedure is the fully-qualified name of the LeaseService's AcquireLease
 	// RPC.
 	LeaseServiceAcquireLeaseProcedure = "/triflow.sampling.v1.LeaseService/AcquireLease"
@@ -93,6 +96,9 @@ type DocumentServiceClient interface {
 	// WatchDocuments sends the current version of each matching document, then each change in order.
 	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(context.Context, *connect.Request[v1.WatchDocumentsRequest]) (*connect.ServerStreamForClient[v1.WatchDocumentsResponse], error)
+	// ExportDocuments returns the current documents of all tenants for a backup, except those that the
+	// service computes. The gateway does not expose it.
+	ExportDocuments(context.Context, *connect.Request[v1.ExportDocumentsRequest]) (*connect.Response[v1.ExportDocumentsResponse], error)
 }
 
 // NewDocumentServiceClient constructs a client for the triflow.sampling.v1.DocumentService service.
@@ -154,6 +160,12 @@ func NewDocumentServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(documentServiceMethods.ByName("WatchDocuments")),
 			connect.WithClientOptions(opts...),
 		),
+		exportDocuments: connect.NewClient[v1.ExportDocumentsRequest, v1.ExportDocumentsResponse](
+			httpClient,
+			baseURL+DocumentServiceExportDocumentsProcedure,
+			connect.WithSchema(documentServiceMethods.ByName("ExportDocuments")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -167,6 +179,7 @@ type documentServiceClient struct {
 	diffDocument         *connect.Client[v1.DiffDocumentRequest, v1.DiffDocumentResponse]
 	rollbackDocument     *connect.Client[v1.RollbackDocumentRequest, v1.RollbackDocumentResponse]
 	watchDocuments       *connect.Client[v1.WatchDocumentsRequest, v1.WatchDocumentsResponse]
+	exportDocuments      *connect.Client[v1.ExportDocumentsRequest, v1.ExportDocumentsResponse]
 }
 
 // GetDocument calls triflow.sampling.v1.DocumentService.GetDocument.
@@ -209,6 +222,11 @@ func (c *documentServiceClient) WatchDocuments(ctx context.Context, req *connect
 	return c.watchDocuments.CallServerStream(ctx, req)
 }
 
+// ExportDocuments calls triflow.sampling.v1.DocumentService.ExportDocuments.
+func (c *documentServiceClient) ExportDocuments(ctx context.Context, req *connect.Request[v1.ExportDocumentsRequest]) (*connect.Response[v1.ExportDocumentsResponse], error) {
+	return c.exportDocuments.CallUnary(ctx, req)
+}
+
 // DocumentServiceHandler is an implementation of the triflow.sampling.v1.DocumentService service.
 type DocumentServiceHandler interface {
 	// GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
@@ -233,6 +251,9 @@ type DocumentServiceHandler interface {
 	// WatchDocuments sends the current version of each matching document, then each change in order.
 	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(context.Context, *connect.Request[v1.WatchDocumentsRequest], *connect.ServerStream[v1.WatchDocumentsResponse]) error
+	// ExportDocuments returns the current documents of all tenants for a backup, except those that the
+	// service computes. The gateway does not expose it.
+	ExportDocuments(context.Context, *connect.Request[v1.ExportDocumentsRequest]) (*connect.Response[v1.ExportDocumentsResponse], error)
 }
 
 // NewDocumentServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -290,6 +311,12 @@ func NewDocumentServiceHandler(svc DocumentServiceHandler, opts ...connect.Handl
 		connect.WithSchema(documentServiceMethods.ByName("WatchDocuments")),
 		connect.WithHandlerOptions(opts...),
 	)
+	documentServiceExportDocumentsHandler := connect.NewUnaryHandler(
+		DocumentServiceExportDocumentsProcedure,
+		svc.ExportDocuments,
+		connect.WithSchema(documentServiceMethods.ByName("ExportDocuments")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.sampling.v1.DocumentService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case DocumentServiceGetDocumentProcedure:
@@ -308,6 +335,8 @@ func NewDocumentServiceHandler(svc DocumentServiceHandler, opts ...connect.Handl
 			documentServiceRollbackDocumentHandler.ServeHTTP(w, r)
 		case DocumentServiceWatchDocumentsProcedure:
 			documentServiceWatchDocumentsHandler.ServeHTTP(w, r)
+		case DocumentServiceExportDocumentsProcedure:
+			documentServiceExportDocumentsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -347,6 +376,10 @@ func (UnimplementedDocumentServiceHandler) RollbackDocument(context.Context, *co
 
 func (UnimplementedDocumentServiceHandler) WatchDocuments(context.Context, *connect.Request[v1.WatchDocumentsRequest], *connect.ServerStream[v1.WatchDocumentsResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.DocumentService.WatchDocuments is not implemented"))
+}
+
+func (UnimplementedDocumentServiceHandler) ExportDocuments(context.Context, *connect.Request[v1.ExportDocumentsRequest]) (*connect.Response[v1.ExportDocumentsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.DocumentService.ExportDocuments is not implemented"))
 }
 
 // LeaseServiceClient is a client for the triflow.sampling.v1.LeaseService service.

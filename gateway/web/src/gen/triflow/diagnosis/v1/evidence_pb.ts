@@ -7,13 +7,15 @@ import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Table } from "../../backup/v1/backup_pb";
+import { file_triflow_backup_v1_backup } from "../../backup/v1/backup_pb";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file triflow/diagnosis/v1/evidence.proto.
  */
 export const file_triflow_diagnosis_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEiigEKFUV4cG9ydEV2aWRlbmNlUmVxdWVzdBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jaWRlbnRfaWQYAyABKAkiKAoWRXhwb3J0RXZpZGVuY2VSZXNwb25zZRIOCgZidW5kbGUYASABKAwiFwoVRGVsZXRlRXZpZGVuY2VSZXF1ZXN0IhgKFkRlbGV0ZUV2aWRlbmNlUmVzcG9uc2UyhgIKD0V2aWRlbmNlU2VydmljZRKFAQoORXhwb3J0RXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlc3BvbnNlIhiC0+STAhISEC9hcGkvdjEvZXZpZGVuY2USawoORGVsZXRlRXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlc3BvbnNlQuIBChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCDUV2aWRlbmNlUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEiigEKFUV4cG9ydEV2aWRlbmNlUmVxdWVzdBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jaWRlbnRfaWQYAyABKAkiKAoWRXhwb3J0RXZpZGVuY2VSZXNwb25zZRIOCgZidW5kbGUYASABKAwiFwoVRGVsZXRlRXZpZGVuY2VSZXF1ZXN0IhgKFkRlbGV0ZUV2aWRlbmNlUmVzcG9uc2UiFQoTRXhwb3J0VGFibGVzUmVxdWVzdCJAChRFeHBvcnRUYWJsZXNSZXNwb25zZRIoCgZ0YWJsZXMYASADKAsyGC50cmlmbG93LmJhY2t1cC52MS5UYWJsZSJAChRSZXN0b3JlVGFibGVzUmVxdWVzdBIoCgZ0YWJsZXMYASADKAsyGC50cmlmbG93LmJhY2t1cC52MS5UYWJsZSIXChVSZXN0b3JlVGFibGVzUmVzcG9uc2Uy1wMKD0V2aWRlbmNlU2VydmljZRKFAQoORXhwb3J0RXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlc3BvbnNlIhiC0+STAhISEC9hcGkvdjEvZXZpZGVuY2USawoORGVsZXRlRXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlc3BvbnNlEmUKDEV4cG9ydFRhYmxlcxIpLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkV4cG9ydFRhYmxlc1JlcXVlc3QaKi50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRUYWJsZXNSZXNwb25zZRJoCg1SZXN0b3JlVGFibGVzEioudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVzdG9yZVRhYmxlc1JlcXVlc3QaKy50cmlmbG93LmRpYWdub3Npcy52MS5SZXN0b3JlVGFibGVzUmVzcG9uc2VC4gEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUINRXZpZGVuY2VQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_backup_v1_backup]);
 
 /**
  * ExportEvidenceRequest selects a time range. The bundle also contains earlier data as a baseline.
@@ -99,6 +101,74 @@ export const DeleteEvidenceResponseSchema: GenMessage<DeleteEvidenceResponse> = 
   messageDesc(file_triflow_diagnosis_v1_evidence, 3);
 
 /**
+ * ExportTablesRequest has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.ExportTablesRequest
+ */
+export type ExportTablesRequest = Message<"triflow.diagnosis.v1.ExportTablesRequest"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ExportTablesRequest.
+ * Use `create(ExportTablesRequestSchema)` to create a new message.
+ */
+export const ExportTablesRequestSchema: GenMessage<ExportTablesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 4);
+
+/**
+ * ExportTablesResponse contains the tables.
+ *
+ * @generated from message triflow.diagnosis.v1.ExportTablesResponse
+ */
+export type ExportTablesResponse = Message<"triflow.diagnosis.v1.ExportTablesResponse"> & {
+  /**
+   * @generated from field: repeated triflow.backup.v1.Table tables = 1;
+   */
+  tables: Table[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ExportTablesResponse.
+ * Use `create(ExportTablesResponseSchema)` to create a new message.
+ */
+export const ExportTablesResponseSchema: GenMessage<ExportTablesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 5);
+
+/**
+ * RestoreTablesRequest contains the tables.
+ *
+ * @generated from message triflow.diagnosis.v1.RestoreTablesRequest
+ */
+export type RestoreTablesRequest = Message<"triflow.diagnosis.v1.RestoreTablesRequest"> & {
+  /**
+   * @generated from field: repeated triflow.backup.v1.Table tables = 1;
+   */
+  tables: Table[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RestoreTablesRequest.
+ * Use `create(RestoreTablesRequestSchema)` to create a new message.
+ */
+export const RestoreTablesRequestSchema: GenMessage<RestoreTablesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 6);
+
+/**
+ * RestoreTablesResponse has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.RestoreTablesResponse
+ */
+export type RestoreTablesResponse = Message<"triflow.diagnosis.v1.RestoreTablesResponse"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RestoreTablesResponse.
+ * Use `create(RestoreTablesResponseSchema)` to create a new message.
+ */
+export const RestoreTablesResponseSchema: GenMessage<RestoreTablesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 7);
+
+/**
  * EvidenceService exports the telemetry that diagnosis analyzes. It is scoped to the caller's tenant.
  *
  * @generated from service triflow.diagnosis.v1.EvidenceService
@@ -125,6 +195,27 @@ export const EvidenceService: GenService<{
     methodKind: "unary";
     input: typeof DeleteEvidenceRequestSchema;
     output: typeof DeleteEvidenceResponseSchema;
+  },
+  /**
+   * ExportTables returns the incidents and changes of all tenants for a backup. The gateway does not
+   * expose it.
+   *
+   * @generated from rpc triflow.diagnosis.v1.EvidenceService.ExportTables
+   */
+  exportTables: {
+    methodKind: "unary";
+    input: typeof ExportTablesRequestSchema;
+    output: typeof ExportTablesResponseSchema;
+  },
+  /**
+   * RestoreTables stores the result of ExportTables. It is idempotent. The gateway does not expose it.
+   *
+   * @generated from rpc triflow.diagnosis.v1.EvidenceService.RestoreTables
+   */
+  restoreTables: {
+    methodKind: "unary";
+    input: typeof RestoreTablesRequestSchema;
+    output: typeof RestoreTablesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_diagnosis_v1_evidence, 0);
