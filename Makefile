@@ -156,6 +156,11 @@ bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sam
 	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") \
 		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 
+.PHONY: format-fixture
+format-fixture: build ## Write the data directory of the current format that later versions must open (Linux)
+	TRIFLOW_TEST_BINARY=$(BIN)/triflow unshare --user --map-root-user --uts sh -c \
+		'hostname localhost && go -C test test ./system -count=1 -run TestOpensStoredFormats -write-format-fixture'
+
 .PHONY: bench-compare
 bench-compare: build ## Compare CPU per span with another triflow binary (BASELINE=path)
 	@test -x "$(BASELINE)" || { echo 'BASELINE must be the path of a triflow binary'; exit 1; }
