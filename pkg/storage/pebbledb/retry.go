@@ -20,26 +20,29 @@ func retry(op func() error) error {
 	}
 }
 
-// retryFS retries the operations that allocate space. Unlike vfs.OnDiskFull, it retries more than
+// databaseFS retries the operations that allocate space. Unlike vfs.OnDiskFull, it retries more than
 // once and does not block deletions meanwhile. A failed sync is never retried, because the kernel
-// may have discarded the data.
-type retryFS struct{ vfs.FS }
-
-func (fs retryFS) Unwrap() vfs.FS { return fs.FS }
-
-func (fs retryFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return retryOpen(func() (vfs.File, error) { return fs.FS.Create(name, category) })
+// may have discarded the data. It also tracks the syncs of WALs and manifests; see logFile.
+type databaseFS struct {
+	vfs.FS
+	beforeWrite func() error
 }
 
-func (fs retryFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return retryOpen(func() (vfs.File, error) { return fs.FS.ReuseForWrite(from, to, category) })
+func (fs databaseFS) Unwrap() vfs.FS { return fs.FS }
+
+func (fs databaseFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.retryOpen(name, func() (vfs.File, error) { return fs.FS.Create(name, category) })
 }
 
-func (fs retryFS) Rename(from, to string) error {
+func (fs databaseFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.retryOpen(to, func() (vfs.File, error) { return fs.FS.ReuseForWrite(from, to, category) })
+}
+
+func (fs databaseFS) Rename(from, to string) error {
 	return retry(func() error { return fs.FS.Rename(from, to) })
 }
 
-func retryOpen(open func() (vfs.File, error)) (vfs.File, error) {
+func (fs databaseFS) retryOpen(path string, open func() (vfs.File, error)) (vfs.File, error) {
 	var f vfs.File
 	err := retry(func() (err error) {
 		f, err = open()
@@ -48,7 +51,7 @@ func retryOpen(open func() (vfs.File, error)) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return retryFile{f}, nil
+	return fs.track(path, retryFile{f}), nil
 }
 
 type retryFile struct{ vfs.File }
