@@ -1,7 +1,6 @@
 package system
 
 import (
-	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
@@ -57,12 +56,6 @@ type diskLoad struct {
 	*system
 	traces []string
 	points int
-}
-
-func randomBytes(n int) []byte {
-	b := make([]byte, n)
-	rand.Read(b)
-	return b
 }
 
 // sendBatch sends all three signals and reports whether they were accepted.

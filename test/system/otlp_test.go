@@ -2,6 +2,7 @@ package system
 
 import (
 	"bytes"
+	"crypto/rand"
 	"io"
 	"net/http"
 
@@ -50,6 +51,12 @@ func gaugeMetric(name string, unixNano uint64, value float64) *metricspb.Metric 
 	return &metricspb.Metric{Name: name, Data: &metricspb.Metric_Gauge{Gauge: &metricspb.Gauge{
 		DataPoints: []*metricspb.NumberDataPoint{{TimeUnixNano: unixNano, Value: &metricspb.NumberDataPoint_AsDouble{AsDouble: value}}},
 	}}}
+}
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	rand.Read(b)
+	return b
 }
 
 func anyString(s string) *commonpb.AnyValue {

@@ -9,5 +9,5 @@
 // no copy of them.
 //
 // Writes are idempotent, and each point is counted once in a durable ledger. Synced writes survive
-// a process crash. A power loss discards TSDB samples that the operating system has not flushed.
+// a process crash and a power loss.
 package metricstore

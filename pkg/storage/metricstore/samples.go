@@ -170,6 +170,7 @@ func (w *sampleWriter) commitSamples() {
 	w.err = errors.Join(w.err, err)
 	w.appender, w.prepared, w.uncommitted = nil, w.err != nil, false
 	w.tenant.samples.damaged.Store(err != nil)
+	w.tenant.samples.unsynced.Store(true)
 	w.tenant.samples.lastAppend.Store(w.now)
 }
 

@@ -61,6 +61,7 @@ type Store struct {
 
 	maintainMu sync.Mutex // held during maintenance, which replaces files; taken before writeMu
 	writeMu    sync.Mutex // serializes writes and deletions; never taken by reads
+	syncMu     sync.Mutex // serializes syncSamples
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -100,7 +101,7 @@ func (s *Store) openFiles() (err error) {
 	// Pebble charges its memtables to the cache. Each flush overlaps all series of a partition, so each
 	// compaction of level 0 rewrites the base level. The threshold halves their number.
 	options := &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20, L0CompactionThreshold: 8}
-	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), options)
+	s.kv, err = pebbledb.OpenOrdered(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), options, s.syncSamples)
 	if err != nil {
 		return err
 	}
@@ -174,3 +175,16 @@ func (s *Store) syncLoop() {
 }
 
 func (s *Store) sync() error { return s.kv.LogData(nil, pebble.Sync) }
+
+// syncSamples syncs the TSDBs. It runs before Pebble writes to its WAL, so that the position of a
+// batch is never durable without its samples. Otherwise a redelivery would be ignored.
+func (s *Store) syncSamples() error {
+	s.syncMu.Lock()
+	defer s.syncMu.Unlock()
+	for _, t := range s.allTenants() {
+		if err := t.samples.sync(); err != nil {
+			return fmt.Errorf("sync TSDB: %w", err)
+		}
+	}
+	return nil
+}

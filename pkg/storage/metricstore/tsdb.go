@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,12 +17,16 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb"
 	"github.com/prometheus/prometheus/tsdb/chunks"
+	"github.com/prometheus/prometheus/tsdb/wlog"
 	"github.com/prometheus/prometheus/util/compression"
 
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
-const maxBlockDuration = 31 * 24 * time.Hour
+const (
+	maxBlockDuration = 31 * 24 * time.Hour
+	walDir           = "wal" // subdirectory of a TSDB
+)
 
 var (
 	errBusy    = errors.New("TSDB cannot be closed during a query or compaction")
@@ -42,6 +47,9 @@ type sampleDB struct {
 	maxBytes   atomic.Int64
 	lastAppend atomic.Int64 // wall time in Unix ms
 	replayed   int64        // newest timestamp when the TSDB was opened; guarded by Store.writeMu
+
+	unsynced    atomic.Bool  // the WAL may have unsynced records
+	nextSegment atomic.Int64 // the first WAL segment that sync has not seen
 }
 
 // stripeSize returns the number of maps that index the series of a new tenant's TSDB. The default
@@ -82,7 +90,46 @@ func (d *sampleDB) open() error {
 	d.replayed = db.Head().MaxTime()
 	d.db.Store(db)
 	d.damaged.Store(false)
+	d.nextSegment.Store(0)
+	d.unsynced.Store(true) // a crashed process may have left records in the page cache
 	return nil
+}
+
+// sync makes the committed samples durable. The TSDB (Prometheus v0.313.7) does not expose its WAL,
+// and syncs only full segments, in the background. Calls must not overlap.
+func (d *sampleDB) sync() error {
+	if !d.unsynced.Swap(false) {
+		return nil
+	}
+	dir := filepath.Join(d.dir, walDir)
+	first, last, err := wlog.Segments(dir)
+	if err != nil {
+		return ignoreNotExist(err)
+	}
+	next := int(d.nextSegment.Swap(int64(last + 1)))
+	var paths []string
+	for i := max(first, min(next-1, last)); i <= last; i++ {
+		paths = append(paths, wlog.SegmentName(dir, i))
+	}
+	if next != last+1 { // the segment is new, and its directories may be
+		paths = append(paths, dir, d.dir, filepath.Dir(d.dir), d.opts.Dir)
+	}
+	for _, path := range paths {
+		f, openErr := os.Open(path)
+		if openErr == nil {
+			err = errors.Join(err, f.Sync(), f.Close())
+		}
+		err = errors.Join(err, ignoreNotExist(openErr))
+	}
+	return err
+}
+
+// ignoreNotExist accepts that a compaction or retention has removed a file.
+func ignoreNotExist(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // close fails with errBusy instead of waiting, which would block the writes of all tenants.
