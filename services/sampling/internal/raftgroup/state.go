@@ -40,6 +40,9 @@ func (r *Replica) Open(previous error) error {
 			return fmt.Errorf("quarantine raft log: %w", err)
 		}
 		err = r.openState(previous)
+	} else if errors.Is(err, raftlog.ErrCorrupt) {
+		return fmt.Errorf(`%w; move %s away, which discards sampling policies and documents; to restore a backup, `+
+			`start with an empty remediation directory too and run "triflow restore"`, err, filepath.Dir(r.dir))
 	}
 	return err
 }
@@ -56,25 +59,37 @@ func (r *Replica) openState(previous error) error {
 	if err := r.initState(c, store, previous); err != nil {
 		return errors.Join(err, store.Close())
 	}
-	if err := verifyLatestSnapshot(c.snaps); err != nil && !r.cfg.standalone() {
+	if err := r.verifySnapshots(c.snaps, store); err != nil {
 		return errors.Join(fmt.Errorf("%w: %w", raftlog.ErrCorrupt, err), c.close())
 	}
 	r.state.Store(c)
 	return nil
 }
 
-// verifyLatestSnapshot checks the newest snapshot, so that corruption is handled before Raft
-// starts.
-func verifyLatestSnapshot(snaps raft.SnapshotStore) error {
-	list, err := snaps.List()
-	if err != nil || len(list) == 0 {
+// verifySnapshots checks that a readable snapshot covers the entries before the log, so that
+// corruption is handled before Raft starts and panics. Only a sole voter falls back to an older one.
+func (r *Replica) verifySnapshots(snaps raft.SnapshotStore, log raft.LogStore) error {
+	list, err := snaps.List() // omits snapshots with unreadable metadata
+	if err != nil {
 		return err
 	}
-	_, from, err := snaps.Open(list[0].ID) // verifies the checksum
-	if err != nil {
-		return fmt.Errorf("read snapshot %s: %w", list[0].ID, err)
+	covered := uint64(0)
+	for _, meta := range list {
+		_, from, err := snaps.Open(meta.ID) // verifies the checksum
+		if err == nil {
+			covered = meta.Index
+			_ = from.Close() // read-only
+			break
+		}
+		if !r.cfg.standalone() || meta == list[len(list)-1] {
+			return fmt.Errorf("read snapshot %s: %w", meta.ID, err)
+		}
 	}
-	return from.Close()
+	first, err := log.FirstIndex()
+	if first > covered+1 {
+		return fmt.Errorf("no readable snapshot in %s covers the entries before %d", r.dir, first)
+	}
+	return err
 }
 
 // createDir creates the directory and syncs its parent, which also makes a quarantine durable.

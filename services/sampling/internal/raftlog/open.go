@@ -21,7 +21,7 @@ type Options struct {
 	// FS defaults to the operating system's file system.
 	FS vfs.FS
 	// SegmentBytes is the segment size, from 4 KiB to 1 GiB (default 16 MiB). An oversized record
-	// gets a larger segment.
+	// gets a larger segment. It must not be raised for an existing store.
 	SegmentBytes int64
 }
 
@@ -102,6 +102,9 @@ func (s *Store) loadSegment(name string) error {
 		return err
 	}
 	g.size = info.Size()
+	if g.size < s.segmentBytes { // segments are preallocated, so this is not a torn write
+		return fmt.Errorf("%s: truncated to %d bytes: %w", g.name, g.size, ErrCorrupt)
+	}
 	previousEnd, err := g.load(func(r record) error {
 		if r.kind == kindEntries && len(s.records) > 0 && r.index <= s.last() {
 			return g.corruptAt(r.offset)
