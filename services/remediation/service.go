@@ -45,6 +45,8 @@ type Deps struct {
 	Rand func() uint32
 	// Connections to the peer services.
 	Diagnosis, Assembly, Sampling grpc.ClientConnInterface
+	// Damage names the control state that is known to be damaged. Each name stops remediation once.
+	Damage []string
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
@@ -106,6 +108,13 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		Log: deps.Log, Now: deps.Now, Store: s.store, Actions: s.actions, Preflight: s.planner.Preflight,
 		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: cfg.StepTimeout,
 	})
+	damage, err := s.store.StopIfDamaged(deps.Damage)
+	if err != nil {
+		return nil, errors.Join(err, s.notifier.Close(), s.store.Close())
+	}
+	if len(damage) > 0 {
+		deps.Log.Error(`stopped remediation because control state is damaged; review the plans and run "triflow plans resume"`, "damage", damage)
+	}
 	return s, nil
 }
 

@@ -281,6 +281,9 @@ func TestCorruptAuditLogPreventsChanges(t *testing.T) {
 	require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
 	clear(s.entries.rows)
 	s.restart()
-	require.ErrorContains(t, s.execution("a").advance(t.Context()), "missing")
+	found, err := s.store.StopIfDamaged(nil)
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.ErrorIs(t, s.execution("a").advance(t.Context()), errStopped)
 	require.Empty(t, s.changes)
 }

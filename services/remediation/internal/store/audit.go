@@ -20,6 +20,8 @@ type checkpoint struct {
 	Head *remediationv1.AuditEntry `json:"head"`
 	// Stop is set only for the default tenant.
 	Stop *remediationv1.StopSwitch `json:"stop,omitempty"`
+	// Damage lists the findings that have stopped remediation. It is set only for the default tenant.
+	Damage []string `json:"damage,omitempty"`
 }
 
 func entryID(sequence uint64) string { return fmt.Sprintf("%020d", sequence) }
@@ -50,8 +52,16 @@ func (s *Store) load(tenant string) error {
 		}
 	}
 	var v audit.Verifier
-	if err := cmp.Or(v.Add(log), v.Finish(), checkHashes(t.plans, log.GetEntries())); err != nil {
+	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
+		s.damage = append(s.damage, fmt.Sprintf("audit log of tenant %s: %v", tenant, err))
+	}
+	if err := checkHashes(t.plans, log.GetEntries()); err != nil {
 		t.corrupt = fmt.Errorf("audit log verification failed: %w", err)
+		s.damage = append(s.damage, fmt.Sprintf("plans of tenant %s: %v", tenant, err))
+	}
+	// If the plans have lost their latest writes, new entries continue the log instead of reusing numbers.
+	if entries := log.GetEntries(); len(entries) > 0 && entries[0].GetSequence() > t.Head.GetSequence() {
+		t.Head = entries[0]
 	}
 	return nil
 }

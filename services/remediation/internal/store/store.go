@@ -64,6 +64,7 @@ type Store struct {
 	onChange ChangeFunc
 	plans    Table[*remediationv1.Remediation]
 	entries  Table[*remediationv1.AuditEntry]
+	damage   []string // found by New
 
 	mu      sync.Mutex // guards tenants and serializes writes
 	tenants *tenant.Map[*state]
@@ -91,8 +92,8 @@ func Open(shared *table.Shared, dir string, now func() time.Time, onChange Chang
 	return New(plans, entries, now, onChange)
 }
 
-// New takes ownership of the tables and loads them. If the audit log of a tenant is corrupt or does
-// not match an unfinished plan, the tenant's plans are read-only.
+// New takes ownership of the tables and loads them. If an unfinished plan does not match the audit
+// log, the tenant's plans are read-only. See StopIfDamaged for other damage.
 func New(plans Table[*remediationv1.Remediation], entries Table[*remediationv1.AuditEntry], now func() time.Time, onChange ChangeFunc) (*Store, error) {
 	s := &Store{
 		now: now, onChange: onChange, plans: plans, entries: entries,
@@ -187,7 +188,7 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	}
 	entry := s.newEntry(tenant, p, event)
 	plans, rows := withPlan(t.plans, p)
-	if err := s.commit(tenant, rows, checkpoint{Head: cmp.Or(entry, t.Head), Stop: t.Stop}); err != nil {
+	if err := s.commit(tenant, rows, checkpoint{Head: cmp.Or(entry, t.Head), Stop: t.Stop, Damage: t.Damage}); err != nil {
 		return nil, nil, err
 	}
 	if t.plans = plans; entry != nil {
@@ -228,6 +229,25 @@ func (s *Store) StopSwitch() *remediationv1.StopSwitch {
 	return cmp.Or(s.tenants.Get(tenant.Default).Stop, &remediationv1.StopSwitch{})
 }
 
+// StopIfDamaged sets the stop switch if the tables failed verification or other is not empty, and
+// returns the findings. It ignores those that stopped remediation before, so that an operator can resume.
+func (s *Store) StopIfDamaged(other []string) ([]string, error) {
+	s.mu.Lock()
+	t := s.tenants.Get(tenant.Default)
+	known := t.Damage
+	t.Damage = slices.Concat(s.damage, other)
+	found := slices.DeleteFunc(slices.Clone(t.Damage), func(finding string) bool { return slices.Contains(known, finding) })
+	s.mu.Unlock()
+	if len(found) == 0 {
+		return nil, nil
+	}
+	// The reason omits the findings, which name other tenants.
+	_, err := s.SetStopSwitch(&remediationv1.StopSwitch{
+		Stopped: true, Actor: SystemActor, Reason: "Control state is damaged. See the log of the remediation service, and review the plans before resuming.",
+	})
+	return found, err
+}
+
 // SetStopSwitch takes ownership of stop, stores it, and adds an audit entry for the default tenant.
 func (s *Store) SetStopSwitch(stop *remediationv1.StopSwitch) (*remediationv1.StopSwitch, error) {
 	stop.UpdateTime = timestamppb.New(s.now())
@@ -237,7 +257,7 @@ func (s *Store) SetStopSwitch(stop *remediationv1.StopSwitch) (*remediationv1.St
 	}
 	s.mu.Lock()
 	entry := s.newEntry(tenant.Default, nil, event)
-	err := s.commit(tenant.Default, nil, checkpoint{Head: entry, Stop: stop})
+	err := s.commit(tenant.Default, nil, checkpoint{Head: entry, Stop: stop, Damage: s.tenants.Get(tenant.Default).Damage})
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err

@@ -1,13 +1,17 @@
 package store
 
 import (
+	"crypto/rand"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -45,7 +49,10 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	trail[0].Actor = "bob"
 	require.NoError(t, s.entries.Commit("acme", map[string]*remediationv1.AuditEntry{entryID(1): trail[0]}, nil))
 	reopen()
-	require.ErrorContains(t, setState("acme", plan.Executing), "hash mismatch in entry 1")
+	found, err := s.StopIfDamaged(nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"audit log of tenant acme: hash mismatch in entry 1"}, found)
+	require.True(t, s.StopSwitch().GetStopped())
 	require.NoError(t, setState("globex", plan.Executing))
 
 	modified := s.Get("globex", "a")
@@ -54,6 +61,41 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	require.NoError(t, s.plans.Commit("globex", map[string]*remediationv1.Remediation{"a": modified}, nil))
 	reopen()
 	require.ErrorContains(t, s.CheckWritable("globex"), "hash mismatch in plan a")
+}
+
+func TestEachDamageStopsRemediationOnce(t *testing.T) {
+	dir := t.TempDir()
+	restart := func(damage []string, use func(*Store)) {
+		s, err := Open(nil, dir, time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+		require.NoError(t, err)
+		_, err = s.StopIfDamaged(damage)
+		require.NoError(t, err)
+		use(s)
+		require.NoError(t, s.Close())
+	}
+	requireRunning := func(s *Store) { require.False(t, s.StopSwitch().GetStopped()) }
+	resume := func(s *Store) {
+		require.True(t, s.StopSwitch().GetStopped())
+		require.Contains(t, s.StopSwitch().GetReason(), "damaged")
+		_, err := s.SetStopSwitch(&remediationv1.StopSwitch{})
+		require.NoError(t, err)
+		_, err = s.Create(&remediationv1.Remediation{Tenant: tenant.Default, Id: rand.Text(), State: plan.Planned}, "")
+		require.NoError(t, err)
+	}
+	restart(nil, requireRunning)
+	restart([]string{"a"}, resume)
+	restart([]string{"a"}, requireRunning)
+	restart([]string{"a", "b"}, resume)
+
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "plans")))
+	restart(nil, resume)
+	restart(nil, func(s *Store) {
+		requireRunning(s)
+		require.Empty(t, s.damage, "the audit log continues after its last entry")
+	})
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "audit")))
+	restart(nil, resume)
+	restart(nil, requireRunning)
 }
 
 func TestVoidPlansDoNotEvictRuns(t *testing.T) {
