@@ -12,6 +12,7 @@ import (
 	"net/http/pprof"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -73,6 +74,7 @@ type process struct {
 	guard        *origin.Guard                                    // validates the Host header on unauthenticated listeners
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
+	checked      []string                                         // services whose stores have been checked
 	gatewayURL   string                                           // set before run if the process has a gateway
 	components   []component
 	closers      []func() error
@@ -158,10 +160,10 @@ func (p *process) close() error {
 	return errors.Join(errs...)
 }
 
-// dir creates and returns the data directory of a service.
+// dir creates and returns the data directory of a service. The first call checks its stores.
 func (p *process) dir(service string) (string, error) {
 	if p.disk == nil {
-		if err := p.monitorDisk(); err != nil {
+		if err := errors.Join(p.monitorDisk(), p.monitorDamage()); err != nil {
 			return "", err
 		}
 	}
@@ -169,7 +171,11 @@ func (p *process) dir(service string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory for %s: %w", service, err)
 	}
-	return dir, checkFormat(dir)
+	if err := checkFormat(dir); err != nil || slices.Contains(p.checked, service) {
+		return dir, err
+	}
+	p.checked = append(p.checked, service)
+	return dir, p.checkStores(service)
 }
 
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }

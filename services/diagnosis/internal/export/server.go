@@ -4,6 +4,7 @@ package export
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -70,7 +71,7 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 	}
 	in, err := analysis.Decode(stored)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("stored bundle of incident %s is corrupt; export its time range instead: %w", id, err)
 	}
 	i := record.GetIncident()
 	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId()}
