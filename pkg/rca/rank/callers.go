@@ -43,12 +43,11 @@ func (a *analysis) compareCallers(callee *node) {
 // isSpared reports whether enough calls from n to callee show that they lack the symptom that those
 // of another caller have. A caller with few calls shows no symptom even if all of them fail.
 func (a *analysis) isSpared(n, affected, callee *node) bool {
-	kind := symptom.CallLatency
-	if affected.sees(callee, symptom.CallErrors).present() {
-		kind = symptom.CallErrors
+	own, other := n.sees(callee, symptom.CallErrors), affected.sees(callee, failureKinds...)
+	if !other.present() {
+		own, other = n.sees(callee, symptom.CallLatency), affected.sees(callee, slowKinds...)
 	}
-	own, other := n.sees(callee, kind), affected.sees(callee, kind)
-	if own == nil || other == nil || own.Series != nil && eventsIn(own.Series, a.window.Fault) < minMissingCalls {
+	if n == affected || own == nil || own.Series != nil && eventsIn(own.Series, a.window.Fault) < minMissingCalls {
 		return false
 	}
 	return own.During-own.Before < minRemainingShare*(other.During-other.Before)

@@ -17,6 +17,8 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 			add(symptom.ErrorOrigin, callee, symptom.Observation{Strength: 1, Score: 1})
 	}
 	var normal symptom.Observation
+	unanswered := shop().failingAPI().with(symptom.Unanswered, "api>pay").with(symptom.ErrorOrigin, "pay").
+		add(symptom.CallLatency, "api>pay", symptom.Observation{Before: 0.01, During: 0.001})
 	invalid := shop().failingAPI().with(symptom.CallErrors, "api>db").
 		add(symptom.ErrorOrigin, "db", symptom.Observation{Strength: 1, Score: 1, ErrorText: `column "discount" does not exist`})
 	for name, test := range map[string]struct {
@@ -24,13 +26,14 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 		want      string
 		confirmed bool
 	}{
-		"all callers":          {failing("db").with(symptom.CallErrors, "pay>db"), "db/unavailable_dependency", true},
-		"the only caller":      {failing("db"), "db/unavailable_dependency", true},
-		"one of two callers":   {failing("db").add(symptom.CallErrors, "pay>db", normal), "db/unavailable_dependency", false},
-		"an invalid statement": {invalid, "api/errors", false},
-		"one instance":         {failing("db", "api-0"), "api/bad_instance", false},
-		"one deployed caller":  {failing("db").add(symptom.CallErrors, "pay>db", normal).change(evidence.Deploy, "api", time.Second, 2), "api/bad_deploy", false},
-		"one restarted caller": {failing("pay").add(symptom.CallErrors, "web>pay", normal).change(evidence.Restart, "api", time.Second, 0), "api/bad_config", false},
+		"all callers":                      {failing("db").with(symptom.CallErrors, "pay>db"), "db/unavailable_dependency", true},
+		"the only caller":                  {failing("db"), "db/unavailable_dependency", true},
+		"one of two callers":               {failing("db").add(symptom.CallErrors, "pay>db", normal), "db/unavailable_dependency", false},
+		"an invalid statement":             {invalid, "api/errors", false},
+		"the only caller, without answers": {unanswered, "pay/down", true},
+		"one instance":                     {failing("db", "api-0"), "api/bad_instance", false},
+		"one deployed caller":              {failing("db").add(symptom.CallErrors, "pay>db", normal).change(evidence.Deploy, "api", time.Second, 2), "api/bad_deploy", false},
+		"one restarted caller":             {failing("pay").add(symptom.CallErrors, "web>pay", normal).change(evidence.Restart, "api", time.Second, 0), "api/bad_config", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := test.rank()

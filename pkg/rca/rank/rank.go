@@ -108,6 +108,8 @@ func (a *analysis) attributeSymptoms() {
 	a.assessChanges()
 	for _, n := range a.nodes {
 		a.followConnectionError(n)
+	}
+	for _, n := range a.nodes {
 		a.compareCallers(n)
 	}
 }
