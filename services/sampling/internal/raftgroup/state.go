@@ -55,6 +55,9 @@ func (r *Replica) openState(previous error) error {
 	if err != nil {
 		return err
 	}
+	if file := store.TornTail(); file != "" {
+		r.deps.Log.Warn("discarded a torn or corrupt record at the end of the Raft log; check the latest change to policies and documents", "file", file)
+	}
 	c := &replicaState{}
 	if err := r.initState(c, store, previous); err != nil {
 		return errors.Join(err, store.Close())

@@ -179,8 +179,10 @@ func TestMidLogCorruptionReportsOffset(t *testing.T) {
 	}
 	corrupted := bytes.Clone(b)
 	copy(corrupted[250:], make([]byte, 20)) // corruption of the last record looks like a torn write
+	require.Empty(t, s.TornTail())
 	write(corrupted)
 	s = open(t, fs)
+	require.Equal(t, "log/0000000000000001.log", s.TornTail())
 	last, err := s.LastIndex()
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), last)

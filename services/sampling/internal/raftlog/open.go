@@ -50,6 +50,15 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
+// TornTail returns the file whose last record Open discarded because its payload was invalid, or "".
+// Unless a write was interrupted, that record was acknowledged. It must be called before any write.
+func (s *Store) TornTail() string {
+	if s.active.torn {
+		return s.active.name
+	}
+	return ""
+}
+
 func (s *Store) path(name string) string { return s.fs.PathJoin(s.dir, name) }
 
 func (s *Store) load() error {

@@ -15,6 +15,7 @@ type segment struct {
 	file         vfs.File
 	size         int64 // file size
 	latest, end  int64 // start (0 if empty) and end offsets of the last record
+	torn         bool  // load found a record with a valid header but an invalid payload at the end
 }
 
 // record locates a record within a segment.
@@ -94,6 +95,7 @@ func (s *segment) load(each func(record) error) (previousEnd int64, err error) {
 				if more {
 					return 0, s.corruptAt(s.end)
 				}
+				_, s.torn = decodeHeader(s.salt, rest)
 				break
 			}
 			h, _ = verifyRecord(s.salt, rest)
