@@ -96,6 +96,7 @@ var serviceImports = map[string]map[string][]string{
 		"run":             {"store"},
 		"notify":          {"notify/receiver"},
 		"notify/receiver": nil,
+		"selfcheck":       {"notify/event"},
 		"watch":           nil,
 		"playbooks":       nil,
 		"store":           nil,

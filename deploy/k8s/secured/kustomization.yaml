@@ -4,4 +4,6 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
   - path: pod.yaml
-    target: {name: triflow|ingestion|sampling|gateway|remediation, kind: StatefulSet|Deployment}
+    target: {name: triflow|ingestion|sampling|gateway, kind: StatefulSet|Deployment}
+  - path: remediation.yaml
+    target: {name: remediation, kind: StatefulSet}
