@@ -22,7 +22,7 @@ const (
 const (
 	// ordinaryAmplification is slightly above the three attempts of common retry policies.
 	ordinaryAmplification = 3.5
-	// mostCalls is the error ratio above which retries visibly raise the traffic of a callee.
+	// mostCalls is the error ratio from which failures are the rule.
 	mostCalls = 0.5
 )
 

@@ -33,6 +33,8 @@ func (a *analysis) decidingCheck(n *node) string {
 		return "" // the next steps of the unknown type name the telemetry
 	case fault.Trigger && defining[0].Strength < 1:
 		return "Only timing connects the change with the fault. Set service.version and service.instance.id on {entity}, and roll out gradually, so that instances can be compared."
+	case fault.Kind == knowledge.Down && defining[0].Kind == symptom.Unanswered && defining[0].During < mostCalls:
+		return "Most calls to {entity} are answered. Check whether one instance has stopped, or only its telemetry."
 	case fault.Kind == knowledge.SlowCode && n.find(symptom.CPU) == nil:
 		return "Send the CPU usage or throttling of {entity}, to rule out a shortage of CPU."
 	case fault.Kind == knowledge.Queueing && a.window.Fault.Duration() < maxBurst:

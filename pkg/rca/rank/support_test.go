@@ -31,6 +31,15 @@ func TestFewRequestsDoNotConfirmACause(t *testing.T) {
 	}
 }
 
+func TestServiceThatAnswersMostCallsIsNotConfirmedDown(t *testing.T) {
+	for ratio, want := range map[float64]Verdict{0.05: Likely, 0.95: Confirmed} {
+		d := shop().failingAPI().with(symptom.Silence, "pay").with(symptom.ErrorOrigin, "pay").
+			add(symptom.Unanswered, "api>pay", symptom.Observation{Strength: 1, Score: 100, During: ratio}).rank()
+		require.Equal(t, "pay/down", label(d))
+		require.Equal(t, want, d.Verdict)
+	}
+}
+
 func TestOnlyDirectEvidenceConfirms(t *testing.T) {
 	withoutCPU := shop().slowPay()
 	withoutCPU.observations = slices.DeleteFunc(withoutCPU.observations, func(o symptom.Observation) bool { return o.Kind == symptom.CPU })
