@@ -106,6 +106,10 @@ func (v converter) observation(o symptom.Observation) *diagnosisv1.Evidence {
 	if o.Peer != "" {
 		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
 	}
+	isRate := o.During > 1 || o.Series != nil && o.Series.Rate
+	if (o.Kind == symptom.CallErrors || o.Kind == symptom.Unanswered) && !isRate {
+		out.FailureRatio = o.During
+	}
 	if len(o.TraceIDs) > 0 {
 		out.Trace = &diagnosisv1.TraceEvidence{TraceId: o.TraceIDs[0]}
 	}

@@ -57,18 +57,20 @@ type Request struct {
 	Parameters map[string]string
 }
 
-// SilenceOnly reports whether the cause is down according to the diagnosis although no call has failed.
-// A broken exporter has the same symptoms.
+// SilenceOnly reports whether the cause is down according to the diagnosis although most calls to it
+// do not fail. A broken exporter has the same symptoms.
 func (r Request) SilenceOnly() bool {
 	const down = diagnosisv1.CauseKind_CAUSE_KIND_DOWN
 	if r.Cause.GetKind() != down && r.Cause.GetMechanism() != down {
 		return false
 	}
-	// The impact omits failures that retries or fallbacks hide from users.
-	failedCalls := slices.ContainsFunc(r.Cause.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
-		return slices.Contains([]string{"unanswered", "call_errors", "unreachable"}, e.GetSymptom())
+	minRatio := 0.5
+	if len(r.Cause.GetInstances()) > 0 {
+		minRatio = 0 // the other instances answer most calls
+	}
+	return !slices.ContainsFunc(r.Cause.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
+		return e.GetFailureRatio() > minRatio || e.GetSymptom() == "unreachable"
 	})
-	return !failedCalls && r.Incident.GetImpact().GetFailedRequests() == 0
 }
 
 // Call identifies a step of a plan. The plan is read-only.

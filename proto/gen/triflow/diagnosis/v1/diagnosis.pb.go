@@ -1529,8 +1529,10 @@ type Evidence struct {
 	Service   string `protobuf:"bytes,7,opt,name=service,proto3" json:"service,omitempty"`
 	ServiceId string `protobuf:"bytes,8,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// A typical error message.
-	ErrorText     string `protobuf:"bytes,9,opt,name=error_text,json=errorText,proto3" json:"error_text,omitempty"`
-	Chart         *Chart `protobuf:"bytes,10,opt,name=chart,proto3" json:"chart,omitempty"`
+	ErrorText string `protobuf:"bytes,9,opt,name=error_text,json=errorText,proto3" json:"error_text,omitempty"`
+	Chart     *Chart `protobuf:"bytes,10,opt,name=chart,proto3" json:"chart,omitempty"`
+	// For failed or unanswered calls, their share of the calls during the incident. 0 if it is unknown.
+	FailureRatio  float64 `protobuf:"fixed64,11,opt,name=failure_ratio,json=failureRatio,proto3" json:"failure_ratio,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1633,6 +1635,13 @@ func (x *Evidence) GetChart() *Chart {
 		return x.Chart
 	}
 	return nil
+}
+
+func (x *Evidence) GetFailureRatio() float64 {
+	if x != nil {
+		return x.FailureRatio
+	}
+	return 0
 }
 
 // Chart is a series before and during a fault. It remains available after the telemetry expires.
@@ -4135,7 +4144,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x04kind\x18\x03 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1d\n" +
 	"\n" +
 	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xc3\x03\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe8\x03\n" +
 	"\bEvidence\x12\x1c\n" +
 	"\tstatement\x18\x01 \x01(\tR\tstatement\x123\n" +
 	"\x06series\x18\x02 \x01(\v2\x1b.triflow.anomaly.v1.AnomalyR\x06series\x126\n" +
@@ -4149,7 +4158,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"error_text\x18\t \x01(\tR\terrorText\x121\n" +
 	"\x05chart\x18\n" +
-	" \x01(\v2\x1b.triflow.diagnosis.v1.ChartR\x05chart\"k\n" +
+	" \x01(\v2\x1b.triflow.diagnosis.v1.ChartR\x05chart\x12#\n" +
+	"\rfailure_ratio\x18\v \x01(\x01R\ffailureRatio\"k\n" +
 	"\x05Chart\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x12\n" +
 	"\x04unit\x18\x02 \x01(\tR\x04unit\x128\n" +

@@ -915,8 +915,8 @@ type Remediation struct {
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Identifies the steps and verification settings that the playbook had when the plan was created.
 	PlaybookDigest string `protobuf:"bytes,26,opt,name=playbook_digest,json=playbookDigest,proto3" json:"playbook_digest,omitempty"`
-	// True if the cause is reported as down although no call has failed. Kubernetes actions then
-	// require a pod or node that is not ready.
+	// True if the cause is reported as down although most calls to it do not fail. Kubernetes actions
+	// then require a pod or node that is not ready.
 	SilenceOnly bool `protobuf:"varint,27,opt,name=silence_only,json=silenceOnly,proto3" json:"silence_only,omitempty"`
 	// Names of the guards that the approver has overridden. The audit log has the reason.
 	OverriddenGuards []string `protobuf:"bytes,28,rep,name=overridden_guards,json=overriddenGuards,proto3" json:"overridden_guards,omitempty"`

@@ -30,7 +30,7 @@ func TestIntegrationCordon(t *testing.T) {
 	f.requireError(cordonKind, action.ErrRefused, "kube-node-tenants")
 	f.cluster.cfg.NodeTenants = []string{tenant.Default}
 	f.request.Cause.Mechanism = down
-	f.requireError(cordonKind, action.ErrRefused, "no call has failed")
+	f.requireError(cordonKind, action.ErrRefused, "most calls to it do not fail")
 	f.request.Cause.Mechanism = 0
 	p := f.plan(cordonKind)
 	for _, tc := range []struct {

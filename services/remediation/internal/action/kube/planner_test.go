@@ -95,16 +95,19 @@ func TestIntegrationLostTelemetryDoesNotRestartOnlyPod(t *testing.T) {
 	pf := newPlanFixture(f, "restart")
 	p := pf.reconcile()
 	require.Equal(t, plan.Refused, p.State)
-	require.Contains(t, p.Reason, "no call has failed")
+	require.Contains(t, p.Reason, "most calls to it do not fail")
 
-	// Failed calls show that the ready pod does not work.
-	f.request.Cause.Evidence[0].Symptom = "unanswered"
+	// Neither a few failed calls nor the errors of other services change that.
+	f.request.Cause.Evidence[0] = &diagnosisv1.Evidence{Symptom: "unanswered", FailureRatio: 0.05}
+	f.request.Incident.Impact = &diagnosisv1.Impact{FailedRequests: 20}
+	require.True(t, f.request.SilenceOnly())
+
+	// If most calls fail, the ready pod does not work.
+	f.request.Cause.Evidence[0].FailureRatio = 0.9
 	p = pf.reconcile()
 	require.NoError(t, pf.Preflight(t.Context(), p))
-	f.request.Cause.Evidence[0].Symptom = "silence"
+	f.request.Cause.Evidence[0].FailureRatio = 0.3
 	require.ErrorContains(t, pf.Preflight(t.Context(), p), "the diagnosis has changed")
-	f.request.Incident.Impact = &diagnosisv1.Impact{FailedRequests: 20}
-	require.Equal(t, plan.Approved, pf.reconcile().State)
 }
 
 func TestIntegrationDiagnosisChangesDuringPlan(t *testing.T) {

@@ -173,7 +173,7 @@ func (c *cluster) replacements(ctx context.Context, gone, all []report) ([]repor
 
 // refuseReady is the error for a target that is ready, if missing telemetry is the only sign of a fault.
 func refuseReady(target ref) error {
-	return refused("telemetry from %s is missing, but it is ready and no call has failed; check the exporter and the Collector", target)
+	return refused("telemetry from %s is missing, but it is ready and most calls to it do not fail; check the exporter and the Collector", target)
 }
 
 // sameWorkload reports whether two pods belong to one workload. If the telemetry does not name it,

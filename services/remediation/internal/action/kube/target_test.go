@@ -214,9 +214,9 @@ func TestIntegrationSilenceRequiresUnreadyPod(t *testing.T) {
 	plans := []planned{f.plan(restartKind), f.plan(evictKind)}
 	f.setReady(only, true)
 	for _, p := range plans {
-		f.requireError(p.Kind, action.ErrRefused, "no call has failed")
-		require.ErrorContains(t, p.check(), "no call has failed")
-		require.ErrorContains(t, p.apply(), "no call has failed")
+		f.requireError(p.Kind, action.ErrRefused, "most calls to it do not fail")
+		require.ErrorContains(t, p.check(), "most calls to it do not fail")
+		require.ErrorContains(t, p.apply(), "most calls to it do not fail")
 	}
 	require.Equal(t, []pod{only}, f.pods())
 }

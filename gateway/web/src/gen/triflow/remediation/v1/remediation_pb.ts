@@ -519,8 +519,8 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
   playbookDigest: string;
 
   /**
-   * True if the cause is reported as down although no call has failed. Kubernetes actions then
-   * require a pod or node that is not ready.
+   * True if the cause is reported as down although most calls to it do not fail. Kubernetes actions
+   * then require a pod or node that is not ready.
    *
    * @generated from field: bool silence_only = 27;
    */
