@@ -54,7 +54,7 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 	for name, e := range current {
 		last, isSent := sent[name]
 		repeats := r.Kind == receiver.Alertmanager || e.Type == event.Heartbeat
-		if (!isSent || repeats && e.Time.Sub(last.Time) >= resendInterval) && (e.Type != event.Heartbeat || r.Kind != receiver.Slack) {
+		if (!isSent || repeats && e.Time.Sub(last.Time) > resendInterval-checkInterval/2) && (e.Type != event.Heartbeat || r.Kind != receiver.Slack) {
 			due[name] = e
 		}
 	}
