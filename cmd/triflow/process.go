@@ -205,19 +205,17 @@ func (p *process) ready() error {
 	return errors.Join(errs...)
 }
 
-// serveMetrics omits the names of tenants and their services, unless the request could read them
-// through the API.
+// serveMetrics omits the names of tenants and their services, unless the request has a token with
+// cluster access.
 func (p *process) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	allowed := !p.auth.RequiresToken()
-	if authorization := r.Header.Get("Authorization"); !allowed && authorization != "" {
+	handler := p.metrics.PublicHandler()
+	if authorization := r.Header.Get("Authorization"); authorization != "" && p.auth.RequiresToken() {
 		caller, err := p.auth.AuthorizeRequest(r.Context(), authorization, "", auth.Read)
-		allowed = err == nil && p.auth.HasClusterAccess(caller)
+		if err == nil && p.auth.HasClusterAccess(caller) {
+			handler = p.metrics.Handler()
+		}
 	}
-	if allowed {
-		p.metrics.Handler().ServeHTTP(w, r)
-	} else {
-		p.metrics.PublicHandler().ServeHTTP(w, r)
-	}
+	handler.ServeHTTP(w, r)
 }
 
 // admin returns the handler for health checks and metrics.
