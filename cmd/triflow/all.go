@@ -69,6 +69,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
+	p.plansMissing = p.clickhouse == nil && len(p.glob("*/format-*")) > 0 && len(p.glob("remediation/plans")) == 0
 	if err := p.setupAuth(c.Access); err != nil {
 		return err
 	}

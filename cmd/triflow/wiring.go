@@ -176,7 +176,7 @@ func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: random,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
-			Damage: p.damagedControlState(),
+			Damage: p.damagedControlState(), PlansMissing: p.plansMissing,
 		})
 	})
 }

@@ -49,6 +49,8 @@ type Deps struct {
 	Diagnosis, Assembly, Sampling, Ingestion grpc.ClientConnInterface
 	// Damage names the control state that is known to be damaged. Each name stops remediation once.
 	Damage []string
+	// PlansMissing is true if other services have data, but Dir has no plans.
+	PlansMissing bool
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
@@ -113,6 +115,10 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: cfg.StepTimeout,
 	})
 	damage, err := s.store.StopIfDamaged(deps.Damage)
+	if err == nil && deps.PlansMissing {
+		deps.Log.Error(`stopped remediation because its data is missing; run "triflow restore" or "triflow plans resume"`)
+		err = s.store.AwaitRestore()
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.notifier.Close(), s.store.Close())
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +55,8 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 
 	s.mustRun("restore", file)
-	s.mustRun("restore", file) // as after an interruption
+	out, _ = s.command("restore", file)
+	require.Contains(t, out, "already has an audit log")
 	c.checkControlState()
 	require.Contains(t, c.do(http.MethodGet, "/api/v1/incidents/$INCIDENT", "").text, `"restored":true`)
 	require.NotContains(t, s.client(map[string]string{"TENANT": "globex"}).do(http.MethodGet, "/api/v1/incidents", "").text, "zebra")
@@ -64,6 +66,28 @@ func TestBackupAndRestore(t *testing.T) {
 	require.True(t, c.do(http.MethodPost, "/api/v1/incidents/$INCIDENT:resolve", "{}").ok)
 	s.gateway.await(time.Minute, "a notification", func() bool { return strings.Contains(notifications.String(), `"type":"incident.resolved"`) })
 	require.NotContains(t, notifications.String(), `"type":"incident.opened"`)
+}
+
+func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
+	t.Parallel()
+	dir, flags, file := t.TempDir(), append(webhookPlaybookFlags(t), "--assembly-trace-idle-timeout=1s"), tempPath(t, "backup")
+	s := startAll(t, dir, flags...)
+	seeded := s.seedTenant("acme")
+	s.mustRun("backup", file)
+	s.gateway.stop()
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "remediation")))
+
+	startAll(t, dir, flags...).gateway.stop()
+	s = startAll(t, dir, flags...)
+	_, stop := s.getText("/api/v1/remediation-stop")
+	require.Regexp(t, `"stopped":true.*missing from the data directory`, stop)
+	c := s.client(seeded.vars)
+	s.gateway.await(time.Minute, "the open incident to get no plan", func() bool {
+		return strings.Contains(c.do(http.MethodGet, "/api/v1/remediations?incident_id=$INCIDENT", "").text, "until a backup is restored")
+	})
+	s.setStopped(true)
+	s.mustRun("restore", file)
+	c.checkControlState()
 }
 
 func TestRestoresBackupsOfStoredFormats(t *testing.T) {

@@ -73,8 +73,8 @@ func (s *Server) RestoreBackup(ctx context.Context, in *remediationv1.RestoreBac
 	if err != nil {
 		return nil, rpc.InvalidArgument("backup", err.Error())
 	}
-	reason := "restored from the backup of " + b.GetCreateTime().AsTime().Format(time.RFC3339Nano)
-	if err := s.Store.Restore(b.GetRemediationTables(), auth.Actor(ctx), reason); errors.Is(err, store.ErrNotEmpty) {
+	name := "the backup of " + b.GetCreateTime().AsTime().Format(time.RFC3339Nano)
+	if err := s.Store.Restore(b.GetRemediationTables(), auth.Actor(ctx), "restoring "+name); errors.Is(err, store.ErrNotEmpty) {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	} else if err != nil {
 		return nil, status.Errorf(codes.Internal, "%v; empty the storage of remediation and restore again", err)
@@ -84,6 +84,9 @@ func (s *Server) RestoreBackup(ctx context.Context, in *remediationv1.RestoreBac
 		if err == nil {
 			err = s.restoreDocument(tenant.NewContext(ctx, d.GetTenant()), d.GetDocument())
 		}
+	}
+	if err == nil { // the new reason makes Store.Restore refuse a repetition
+		_, err = s.Store.SetStopSwitch(&remediationv1.StopSwitch{Stopped: true, Actor: auth.Actor(ctx), Reason: "restored from " + name})
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the restore is incomplete; repeat it before resuming remediation: %v", err)

@@ -101,6 +101,8 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 	switch {
 	case incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN:
 		return "the incident has ended"
+	case pl.deps.Store.AwaitsRestore():
+		return "remediation is stopped until a backup is restored or it is resumed"
 	case !incident.GetLive():
 		return "the incident is from replayed telemetry"
 	case playbook.CauseOf(incident) == nil:

@@ -17,6 +17,28 @@ import (
 var ErrNotEmpty = errors.New("this instance already has an audit log, which a restore never replaces; " +
 	"restore to an instance whose remediation directory or remediation_* tables are empty")
 
+// AwaitRestore stops remediation if the store is empty, because its previous contents are lost. It
+// adds no audit entry, which would prevent a restore.
+func (s *Store) AwaitRestore() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.tenants.Get(tenant.Default); t.Head != nil || t.Stop != nil {
+		return nil
+	}
+	return s.commit(tenant.Default, nil, checkpoint{Stop: &remediationv1.StopSwitch{
+		Stopped: true, Actor: SystemActor, UpdateTime: timestamppb.New(s.now()),
+		Reason: "The plans and the stop switch are missing from the data directory. Restore a backup, or resume without them.",
+	}})
+}
+
+// AwaitsRestore reports whether nothing has been recorded since AwaitRestore.
+func (s *Store) AwaitsRestore() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tenants.Get(tenant.Default)
+	return t.Stop.GetStopped() && t.Head == nil
+}
+
 // Export returns a consistent copy of the tables.
 func (s *Store) Export() ([]*backupv1.Table, error) {
 	s.mu.Lock()
@@ -48,7 +70,7 @@ func (s *Store) Restore(tables []*backupv1.Table, actor, reason string) error {
 	}
 	for _, name := range s.plans.Tenants() {
 		if name == tenant.Default {
-			continue // the stop switch is written last, because it marks the restore as complete
+			continue // the stop switch is written last, because it marks these tables as restored
 		}
 		if err := record(name, nil); err != nil {
 			return err

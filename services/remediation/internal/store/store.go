@@ -256,6 +256,9 @@ func (s *Store) StopIfDamaged(other []string) ([]string, error) {
 
 // SetStopSwitch takes ownership of stop, stores it, and adds an audit entry for the default tenant.
 func (s *Store) SetStopSwitch(stop *remediationv1.StopSwitch) (*remediationv1.StopSwitch, error) {
+	if stop.GetStopped() && s.AwaitsRestore() {
+		return s.StopSwitch(), nil
+	}
 	stop.UpdateTime = timestamppb.New(s.now())
 	event := Event{Name: "resumed", Actor: stop.GetActor(), Detail: stop.GetReason()}
 	if stop.GetStopped() {
