@@ -49,7 +49,7 @@ type Deps struct {
 	Diagnosis, Assembly, Sampling, Ingestion grpc.ClientConnInterface
 	// Damage names the control state that is known to be damaged. Each name stops remediation once.
 	Damage []string
-	// PlansMissing is true if other services have data, but Dir has no plans.
+	// PlansMissing is true if Dir has lost the plans that it had.
 	PlansMissing bool
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File

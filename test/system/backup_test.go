@@ -71,7 +71,10 @@ func TestBackupAndRestore(t *testing.T) {
 func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 	t.Parallel()
 	dir, flags, file := t.TempDir(), append(webhookPlaybookFlags(t), "--assembly-trace-idle-timeout=1s"), tempPath(t, "backup")
+	<-launch(t, binaryPath, "all", "--data", dir, "--ingestion-grpc=192.0.2.1:1").exited
 	s := startAll(t, dir, flags...)
+	_, stop := s.getText("/api/v1/remediation-stop")
+	require.NotContains(t, stop, `"stopped":true`, "a failed first start has lost nothing")
 	seeded := s.seedTenant("acme")
 	s.mustRun("backup", file)
 	s.gateway.stop()
@@ -79,7 +82,7 @@ func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 
 	startAll(t, dir, flags...).gateway.stop()
 	s = startAll(t, dir, flags...)
-	_, stop := s.getText("/api/v1/remediation-stop")
+	_, stop = s.getText("/api/v1/remediation-stop")
 	require.Regexp(t, `"stopped":true.*missing from the data directory`, stop)
 	c := s.client(seeded.vars)
 	s.gateway.await(time.Minute, "the open incident to get no plan", func() bool {
