@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { diagnosis } from "./api";
 import { CurrentTenant, CurrentUser, SignIn } from "./components/auth";
 import { Help } from "./components/help";
@@ -179,7 +179,7 @@ const SamplingPage = lazy(
 function MainRegion({ path, children }: { path: string; children: ComponentChildren }) {
   const main = useRef<HTMLElement>(null);
   const first = useRef(true);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!first.current) main.current?.focus({ preventScroll: true });
     first.current = false;
     main.current?.scrollTo(0, 0);

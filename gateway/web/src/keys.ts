@@ -1,6 +1,6 @@
 // Keyboard shortcuts: single keys and "g" chords. Disabled while a text input has focus.
 
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 
 /**
  * Handlers by KeyboardEvent.key; "g o" means g, then o. A handler returns false to leave the event
@@ -18,7 +18,8 @@ const chordMillis = 1200;
 export function useKeys(bindings: Bindings): void {
   const ref = useRef(bindings);
   ref.current = bindings;
-  useEffect(() => {
+  // An ordinary effect runs after the paint, and would miss a key that is pressed at once.
+  useLayoutEffect(() => {
     stack.push(ref);
     return () => void stack.splice(stack.indexOf(ref), 1);
   }, []);
