@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"path/filepath"
 
 	"github.com/alecthomas/kong"
 	"google.golang.org/grpc"
@@ -25,9 +24,6 @@ import (
 	"github.com/triflow/triflow/services/remediation"
 	"github.com/triflow/triflow/services/sampling"
 )
-
-// plansMarker names an empty file in the data directory, which shows that it has had a store of plans.
-const plansMarker = "has-plans"
 
 // serviceConfigs holds the configuration of every service.
 type serviceConfigs struct {
@@ -73,7 +69,6 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	p.plansMissing = p.clickhouse == nil && len(p.glob(plansMarker)) > 0 && len(p.glob("remediation/plans")) == 0
 	if err := p.setupAuth(c.Access); err != nil {
 		return err
 	}
@@ -81,10 +76,6 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	otlp, err := c.addServices(p)
 	if err != nil {
 		return err
-	}
-	if p.clickhouse == nil {
-		// If this fails, as on a full disk, the next start tries again.
-		_ = os.WriteFile(filepath.Join(p.flags.Data, plansMarker), nil, 0o600)
 	}
 	c.Gateway.TenantHeader = cmp.Or(c.Gateway.TenantHeader, c.Ingestion.TenantHeader)
 	g, err := p.gateway(c.Gateway, effectiveSettings(k))

@@ -25,6 +25,8 @@ import (
 const (
 	// quarantineDir is the subdirectory of each service that keeps damaged stores.
 	quarantineDir = "quarantine"
+	// plansMarker names an empty file in the data directory, which shows that it has had a store of plans.
+	plansMarker = "has-plans"
 	// damagePollInterval is how often running stores are checked for a damage marker.
 	damagePollInterval = 5 * time.Second
 )
@@ -139,8 +141,11 @@ func quarantinePath(serviceDir, path string) (string, error) {
 	return filepath.Join(dir, name), os.MkdirAll(dir, 0o700)
 }
 
-// damagedControlState returns the quarantined copies of control state.
+// damagedControlState returns the quarantined copies of control state, and the store of plans if it is missing.
 func (p *process) damagedControlState() (names []string) {
+	if p.clickhouse == nil && len(p.glob(plansMarker)) > 0 && len(p.glob("remediation/plans")) == 0 {
+		names = append(names, "remediation/plans is missing")
+	}
 	for _, kind := range storeKinds() {
 		if service, store := filepath.Split(kind.pattern); kind.control {
 			names = append(names, p.glob(service+quarantineDir+"/"+store+"-*")...)
@@ -155,6 +160,10 @@ func (p *process) damageMarkers() (names []string) {
 		names = append(names, p.glob(kind.pattern+"/"+pebbledb.DamageMarker)...)
 	}
 	return names
+}
+
+func (p *process) countDamagedStores() int {
+	return len(p.glob("*/"+quarantineDir+"/*")) + len(p.glob("*/*/*.wal.damaged")) + len(p.damageMarkers())
 }
 
 // monitorDamage counts damaged stores, and logs the damage that is found in open ones.
@@ -180,7 +189,7 @@ func (p *process) monitorDamage() error {
 	set := instrument.NewSet(p.meter("storage"), "triflow.storage.")
 	damaged := set.Gauge("damaged", "{store}", "Quarantined stores and WAL segments, and open stores in which damage was found.")
 	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
-		o.ObserveInt64(damaged, int64(len(p.glob("*/"+quarantineDir+"/*"))+len(p.glob("*/*/*.wal.damaged"))+len(p.damageMarkers())))
+		o.ObserveInt64(damaged, int64(p.countDamagedStores()))
 		return nil
 	})
 	return err

@@ -75,7 +75,6 @@ type process struct {
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
 	checked      []string                                         // services whose stores have been checked
-	plansMissing bool                                             // "triflow all" has lost its store of plans
 	gatewayURL   string                                           // set before run if the process has a gateway
 	components   []component
 	closers      []func() error

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/gateway/web"
@@ -172,12 +173,17 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 
 func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (rpcService, error) {
 	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
-		return remediation.New(cfg, remediation.Deps{
+		s, err := remediation.New(cfg, remediation.Deps{
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: random,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
-			Damage: p.damagedControlState(), PlansMissing: p.plansMissing,
+			Damage: p.damagedControlState(), CountDamagedStores: p.countDamagedStores,
 		})
+		if err == nil && shared == nil {
+			// If this fails, as on a full disk, the next start tries again.
+			_ = os.WriteFile(filepath.Join(p.flags.Data, plansMarker), nil, 0o600)
+		}
+		return s, err
 	})
 }
 

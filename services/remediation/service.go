@@ -49,8 +49,8 @@ type Deps struct {
 	Diagnosis, Assembly, Sampling, Ingestion grpc.ClientConnInterface
 	// Damage names the control state that is known to be damaged. Each name stops remediation once.
 	Damage []string
-	// PlansMissing is true if Dir has lost the plans that it had.
-	PlansMissing bool
+	// CountDamagedStores, if set, returns the number of damaged stores of the process.
+	CountDamagedStores func() int
 	// Playbooks are matched after the user's playbooks and before the built-in ones.
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
@@ -96,7 +96,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
 		Shared: deps.Shared, Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
-		Conditions: selfcheck.New(deps.Ingestion, deps.Diagnosis, deps.Now().UTC()).Check,
+		Conditions: selfcheck.New(deps.Ingestion, deps.Diagnosis, s.damage, deps.Now().UTC()).Check,
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.store.Close())
@@ -115,15 +115,11 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: cfg.StepTimeout,
 	})
 	damage, err := s.store.StopIfDamaged(deps.Damage)
-	if err == nil && deps.PlansMissing {
-		deps.Log.Error(`stopped remediation because its data is missing; run "triflow restore" or "triflow plans resume"`)
-		err = s.store.AwaitRestore()
-	}
 	if err != nil {
 		return nil, errors.Join(err, s.notifier.Close(), s.store.Close())
 	}
 	if len(damage) > 0 {
-		deps.Log.Error(`stopped remediation because control state is damaged; review the plans and run "triflow plans resume"`, "damage", damage)
+		deps.Log.Error(`stopped remediation because control state is damaged; run "triflow restore", or review the plans and run "triflow plans resume"`, "damage", damage)
 	}
 	return s, nil
 }
@@ -169,6 +165,15 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Wait()
 	s.webhook.Close()
 	return errors.Join(s.notifier.Close(), s.store.Close())
+}
+
+func (s *Service) damage() (d selfcheck.Damage) {
+	if s.deps.CountDamagedStores != nil {
+		d.Stores = s.deps.CountDamagedStores()
+	}
+	stop := s.store.StopSwitch()
+	d.StoppedRemediation = stop.GetStopped() && stop.GetActor() == store.SystemActor
+	return d
 }
 
 // activeTenants returns the tenants with alerts or unfinished plans, possibly with duplicates.

@@ -83,7 +83,7 @@ func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 	startAll(t, dir, flags...).gateway.stop()
 	s = startAll(t, dir, flags...)
 	_, stop = s.getText("/api/v1/remediation-stop")
-	require.Regexp(t, `"stopped":true.*missing from the data directory`, stop)
+	require.Regexp(t, `"stopped":true.*damaged or missing`, stop)
 	c := s.client(seeded.vars)
 	s.gateway.await(time.Minute, "the open incident to get no plan", func() bool {
 		return strings.Contains(c.do(http.MethodGet, "/api/v1/remediations?incident_id=$INCIDENT", "").text, "until a backup is restored")

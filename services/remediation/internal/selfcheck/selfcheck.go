@@ -27,10 +27,18 @@ const (
 	maxSilence = 5 * time.Minute
 )
 
+// Damage describes the current effects of damaged storage.
+type Damage struct {
+	// Stores is the number of quarantined stores and of open stores with damage.
+	Stores             int
+	StoppedRemediation bool
+}
+
 // Checker is not safe for concurrent use.
 type Checker struct {
 	ingestion ingestionv1.IngestionServiceClient
 	diagnosis diagnosisv1.DiagnosisServiceClient
+	damage    func() Damage
 
 	accepted, unstored, shed counter
 	// backlogs is keyed by the name and signal of a destination.
@@ -63,10 +71,10 @@ type backlog struct {
 }
 
 // New returns a Checker that starts at now.
-func New(ingestion, diagnosis grpc.ClientConnInterface, now time.Time) *Checker {
+func New(ingestion, diagnosis grpc.ClientConnInterface, damage func() Damage, now time.Time) *Checker {
 	return &Checker{
 		ingestion: ingestionv1.NewIngestionServiceClient(ingestion), diagnosis: diagnosisv1.NewDiagnosisServiceClient(diagnosis),
-		accepted: counter{increased: now},
+		damage: damage, accepted: counter{increased: now},
 	}
 }
 
@@ -107,6 +115,13 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 	}
 	if late := c.lateStages(delay, now); len(late) > 0 {
 		add("TriflowFallingBehind", "warning", tolerance/2, fmt.Sprintf("Triflow is more than %v behind in %s", tolerance, strings.Join(late, ", ")))
+	}
+	damage := c.damage()
+	if damage.Stores > 0 {
+		add("TriflowStorageDamaged", "warning", 0, "Triflow has found damaged data; check its log and its disk")
+	}
+	if damage.StoppedRemediation {
+		add("TriflowRemediationStopped", "warning", 0, "Triflow has stopped remediation because control state is damaged or missing")
 	}
 	return firing
 }

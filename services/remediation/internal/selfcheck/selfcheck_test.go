@@ -21,6 +21,7 @@ type peers struct {
 	accepted, done uint64
 	rejected       ingestionv1.RejectedCount
 	delay          time.Duration
+	damage         Damage
 	err            error
 }
 
@@ -61,16 +62,19 @@ func TestConditions(t *testing.T) {
 		"no telemetry":   {func(p *peers) { p.done = p.accepted }, 6 * time.Minute, []string{"5m50s TriflowNoTelemetry", "7m0s"}},
 		"slow consumer":  {func(p *peers) { p.accepted += 100; p.done += 5 }, 20 * time.Minute, []string{"3m50s TriflowFallingBehind", "21m10s"}},
 		"slow analysis":  {func(p *peers) { p.serve(); p.delay = 5 * time.Minute }, 2 * time.Minute, []string{"2m0s TriflowFallingBehind", "3m0s"}},
+		"quarantine":     {func(p *peers) { p.serve(); p.damage.Stores = 1 }, time.Minute, []string{"1m0s TriflowStorageDamaged", "2m0s"}},
+		"stopped":        {func(p *peers) { p.serve(); p.damage.StoppedRemediation = true }, time.Minute, []string{"1m0s TriflowRemediationStopped", "2m0s"}},
 		"restart":        {func(p *peers) { *p = peers{err: errors.New("down")} }, time.Minute, nil},
 		"service outage": {func(p *peers) { p.err = errors.New("down") }, 10 * time.Minute, []string{"3m0s TriflowServiceDown", "11m0s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, start := new(peers), time.Unix(1e9, 0)
-			c := New(p, p, start)
+			c := New(p, p, func() Damage { return p.damage }, start)
 			var changes []string
 			var last string
 			for elapsed := time.Duration(0); elapsed < 30*time.Minute; elapsed += 10 * time.Second {
 				p.err, p.delay = nil, 0
+				p.damage = Damage{}
 				if elapsed >= time.Minute && elapsed < time.Minute+test.duration {
 					test.fault(p)
 				} else {

@@ -17,26 +17,17 @@ import (
 var ErrNotEmpty = errors.New("this instance already has an audit log, which a restore never replaces; " +
 	"restore to an instance whose remediation directory or remediation_* tables are empty")
 
-// AwaitRestore stops remediation if the store is empty, because its previous contents are lost. It
-// adds no audit entry, which would prevent a restore.
-func (s *Store) AwaitRestore() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if t := s.tenants.Get(tenant.Default); t.Head != nil || t.Stop != nil {
-		return nil
-	}
-	return s.commit(tenant.Default, nil, checkpoint{Stop: &remediationv1.StopSwitch{
-		Stopped: true, Actor: SystemActor, UpdateTime: timestamppb.New(s.now()),
-		Reason: "The plans and the stop switch are missing from the data directory. Restore a backup, or resume without them.",
-	}})
-}
-
-// AwaitsRestore reports whether nothing has been recorded since AwaitRestore.
+// AwaitsRestore reports whether damage has stopped remediation, and no audit log prevents a restore.
 func (s *Store) AwaitsRestore() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.tenants.Get(tenant.Default)
 	return t.Stop.GetStopped() && t.Head == nil
+}
+
+// hasAuditLog requires s.mu.
+func (s *Store) hasAuditLog() bool {
+	return s.tenants.Get(tenant.Default).Head != nil || len(s.plans.Tenants()) > 0 || len(s.entries.Tenants()) > 0
 }
 
 // Export returns a consistent copy of the tables.
@@ -55,7 +46,7 @@ func (s *Store) Restore(tables []*backupv1.Table, actor, reason string) error {
 	switch t := s.tenants.Get(tenant.Default); {
 	case t.Stop.GetStopped() && t.Stop.GetReason() == reason:
 		return nil
-	case t.Head != nil || len(s.plans.Tenants()) > 0 || len(s.entries.Tenants()) > 0:
+	case s.hasAuditLog():
 		return ErrNotEmpty
 	}
 	if err := s.backupSet.Restore(tables, endPlan); err != nil {

@@ -243,15 +243,24 @@ func (s *Store) StopIfDamaged(other []string) ([]string, error) {
 	known := t.Damage
 	t.Damage = slices.Concat(s.damage, other)
 	found := slices.DeleteFunc(slices.Clone(t.Damage), func(finding string) bool { return slices.Contains(known, finding) })
+	hasAuditLog := s.hasAuditLog()
 	s.mu.Unlock()
 	if len(found) == 0 {
 		return nil, nil
 	}
 	// The reason omits the findings, which name other tenants.
-	_, err := s.SetStopSwitch(&remediationv1.StopSwitch{
-		Stopped: true, Actor: SystemActor, Reason: "Control state is damaged. See the log of the remediation service, and review the plans before resuming.",
-	})
-	return found, err
+	stop := &remediationv1.StopSwitch{
+		Stopped: true, Actor: SystemActor, UpdateTime: timestamppb.New(s.now()),
+		Reason: "Control state is damaged or missing. See the log of the remediation service. Restore a backup, or review the plans before resuming.",
+	}
+	if hasAuditLog {
+		_, err := s.SetStopSwitch(stop)
+		return found, err
+	}
+	// An audit entry would prevent a restore.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return found, s.commit(tenant.Default, nil, checkpoint{Stop: stop, Damage: t.Damage})
 }
 
 // SetStopSwitch takes ownership of stop, stores it, and adds an audit entry for the default tenant.
