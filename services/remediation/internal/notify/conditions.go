@@ -3,8 +3,10 @@ package notify
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,7 +31,7 @@ func (n *Notifier) reportConditions(ctx context.Context) {
 	for range ctxtime.Ticks(ctx, checkInterval) {
 		now, current := n.deps.Now().UTC(), map[string]event.Event{}
 		for _, c := range n.deps.Conditions(ctx, now) {
-			current[c.Name] = event.Event{ID: rand.Text(), Type: event.Failing, Time: now, Condition: c}
+			current[c.Name] = conditionEvent(event.Failing, c, now)
 		}
 		if n.heartbeat {
 			current[heartbeat.Name] = event.Event{ID: rand.Text(), Type: event.Heartbeat, Time: now, Condition: heartbeat}
@@ -42,13 +44,19 @@ func (n *Notifier) reportConditions(ctx context.Context) {
 	}
 }
 
+// conditionEvent derives the ID from the condition, so that a retry has the same one.
+func conditionEvent(typ event.Type, c event.Condition, now time.Time) event.Event {
+	id := fmt.Sprintf("%s-%d-%s", c.Name, c.Since.UnixMilli(), strings.TrimPrefix(string(typ), "triflow."))
+	return event.Event{ID: id, Type: typ, Time: now, Condition: c}
+}
+
 // sendConditions sends the differences between the events that r has received and the current ones,
 // both by condition name. It returns those that r has received afterward, so a failure is retried.
 func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent, current map[string]event.Event) map[string]event.Event {
 	due := map[string]event.Event{}
 	for name, e := range sent {
 		if _, ok := current[name]; !ok {
-			due[name] = event.Event{ID: rand.Text(), Type: event.Recovered, Time: n.deps.Now().UTC(), Condition: e.Condition}
+			due[name] = conditionEvent(event.Recovered, e.Condition, n.deps.Now().UTC())
 		}
 	}
 	for name, e := range current {

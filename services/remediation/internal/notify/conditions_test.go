@@ -34,6 +34,15 @@ func TestConditionIsReportedOnceAndResolved(t *testing.T) {
 	})
 }
 
+func TestRetriedConditionKeepsItsID(t *testing.T) {
+	full := event.Condition{Name: "TriflowFull", Since: time.UnixMilli(7)}
+	withNotifier(t, Config{Webhook: URLs{"http://hook"}}, func(_ *testing.T, f *fixture) {
+		f.respondWith(http.StatusBadGateway)
+		f.setConditions(2*checkInterval, full)
+		f.expect("hook", `"id":"TriflowFull-7-failing"`, `"id":"TriflowFull-7-failing"`)
+	})
+}
+
 func TestHeartbeatIsSentEveryMinute(t *testing.T) {
 	cfg := Config{Heartbeat: true, Slack: URLs{"http://slack"}, Alertmanager: URLs{"http://alerts"}, Webhook: URLs{"http://hook"}}
 	withNotifier(t, cfg, func(_ *testing.T, f *fixture) {
