@@ -654,7 +654,13 @@ type Incident struct {
 	// causes.
 	TelemetryLost bool `protobuf:"varint,23,opt,name=telemetry_lost,json=telemetryLost,proto3" json:"telemetry_lost,omitempty"`
 	// Whether the incident comes from a restored backup. Its earlier notifications are not repeated.
-	Restored      bool `protobuf:"varint,24,opt,name=restored,proto3" json:"restored,omitempty"`
+	Restored bool `protobuf:"varint,24,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The mute that holds the notifications and plans of an open incident, or held them when it ended.
+	Mute *Mute `protobuf:"bytes,25,opt,name=mute,proto3" json:"mute,omitempty"`
+	// The Kubernetes namespace and cluster of the first cause or, if it has none, those that the affected
+	// services share. Empty if unknown.
+	Namespace     string `protobuf:"bytes,26,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Cluster       string `protobuf:"bytes,27,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -857,6 +863,505 @@ func (x *Incident) GetRestored() bool {
 	return false
 }
 
+func (x *Incident) GetMute() *Mute {
+	if x != nil {
+		return x.Mute
+	}
+	return nil
+}
+
+func (x *Incident) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Incident) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+// Mute holds the notifications and plans of incidents whose first cause it matches. An incident
+// without a cause is muted if all of its services are.
+type Mute struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Name or ID of a service. Empty matches all services in the namespace.
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// A Kubernetes namespace or service.namespace. Empty matches the service in all namespaces.
+	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Reason    string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The mute is active in [create_time, end_time), in wall-clock time.
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	EndTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// The authenticated identity that created the mute.
+	Actor         string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mute) Reset() {
+	*x = Mute{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mute) ProtoMessage() {}
+
+func (x *Mute) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mute.ProtoReflect.Descriptor instead.
+func (*Mute) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Mute) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Mute) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Mute) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Mute) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Mute) GetCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreateTime
+	}
+	return nil
+}
+
+func (x *Mute) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *Mute) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+// CreateMuteRequest describes a mute. Each string is limited to 1,024 bytes.
+type CreateMuteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in Mute. At least one is required.
+	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Required.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Required. In the future, by at most 30 days.
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateMuteRequest) Reset() {
+	*x = CreateMuteRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateMuteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateMuteRequest) ProtoMessage() {}
+
+func (x *CreateMuteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateMuteRequest.ProtoReflect.Descriptor instead.
+func (*CreateMuteRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CreateMuteRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *CreateMuteRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *CreateMuteRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *CreateMuteRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+// CreateMuteResponse contains the stored mute.
+type CreateMuteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mute          *Mute                  `protobuf:"bytes,1,opt,name=mute,proto3" json:"mute,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateMuteResponse) Reset() {
+	*x = CreateMuteResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateMuteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateMuteResponse) ProtoMessage() {}
+
+func (x *CreateMuteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateMuteResponse.ProtoReflect.Descriptor instead.
+func (*CreateMuteResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CreateMuteResponse) GetMute() *Mute {
+	if x != nil {
+		return x.Mute
+	}
+	return nil
+}
+
+// ListMutesRequest has no fields.
+type ListMutesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMutesRequest) Reset() {
+	*x = ListMutesRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMutesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMutesRequest) ProtoMessage() {}
+
+func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMutesRequest.ProtoReflect.Descriptor instead.
+func (*ListMutesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+}
+
+// ListMutesResponse lists the active mutes.
+type ListMutesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mutes         []*Mute                `protobuf:"bytes,1,rep,name=mutes,proto3" json:"mutes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMutesResponse) Reset() {
+	*x = ListMutesResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMutesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMutesResponse) ProtoMessage() {}
+
+func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMutesResponse.ProtoReflect.Descriptor instead.
+func (*ListMutesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListMutesResponse) GetMutes() []*Mute {
+	if x != nil {
+		return x.Mutes
+	}
+	return nil
+}
+
+// EndMuteRequest identifies a mute.
+type EndMuteRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndMuteRequest) Reset() {
+	*x = EndMuteRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndMuteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndMuteRequest) ProtoMessage() {}
+
+func (x *EndMuteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndMuteRequest.ProtoReflect.Descriptor instead.
+func (*EndMuteRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *EndMuteRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// EndMuteResponse contains the ended mute.
+type EndMuteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mute          *Mute                  `protobuf:"bytes,1,opt,name=mute,proto3" json:"mute,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndMuteResponse) Reset() {
+	*x = EndMuteResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndMuteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndMuteResponse) ProtoMessage() {}
+
+func (x *EndMuteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndMuteResponse.ProtoReflect.Descriptor instead.
+func (*EndMuteResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *EndMuteResponse) GetMute() *Mute {
+	if x != nil {
+		return x.Mute
+	}
+	return nil
+}
+
+// GetIncidentReportRequest identifies an incident.
+type GetIncidentReportRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetIncidentReportRequest) Reset() {
+	*x = GetIncidentReportRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetIncidentReportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetIncidentReportRequest) ProtoMessage() {}
+
+func (x *GetIncidentReportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetIncidentReportRequest.ProtoReflect.Descriptor instead.
+func (*GetIncidentReportRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GetIncidentReportRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// GetIncidentReportResponse contains the report.
+type GetIncidentReportResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// GitHub Flavored Markdown with the cause, impact, changes, timeline and evidence. Times are in UTC.
+	Markdown      string `protobuf:"bytes,1,opt,name=markdown,proto3" json:"markdown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetIncidentReportResponse) Reset() {
+	*x = GetIncidentReportResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetIncidentReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetIncidentReportResponse) ProtoMessage() {}
+
+func (x *GetIncidentReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetIncidentReportResponse.ProtoReflect.Descriptor instead.
+func (*GetIncidentReportResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GetIncidentReportResponse) GetMarkdown() string {
+	if x != nil {
+		return x.Markdown
+	}
+	return ""
+}
+
 // UserAction records who changed an incident, at what wall-clock time.
 type UserAction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -870,7 +1375,7 @@ type UserAction struct {
 
 func (x *UserAction) Reset() {
 	*x = UserAction{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +1387,7 @@ func (x *UserAction) String() string {
 func (*UserAction) ProtoMessage() {}
 
 func (x *UserAction) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1400,7 @@ func (x *UserAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAction.ProtoReflect.Descriptor instead.
 func (*UserAction) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UserAction) GetActor() string {
@@ -936,7 +1441,7 @@ type Impact struct {
 
 func (x *Impact) Reset() {
 	*x = Impact{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1453,7 @@ func (x *Impact) String() string {
 func (*Impact) ProtoMessage() {}
 
 func (x *Impact) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1466,7 @@ func (x *Impact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Impact.ProtoReflect.Descriptor instead.
 func (*Impact) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Impact) GetSummary() string {
@@ -1004,7 +1509,7 @@ type TimelineEvent struct {
 
 func (x *TimelineEvent) Reset() {
 	*x = TimelineEvent{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1521,7 @@ func (x *TimelineEvent) String() string {
 func (*TimelineEvent) ProtoMessage() {}
 
 func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1534,7 @@ func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineEvent.ProtoReflect.Descriptor instead.
 func (*TimelineEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TimelineEvent) GetTime() *timestamppb.Timestamp {
@@ -1074,7 +1579,7 @@ type Feedback struct {
 
 func (x *Feedback) Reset() {
 	*x = Feedback{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1591,7 @@ func (x *Feedback) String() string {
 func (*Feedback) ProtoMessage() {}
 
 func (x *Feedback) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1604,7 @@ func (x *Feedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feedback.ProtoReflect.Descriptor instead.
 func (*Feedback) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Feedback) GetConfirmed() bool {
@@ -1200,7 +1705,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1717,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1730,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Cause) GetService() string {
@@ -1370,7 +1875,7 @@ type WhyStep struct {
 
 func (x *WhyStep) Reset() {
 	*x = WhyStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1887,7 @@ func (x *WhyStep) String() string {
 func (*WhyStep) ProtoMessage() {}
 
 func (x *WhyStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1900,7 @@ func (x *WhyStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyStep.ProtoReflect.Descriptor instead.
 func (*WhyStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WhyStep) GetQuestion() string {
@@ -1448,7 +1953,7 @@ type RejectedCause struct {
 
 func (x *RejectedCause) Reset() {
 	*x = RejectedCause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1965,7 @@ func (x *RejectedCause) String() string {
 func (*RejectedCause) ProtoMessage() {}
 
 func (x *RejectedCause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1978,7 @@ func (x *RejectedCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedCause.ProtoReflect.Descriptor instead.
 func (*RejectedCause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RejectedCause) GetService() string {
@@ -1539,7 +2044,7 @@ type Evidence struct {
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1551,7 +2056,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1564,7 +2069,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Evidence) GetStatement() string {
@@ -1659,7 +2164,7 @@ type Chart struct {
 
 func (x *Chart) Reset() {
 	*x = Chart{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +2176,7 @@ func (x *Chart) String() string {
 func (*Chart) ProtoMessage() {}
 
 func (x *Chart) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +2189,7 @@ func (x *Chart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chart.ProtoReflect.Descriptor instead.
 func (*Chart) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Chart) GetTitle() string {
@@ -1719,7 +2224,7 @@ type ChartPoint struct {
 
 func (x *ChartPoint) Reset() {
 	*x = ChartPoint{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +2236,7 @@ func (x *ChartPoint) String() string {
 func (*ChartPoint) ProtoMessage() {}
 
 func (x *ChartPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +2249,7 @@ func (x *ChartPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
 func (*ChartPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
@@ -1775,7 +2280,7 @@ type EdgeEvidence struct {
 
 func (x *EdgeEvidence) Reset() {
 	*x = EdgeEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +2292,7 @@ func (x *EdgeEvidence) String() string {
 func (*EdgeEvidence) ProtoMessage() {}
 
 func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +2305,7 @@ func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeEvidence.ProtoReflect.Descriptor instead.
 func (*EdgeEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EdgeEvidence) GetClient() string {
@@ -1842,7 +2347,7 @@ type TraceEvidence struct {
 
 func (x *TraceEvidence) Reset() {
 	*x = TraceEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2359,7 @@ func (x *TraceEvidence) String() string {
 func (*TraceEvidence) ProtoMessage() {}
 
 func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2372,7 @@ func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvidence.ProtoReflect.Descriptor instead.
 func (*TraceEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TraceEvidence) GetTraceId() string {
@@ -1889,7 +2394,7 @@ type LogTemplateEvidence struct {
 
 func (x *LogTemplateEvidence) Reset() {
 	*x = LogTemplateEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2406,7 @@ func (x *LogTemplateEvidence) String() string {
 func (*LogTemplateEvidence) ProtoMessage() {}
 
 func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2419,7 @@ func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplateEvidence.ProtoReflect.Descriptor instead.
 func (*LogTemplateEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LogTemplateEvidence) GetTemplateId() string {
@@ -1952,7 +2457,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2469,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2482,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListIncidentsRequest) GetState() IncidentState {
@@ -2039,7 +2544,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2556,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2569,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -2098,7 +2603,7 @@ type GetIncidentRequest struct {
 
 func (x *GetIncidentRequest) Reset() {
 	*x = GetIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2615,7 @@ func (x *GetIncidentRequest) String() string {
 func (*GetIncidentRequest) ProtoMessage() {}
 
 func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2628,7 @@ func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetIncidentRequest) GetId() string {
@@ -2143,7 +2648,7 @@ type GetIncidentResponse struct {
 
 func (x *GetIncidentResponse) Reset() {
 	*x = GetIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2660,7 @@ func (x *GetIncidentResponse) String() string {
 func (*GetIncidentResponse) ProtoMessage() {}
 
 func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2673,7 @@ func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetIncidentResponse) GetIncident() *Incident {
@@ -2193,7 +2698,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2710,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2723,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DiagnoseRequest) GetService() string {
@@ -2256,7 +2761,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2773,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2786,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DiagnoseResponse) GetDiagnosis() *Incident {
@@ -2317,7 +2822,7 @@ type SubmitFeedbackRequest struct {
 
 func (x *SubmitFeedbackRequest) Reset() {
 	*x = SubmitFeedbackRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2834,7 @@ func (x *SubmitFeedbackRequest) String() string {
 func (*SubmitFeedbackRequest) ProtoMessage() {}
 
 func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2847,7 @@ func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SubmitFeedbackRequest) GetId() string {
@@ -2390,7 +2895,7 @@ type SubmitFeedbackResponse struct {
 
 func (x *SubmitFeedbackResponse) Reset() {
 	*x = SubmitFeedbackResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2907,7 @@ func (x *SubmitFeedbackResponse) String() string {
 func (*SubmitFeedbackResponse) ProtoMessage() {}
 
 func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2920,7 @@ func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SubmitFeedbackResponse) GetIncident() *Incident {
@@ -2437,7 +2942,7 @@ type AcknowledgeIncidentRequest struct {
 
 func (x *AcknowledgeIncidentRequest) Reset() {
 	*x = AcknowledgeIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2954,7 @@ func (x *AcknowledgeIncidentRequest) String() string {
 func (*AcknowledgeIncidentRequest) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2967,7 @@ func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AcknowledgeIncidentRequest) GetId() string {
@@ -2489,7 +2994,7 @@ type AcknowledgeIncidentResponse struct {
 
 func (x *AcknowledgeIncidentResponse) Reset() {
 	*x = AcknowledgeIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +3006,7 @@ func (x *AcknowledgeIncidentResponse) String() string {
 func (*AcknowledgeIncidentResponse) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +3019,7 @@ func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AcknowledgeIncidentResponse) GetIncident() *Incident {
@@ -2536,7 +3041,7 @@ type ResolveIncidentRequest struct {
 
 func (x *ResolveIncidentRequest) Reset() {
 	*x = ResolveIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +3053,7 @@ func (x *ResolveIncidentRequest) String() string {
 func (*ResolveIncidentRequest) ProtoMessage() {}
 
 func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +3066,7 @@ func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentRequest.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ResolveIncidentRequest) GetId() string {
@@ -2588,7 +3093,7 @@ type ResolveIncidentResponse struct {
 
 func (x *ResolveIncidentResponse) Reset() {
 	*x = ResolveIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +3105,7 @@ func (x *ResolveIncidentResponse) String() string {
 func (*ResolveIncidentResponse) ProtoMessage() {}
 
 func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +3118,7 @@ func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentResponse.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ResolveIncidentResponse) GetIncident() *Incident {
@@ -2640,7 +3145,7 @@ type RecoverySignal struct {
 
 func (x *RecoverySignal) Reset() {
 	*x = RecoverySignal{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +3157,7 @@ func (x *RecoverySignal) String() string {
 func (*RecoverySignal) ProtoMessage() {}
 
 func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +3170,7 @@ func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverySignal.ProtoReflect.Descriptor instead.
 func (*RecoverySignal) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RecoverySignal) GetTitle() string {
@@ -2723,7 +3228,7 @@ type CheckRecoveryRequest struct {
 
 func (x *CheckRecoveryRequest) Reset() {
 	*x = CheckRecoveryRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +3240,7 @@ func (x *CheckRecoveryRequest) String() string {
 func (*CheckRecoveryRequest) ProtoMessage() {}
 
 func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +3253,7 @@ func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckRecoveryRequest) GetIncidentId() string {
@@ -2789,7 +3294,7 @@ type CheckRecoveryResponse struct {
 
 func (x *CheckRecoveryResponse) Reset() {
 	*x = CheckRecoveryResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +3306,7 @@ func (x *CheckRecoveryResponse) String() string {
 func (*CheckRecoveryResponse) ProtoMessage() {}
 
 func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +3319,7 @@ func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckRecoveryResponse) GetRecovery() Recovery {
@@ -2865,7 +3370,7 @@ type ReportActionRequest struct {
 
 func (x *ReportActionRequest) Reset() {
 	*x = ReportActionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2877,7 +3382,7 @@ func (x *ReportActionRequest) String() string {
 func (*ReportActionRequest) ProtoMessage() {}
 
 func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +3395,7 @@ func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionRequest.ProtoReflect.Descriptor instead.
 func (*ReportActionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportActionRequest) GetIncidentId() string {
@@ -2923,7 +3428,7 @@ type ReportActionResponse struct {
 
 func (x *ReportActionResponse) Reset() {
 	*x = ReportActionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3440,7 @@ func (x *ReportActionResponse) String() string {
 func (*ReportActionResponse) ProtoMessage() {}
 
 func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3453,7 @@ func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionResponse.ProtoReflect.Descriptor instead.
 func (*ReportActionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
 }
 
 // ReportOutcomeRequest describes a remediation with a conclusive result.
@@ -2968,7 +3473,7 @@ type ReportOutcomeRequest struct {
 
 func (x *ReportOutcomeRequest) Reset() {
 	*x = ReportOutcomeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3485,7 @@ func (x *ReportOutcomeRequest) String() string {
 func (*ReportOutcomeRequest) ProtoMessage() {}
 
 func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3498,7 @@ func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeRequest.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReportOutcomeRequest) GetIncidentId() string {
@@ -3047,7 +3552,7 @@ type ReportOutcomeResponse struct {
 
 func (x *ReportOutcomeResponse) Reset() {
 	*x = ReportOutcomeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3564,7 @@ func (x *ReportOutcomeResponse) String() string {
 func (*ReportOutcomeResponse) ProtoMessage() {}
 
 func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3577,7 @@ func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeResponse.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
 }
 
 // Change is an event that may explain an incident.
@@ -3094,14 +3599,17 @@ type Change struct {
 	Implicated bool   `protobuf:"varint,10,opt,name=implicated,proto3" json:"implicated,omitempty"`
 	Assessment string `protobuf:"bytes,11,opt,name=assessment,proto3" json:"assessment,omitempty"`
 	// The authenticated identity that reported the change. Empty for changes found in telemetry.
-	Actor         string `protobuf:"bytes,12,opt,name=actor,proto3" json:"actor,omitempty"`
+	Actor string `protobuf:"bytes,12,opt,name=actor,proto3" json:"actor,omitempty"`
+	// For a deploy, the HTTP or HTTPS URL of the commit. It is derived from the resource attributes
+	// vcs.repository.url.full and vcs.ref.head.revision.
+	Url           string `protobuf:"bytes,13,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3621,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3634,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Change) GetTime() *timestamppb.Timestamp {
@@ -3213,6 +3721,13 @@ func (x *Change) GetActor() string {
 	return ""
 }
 
+func (x *Change) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 // ReportChangeRequest describes a change. Each string is limited to 1,024 bytes.
 type ReportChangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3233,7 +3748,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3760,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3773,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -3313,7 +3828,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3840,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3853,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -3366,7 +3881,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3893,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3906,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -3442,7 +3957,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3454,7 +3969,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3467,7 +3982,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -3504,7 +4019,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +4031,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +4044,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ServiceState) GetService() string {
@@ -3587,7 +4102,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +4114,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +4127,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -3652,7 +4167,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3664,7 +4179,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3677,7 +4192,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -3691,7 +4206,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +4218,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +4231,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -3735,7 +4250,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +4262,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +4275,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -3775,7 +4290,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +4302,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +4315,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -3832,7 +4347,7 @@ type ListMetricMeaningsRequest struct {
 
 func (x *ListMetricMeaningsRequest) Reset() {
 	*x = ListMetricMeaningsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +4359,7 @@ func (x *ListMetricMeaningsRequest) String() string {
 func (*ListMetricMeaningsRequest) ProtoMessage() {}
 
 func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +4372,7 @@ func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListMetricMeaningsRequest) GetName() string {
@@ -3891,7 +4406,7 @@ type ListMetricMeaningsResponse struct {
 
 func (x *ListMetricMeaningsResponse) Reset() {
 	*x = ListMetricMeaningsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +4418,7 @@ func (x *ListMetricMeaningsResponse) String() string {
 func (*ListMetricMeaningsResponse) ProtoMessage() {}
 
 func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +4431,7 @@ func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
@@ -3953,7 +4468,7 @@ type MetricMeaning struct {
 
 func (x *MetricMeaning) Reset() {
 	*x = MetricMeaning{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4480,7 @@ func (x *MetricMeaning) String() string {
 func (*MetricMeaning) ProtoMessage() {}
 
 func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4493,7 @@ func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricMeaning.ProtoReflect.Descriptor instead.
 func (*MetricMeaning) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MetricMeaning) GetName() string {
@@ -4048,7 +4563,8 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xbc\t\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xa4\n" +
+	"\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -4077,7 +4593,37 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x0facknowledgement\x18\x15 \x01(\v2 .triflow.diagnosis.v1.UserActionR\x0facknowledgement\x12M\n" +
 	"\x11manual_resolution\x18\x16 \x01(\v2 .triflow.diagnosis.v1.UserActionR\x10manualResolution\x12%\n" +
 	"\x0etelemetry_lost\x18\x17 \x01(\bR\rtelemetryLost\x12\x1a\n" +
-	"\brestored\x18\x18 \x01(\bR\brestored\"l\n" +
+	"\brestored\x18\x18 \x01(\bR\brestored\x12.\n" +
+	"\x04mute\x18\x19 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\x12\x1c\n" +
+	"\tnamespace\x18\x1a \x01(\tR\tnamespace\x12\x18\n" +
+	"\acluster\x18\x1b \x01(\tR\acluster\"\xf0\x01\n" +
+	"\x04Mute\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12;\n" +
+	"\vcreate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"createTime\x125\n" +
+	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x14\n" +
+	"\x05actor\x18\a \x01(\tR\x05actor\"\x9a\x01\n" +
+	"\x11CreateMuteRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x125\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"D\n" +
+	"\x12CreateMuteResponse\x12.\n" +
+	"\x04mute\x18\x01 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\"\x12\n" +
+	"\x10ListMutesRequest\"E\n" +
+	"\x11ListMutesResponse\x120\n" +
+	"\x05mutes\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.MuteR\x05mutes\" \n" +
+	"\x0eEndMuteRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"A\n" +
+	"\x0fEndMuteResponse\x12.\n" +
+	"\x04mute\x18\x01 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\"*\n" +
+	"\x18GetIncidentReportRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"7\n" +
+	"\x19GetIncidentReportResponse\x12\x1a\n" +
+	"\bmarkdown\x18\x01 \x01(\tR\bmarkdown\"l\n" +
 	"\n" +
 	"UserAction\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +
@@ -4263,7 +4809,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x1c\n" +
 	"\trecovered\x18\x05 \x01(\bR\trecovered\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\"\x17\n" +
-	"\x15ReportOutcomeResponse\"\x98\x03\n" +
+	"\x15ReportOutcomeResponse\"\xaa\x03\n" +
 	"\x06Change\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12\x18\n" +
@@ -4282,7 +4828,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"assessment\x18\v \x01(\tR\n" +
 	"assessment\x12\x14\n" +
-	"\x05actor\x18\f \x01(\tR\x05actor\"\xfc\x01\n" +
+	"\x05actor\x18\f \x01(\tR\x05actor\x12\x10\n" +
+	"\x03url\x18\r \x01(\tR\x03url\"\xfc\x01\n" +
 	"\x13ReportChangeRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12.\n" +
@@ -4418,10 +4965,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xc7\x0e\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xd0\x12\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
-	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12t\n" +
+	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9b\x01\n" +
+	"\x11GetIncidentReport\x12..triflow.diagnosis.v1.GetIncidentReportRequest\x1a/.triflow.diagnosis.v1.GetIncidentReportResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/incidents/{id}/report\x12t\n" +
 	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12\x97\x01\n" +
 	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\xa9\x01\n" +
 	"\x13AcknowledgeIncident\x120.triflow.diagnosis.v1.AcknowledgeIncidentRequest\x1a1.triflow.diagnosis.v1.AcknowledgeIncidentResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}:acknowledge\x12\x99\x01\n" +
@@ -4430,7 +4978,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\fReportAction\x12).triflow.diagnosis.v1.ReportActionRequest\x1a*.triflow.diagnosis.v1.ReportActionResponse\x12h\n" +
 	"\rReportOutcome\x12*.triflow.diagnosis.v1.ReportOutcomeRequest\x1a+.triflow.diagnosis.v1.ReportOutcomeResponse\x12\x81\x01\n" +
 	"\fReportChange\x12).triflow.diagnosis.v1.ReportChangeRequest\x1a*.triflow.diagnosis.v1.ReportChangeResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/changes\x12{\n" +
-	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12\x94\x01\n" +
+	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12y\n" +
+	"\n" +
+	"CreateMute\x12'.triflow.diagnosis.v1.CreateMuteRequest\x1a(.triflow.diagnosis.v1.CreateMuteResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/mutes\x12s\n" +
+	"\tListMutes\x12&.triflow.diagnosis.v1.ListMutesRequest\x1a'.triflow.diagnosis.v1.ListMutesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/mutes\x12y\n" +
+	"\aEndMute\x12$.triflow.diagnosis.v1.EndMuteRequest\x1a%.triflow.diagnosis.v1.EndMuteResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/mutes/{id}:end\x12\x94\x01\n" +
 	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12\x98\x01\n" +
 	"\x12ListMetricMeanings\x12/.triflow.diagnosis.v1.ListMetricMeaningsRequest\x1a0.triflow.diagnosis.v1.ListMetricMeaningsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/metric-meanings\x12b\n" +
 	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponseB\xe3\x01\n" +
@@ -4449,7 +5001,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
@@ -4460,156 +5012,180 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(ChangeKind)(0),                     // 6: triflow.diagnosis.v1.ChangeKind
 	(HealthState)(0),                    // 7: triflow.diagnosis.v1.HealthState
 	(*Incident)(nil),                    // 8: triflow.diagnosis.v1.Incident
-	(*UserAction)(nil),                  // 9: triflow.diagnosis.v1.UserAction
-	(*Impact)(nil),                      // 10: triflow.diagnosis.v1.Impact
-	(*TimelineEvent)(nil),               // 11: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                    // 12: triflow.diagnosis.v1.Feedback
-	(*Cause)(nil),                       // 13: triflow.diagnosis.v1.Cause
-	(*WhyStep)(nil),                     // 14: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),               // 15: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                    // 16: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                       // 17: triflow.diagnosis.v1.Chart
-	(*ChartPoint)(nil),                  // 18: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                // 19: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),               // 20: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),         // 21: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),        // 22: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),       // 23: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),          // 24: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),         // 25: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),             // 26: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),            // 27: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),       // 28: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),      // 29: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),  // 30: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil), // 31: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),      // 32: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),     // 33: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),              // 34: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),        // 35: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),       // 36: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),         // 37: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),        // 38: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),        // 39: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 40: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 41: triflow.diagnosis.v1.Change
-	(*ReportChangeRequest)(nil),         // 42: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 43: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 44: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 45: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 46: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 47: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 48: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 49: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 50: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 51: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),   // 52: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),  // 53: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),               // 54: triflow.diagnosis.v1.MetricMeaning
-	(*timestamppb.Timestamp)(nil),       // 55: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 56: triflow.anomaly.v1.Anomaly
-	(*durationpb.Duration)(nil),         // 57: google.protobuf.Duration
+	(*Mute)(nil),                        // 9: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),           // 10: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),          // 11: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),            // 12: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),           // 13: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),              // 14: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),             // 15: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),    // 16: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),   // 17: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                  // 18: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                      // 19: triflow.diagnosis.v1.Impact
+	(*TimelineEvent)(nil),               // 20: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                    // 21: triflow.diagnosis.v1.Feedback
+	(*Cause)(nil),                       // 22: triflow.diagnosis.v1.Cause
+	(*WhyStep)(nil),                     // 23: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),               // 24: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                    // 25: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                       // 26: triflow.diagnosis.v1.Chart
+	(*ChartPoint)(nil),                  // 27: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                // 28: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),               // 29: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),         // 30: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),        // 31: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),       // 32: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),          // 33: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),         // 34: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),             // 35: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),            // 36: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),       // 37: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),      // 38: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),  // 39: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil), // 40: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),      // 41: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),     // 42: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),              // 43: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),        // 44: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),       // 45: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),         // 46: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),        // 47: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),        // 48: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),       // 49: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                      // 50: triflow.diagnosis.v1.Change
+	(*ReportChangeRequest)(nil),         // 51: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),        // 52: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),          // 53: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),         // 54: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                // 55: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),              // 56: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),    // 57: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),   // 58: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),          // 59: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),         // 60: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),   // 61: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),  // 62: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),               // 63: triflow.diagnosis.v1.MetricMeaning
+	(*timestamppb.Timestamp)(nil),       // 64: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                  // 65: triflow.anomaly.v1.Anomaly
+	(*durationpb.Duration)(nil),         // 66: google.protobuf.Duration
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,  // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	55, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	55, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	55, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	13, // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	56, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	55, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	64, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	64, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	64, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	22, // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	65, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	64, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,  // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,  // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
-	10, // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
-	15, // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	41, // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
-	11, // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
-	12, // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	9,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
-	9,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
-	55, // 16: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	55, // 17: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	4,  // 18: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,  // 19: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	55, // 20: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	1,  // 21: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	16, // 22: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,  // 23: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	14, // 24: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	16, // 25: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,  // 26: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	56, // 27: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	19, // 28: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	20, // 29: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	21, // 30: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	17, // 31: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	18, // 32: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	55, // 33: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	0,  // 34: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	55, // 35: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	55, // 36: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 37: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	55, // 38: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	8,  // 39: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	55, // 40: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	55, // 41: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 42: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	8,  // 43: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,  // 44: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	8,  // 45: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,  // 46: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,  // 47: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,  // 48: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	55, // 49: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	57, // 50: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	5,  // 51: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	34, // 52: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	55, // 53: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	6,  // 54: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	6,  // 55: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	55, // 56: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	41, // 57: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	55, // 58: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	55, // 59: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	41, // 60: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	7,  // 61: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	47, // 62: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	46, // 63: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	57, // 64: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	54, // 65: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	22, // 66: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	24, // 67: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	26, // 68: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	28, // 69: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	30, // 70: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	32, // 71: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	35, // 72: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	37, // 73: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	39, // 74: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	42, // 75: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	44, // 76: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	48, // 77: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	52, // 78: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	50, // 79: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	23, // 80: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	25, // 81: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	27, // 82: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	29, // 83: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	31, // 84: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	33, // 85: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	36, // 86: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	38, // 87: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	40, // 88: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	43, // 89: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	45, // 90: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	49, // 91: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	53, // 92: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	51, // 93: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	80, // [80:94] is the sub-list for method output_type
-	66, // [66:80] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	19, // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
+	24, // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	50, // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	20, // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	21, // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	18, // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
+	18, // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
+	9,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
+	64, // 17: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	64, // 18: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	64, // 19: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	9,  // 20: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	9,  // 21: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	9,  // 22: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	64, // 23: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	64, // 24: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	4,  // 25: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,  // 26: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	64, // 27: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	1,  // 28: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	25, // 29: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,  // 30: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	23, // 31: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	25, // 32: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,  // 33: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	65, // 34: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	28, // 35: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	29, // 36: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	30, // 37: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	26, // 38: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	27, // 39: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	64, // 40: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	0,  // 41: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	64, // 42: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	64, // 43: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 44: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	64, // 45: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	8,  // 46: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	64, // 47: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	64, // 48: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 49: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	8,  // 50: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,  // 51: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	8,  // 52: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,  // 53: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,  // 54: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,  // 55: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	64, // 56: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	66, // 57: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	5,  // 58: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	43, // 59: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	64, // 60: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	6,  // 61: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	6,  // 62: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	64, // 63: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	50, // 64: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	64, // 65: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	64, // 66: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	50, // 67: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	7,  // 68: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	56, // 69: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	55, // 70: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	66, // 71: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	63, // 72: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	31, // 73: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	33, // 74: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	16, // 75: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	35, // 76: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	37, // 77: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	39, // 78: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	41, // 79: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	44, // 80: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	46, // 81: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	48, // 82: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	51, // 83: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	53, // 84: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	10, // 85: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	12, // 86: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	14, // 87: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	57, // 88: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	61, // 89: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	59, // 90: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	32, // 91: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	34, // 92: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	17, // 93: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	36, // 94: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	38, // 95: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	40, // 96: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	42, // 97: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	45, // 98: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	47, // 99: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	49, // 100: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	52, // 101: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	54, // 102: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	11, // 103: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	13, // 104: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	15, // 105: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	58, // 106: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	62, // 107: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	60, // 108: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	91, // [91:109] is the sub-list for method output_type
+	73, // [73:91] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -4617,14 +5193,14 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 	if File_triflow_diagnosis_v1_diagnosis_proto != nil {
 		return
 	}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   47,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	DiagnosisService_ListIncidents_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
 	DiagnosisService_GetIncident_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	DiagnosisService_GetIncidentReport_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/GetIncidentReport"
 	DiagnosisService_Diagnose_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
 	DiagnosisService_SubmitFeedback_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
 	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
@@ -32,6 +33,9 @@ const (
 	DiagnosisService_ReportOutcome_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
 	DiagnosisService_ReportChange_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
 	DiagnosisService_ListChanges_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
+	DiagnosisService_CreateMute_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/CreateMute"
+	DiagnosisService_ListMutes_FullMethodName           = "/triflow.diagnosis.v1.DiagnosisService/ListMutes"
+	DiagnosisService_EndMute_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
 	DiagnosisService_ListServiceStates_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
 	DiagnosisService_ListMetricMeanings_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/ListMetricMeanings"
 	DiagnosisService_ListTenants_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
@@ -48,6 +52,8 @@ type DiagnosisServiceClient interface {
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(ctx context.Context, in *GetIncidentRequest, opts ...grpc.CallOption) (*GetIncidentResponse, error)
+	// GetIncidentReport returns a report of an incident in Markdown. Errors: NOT_FOUND.
+	GetIncidentReport(ctx context.Context, in *GetIncidentReportRequest, opts ...grpc.CallOption) (*GetIncidentReportResponse, error)
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseResponse, error)
@@ -76,6 +82,13 @@ type DiagnosisServiceClient interface {
 	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
 	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
+	// CreateMute holds the notifications and plans of matching incidents from now until an end time.
+	// Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 100 active mutes.
+	CreateMute(ctx context.Context, in *CreateMuteRequest, opts ...grpc.CallOption) (*CreateMuteResponse, error)
+	// ListMutes lists the active mutes, latest first.
+	ListMutes(ctx context.Context, in *ListMutesRequest, opts ...grpc.CallOption) (*ListMutesResponse, error)
+	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
+	EndMute(ctx context.Context, in *EndMuteRequest, opts ...grpc.CallOption) (*EndMuteResponse, error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
@@ -109,6 +122,16 @@ func (c *diagnosisServiceClient) GetIncident(ctx context.Context, in *GetInciden
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetIncidentResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_GetIncident_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) GetIncidentReport(ctx context.Context, in *GetIncidentReportRequest, opts ...grpc.CallOption) (*GetIncidentReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetIncidentReportResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_GetIncidentReport_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -205,6 +228,36 @@ func (c *diagnosisServiceClient) ListChanges(ctx context.Context, in *ListChange
 	return out, nil
 }
 
+func (c *diagnosisServiceClient) CreateMute(ctx context.Context, in *CreateMuteRequest, opts ...grpc.CallOption) (*CreateMuteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateMuteResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_CreateMute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ListMutes(ctx context.Context, in *ListMutesRequest, opts ...grpc.CallOption) (*ListMutesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListMutesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ListMutes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) EndMute(ctx context.Context, in *EndMuteRequest, opts ...grpc.CallOption) (*EndMuteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EndMuteResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_EndMute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListServiceStatesResponse)
@@ -246,6 +299,8 @@ type DiagnosisServiceServer interface {
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error)
+	// GetIncidentReport returns a report of an incident in Markdown. Errors: NOT_FOUND.
+	GetIncidentReport(context.Context, *GetIncidentReportRequest) (*GetIncidentReportResponse, error)
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error)
@@ -274,6 +329,13 @@ type DiagnosisServiceServer interface {
 	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
 	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
+	// CreateMute holds the notifications and plans of matching incidents from now until an end time.
+	// Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 100 active mutes.
+	CreateMute(context.Context, *CreateMuteRequest) (*CreateMuteResponse, error)
+	// ListMutes lists the active mutes, latest first.
+	ListMutes(context.Context, *ListMutesRequest) (*ListMutesResponse, error)
+	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
+	EndMute(context.Context, *EndMuteRequest) (*EndMuteResponse, error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
@@ -298,6 +360,9 @@ func (UnimplementedDiagnosisServiceServer) ListIncidents(context.Context, *ListI
 }
 func (UnimplementedDiagnosisServiceServer) GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetIncident not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) GetIncidentReport(context.Context, *GetIncidentReportRequest) (*GetIncidentReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetIncidentReport not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Diagnose not implemented")
@@ -325,6 +390,15 @@ func (UnimplementedDiagnosisServiceServer) ReportChange(context.Context, *Report
 }
 func (UnimplementedDiagnosisServiceServer) ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListChanges not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) CreateMute(context.Context, *CreateMuteRequest) (*CreateMuteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateMute not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ListMutes(context.Context, *ListMutesRequest) (*ListMutesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListMutes not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) EndMute(context.Context, *EndMuteRequest) (*EndMuteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EndMute not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListServiceStates not implemented")
@@ -388,6 +462,24 @@ func _DiagnosisService_GetIncident_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DiagnosisServiceServer).GetIncident(ctx, req.(*GetIncidentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_GetIncidentReport_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetIncidentReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).GetIncidentReport(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_GetIncidentReport_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).GetIncidentReport(ctx, req.(*GetIncidentReportRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -554,6 +646,60 @@ func _DiagnosisService_ListChanges_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_CreateMute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateMuteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).CreateMute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_CreateMute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).CreateMute(ctx, req.(*CreateMuteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ListMutes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListMutesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ListMutes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ListMutes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ListMutes(ctx, req.(*ListMutesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_EndMute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndMuteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).EndMute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_EndMute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).EndMute(ctx, req.(*EndMuteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DiagnosisService_ListServiceStates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListServiceStatesRequest)
 	if err := dec(in); err != nil {
@@ -624,6 +770,10 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _DiagnosisService_GetIncident_Handler,
 		},
 		{
+			MethodName: "GetIncidentReport",
+			Handler:    _DiagnosisService_GetIncidentReport_Handler,
+		},
+		{
 			MethodName: "Diagnose",
 			Handler:    _DiagnosisService_Diagnose_Handler,
 		},
@@ -658,6 +808,18 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListChanges",
 			Handler:    _DiagnosisService_ListChanges_Handler,
+		},
+		{
+			MethodName: "CreateMute",
+			Handler:    _DiagnosisService_CreateMute_Handler,
+		},
+		{
+			MethodName: "ListMutes",
+			Handler:    _DiagnosisService_ListMutes_Handler,
+		},
+		{
+			MethodName: "EndMute",
+			Handler:    _DiagnosisService_EndMute_Handler,
 		},
 		{
 			MethodName: "ListServiceStates",

@@ -40,6 +40,9 @@ const (
 	// DiagnosisServiceGetIncidentProcedure is the fully-qualified name of the DiagnosisService's
 	// GetIncident RPC.
 	DiagnosisServiceGetIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	// DiagnosisServiceGetIncidentReportProcedure is the fully-qualified name of the DiagnosisService's
+	// GetIncidentReport RPC.
+	DiagnosisServiceGetIncidentReportProcedure = "/triflow.diagnosis.v1.DiagnosisService/GetIncidentReport"
 	// DiagnosisServiceDiagnoseProcedure is the fully-qualified name of the DiagnosisService's Diagnose
 	// RPC.
 	DiagnosisServiceDiagnoseProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
@@ -67,6 +70,15 @@ const (
 	// DiagnosisServiceListChangesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListChanges RPC.
 	DiagnosisServiceListChangesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
+	// DiagnosisServiceCreateMuteProcedure is the fully-qualified name of the DiagnosisService's
+	// CreateMute RPC.
+	DiagnosisServiceCreateMuteProcedure = "/triflow.diagnosis.v1.DiagnosisService/CreateMute"
+	// DiagnosisServiceListMutesProcedure is the fully-qualified name of the DiagnosisService's
+	// ListMutes RPC.
+	DiagnosisServiceListMutesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListMutes"
+	// DiagnosisServiceEndMuteProcedure is the fully-qualified name of the DiagnosisService's EndMute
+	// RPC.
+	DiagnosisServiceEndMuteProcedure = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
 	// DiagnosisServiceListServiceStatesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListServiceStates RPC.
 	DiagnosisServiceListServiceStatesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
@@ -84,6 +96,8 @@ type DiagnosisServiceClient interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
+	// GetIncidentReport returns a report of an incident in Markdown. Errors: NOT_FOUND.
+	GetIncidentReport(context.Context, *connect.Request[v1.GetIncidentReportRequest]) (*connect.Response[v1.GetIncidentReportResponse], error)
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
@@ -112,6 +126,13 @@ type DiagnosisServiceClient interface {
 	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
 	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
 	ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error)
+	// CreateMute holds the notifications and plans of matching incidents from now until an end time.
+	// Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 100 active mutes.
+	CreateMute(context.Context, *connect.Request[v1.CreateMuteRequest]) (*connect.Response[v1.CreateMuteResponse], error)
+	// ListMutes lists the active mutes, latest first.
+	ListMutes(context.Context, *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error)
+	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
+	EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
@@ -144,6 +165,12 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			httpClient,
 			baseURL+DiagnosisServiceGetIncidentProcedure,
 			connect.WithSchema(diagnosisServiceMethods.ByName("GetIncident")),
+			connect.WithClientOptions(opts...),
+		),
+		getIncidentReport: connect.NewClient[v1.GetIncidentReportRequest, v1.GetIncidentReportResponse](
+			httpClient,
+			baseURL+DiagnosisServiceGetIncidentReportProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("GetIncidentReport")),
 			connect.WithClientOptions(opts...),
 		),
 		diagnose: connect.NewClient[v1.DiagnoseRequest, v1.DiagnoseResponse](
@@ -200,6 +227,24 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("ListChanges")),
 			connect.WithClientOptions(opts...),
 		),
+		createMute: connect.NewClient[v1.CreateMuteRequest, v1.CreateMuteResponse](
+			httpClient,
+			baseURL+DiagnosisServiceCreateMuteProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("CreateMute")),
+			connect.WithClientOptions(opts...),
+		),
+		listMutes: connect.NewClient[v1.ListMutesRequest, v1.ListMutesResponse](
+			httpClient,
+			baseURL+DiagnosisServiceListMutesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ListMutes")),
+			connect.WithClientOptions(opts...),
+		),
+		endMute: connect.NewClient[v1.EndMuteRequest, v1.EndMuteResponse](
+			httpClient,
+			baseURL+DiagnosisServiceEndMuteProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("EndMute")),
+			connect.WithClientOptions(opts...),
+		),
 		listServiceStates: connect.NewClient[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse](
 			httpClient,
 			baseURL+DiagnosisServiceListServiceStatesProcedure,
@@ -225,6 +270,7 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 type diagnosisServiceClient struct {
 	listIncidents       *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
 	getIncident         *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
+	getIncidentReport   *connect.Client[v1.GetIncidentReportRequest, v1.GetIncidentReportResponse]
 	diagnose            *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
 	submitFeedback      *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
 	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
@@ -234,6 +280,9 @@ type diagnosisServiceClient struct {
 	reportOutcome       *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
 	reportChange        *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
 	listChanges         *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
+	createMute          *connect.Client[v1.CreateMuteRequest, v1.CreateMuteResponse]
+	listMutes           *connect.Client[v1.ListMutesRequest, v1.ListMutesResponse]
+	endMute             *connect.Client[v1.EndMuteRequest, v1.EndMuteResponse]
 	listServiceStates   *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
 	listMetricMeanings  *connect.Client[v1.ListMetricMeaningsRequest, v1.ListMetricMeaningsResponse]
 	listTenants         *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
@@ -247,6 +296,11 @@ func (c *diagnosisServiceClient) ListIncidents(ctx context.Context, req *connect
 // GetIncident calls triflow.diagnosis.v1.DiagnosisService.GetIncident.
 func (c *diagnosisServiceClient) GetIncident(ctx context.Context, req *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error) {
 	return c.getIncident.CallUnary(ctx, req)
+}
+
+// GetIncidentReport calls triflow.diagnosis.v1.DiagnosisService.GetIncidentReport.
+func (c *diagnosisServiceClient) GetIncidentReport(ctx context.Context, req *connect.Request[v1.GetIncidentReportRequest]) (*connect.Response[v1.GetIncidentReportResponse], error) {
+	return c.getIncidentReport.CallUnary(ctx, req)
 }
 
 // Diagnose calls triflow.diagnosis.v1.DiagnosisService.Diagnose.
@@ -294,6 +348,21 @@ func (c *diagnosisServiceClient) ListChanges(ctx context.Context, req *connect.R
 	return c.listChanges.CallUnary(ctx, req)
 }
 
+// CreateMute calls triflow.diagnosis.v1.DiagnosisService.CreateMute.
+func (c *diagnosisServiceClient) CreateMute(ctx context.Context, req *connect.Request[v1.CreateMuteRequest]) (*connect.Response[v1.CreateMuteResponse], error) {
+	return c.createMute.CallUnary(ctx, req)
+}
+
+// ListMutes calls triflow.diagnosis.v1.DiagnosisService.ListMutes.
+func (c *diagnosisServiceClient) ListMutes(ctx context.Context, req *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error) {
+	return c.listMutes.CallUnary(ctx, req)
+}
+
+// EndMute calls triflow.diagnosis.v1.DiagnosisService.EndMute.
+func (c *diagnosisServiceClient) EndMute(ctx context.Context, req *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error) {
+	return c.endMute.CallUnary(ctx, req)
+}
+
 // ListServiceStates calls triflow.diagnosis.v1.DiagnosisService.ListServiceStates.
 func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, req *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {
 	return c.listServiceStates.CallUnary(ctx, req)
@@ -316,6 +385,8 @@ type DiagnosisServiceHandler interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
+	// GetIncidentReport returns a report of an incident in Markdown. Errors: NOT_FOUND.
+	GetIncidentReport(context.Context, *connect.Request[v1.GetIncidentReportRequest]) (*connect.Response[v1.GetIncidentReportResponse], error)
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
@@ -344,6 +415,13 @@ type DiagnosisServiceHandler interface {
 	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
 	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
 	ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error)
+	// CreateMute holds the notifications and plans of matching incidents from now until an end time.
+	// Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 100 active mutes.
+	CreateMute(context.Context, *connect.Request[v1.CreateMuteRequest]) (*connect.Response[v1.CreateMuteResponse], error)
+	// ListMutes lists the active mutes, latest first.
+	ListMutes(context.Context, *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error)
+	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
+	EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
@@ -372,6 +450,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		DiagnosisServiceGetIncidentProcedure,
 		svc.GetIncident,
 		connect.WithSchema(diagnosisServiceMethods.ByName("GetIncident")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceGetIncidentReportHandler := connect.NewUnaryHandler(
+		DiagnosisServiceGetIncidentReportProcedure,
+		svc.GetIncidentReport,
+		connect.WithSchema(diagnosisServiceMethods.ByName("GetIncidentReport")),
 		connect.WithHandlerOptions(opts...),
 	)
 	diagnosisServiceDiagnoseHandler := connect.NewUnaryHandler(
@@ -428,6 +512,24 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("ListChanges")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceCreateMuteHandler := connect.NewUnaryHandler(
+		DiagnosisServiceCreateMuteProcedure,
+		svc.CreateMute,
+		connect.WithSchema(diagnosisServiceMethods.ByName("CreateMute")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceListMutesHandler := connect.NewUnaryHandler(
+		DiagnosisServiceListMutesProcedure,
+		svc.ListMutes,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ListMutes")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceEndMuteHandler := connect.NewUnaryHandler(
+		DiagnosisServiceEndMuteProcedure,
+		svc.EndMute,
+		connect.WithSchema(diagnosisServiceMethods.ByName("EndMute")),
+		connect.WithHandlerOptions(opts...),
+	)
 	diagnosisServiceListServiceStatesHandler := connect.NewUnaryHandler(
 		DiagnosisServiceListServiceStatesProcedure,
 		svc.ListServiceStates,
@@ -452,6 +554,8 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceListIncidentsHandler.ServeHTTP(w, r)
 		case DiagnosisServiceGetIncidentProcedure:
 			diagnosisServiceGetIncidentHandler.ServeHTTP(w, r)
+		case DiagnosisServiceGetIncidentReportProcedure:
+			diagnosisServiceGetIncidentReportHandler.ServeHTTP(w, r)
 		case DiagnosisServiceDiagnoseProcedure:
 			diagnosisServiceDiagnoseHandler.ServeHTTP(w, r)
 		case DiagnosisServiceSubmitFeedbackProcedure:
@@ -470,6 +574,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceReportChangeHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListChangesProcedure:
 			diagnosisServiceListChangesHandler.ServeHTTP(w, r)
+		case DiagnosisServiceCreateMuteProcedure:
+			diagnosisServiceCreateMuteHandler.ServeHTTP(w, r)
+		case DiagnosisServiceListMutesProcedure:
+			diagnosisServiceListMutesHandler.ServeHTTP(w, r)
+		case DiagnosisServiceEndMuteProcedure:
+			diagnosisServiceEndMuteHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListServiceStatesProcedure:
 			diagnosisServiceListServiceStatesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListMetricMeaningsProcedure:
@@ -491,6 +601,10 @@ func (UnimplementedDiagnosisServiceHandler) ListIncidents(context.Context, *conn
 
 func (UnimplementedDiagnosisServiceHandler) GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.GetIncident is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) GetIncidentReport(context.Context, *connect.Request[v1.GetIncidentReportRequest]) (*connect.Response[v1.GetIncidentReportResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.GetIncidentReport is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error) {
@@ -527,6 +641,18 @@ func (UnimplementedDiagnosisServiceHandler) ReportChange(context.Context, *conne
 
 func (UnimplementedDiagnosisServiceHandler) ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListChanges is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) CreateMute(context.Context, *connect.Request[v1.CreateMuteRequest]) (*connect.Response[v1.CreateMuteResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.CreateMute is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ListMutes(context.Context, *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListMutes is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.EndMute is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {
