@@ -70,7 +70,7 @@ func objection(base *knowledge.Base, f *knowledge.Fault, n *node) string {
 		if found := n.find(group...); found == nil {
 			return fmt.Sprintf("No data shows %s.", base.Symptom(group[0]).Description)
 		} else if !found.present() {
-			return fmt.Sprintf("The data does not support %s as the reason. %s", found.definition.Description, found.Statement)
+			return found.Statement + " This does not account for the incident." // it may report a discounted rise
 		} else if found.sideEffect {
 			return fmt.Sprintf("Another symptom explains the %s.", found.definition.Description)
 		}

@@ -35,3 +35,8 @@ func TestExplanationQuotesSlowStatement(t *testing.T) {
 		add(symptom.CriticalPath, "db", symptom.Observation{Strength: 1, Score: 1, Query: `SELECT ? FROM "orders"`}).rank()
 	require.Contains(t, d.Causes[0].Explanation, `The slowest statement is: SELECT ? FROM "orders"`)
 }
+
+func TestRejectionDoesNotDenyADiscountedRise(t *testing.T) {
+	d := shop().slowPay().add(symptom.Transit, "api>pay", symptom.Observation{Strength: 1, Score: 20, Before: 0.0009, During: 0.005, Unit: "s"}).rank()
+	require.Contains(t, d.Rejected, Rejection{"pay", "queueing", "transit of api>pay. This does not account for the incident."})
+}
