@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,6 +99,29 @@ func TestUserActionsSurviveAnalysisAndRestart(t *testing.T) {
 	h.expect("cart 9-10 OPEN", "cart 3-5 RESOLVED")
 	require.Equal(t, 1, strings.Count(h.log.String(), "incident acknowledged"))
 	require.Equal(t, 1, strings.Count(h.log.String(), "incident resolved"))
+}
+
+func TestImpactChartContinuesThroughRecovery(t *testing.T) {
+	for name, fixed := range map[string]float64{"short": 7, "longer than a snapshot": 60} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, faults{"cart": minutes(5, fixed)})
+			h.send(0, 6)
+			for minute := 6.0; minute < fixed+5; minute++ {
+				h.send(minute, minute+1)
+				h.run(time.Minute)
+			}
+			chart := h.latest().GetImpact().GetChart()
+			require.Equal(t, "cart: latency", chart.GetTitle())
+			require.InDelta(t, 0.02, chart.GetBaseline(), 0.001)
+			points := chart.GetPoints()
+			require.LessOrEqual(t, len(points), 120)
+			require.InDelta(t, 0.02, points[0].GetValue(), 0.001)
+			require.True(t, slices.ContainsFunc(points, func(p *diagnosisv1.ChartPoint) bool { return p.GetValue() > 0.5 }))
+			require.InDelta(t, 0.02, points[len(points)-1].GetValue(), 0.001)
+			require.Equal(t, at(fixed+3).UTC(), points[len(points)-1].GetTime().AsTime())
+			require.Nil(t, h.list().GetIncidents()[0].GetImpact().GetChart())
+		})
+	}
 }
 
 func TestCheckRecovery(t *testing.T) {

@@ -255,6 +255,7 @@ func TestImpactCountsEachRequestOnce(t *testing.T) {
 		if len(found) != 1 {
 			t.Fatalf("got %d incidents, want 1", len(found))
 		}
+		found[0].Impact.Series = nil
 		if got := found[0]; !reflect.DeepEqual(got.Impact, test.impact) || got.Severity != test.severity {
 			t.Errorf("got %s: %v, want %s: %v", got.Severity, got.Impact, test.severity, test.impact)
 		}

@@ -1,10 +1,14 @@
 package incident
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -21,14 +25,47 @@ const (
 // harm describes the requests of an operation or service, or the messages of a queue, during a fault.
 // Without counts, requests is 1 and the others are shares.
 type harm struct {
+	operation string
 	// failed and slow count the requests in excess of the baseline.
 	requests, failed, slow float64
 	// slowdown is the factor of the mean duration, and delay the seconds added to a slow request.
 	slowdown, delay float64
 	counted         bool
+	// errors and latencies have the series behind failed and slow, at most one per instance.
+	errors, latencies []*series.Prepared
 }
 
 func (h harm) isZero() bool { return h.failed == 0 && h.slow == 0 }
+
+// worstSeries returns the error ratio or latency of the most severe harm that has lasted for d, or nil.
+func worstSeries(harms []harm, d time.Duration) *evidence.Series {
+	harms = slices.DeleteFunc(harms, harm.isZero)
+	if len(harms) == 0 {
+		return nil
+	}
+	level := func(h harm) int { return slices.Index([]Severity{Info, Warning, Critical}, h.severity(d)) }
+	worst := slices.MaxFunc(harms, func(a, b harm) int {
+		return cmp.Or(level(a)-level(b), cmp.Compare(a.failed/a.requests, b.failed/b.requests), cmp.Compare(a.slowdown, b.slowdown))
+	})
+	if worst.slow == 0 || worst.failed >= warningFailures*worst.requests {
+		return combine(worst.errors, evidence.Errors)
+	}
+	return combine(worst.latencies, cmp.Or(worst.latencies[0].Signal, evidence.Latency))
+}
+
+// combine returns the mean of the series of several instances, which report at different times.
+func combine(all []*series.Prepared, signal evidence.Signal) *evidence.Series {
+	out := &evidence.Series{Entity: all[0].Entity, Peer: all[0].Peer, Operation: all[0].Operation, Signal: signal, Unit: all[0].Unit}
+	interval := time.Minute
+	for _, p := range all {
+		out.Times = evidence.Union(out.Times, p.Times)
+		interval = min(interval, baseline.Interval(p.Times)*9/10) // excludes the previous point despite jitter
+	}
+	for _, t := range out.Times {
+		out.Values = append(out.Values, summarize(all, 0, evidence.Range{Start: t.Add(-max(interval, time.Second)), End: t}).mean)
+	}
+	return out
+}
 
 // harmOf returns the harm to each affected operation of an entity or, if none stands out, to the
 // entity as a whole.
@@ -56,14 +93,15 @@ func (f *finder) harmOf(g *group, entity string, w symptom.Window) (harms []harm
 		if operation == "" && len(harms) > 0 {
 			break
 		}
-		var h harm
+		h := harm{operation: operation}
 		if hasFailures {
 			h.addFailures(byOperation[operation][symptom.Errors], w)
 		}
 		if hasDelays {
 			h.addDelays(byOperation[operation][symptom.Latency], w, f.slowShare(entity, operation, w))
 		}
-		if !h.isZero() {
+		// The route /pay of a metric has the same requests as the span name "POST /pay", which sorts later.
+		if !h.isZero() && !slices.ContainsFunc(harms, func(o harm) bool { return strings.HasSuffix(o.operation, " "+operation) }) {
 			harms = append(harms, h)
 		}
 	}
@@ -94,6 +132,7 @@ func (h *harm) addFailures(ratios []*series.Prepared, w symptom.Window) {
 	// The number of usual failures has a Poisson distribution.
 	if failed > 0 && (!h.counted || failed >= max(minAffected, 3*math.Sqrt(before.mean*h.requests))) {
 		h.failed = failed
+		h.errors = ratios
 	}
 }
 
@@ -107,6 +146,7 @@ func (h *harm) addDelays(latencies []*series.Prepared, w symptom.Window, limit f
 		return
 	}
 	h.slow = share * h.requests
+	h.latencies = latencies
 	h.slowdown = during.mean / usual
 	if latencies[0].Unit == "s" {
 		h.delay = (during.mean - usual) / share

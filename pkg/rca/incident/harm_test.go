@@ -36,6 +36,8 @@ func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
 		require.Equal(t, incident.Critical, found.Severity)
 		require.InDelta(t, 30, found.Impact.Failed, 0)
 		require.Equal(t, !withProxy, found.Impact.Requests == 60, "only checkouts are affected")
+		require.Equal(t, evidence.Errors, found.Impact.Series.Signal)
+		require.Equal(t, !withProxy, found.Impact.Series.Operation == "POST /checkout")
 	}
 }
 
@@ -135,4 +137,34 @@ func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {
 	found := s.onlyIncident(t)
 	require.Equal(t, incident.Critical, found.Severity)
 	require.InDelta(t, 100, found.Impact.Requests, 0)
+}
+
+func TestRouteWithSpansAndMetricsIsCountedOnce(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("web").failing(0.5, 300, ongoing))
+	s.operation("web", "POST /pay", 10, constant(0).with(0.5, 300, ongoing))
+	s.requestMetric("", "/", "200", constant(600))
+	s.requestMetric("", "/pay", "200", constant(100).with(50, 300, ongoing))
+	s.requestMetric("", "/pay", "500", constant(0).with(50, 300, ongoing))
+	impact := s.onlyIncident(t).Impact
+	require.InDelta(t, 1500, impact.Failed, 50)
+	require.Equal(t, "POST /pay", impact.Series.Operation)
+}
+
+func TestSeriesOfTheImpactCoversAllInstances(t *testing.T) {
+	s := newSystem(600)
+	for instance, failed := range map[string]float64{"web-0": 100, "web-1": 0} {
+		s.requestMetric(instance, "/pay", "200", constant(100).with(100-failed, 300, ongoing))
+		s.requestMetric(instance, "/pay", "500", constant(0).with(failed, 300, ongoing))
+	}
+	ratios := s.onlyIncident(t).Impact.Series.Values
+	require.InDelta(t, 0, ratios[0], 0.001)
+	require.InDelta(t, 0.5, ratios[len(ratios)-1], 0.001)
+}
+
+// requestMetric adds a histogram of the requests to web, with their count per 10 seconds.
+func (s *system) requestMetric(instance, route, status string, count curve) {
+	attributes := map[string]string{"http.route": route, "http.response.status_code": status}
+	s.add(evidence.Series{Entity: "web", Instance: instance, Name: "http.server.request.duration", Unit: "s", Attributes: attributes}, 10, s.noisy(constant(0.1)), count)
+	s.Series[len(s.Series)-1].Source = evidence.Metrics // after add, which gives metrics no counts
 }

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -86,7 +87,8 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 			inner = append(inner, f.harmOf(g, entity, w)...)
 		}
 	}
-	for _, h := range append(entries, f.harmOfQueues(g, w)...) {
+	entries = append(entries, f.harmOfQueues(g, w)...)
+	for _, h := range entries {
 		severity = MaxSeverity(severity, h.severity(w.Fault.Duration()))
 		if h.counted {
 			impact.Requests += math.Round(h.requests)
@@ -103,6 +105,7 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 			severity = MaxSeverity(severity, Warning)
 		}
 	}
+	impact.Series = cmp.Or(worstSeries(entries, w.Fault.Duration()), worstSeries(inner, w.Fault.Duration()))
 	return impact, severity
 }
 

@@ -117,6 +117,9 @@ func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
 // summary removes the details that a list omits from i, and returns it.
 func summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.Anomalies, i.RejectedCauses, i.Timeline = nil, nil, nil
+	if i.GetImpact() != nil {
+		i.Impact.Chart = nil
+	}
 	for _, c := range i.GetCauses() {
 		c.Evidence, c.WhyChain = nil, nil
 	}

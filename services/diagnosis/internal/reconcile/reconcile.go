@@ -121,7 +121,7 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 	case fault(old).End > r.Snapshot.Range.End, r.Truncated && report.IsOpen(after) && !report.IsOpen(before):
 		// The snapshot ends before the incident does.
 	case r.isFinal(old) && !outlasts(next, old) && !addsChange(after, before):
-		// There is no new evidence.
+		r.showRecovery(old, after) // there is no new evidence
 	case !r.isRevisable(old):
 		r.extend(old, after)
 	case contradicts(after, before) && r.hold(old):
@@ -146,6 +146,7 @@ func contradicts(after, before *diagnosisv1.Incident) bool {
 func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.Incident) {
 	end := report.Fault(found).End
 	if !report.IsOpen(old.GetIncident()) && end <= fault(old).End {
+		r.showRecovery(old, found)
 		return
 	}
 	next := proto.CloneOf(old)
@@ -155,9 +156,17 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 	if r.coversStart(old) {
 		i.Impact = found.GetImpact()
 	} else {
+		report.ContinueChart(i, found)
 		report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
 	}
 	next.DisputeTime = nil
+	r.put(Update{Old: old, New: next})
+}
+
+// showRecovery continues the chart of a resolved incident, and keeps everything else.
+func (r *reconciler) showRecovery(old *diagnosisv1.IncidentRecord, found *diagnosisv1.Incident) {
+	next := proto.CloneOf(old)
+	report.ContinueChart(next.GetIncident(), found)
 	r.put(Update{Old: old, New: next})
 }
 

@@ -5,14 +5,21 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // A chart has up to this many points from before and during the fault.
 const baselinePoints, faultPoints = 60, 60
+
+// recoveryTime is how long the chart of the impact continues after the last symptom.
+const recoveryTime = 3 * time.Minute
 
 // converter holds what the charts of one diagnosis have in common.
 type converter struct {
@@ -73,6 +80,70 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 		out.Points = append(out.Points, &diagnosisv1.ChartPoint{Time: timestamp(s.Times[end-1]), Value: mean})
 	}
 	return out
+}
+
+// impactChart returns the chart of the harm of an incident, or nil.
+func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
+	harm := cmp.Or(in.Impact.Series, symptomSeries(s, in))
+	if harm == nil {
+		return nil
+	}
+	out := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)}).chart(harm)
+	var sum, n float64
+	for _, p := range out.GetPoints() {
+		at := evidence.TimeOf(p.GetTime().AsTime())
+		if slices.ContainsFunc(in.Window.Baseline, func(r evidence.Range) bool { return r.Contains(at) }) {
+			sum += p.GetValue()
+			n++
+		}
+	}
+	if n > 0 {
+		out.Baseline = proto.Float64(sum / n)
+	}
+	return out
+}
+
+// symptomSeries returns a series that shows an incident without harmed requests: the main evidence for
+// its cause, or the rate of the telemetry that was lost. It may return nil.
+func symptomSeries(s *evidence.Snapshot, in rca.Incident) *evidence.Series {
+	if len(in.Diagnosis.Causes) > 0 {
+		for _, o := range in.Diagnosis.Causes[0].Evidence {
+			if o.Series != nil {
+				return o.Series
+			}
+		}
+	}
+	for i, items := range s.Series {
+		if in.TelemetryLost && items.Signal == evidence.Items && slices.Contains(in.Impact.Entities, items.Entity) {
+			return &s.Series[i]
+		}
+	}
+	return nil
+}
+
+// ContinueChart adds the later points of the impact chart of found to that of i, if both show the same
+// series. It keeps the earlier points, which the snapshot of a long incident no longer has.
+func ContinueChart(i, found *diagnosisv1.Incident) {
+	chart, later := i.GetImpact().GetChart(), found.GetImpact().GetChart()
+	if chart == nil || chart.GetTitle() != later.GetTitle() {
+		return
+	}
+	for _, p := range later.GetPoints() {
+		if p.GetTime().AsTime().After(chart.GetPoints()[len(chart.GetPoints())-1].GetTime().AsTime()) {
+			chart.Points = append(chart.Points, p)
+		}
+	}
+	// Removing the point with the closest neighbors keeps both ends and evens out the spacing.
+	for len(chart.GetPoints()) > baselinePoints+faultPoints {
+		points, closest := chart.GetPoints(), 1
+		span := func(n int) time.Duration { return points[n+1].GetTime().AsTime().Sub(points[n-1].GetTime().AsTime()) }
+		for n := 2; n < len(points)-1; n++ {
+			if span(n) < span(closest) {
+				closest = n
+			}
+		}
+		chart.Points = slices.Delete(points, closest, closest+1)
+	}
 }
 
 func chartTitle(s *evidence.Series) string {

@@ -33,6 +33,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.StartTime = timestamp(fault.Start)
 	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
+	out.Impact.Chart = impactChart(s, in)
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
