@@ -47,11 +47,14 @@ const traceqlNames: Record<string, string> = {
 
 const unquote = (field: string) => field.replace(/^"|"$/g, "");
 
+/** Returns the names of the services with spans in a range. */
+export async function serviceNames(range: TimeRange): Promise<string[]> {
+  const { services } = await assembly.listServices(statisticsTimes(range, Date.now()));
+  return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);
+}
+
 async function traceValues(range: TimeRange, field: string, service: string): Promise<string[]> {
-  if (field === "service") {
-    const { services } = await assembly.listServices(statisticsTimes(range, Date.now()));
-    return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);
-  }
+  if (field === "service") return serviceNames(range);
   const name = traceqlNames[field] ?? (/^(span|resource|event)?\./.test(field) ? field : `.${field}`);
   const found = await getJson<{ tagValues: { value: string }[] }>(
     `/tempo/api/v2/search/tag/${encodeURIComponent(name)}/values`,

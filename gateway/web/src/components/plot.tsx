@@ -149,6 +149,7 @@ function barData({ times, values }: Samples, width: number): [number[], number[]
 
 function seriesStyle(line: () => Line | undefined, barMillis: number | undefined): uPlot.Series {
   const color = (u: uPlot) => cssValue(u, line()?.color ?? "color");
+  if (line()?.dots) return { stroke: color, paths: () => null, points: { size: 6, fill: color, show: true } };
   if (!barMillis) return { stroke: color, width: 1.4, points: { size: 4, fill: color, show: false, filter: isolated } };
   const width = (u: uPlot) => [Math.max(barMillis * 0.9, (u.scales.x!.max! - u.scales.x!.min!) / u.width)];
   const starts = (u: uPlot) => Array.from(u.data[0], (t) => t - width(u)[0]! / 2);

@@ -1,5 +1,14 @@
 import { expect, test } from "vitest";
-import { attributeCondition, attributeKeys, narrow, parseQueryError, serviceCondition, slotAt } from "./search";
+import {
+  attributeCondition,
+  attributeKeys,
+  narrow,
+  parseQueryError,
+  selectedService,
+  serviceCondition,
+  slotAt,
+  withService,
+} from "./search";
 
 test("quotes keys and values that have a special meaning", () => {
   expect(attributeCondition("http.route", "/cart")).toBe("http.route=/cart");
@@ -36,4 +45,14 @@ test("parses error positions", () => {
   expect(parseQueryError("character 9: want a value")).toEqual({ index: 8, message: "want a value" });
   expect(parseQueryError("1:5: parse error: unclosed")).toEqual({ index: 4, message: "unclosed" });
   expect(parseQueryError("too long")).toBeUndefined();
+});
+
+test.each([
+  ["", "cart", "service=cart"],
+  ['status=error service="my api"', "a $& b", 'status=error service="a $& b"'],
+  ["service=cart status=error", "", "status=error"],
+  ["a OR b", "cart", "(a OR b) service=cart"],
+])("selects a service in %j", (query, service, want) => {
+  expect(withService(query, service)).toBe(want);
+  expect(selectedService(want)).toBe(service);
 });

@@ -127,6 +127,21 @@ export function serviceCondition(text: string): string {
   return found.length === 1 && !/\bNOT\b/.test(text) ? found[0]![0] : "";
 }
 
+/** Returns the unquoted value of the condition that serviceCondition finds, or "". */
+export function selectedService(text: string): string {
+  return serviceCondition(text)
+    .replace(/^service\s*=\s*"?|"$/g, "")
+    .replace(/\\(.)/g, "$1");
+}
+
+/** Returns a query that selects a service instead of the one that it selects, or none if service is "". */
+export function withService(text: string, service: string): string {
+  const current = serviceCondition(text);
+  const next = service && condition("service", service);
+  if (!current) return next ? narrow(text, next) : text;
+  return text.replace(current, () => next).trim();
+}
+
 /** A syntax error at a zero-based character index. */
 export interface QueryError {
   index: number;

@@ -23,6 +23,8 @@ export interface Line {
   samples: Samples;
   /** The expected value and range at each scored point, in time order. */
   band?: { time: number; expected: number; lower: number; upper: number }[];
+  /** Draws each sample as a dot, without a line. */
+  dots?: boolean;
   /** Distinguishes the line from others. */
   label?: string;
   /** The name of a CSS property. Defaults to the accent color. */
@@ -133,4 +135,14 @@ export function chartData({ times, values }: Samples): [number[], (number | null
 /** Returns the name to pass to formatValue for a series that has only a title. Some senders use the unit "1" for counts. */
 export function seriesNameOf(title: string, unit: string, values: number[]): string {
   return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
+}
+
+/** Returns the formatter of the values of a chart that has only a title and a unit. */
+export function chartFormat({ title, unit, points }: { title: string; unit: string; points: { value: number }[] }) {
+  const name = seriesNameOf(
+    title,
+    unit,
+    points.map((p) => p.value),
+  );
+  return (value: number) => formatValue(name, value, unit);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { serviceLabel } from "./service";
+import { entityLabel, serviceLabel } from "./service";
 
 test.each([
   ["api", "api"],
@@ -11,4 +11,9 @@ test.each([
   ["a,b", "a,b"],
 ])("the label of %s is %s", (id, label) => {
   expect(serviceLabel(id)).toBe(label);
+});
+
+test("labels entities", () => {
+  const ids = ["service:cart,namespace=shop,environment=demo", "pod:shop/api-0", "queue:kafka@a%2Fb"];
+  expect(ids.map(entityLabel)).toEqual(["cart (shop, demo)", "pod api-0", "kafka@a/b"]);
 });

@@ -35,3 +35,12 @@ export function serviceHref(id: string): string {
 export function seriesServiceId(series: { labels: Record<string, string> } | undefined): string {
   return series?.labels.service_id ?? series?.labels.service ?? "";
 }
+
+/** Returns an ID of the entities API for display: "pod api-0" for "pod:shop/api-0". */
+export function entityLabel(id: string): string {
+  const [, kind, path = id] = /^(\w+):(.*)$/s.exec(id) ?? [];
+  const name = path.split("/").at(-1)!.replaceAll("%2F", "/").replaceAll("%25", "%");
+  return kind && ["pod", "container", "host", "workload", "instance"].includes(kind)
+    ? `${kind} ${name}`
+    : serviceLabel(name);
+}

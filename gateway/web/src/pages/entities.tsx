@@ -7,6 +7,7 @@ import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import { type Entity, EntityKind, RelationKind } from "../gen/triflow/assembly/v1/entity_pb";
 import { last, refreshMillis } from "../model/range";
+import { entityLabel } from "../model/service";
 import { millis, timestamp } from "../model/time";
 import { useTimeRange } from "../range";
 import { setQuery, useRoute, withQuery } from "../router";
@@ -96,7 +97,8 @@ function Entities({ rows }: { rows: Entity[] }) {
           cell: (e) =>
             e.relations.map((r) => (
               <div key={`${r.kind} ${r.entityId}`} class="name">
-                <span class="muted">{relationName(r.kind)}</span> {r.entityId}
+                <span class="muted">{relationName(r.kind)}</span>{" "}
+                <span title={r.entityId}>{entityLabel(r.entityId)}</span>
               </div>
             )),
         },

@@ -11,7 +11,7 @@ import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { faultLabel, formatPosterior } from "../model/incident";
+import { causeHeading, faultLabel, formatPosterior } from "../model/incident";
 import { nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
 import { type Bounds, closedBounds, last, refreshMillis } from "../model/range";
@@ -94,10 +94,11 @@ interface Row {
   health: ServiceState | undefined;
 }
 
-/** Request rate and p90 latency by service ID. */
+/** Request rate, error rate and p90 latency by service ID. */
 interface Trends {
   bounds: Bounds;
   rate: Map<string, Samples>;
+  errors: Map<string, Samples>;
   latency: Map<string, Samples>;
 }
 
@@ -113,9 +114,13 @@ async function fetchTrends(range: PageRange, signal: AbortSignal): Promise<Trend
     );
     return new Map(series.map((s) => [seriesServiceId(s.series), toSamples(s)]));
   };
-  const [rate, latency] = await Promise.all([fetchSeries("service.request.rate"), fetchSeries("service.latency.p90")]);
+  const [rate, errors, latency] = await Promise.all([
+    fetchSeries("service.request.rate"),
+    fetchSeries("service.error.ratio"),
+    fetchSeries("service.latency.p90"),
+  ]);
   const from = Math.min(to - 1, ...[...rate.values()].map((s) => s.times[0] ?? to));
-  return { bounds: { from, to }, rate, latency };
+  return { bounds: { from, to }, rate, errors, latency };
 }
 
 function OpenIncidents() {
@@ -162,7 +167,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
       </div>
       {cause && (
         <div class="alert-cause">
-          <span class="alert-label">Probable cause</span>
+          <span class="alert-label">{causeHeading(incident)}</span>
           <span>
             <strong>
               <ServiceName id={cause.serviceId || cause.service} />
@@ -277,6 +282,16 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
               alignRight: true,
               width: "72px",
               cell: (r) => <ErrorRate value={r.service.red?.errorRatio} />,
+            },
+            {
+              title: "Error trend",
+              width: "116px",
+              hideMedium: true,
+              cell: (r) => {
+                const samples = trends?.errors.get(r.service.id);
+                const tone = samples?.values.some((v) => v > 0) ? "tone-bad" : "tone-off";
+                return <Sparkline samples={samples} bounds={trends?.bounds} tone={tone} />;
+              },
             },
             {
               title: "p90",

@@ -86,7 +86,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
           label="Kind"
           note={
             <>
-              last span <RelativeTime ms={millis(data.service?.lastSeenTime)} />
+              last span <RelativeTime ms={Math.min(millis(data.service?.lastSeenTime), Date.now())} />
             </>
           }
         >

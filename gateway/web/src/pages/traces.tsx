@@ -1,5 +1,7 @@
 import { useState } from "preact/hooks";
 import { assembly } from "../api";
+import { serviceNames } from "../completion";
+import { Chart } from "../components/chart";
 import { lazy } from "../components/lazy";
 import { Page, Section, Tabs } from "../components/page";
 import { Paged, usePages } from "../components/paged";
@@ -7,10 +9,16 @@ import { syntaxError } from "../components/query-bar";
 import { Empty, QueryView } from "../components/states";
 import { TimeRangePicker } from "../components/time-range";
 import { TraceTable } from "../components/traces";
+import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import { last, searchTimes } from "../model/range";
+import { selectedService, withService } from "../model/search";
+import { toLine } from "../model/series";
+import { durationMillis, formatDuration, millis } from "../model/time";
+import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href, navigate, setQuery, useRoute, useView, withQuery } from "../router";
 import { ControlFaults } from "./control-flow";
+import { ServiceSelect } from "./filters";
 import { NoMatches, SearchBar, useSearchText } from "./search";
 
 const views = [
@@ -67,6 +75,7 @@ function TraceSearch({ range }: { range: PageRange }) {
   const pages = useTraces(resultView ? "" : name, query, state !== "all", range);
   const error = syntaxError(pages.error);
   const search = { query, ...searchTimes(range, Date.now()) };
+  const services = useQuery(`service names ${range.key}`, () => serviceNames(range));
   const submit = (text: string) => {
     if (/^[0-9a-f]{32}$/i.test(text)) navigate(`/traces/${text.toLowerCase()}`);
     else if (text === query) setRevision(revision + 1);
@@ -75,6 +84,11 @@ function TraceSearch({ range }: { range: PageRange }) {
   return (
     <>
       <SearchBar signal="traces" range={range} error={error} onSubmit={submit}>
+        <ServiceSelect
+          value={selectedService(query)}
+          options={services.data ?? []}
+          onChange={(service) => setQuery({ q: withService(query, service) })}
+        />
         <label class="select">
           <span class="sr-only">State</span>
           <select value={state} onChange={(e) => setQuery({ state: e.currentTarget.value })}>
@@ -126,7 +140,10 @@ function TraceList({ title, pages, range }: { title: string; pages: ReturnType<t
             <Paged {...data}>
               {(rows) =>
                 rows.length > 0 ? (
-                  <TraceTable rows={rows} selection={{ selectedIds, onToggle }} />
+                  <>
+                    {rows.length > 1 && <Durations traces={rows} />}
+                    <TraceTable rows={rows} selection={{ selectedIds, onToggle }} />
+                  </>
                 ) : (
                   <Empty title="No matches yet">Older traces have not been searched yet.</Empty>
                 )
@@ -136,5 +153,34 @@ function TraceList({ title, pages, range }: { title: string; pages: ReturnType<t
         }
       </QueryView>
     </Section>
+  );
+}
+
+/** Plots the duration of each listed trace at its start time. */
+function Durations({ traces }: { traces: TraceSummary[] }) {
+  const sorted = traces.toSorted((a, b) => millis(a.startTime) - millis(b.startTime));
+  const line = (label: string, color: string, rows: TraceSummary[]) => ({
+    ...toLine(rows.map((r) => ({ time: r.startTime, value: durationMillis(r.duration) }))),
+    label,
+    color,
+    dots: true,
+  });
+  const lines = [
+    line(
+      "no errors",
+      "--accent",
+      sorted.filter((r) => r.errorCount === 0),
+    ),
+    line(
+      "with errors",
+      "--bad",
+      sorted.filter((r) => r.errorCount > 0),
+    ),
+  ];
+  return (
+    <figure class="trace-durations chart-short">
+      <figcaption class="section-note">Durations of the listed traces. Those with errors are red.</figcaption>
+      <Chart label="Trace durations" lines={lines} format={formatDuration} related={{}} />
+    </figure>
   );
 }
