@@ -3,6 +3,7 @@
 import {
   CauseKind,
   ChangeKind,
+  type CreateMuteRequest,
   type DiagnoseRequest,
   IncidentState,
   Severity,
@@ -27,13 +28,16 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     version: "2.0",
     confidence: 0.45,
     tied: true,
-    explanation: "Only version 2.0 of cart is slow.",
+    explanation: `Only version 2.0 of cart is slow. ${latency.statement}`,
     errorText: `lock wait timeout${"\n    at query (db.js:10)".repeat(40)}`,
     evidence: [
       latency,
       { statement: "A new log template appeared.", logTemplate: { templateId: "t1", template: "lock wait <*>" } },
     ],
-    whyChain: [{ question: "Why is frontend slow?", answer: "It waits for cart.", evidence: latency }],
+    whyChain: [
+      { question: "Why is frontend slow?", answer: "It waits for cart.", evidence: latency },
+      { question: "Why is cart slow?", answer: "Its new version is." },
+    ],
     propagationPath: ["cart", "frontend"],
     nextSteps: ["Roll back cart to 1.9."],
   };
@@ -55,6 +59,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
         version: "2.0",
         previousVersion: "1.9",
         implicated: true,
+        url: "https://git.example/cart/commit/4f2a",
       },
     ],
   };
@@ -64,7 +69,11 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     live: true,
     state: IncidentState.OPEN,
     severity: Severity.WARNING,
-    impact: { summary: "750 requests were slow." },
+    namespace: "shop",
+    impact: {
+      summary: "750 requests were slow.",
+      chart: { title: "frontend: latency", unit: "s", points, baseline: 0.02 },
+    },
     timeline: [{ time: at(20), description: "The incident started." }],
     anomalies: [anomaly],
   };
@@ -74,9 +83,21 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     comment: (request as { comment: string }).comment,
   });
   let feedback: object | undefined;
+  let mute: object | undefined;
   return {
-    "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
-    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback } }),
+    "DiagnosisService/ListIncidents": () => ({ incidents: [{ ...incident, mute }] }),
+    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback, mute } }),
+    "DiagnosisService/GetIncidentReport": () => ({ markdown: "# cart is slow\n\n100 % → café\n" }),
+    "DiagnosisService/ListMutes": () => ({ mutes: mute ? [mute] : [] }),
+    "DiagnosisService/CreateMute": (request) => {
+      const { service, namespace, reason, endTime } = request as CreateMuteRequest;
+      mute = { id: "m1", service, namespace, reason, endTime, actor: "ada" };
+      return { mute };
+    },
+    "DiagnosisService/EndMute": () => {
+      mute = undefined;
+      return {};
+    },
     "DiagnosisService/AcknowledgeIncident": (request) => ({
       incident: Object.assign(incident, { acknowledgement: userAction(request) }),
     }),

@@ -34,7 +34,7 @@ async function openExampleTrace(page: Page, timeout: number): Promise<void> {
     .waitFor({ timeout });
 }
 
-/** Approves the displayed plan as "ada" and waits for its audit entry. */
+/** Approves the displayed plan as "ada" and checks its audit entry on the page of the plan. */
 export async function approvePlan(page: Page, timeout: number): Promise<void> {
   const approve = page.getByRole("button", { name: "Approve plan" }).first();
   await approve.waitFor({ timeout });
@@ -48,7 +48,8 @@ export async function approvePlan(page: Page, timeout: number): Promise<void> {
     .getByText(/Approved by .*ada/)
     .first()
     .waitFor({ timeout });
-  await page.getByText("Audit trail").click();
+  await page.getByRole("link", { name: "Parameters, guards and audit trail" }).click();
   const audit = page.getByRole("table", { name: "Audit trail" }).first();
   await audit.getByRole("cell", { name: "approved", exact: true }).waitFor({ timeout });
+  await page.goBack();
 }

@@ -24,6 +24,10 @@ test("bad-deploy: an approved rollback resolves the incident", () =>
     await expectInPlan(page, "Roll back checkout from 3.3.0 to 3.2.1");
     await expectInPlan(page, "Recovered");
     await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
+    await page
+      .getByRole("region", { name: "Impact" })
+      .getByText(/^Fix: Roll back checkout/)
+      .waitFor({ timeout });
   }));
 
 test("slow-leaf: scaling does not help and is undone", () =>

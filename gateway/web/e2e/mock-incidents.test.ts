@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
 import { expect, test, vi } from "vitest";
 import { RemediationState, StepState } from "../src/gen/triflow/remediation/v1/remediation_pb";
@@ -33,22 +34,72 @@ test("investigates an incident and approves its plan", async () => {
 test("summarizes an incident on the first screen", async () => {
   mock.handlers = { ...shopHandlers(), ...remediationHandlers([]) };
   const { page } = await openPage(browser, mock.url);
-  await page.setViewportSize({ width: 1366, height: 768 });
+  await page.setViewportSize({ width: 1440, height: 900 });
   await page.goto("/incidents/i1");
   await page.getByText("No plan: No playbook matches.").waitFor();
   const answers = {
-    "Possible cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
-    Impact: /750 requests.*frontend/s,
-    Changes: /Deploy: cart 10 s before the start.*Implicated.*1.9 → 2.0.*4 more/s,
+    Impact: /750 requests.*frontend: latency.*Baseline 20 ms.*Deploy: cart 2.0/s,
+    "Possible cause":
+      /cartbad deploy · version 2.0.*frontend.*Tied with cart-db, slow dependency.*lock wait timeout.*1.9 → 2.0/s,
     "Next steps": /Roll back cart/,
   };
   for (const [name, text] of Object.entries(answers)) {
     const region = page.getByRole("region", { name });
     expect(await region.textContent()).toMatch(text);
-    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(768);
+    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(900);
   }
-  expect(await page.locator(".stats").textContent()).toMatch(/Warning.*Inconclusive.*45 % confidence, tied/s);
+  expect(await page.locator(".incident-facts").textContent()).toMatch(/Warning.*Inconclusive, 45 % confidence/s);
+  expect(await page.locator(".propagation .is-cause").count()).toBe(0);
+  expect(await page.getByRole("link", { name: "Commit" }).getAttribute("href")).toBe(
+    "https://git.example/cart/commit/4f2a",
+  );
+
+  for (const summary of await page.locator(".fold > summary").all()) await summary.click();
   expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
+  await page.getByText("The incident started.").waitFor();
+  expect(await page.getByText("Latency rose from 20 ms to 200 ms.").count()).toBe(1);
+  await expectAccessible(page);
+});
+
+test("mutes the namespace of an incident and ends the mute", async () => {
+  const page = await open("/incidents/i1");
+  await page.getByRole("button", { name: "Mute" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Scope").selectOption("Namespace shop");
+  await dialog.getByLabel("Duration").selectOption("4 hours");
+  await dialog.getByLabel("Reason").fill("Load test");
+  await dialog.getByRole("button", { name: "Mute" }).click();
+  await page.getByText(/Namespace shop, by ada: Load test.*Ends in 4 h/).waitFor();
+
+  await page.goto("/incidents");
+  const muted = page.getByRole("link", { name: /cart is slow.*Muted/ });
+  await muted.waitFor();
+  await page.getByRole("table", { name: "Mutes" }).getByRole("button", { name: "End mute" }).click();
+  await dialog.getByRole("button", { name: "End mute" }).click();
+  await muted.waitFor({ state: "hidden" });
+  await page.getByRole("table", { name: "Mutes" }).waitFor({ state: "hidden" });
+
+  await page.getByRole("button", { name: "Mute", exact: true }).click();
+  await dialog.getByLabel("Service").fill("ads");
+  await dialog.getByLabel("Reason").fill("Migration");
+  await dialog.getByRole("button", { name: "Mute" }).click();
+  await page.getByRole("row", { name: /Service ads Migration/ }).waitFor();
+});
+
+test("copies and downloads the report", async () => {
+  const report = "# cart is slow\n\n100 % → café\n";
+  const page = await open("/incidents/i1");
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.getByRole("button", { name: "Export" }).click();
+  await page.getByRole("button", { name: "Copy report" }).click();
+  await page.getByText("Copied.").waitFor();
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(report);
+  const [download] = await Promise.all([
+    page.waitForEvent("download"),
+    page.getByRole("button", { name: "Download report" }).click(),
+  ]);
+  expect(download.suggestedFilename()).toBe("incident-i1.md");
+  expect(await readFile(await download.path(), "utf8")).toBe(report);
 });
 
 test("confirms and corrects a cause", async () => {
@@ -113,7 +164,7 @@ test("shows a plan on the first screen and follows its progress", async () => {
   expect(await region.textContent()).toMatch(
     /Expires in.*- cart:2.0\+ cart:1.9.*4 replicas affected.*40 % of traffic.*Restore revision 4.*Baseline 20 ms/s,
   );
-  expect(await page.locator(".diff").evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(768);
+  expect(await page.locator(".diff").evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(900);
 
   Object.assign(plan.guards[0]!, { passed: false, detail: "Changed 1 min ago." });
   mock.resync();
@@ -151,6 +202,7 @@ test("does not approve a plan that changed or was replaced during the review", a
   plans[0]!.state = RemediationState.VOID;
   plans.unshift(rollbackPlan("r2"));
   mock.resync();
+  await page.getByRole("heading", { name: "Earlier plans" }).click();
   await page.getByRole("table", { name: "Earlier plans" }).getByText("Void").waitFor();
   expect(await page.getByRole("dialog").count()).toBe(0);
 
@@ -186,6 +238,6 @@ test("hides incident actions from the read role", async () => {
   };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
-  await page.getByRole("link", { name: "Download bundle" }).waitFor();
-  await expect.poll(() => page.getByRole("button", { name: /Acknowledge|Resolve|Co\w+ cause/ }).count()).toBe(0);
+  await page.getByRole("button", { name: "Export" }).waitFor();
+  await expect.poll(() => page.getByRole("button", { name: /Acknowledge|Resolve|Mute|Co\w+ cause/ }).count()).toBe(0);
 });

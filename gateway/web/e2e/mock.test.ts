@@ -197,7 +197,7 @@ test("charts show values on hover and follow the theme", async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
-  const chart = page.getByRole("img", { name: /^cart: Latency/ });
+  const chart = page.getByRole("img", { name: "frontend: latency" });
   await chart.locator(".u-over").hover();
   await page.getByText(/^200 ms at /).waitFor();
   const pixels = () => chart.locator("canvas").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());

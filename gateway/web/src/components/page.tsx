@@ -76,6 +76,19 @@ export function Section({
   );
 }
 
+/** A collapsed panel in an element of the class "folds". Its content is rendered only while it is open. */
+export function Fold({ title, count, children }: { title: string; count?: number; children: ComponentChildren }) {
+  const [open, setOpen] = useState(false);
+  return (
+    <details class="fold" onToggle={(e) => setOpen(e.currentTarget.open)}>
+      <summary>
+        <h2>{title}</h2> {count}
+      </summary>
+      {open && <div class="section-body">{children}</div>}
+    </details>
+  );
+}
+
 /** A labeled statistic. */
 export function Stat({
   label,
@@ -119,7 +132,7 @@ export function OptionalNumber({
 
 /** A relative time, with the full timestamp in a tooltip. */
 export function RelativeTime({ ms }: { ms: number }) {
-  const now = useNow();
+  const now = Math.max(useNow(), Date.now()); // the shared clock advances only every few seconds
   if (!Number.isFinite(ms)) return <span class="muted">–</span>;
   return (
     <time dateTime={new Date(ms).toISOString()} title={formatTimestamp(ms)}>

@@ -1,11 +1,22 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { CauseKind, CauseSchema, IncidentSchema, StatePosteriorSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import {
+  CauseKind,
+  CauseSchema,
+  ChangeKind,
+  ChangeSchema,
+  IncidentSchema,
+  StatePosteriorSchema,
+  TimelineEventKind,
+} from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import {
   causeLabel,
   changeDetails,
+  commitUrl,
   formatOffset,
   formatPosterior,
+  impactChart,
+  incidentMarkers,
   isOnPath,
   mapServices,
   rankChanges,
@@ -59,4 +70,41 @@ test("highlights only consecutive services of a path", () => {
 test("omits unrelated services from the map", () => {
   const cause = create(CauseSchema, { serviceId: "api", propagationPath: ["api", "web"] });
   expect(mapServices(cause, [call("api", "db"), call("web", "ads")])).toEqual(new Set(["api", "web", "db"]));
+});
+
+test("marks implicated changes, later deploys of the cause and the start of fixes", () => {
+  const at = (seconds: number) => ({ seconds: BigInt(seconds) });
+  const deploy = { kind: ChangeKind.DEPLOY, serviceId: "cart,namespace=shop" };
+  const incident = create(IncidentSchema, {
+    startTime: at(100),
+    causes: [{ serviceId: deploy.serviceId }],
+    changes: [
+      { ...deploy, time: at(10), version: "1" },
+      { ...deploy, time: at(99), version: "2", implicated: true },
+      { ...deploy, time: at(150), version: "3" },
+      { ...deploy, time: at(160), serviceId: "ads" },
+    ],
+    timeline: [
+      { time: at(200), kind: TimelineEventKind.REMEDIATION, description: "Remediation started: Roll back" },
+      { time: at(230), kind: TimelineEventKind.REMEDIATION, description: "Recovery verified: Roll back" },
+    ],
+  });
+  expect(incidentMarkers(incident)).toEqual([
+    { time: 99_000, label: "Deploy: cart 2" },
+    { time: 150_000, label: "Deploy: cart 3" },
+    { time: 200_000, label: "Fix: Roll back" },
+  ]);
+});
+
+test("an incident without a chart of its impact shows that of its evidence", () => {
+  const incident = create(IncidentSchema, {
+    impact: {},
+    causes: [{ evidence: [{}, { chart: { title: "latency" } }] }],
+  });
+  expect(impactChart(incident)?.title).toBe("latency");
+});
+
+test("links only to commits over HTTP", () => {
+  const urls = ["https://git.example/c", "javascript:alert(1)//https://", "//git.example/c"];
+  expect(urls.map((url) => commitUrl(create(ChangeSchema, { url })))).toEqual([urls[0], "", ""]);
 });

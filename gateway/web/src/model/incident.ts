@@ -4,14 +4,19 @@ import {
   type Cause,
   CauseKind,
   type Change,
+  ChangeKind,
+  type Chart,
   type Incident,
+  type Mute,
   type StatePosterior,
+  TimelineEventKind,
   Verdict,
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Link } from "./graph";
-import { causeLabels } from "./labels";
+import { causeLabels, changeLabels } from "./labels";
 import { formatPercent } from "./number";
-import { serviceLabel } from "./service";
+import { type Line, toLine } from "./series";
+import { parseServiceId, serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
 /** Returns the label of a built-in fault type, or the name of a user-defined one. */
@@ -25,9 +30,85 @@ export function causeLabel(cause: Pick<Cause, "serviceId" | "kind" | "faultType"
 }
 
 /** Returns the heading for the first cause. An uncertain or corrected cause is not called the root cause. */
-export function causeHeading({ feedback, verdict }: Incident): string {
+export function causeHeading({ feedback, verdict, causes }: Incident): string {
+  if (causes.length === 0) return "No cause identified";
   if (feedback) return feedback.confirmed ? "Root cause" : "Original diagnosis";
   return verdict === Verdict.INCONCLUSIVE ? "Possible cause" : "Root cause";
+}
+
+/** Reports whether the first cause is corrected, or inconclusive and not confirmed by a user. */
+export function isDoubtful({ feedback, verdict }: Incident): boolean {
+  return feedback ? !feedback.confirmed : verdict === Verdict.INCONCLUSIVE;
+}
+
+/** Returns the explanation of a cause without the sentences that its title and evidence have. */
+export function causeSummary({ title, explanation, evidence }: Cause): string {
+  if (explanation === title) return "";
+  return evidence.reduce((text, e) => text.replace(` ${e.statement}`, ""), explanation);
+}
+
+/** Returns the chart of the harm. Diagnoses and incidents of older versions have only those of their evidence. */
+export function impactChart({ impact, causes }: Incident): Chart | undefined {
+  return impact?.chart ?? causes[0]?.evidence.find((e) => e.chart)?.chart;
+}
+
+/** Returns the line of a chart with its baseline. A series that stops before end has a gap up to that time. */
+export function impactLine({ points, baseline }: Chart, end: number): Line {
+  let { times, values } = toLine(points).samples;
+  if (end > times.at(-1)!) {
+    times = Float64Array.of(...times, end);
+    values = Float64Array.of(...values, Number.NaN);
+  }
+  if (baseline === undefined) return { samples: { times, values } };
+  const band = [times[0]!, times.at(-1)!].map((time) => ({
+    time,
+    expected: baseline,
+    lower: baseline,
+    upper: baseline,
+  }));
+  return { samples: { times, values }, band };
+}
+
+const fixPrefix = "Remediation started: ";
+
+/** Returns the events to mark in a chart: implicated changes, later deliberate changes of the cause, and fixes. */
+export function incidentMarkers(incident: Incident): { time: number; label: string }[] {
+  const cause = incident.causes[0]?.serviceId;
+  const deliberate = [ChangeKind.DEPLOY, ChangeKind.CONFIG, ChangeKind.FLAG, ChangeKind.SCALE];
+  const isAttempt = (c: Change) =>
+    c.serviceId === cause && deliberate.includes(c.kind) && millis(c.time) > millis(incident.startTime);
+  const changes = rankChanges(incident)
+    .filter((c) => c.implicated || isAttempt(c))
+    .map((c) => ({
+      time: millis(c.time),
+      label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
+    }));
+  const fixes = incident.timeline
+    .filter((e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith(fixPrefix))
+    .map((e) => ({ time: millis(e.time), label: `Fix: ${e.description.slice(fixPrefix.length)}` }));
+  return [...changes, ...fixes];
+}
+
+/** Returns the URL of the commit of a change, or "". It comes from telemetry, so other schemes are dropped. */
+export function commitUrl({ url }: Change): string {
+  return /^https?:\/\//i.test(url) ? url : "";
+}
+
+export type MuteScope = Pick<Mute, "service" | "namespace">;
+
+/** Returns the scopes of the mutes that would match an incident, narrowest first. */
+export function muteScopes({ causes, serviceIds, namespace }: Incident): MuteScope[] {
+  const service = causes[0]?.serviceId ?? (serviceIds.length === 1 ? serviceIds[0]! : "");
+  return [
+    { service, namespace: "" },
+    { service: "", namespace },
+  ].filter((scope) => scope.service || scope.namespace);
+}
+
+/** Describes the scope of a mute: "Service cart in namespace shop". */
+export function muteLabel({ service, namespace }: MuteScope): string {
+  if (!service) return `Namespace ${namespace}`;
+  return `Service ${serviceLabel(service)}${namespace && ` in namespace ${namespace}`}`;
 }
 
 /** Describes the version, node and instances to which a fault is confined, or returns "". */

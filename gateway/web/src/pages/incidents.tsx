@@ -11,26 +11,34 @@ import { causeLabel, incidentDuration } from "../model/incident";
 import { incidentSeverityLabels, verdictLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
 import { allTime } from "../model/range";
+import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
+import { useQuery } from "../query";
 import { useTimeRange } from "../range";
-import { useRoute, withQuery } from "../router";
+import { setQuery, useRoute, withQuery } from "../router";
+import { ServiceSelect } from "./filters";
+import { MuteButton, Mutes } from "./mutes";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
 const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolved: IncidentState.RESOLVED };
 
 export function IncidentsPage() {
-  const selected = useRoute().query.get("state") ?? "";
+  const { query } = useRoute();
+  const selected = query.get("state") ?? "";
+  const service = query.get("service") ?? "";
   const state = states[selected] ?? IncidentState.UNSPECIFIED;
   const range = useTimeRange(allTime);
   const pages = usePages(
-    `incidents ${selected}`,
+    `incidents ${selected} ${service}`,
     range,
     (page, signal) =>
       diagnosis
-        .listIncidents({ ...page, state, pageSize: 50 }, { signal })
+        .listIncidents({ ...page, state, service, pageSize: 50 }, { signal })
         .then((r) => ({ rows: r.incidents, token: r.nextPageToken })),
     { refreshOn: ChangeKind.INCIDENT },
   );
+  const health = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
+  const known = health.data?.states.map((s) => s.serviceId) ?? [];
   const tabs = [
     { id: "", label: "All" },
     { id: "open", label: "Open" },
@@ -42,6 +50,7 @@ export function IncidentsPage() {
       actions={
         <>
           <Tabs label="State" current={selected} items={tabs} />
+          <MuteButton />
           <a class="button" href="/diagnose">
             Diagnose
           </a>
@@ -49,11 +58,19 @@ export function IncidentsPage() {
         </>
       }
     >
-      <Section title="Incidents" flush note="Newest first">
+      <Mutes />
+      <Section
+        title="Incidents"
+        flush
+        note="Newest first"
+        actions={<ServiceSelect value={service} options={known} onChange={(id) => setQuery({ service: id })} />}
+      >
         <QueryView query={pages} rows={6}>
           {(data) =>
             data.first.rows.length === 0 ? (
-              <Empty title={`No ${selected && `${selected} `}incidents${range.selected ? " in this time range" : ""}`}>
+              <Empty
+                title={`No ${selected && `${selected} `}incidents${service && ` of ${serviceLabel(service)}`}${range.selected ? " in this time range" : ""}`}
+              >
                 An incident opens when traces, metrics or logs show a fault, or when a service stops reporting.
                 <SearchAllTime range={range} />
               </Empty>
@@ -127,12 +144,17 @@ export function IncidentStatus({ state }: { state: IncidentState }) {
   return state === IncidentState.OPEN ? <Status tone="bad">Open</Status> : <Status tone="good">Resolved</Status>;
 }
 
-export function IncidentBadges({ incident: { state, acknowledgement, live } }: { incident: Incident }) {
+export function IncidentBadges({ incident: { state, acknowledgement, live, mute } }: { incident: Incident }) {
   return (
     <>
       {acknowledgement && state === IncidentState.OPEN && (
         <Status tone="busy" soft>
           Acknowledged
+        </Status>
+      )}
+      {mute && (
+        <Status tone="off" soft>
+          Muted
         </Status>
       )}
       {!live && (

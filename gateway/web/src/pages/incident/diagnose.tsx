@@ -10,7 +10,7 @@ import { useTimeRange } from "../../range";
 import { setQuery, useRoute, withQuery } from "../../router";
 import { Reasoning } from "./reasoning";
 import { ServiceInput } from "./service-input";
-import { Summary, Warnings } from "./summary";
+import { NextSteps, Summary, Warnings } from "./summary";
 
 const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
 
@@ -67,8 +67,15 @@ function Result({ incident }: { incident: Incident }) {
   }
   return (
     <>
-      <Summary incident={incident} />
-      <Reasoning incident={incident} />
+      <h2 class="diagnosis-title">{incident.title}</h2>
+      <Summary incident={incident}>
+        <Section title="Next steps">
+          <NextSteps incident={incident} />
+        </Section>
+      </Summary>
+      <div class="folds">
+        <Reasoning incident={incident} />
+      </div>
     </>
   );
 }

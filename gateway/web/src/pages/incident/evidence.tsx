@@ -1,26 +1,31 @@
 import { Chart } from "../../components/chart";
 import type { Chart as ChartData, Evidence, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { anomalyHref } from "../../model/anomaly";
+import { impactChart } from "../../model/incident";
 import { relatedSearches } from "../../model/promql";
-import { formatValue, seriesNameOf, toLine } from "../../model/series";
+import { chartFormat, toLine } from "../../model/series";
 import { millis } from "../../model/time";
 import { hrefDuring, incidentRange } from "./links";
 
-/** The evidence for a cause, with links to the underlying data. Each error message is shown once. */
+/** The evidence for a cause, with links to the underlying data. It repeats no error message or chart. */
 export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; incident: Incident }) {
+  const errors = [incident.causes[0]?.errorText, ...evidence.map((e) => e.errorText)];
+  const shownChart = impactChart(incident)?.title;
   return (
     <ul class="evidence">
       {evidence.map((e, i) => (
         <li key={i}>
           <div class="incident-stack">
             <p>{e.statement}</p>
-            {evidence.findIndex((other) => other.errorText === e.errorText) === i && <ErrorText text={e.errorText} />}
+            {errors.indexOf(e.errorText) === i + 1 && <ErrorText text={e.errorText} />}
             {e.logTemplate?.template && !e.statement.includes(e.logTemplate.template) && (
               <code>{e.logTemplate.template}</code>
             )}
             <EvidenceLinks evidence={e} incident={incident} />
           </div>
-          {e.chart && <EvidenceChart chart={e.chart} evidence={e} incident={incident} />}
+          {e.chart && e.chart.title !== shownChart && (
+            <EvidenceChart chart={e.chart} evidence={e} incident={incident} />
+          )}
         </li>
       ))}
     </ul>
@@ -31,7 +36,7 @@ export function EvidenceLinks({
   evidence: { trace, logTemplate, series },
   incident,
 }: {
-  evidence: Evidence;
+  evidence: Pick<Evidence, "trace" | "logTemplate" | "series">;
   incident: Incident;
 }) {
   if (!trace && !logTemplate?.template && !series) return null;
@@ -65,19 +70,14 @@ export function ErrorText({ text }: { text: string }) {
 }
 
 function EvidenceChart({ chart, evidence, incident }: { chart: ChartData; evidence: Evidence; incident: Incident }) {
-  const { title, unit, points } = chart;
-  const name = seriesNameOf(
-    title,
-    unit,
-    points.map((p) => p.value),
-  );
+  const { title, points } = chart;
   return (
     <figure>
       <figcaption class="muted">{title}</figcaption>
       <Chart
         label={title}
         lines={[toLine(points)]}
-        format={(value) => formatValue(name, value, unit)}
+        format={chartFormat(chart)}
         periods={[{ from: millis(incident.startTime), to: incidentRange(incident).to }]}
         related={relatedSearches({
           service_id: evidence.edge?.clientId || evidence.serviceId,

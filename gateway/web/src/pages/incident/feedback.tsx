@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
+import { useReadOnly } from "../../components/auth";
 import { FormDialog } from "../../components/form-dialog";
 import { type Cause, CauseKind, type Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
@@ -19,6 +20,7 @@ export function FeedbackButtons({
 }) {
   // The dialog keeps the cause that the user saw, even if the diagnosis is revised meanwhile.
   const [dialog, setDialog] = useState<{ confirming?: Cause }>();
+  if (useReadOnly()) return null;
   const cause = dialog?.confirming;
   const submit = async (form: FormData) => {
     const field = (name: string) => String(form.get(name) ?? "").trim();
@@ -34,11 +36,11 @@ export function FeedbackButtons({
   return (
     <>
       {first && (
-        <button type="button" class="button" onClick={() => setDialog({ confirming: first })}>
+        <button type="button" class="button is-small" onClick={() => setDialog({ confirming: first })}>
           Confirm cause
         </button>
       )}
-      <button type="button" class="button" onClick={() => setDialog({})}>
+      <button type="button" class="button is-small" onClick={() => setDialog({})}>
         Correct cause
       </button>
       {dialog && (

@@ -1,25 +1,24 @@
 import { diagnosis, remediation } from "../../api";
-import { openWithTenant } from "../../auth";
 import { useReadOnly } from "../../components/auth";
-import { Page, Section, TimeOfDay } from "../../components/page";
+import { Fold, Page, Section, TimeOfDay } from "../../components/page";
 import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
-import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { pluralize } from "../../model/labels";
 import { currentPlan } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
-import { href } from "../../router";
 import { AnomalyTable } from "../anomalies";
+import { MuteButton } from "../mutes";
 import { PlanTable } from "../remediation/list";
 import { Plan } from "../remediation/plan";
-import { FeedbackButtons } from "./feedback";
+import { ExportButton } from "./export";
 import { Reasoning } from "./reasoning";
 import { StateButtons } from "./state";
-import { Summary } from "./summary";
+import { NextSteps, Summary } from "./summary";
 
-/** An incident: the summary and remediation plans, followed by the reasoning and timeline. */
+/** An incident: its impact, cause and action, followed by the folded reasoning and timeline. */
 export function IncidentPage({ id }: { id: string }) {
   const result = useQuery(
     `incident ${id}`,
@@ -30,15 +29,8 @@ export function IncidentPage({ id }: { id: string }) {
   const actions = result.data && (
     <div class="incident-actions">
       {!readOnly && <StateButtons incident={result.data} />}
-      {!readOnly && <FeedbackButtons incident={result.data} />}
-      <a
-        class="button"
-        href={href("/api/v1/evidence", { incident_id: id })}
-        download={`incident-${id}.bundle`}
-        onClick={openWithTenant}
-      >
-        Download bundle
-      </a>
+      {!(result.data.mute && result.data.state === IncidentState.OPEN) && <MuteButton incident={result.data} />}
+      <ExportButton id={id} />
     </div>
   );
   return (
@@ -53,52 +45,64 @@ export function IncidentPage({ id }: { id: string }) {
 }
 
 function Content({ incident }: { incident: Incident }) {
+  const plans = useQuery(
+    `plans of ${incident.id}`,
+    (signal) => remediation.listRemediations({ incidentId: incident.id, pageSize: 200 }, { signal }),
+    { refreshOn: ChangeKind.REMEDIATION, intervalMillis: 10_000 },
+  );
+  const { remediations = [], noPlanReason = "" } = plans.data ?? {};
+  const current = currentPlan(remediations);
+  const earlier = remediations.filter((p) => p !== current);
+  const stepCount = incident.causes[0]?.nextSteps.length ?? 0;
+  // A plan replaces the next steps, unless it has ended and no other one follows.
+  const showSteps = !current || noPlanReason !== "";
   return (
     <>
       <Summary incident={incident}>
-        <Plans incidentId={incident.id} />
+        {/* The key closes the approval dialog of a plan that is replaced. */}
+        {current && <Plan key={current.id} id={current.id} compact />}
+        {showSteps && (
+          <Section title="Next steps">
+            <div class="incident-stack is-loose">
+              {incident.telemetryLost && <p>{incident.impact?.summary}</p>}
+              {!incident.telemetryLost && incident.causes.length === 0 && (
+                <p>Inspect the affected services and the anomalies in the timeline.</p>
+              )}
+              <NextSteps incident={incident} />
+              <QueryView query={plans} rows={1}>
+                {() =>
+                  noPlanReason && (
+                    <p class="muted">
+                      {current ? "No further plan:" : "No plan:"} {noPlanReason}
+                    </p>
+                  )
+                }
+              </QueryView>
+            </div>
+          </Section>
+        )}
       </Summary>
-      <Reasoning incident={incident} />
-      <Timeline incident={incident} />
+      <div class="folds">
+        <Reasoning incident={incident} />
+        {!showSteps && stepCount > 0 && (
+          <Fold title="Next steps" count={stepCount}>
+            <NextSteps incident={incident} />
+          </Fold>
+        )}
+        {earlier.length > 0 && (
+          <Fold title="Earlier plans" count={earlier.length}>
+            <PlanTable label="Earlier plans" rows={earlier} />
+          </Fold>
+        )}
+        <Timeline incident={incident} />
+      </div>
     </>
-  );
-}
-
-function Plans({ incidentId }: { incidentId: string }) {
-  const plans = useQuery(
-    `plans of ${incidentId}`,
-    (signal) => remediation.listRemediations({ incidentId, pageSize: 200 }, { signal }),
-    { refreshOn: ChangeKind.REMEDIATION, intervalMillis: 10_000 },
-  );
-  return (
-    <QueryView query={plans} rows={1}>
-      {({ remediations, noPlanReason }) => {
-        const current = currentPlan(remediations);
-        const earlier = remediations.filter((p) => p !== current);
-        return (
-          <>
-            {/* The key closes the approval dialog of a plan that is replaced. */}
-            {current && <Plan key={current.id} id={current.id} />}
-            {noPlanReason && (
-              <p class="name">
-                <strong>{current ? "No further plan:" : "No plan:"}</strong> {noPlanReason}
-              </p>
-            )}
-            {earlier.length > 0 && (
-              <Section title="Earlier plans" flush>
-                <PlanTable label="Earlier plans" rows={earlier} />
-              </Section>
-            )}
-          </>
-        );
-      }}
-    </QueryView>
   );
 }
 
 function Timeline({ incident: { timeline, anomalies } }: { incident: Incident }) {
   return (
-    <Section title="Timeline">
+    <Fold title="Timeline" count={timeline.length}>
       <div class="incident-stack">
         <ol class="incident-timeline">
           {timeline.map((event, i) => (
@@ -114,6 +118,6 @@ function Timeline({ incident: { timeline, anomalies } }: { incident: Incident })
           </details>
         )}
       </div>
-    </Section>
+    </Fold>
   );
 }

@@ -1,4 +1,4 @@
-import { Section } from "../../components/page";
+import { Fold } from "../../components/page";
 import { Confidence } from "../../components/status";
 import {
   CauseKind,
@@ -6,47 +6,74 @@ import {
   type RejectedCause,
   type WhyStep,
 } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { causeLabel } from "../../model/incident";
+import { causeLabel, rankChanges } from "../../model/incident";
 import { serviceLabel } from "../../model/service";
+import { ChangeLine } from "./changes";
 import { EvidenceLinks, EvidenceList } from "./evidence";
-import { Propagation } from "./propagation";
+import { PropagationMap } from "./propagation";
 
-/** The support for the first cause, and the alternatives to it. */
+/** The folded support for the first cause, and the alternatives to it. It omits what the summary shows. */
 export function Reasoning({ incident }: { incident: Incident }) {
   const [cause] = incident.causes;
   if (!cause) return null;
+  const changes = rankChanges(incident);
+  const otherChanges = changes.slice(changes[0]?.implicated ? 1 : 0);
+  const stated = new Set(cause.evidence.map((e) => e.statement));
   return (
     <>
-      {cause.whyChain.length > 0 && <WhyChain steps={cause.whyChain} incident={incident} />}
-      {cause.propagationPath.length > 1 && <Propagation cause={cause} incident={incident} />}
       {cause.evidence.length > 0 && (
-        <Section title="Evidence">
+        <Fold title="Evidence" count={cause.evidence.length}>
           <EvidenceList evidence={cause.evidence} incident={incident} />
-        </Section>
+        </Fold>
       )}
-      <RankedCauses incident={incident} />
-      <Rejected causes={incident.rejectedCauses} />
+      {cause.whyChain.length > 1 && (
+        <Fold title="Why-chain" count={cause.whyChain.length}>
+          <WhyChain steps={cause.whyChain} stated={stated} incident={incident} />
+        </Fold>
+      )}
+      <Fold title="Alternatives">
+        <div class="incident-stack is-loose">
+          <RankedCauses incident={incident} />
+          <Rejected causes={incident.rejectedCauses} />
+        </div>
+      </Fold>
+      {cause.propagationPath.length > 1 && (
+        <Fold title="Service map">
+          <PropagationMap cause={cause} incident={incident} />
+        </Fold>
+      )}
+      {otherChanges.length > 0 && (
+        <Fold title={otherChanges.length < changes.length ? "Other changes" : "Changes"} count={otherChanges.length}>
+          <ul class="incident-stack">
+            {otherChanges.map((c, i) => (
+              <li key={i}>
+                <ChangeLine change={c} incident={incident} />
+                {!stated.has(c.assessment) && <p class="muted">{c.assessment}</p>}
+              </li>
+            ))}
+          </ul>
+        </Fold>
+      )}
     </>
   );
 }
 
-function WhyChain({ steps, incident }: { steps: WhyStep[]; incident: Incident }) {
+/** stated has the statements that the list of evidence shows. */
+function WhyChain({ steps, stated, incident }: { steps: WhyStep[]; stated: Set<string>; incident: Incident }) {
   return (
-    <Section title="Why-chain" note="From the symptom to the cause">
-      <ol class="incident-numbered">
-        {steps.map(({ question, answer, evidence }, i) => (
-          <li key={i}>
-            <strong>{question}</strong> {answer}
-            {evidence && (
-              <div class="links">
-                {!answer.includes(evidence.statement) && <p class="muted">{evidence.statement}</p>}
-                <EvidenceLinks evidence={evidence} incident={incident} />
-              </div>
-            )}
-          </li>
-        ))}
-      </ol>
-    </Section>
+    <ol class="incident-numbered">
+      {steps.map(({ question, answer, evidence }, i) => (
+        <li key={i}>
+          <strong>{question}</strong> {answer}
+          {evidence && !stated.has(evidence.statement) && (
+            <div class="links">
+              {!answer.includes(evidence.statement) && <p class="muted">{evidence.statement}</p>}
+              <EvidenceLinks evidence={evidence} incident={incident} />
+            </div>
+          )}
+        </li>
+      ))}
+    </ol>
   );
 }
 
@@ -57,7 +84,8 @@ function RankedCauses({ incident }: { incident: Incident }) {
   const causes = incident.causes.filter((c, i) => i === 0 || c.confidence >= minConfidence);
   const rest = 1 - causes.reduce((sum, c) => sum + c.confidence, 0);
   return (
-    <Section title="Ranked causes">
+    <div class="incident-stack">
+      <h3>Ranked causes</h3>
       <ol class="incident-stack">
         {causes.map((c, i) => (
           <li key={c.serviceId}>
@@ -83,13 +111,14 @@ function RankedCauses({ incident }: { incident: Incident }) {
           </li>
         )}
       </ol>
-    </Section>
+    </div>
   );
 }
 
 function Rejected({ causes }: { causes: RejectedCause[] }) {
   return (
-    <Section title="Rejected alternatives">
+    <div class="incident-stack">
+      <h3>Rejected alternatives</h3>
       {causes.length === 0 && <p class="muted">No alternatives were rejected.</p>}
       <ul class="incident-stack">
         {causes.map((c, i) => (
@@ -98,6 +127,6 @@ function Rejected({ causes }: { causes: RejectedCause[] }) {
           </li>
         ))}
       </ul>
-    </Section>
+    </div>
   );
 }

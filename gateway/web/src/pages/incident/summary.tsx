@@ -1,78 +1,74 @@
 import type { ComponentChildren } from "preact";
-import { RelativeTime, Section, Stat } from "../../components/page";
-import { ServiceName } from "../../components/service";
+import { RelativeTime, Section } from "../../components/page";
 import { Status, StatusIcon } from "../../components/status";
 import type { Cause, Feedback, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import {
   causeHeading,
   causeLabel,
-  causeScope,
-  changeDetails,
-  faultLabel,
-  formatOffset,
+  causeSummary,
   incidentDuration,
+  isDoubtful,
   rankChanges,
 } from "../../model/incident";
-import { changeLabels, verdictLabels } from "../../model/labels";
+import { verdictLabels } from "../../model/labels";
 import { formatPercent } from "../../model/number";
 import { formatTimestamp, millis } from "../../model/time";
 import { IncidentSeverity, IncidentStatus } from "../incidents";
-import { ErrorText } from "./evidence";
-import { ServiceLinkDuring } from "./links";
+import { MuteNote } from "../mutes";
+import { ChangeLine } from "./changes";
+import { ErrorText, EvidenceLinks } from "./evidence";
+import { FeedbackButtons } from "./feedback";
+import { Impact } from "./impact";
+import { AffectedServices, PropagationPath } from "./propagation";
 import { UserActionNote } from "./state";
 import "./incident.css";
 
-/** The first screen of an incident or diagnosis. children are shown below the cause. */
-export function Summary({ incident, children }: { incident: Incident; children?: ComponentChildren }) {
+/** The first screen of an incident or diagnosis. children are the action, which is next to the cause. */
+export function Summary({ incident, children }: { incident: Incident; children: ComponentChildren }) {
   const [cause] = incident.causes;
   return (
     <>
-      <Stats incident={incident} />
-      {incident.feedback && <FeedbackNote feedback={incident.feedback} />}
-      <UserActionNote verb="Acknowledged" action={incident.acknowledgement} />
-      <UserActionNote verb="Resolved" action={incident.manualResolution} />
-      <Warnings warnings={incident.warnings} />
-      <div class="incident-columns">
-        <Section title={causeHeading(incident)}>
-          {cause ? <RootCause cause={cause} incident={incident} /> : <p class="muted">No cause was identified.</p>}
-        </Section>
-        <Impact incident={incident} />
+      <div class="incident-stack">
+        <Facts incident={incident} />
+        {incident.feedback && <FeedbackNote feedback={incident.feedback} />}
+        <UserActionNote verb="Acknowledged" action={incident.acknowledgement} />
+        <UserActionNote verb="Resolved" action={incident.manualResolution} />
+        <MuteNote incident={incident} />
+        <Warnings warnings={incident.warnings} />
       </div>
-      {children}
+      <Impact incident={incident} />
       <div class="incident-columns">
-        <NextSteps steps={cause?.nextSteps ?? []} />
-        <Changes incident={incident} />
+        <Section title={causeHeading(incident)} actions={incident.id && <FeedbackButtons incident={incident} />}>
+          <div class="incident-stack is-loose">
+            {cause ? <RootCause cause={cause} incident={incident} /> : <NoCause incident={incident} />}
+            <AffectedServices incident={incident} />
+          </div>
+        </Section>
+        <div class="incident-action">{children}</div>
       </div>
     </>
   );
 }
 
-function Stats({ incident }: { incident: Incident }) {
+function Facts({ incident }: { incident: Incident }) {
   const [cause] = incident.causes;
   const start = millis(incident.startTime);
+  const verdict = cause && `${verdictLabels[incident.verdict]}, ${formatPercent(cause.confidence)} confidence`;
   return (
-    <dl class="stats">
-      {incident.id && (
-        <>
-          <Stat label="State" note={!incident.live && "Replayed history"}>
-            <IncidentStatus state={incident.state} />
-          </Stat>
-          <Stat label="Severity">
-            <IncidentSeverity severity={incident.severity} />
-          </Stat>
-        </>
+    <p class="incident-facts">
+      {incident.id && <IncidentStatus state={incident.state} />}
+      {incident.id && <IncidentSeverity severity={incident.severity} />}
+      {verdict && incident.feedback?.confirmed !== false && (
+        <Status tone={isDoubtful(incident) ? "warn" : "off"} soft>
+          {verdict}
+        </Status>
       )}
-      <Stat label="Start" note={formatTimestamp(start).slice(0, 19)}>
-        <RelativeTime ms={start} />
-      </Stat>
-      <Stat label="Duration">{incidentDuration(incident)}</Stat>
-      <Stat
-        label="Verdict"
-        note={cause && `${formatPercent(cause.confidence)} confidence${cause.tied ? ", tied" : ""}`}
-      >
-        {incident.feedback?.confirmed === false ? "Corrected" : verdictLabels[incident.verdict]}
-      </Stat>
-    </dl>
+      <span class="muted">
+        Started {formatTimestamp(start).slice(0, 19)} (<RelativeTime ms={start} />)
+        {incident.endTime && ` and lasted ${incidentDuration(incident)}`}
+        {incident.id && !incident.live && " · Replayed history"}
+      </span>
+    </p>
   );
 }
 
@@ -98,110 +94,46 @@ export function Warnings({ warnings }: { warnings: string[] }) {
 }
 
 function RootCause({ cause, incident }: { cause: Cause; incident: Incident }) {
-  const scope = causeScope(cause);
   const ties = incident.causes.slice(1).filter((c) => c.tied);
+  const change = rankChanges(incident).find((c) => c.implicated);
+  const summary = causeSummary(cause);
+  const trace = [...cause.evidence, ...cause.whyChain.map((step) => step.evidence)].find((e) => e?.trace)?.trace;
   return (
-    <div class="incident-stack">
-      <p class="root-cause">
-        <ServiceLinkDuring id={cause.serviceId} incident={incident} />: {faultLabel(cause)}
-      </p>
-      {scope && <p class="muted">Confined to {scope}</p>}
-      <p>{cause.explanation}</p>
-      <ErrorText text={cause.errorText} />
+    <>
+      <PropagationPath cause={cause} incident={incident} />
+      {summary && <p>{summary}</p>}
       {ties.length > 0 && (
         <p>
           <StatusIcon tone="warn" /> Tied with <strong>{ties.map(causeLabel).join("; ")}</strong>. The evidence does not
           distinguish these causes.
         </p>
       )}
-    </div>
+      <ErrorText text={cause.errorText} />
+      {change && <ChangeLine change={change} incident={incident} />}
+      <EvidenceLinks evidence={{ trace }} incident={incident} />
+    </>
   );
 }
 
-function Impact({ incident }: { incident: Incident }) {
+function NoCause({ incident }: { incident: Incident }) {
   return (
-    <Section title="Impact">
-      <div class="incident-stack">
-        <p>{incident.impact?.summary ?? "Affected services:"}</p>
-        <ShortList listClass="links" limit={12}>
-          {incident.serviceIds.map((id) => (
-            <li key={id}>
-              <ServiceLinkDuring id={id} incident={incident} />
-            </li>
-          ))}
-        </ShortList>
-      </div>
-    </Section>
+    <p>
+      {incident.telemetryLost
+        ? "Without telemetry, the state of these services is unknown."
+        : "The evidence does not point to any service or dependency."}
+    </p>
   );
 }
 
-function NextSteps({ steps }: { steps: string[] }) {
+/** The checks and mitigations for the first cause. */
+export function NextSteps({ incident }: { incident: Incident }) {
+  const steps = incident.causes[0]?.nextSteps ?? [];
+  if (steps.length === 0) return null;
   return (
-    <Section title="Next steps">
-      <div class="incident-stack">
-        {steps.length === 0 ? (
-          <p class="muted">No suggestions.</p>
-        ) : (
-          <ol class="incident-numbered">
-            {steps.map((step) => (
-              <li key={step}>{step}</li>
-            ))}
-          </ol>
-        )}
-      </div>
-    </Section>
-  );
-}
-
-function Changes({ incident }: { incident: Incident }) {
-  return (
-    <Section title="Changes">
-      {incident.changes.length === 0 && (
-        <p class="muted">No deploys, restarts or other changes were recorded near the start.</p>
-      )}
-      <ShortList listClass="incident-stack" limit={2}>
-        {rankChanges(incident).map((c, i) => (
-          <li key={i}>
-            <p>
-              <strong>
-                {changeLabels[c.kind]}: <ServiceName id={c.serviceId} />
-              </strong>{" "}
-              {formatOffset(millis(c.time) - millis(incident.startTime))}{" "}
-              {c.implicated && (
-                <Status tone="bad" soft>
-                  Implicated
-                </Status>
-              )}
-            </p>
-            <p>{changeDetails(c)}</p>
-            {c.actor && <p class="muted name">Reported by {c.actor}</p>}
-            <p class="muted">{c.assessment}</p>
-          </li>
-        ))}
-      </ShortList>
-    </Section>
-  );
-}
-
-/** Collapses the items beyond a limit, so that the summary fits on one screen. */
-function ShortList({
-  listClass,
-  limit,
-  children,
-}: {
-  listClass: string;
-  limit: number;
-  children: ComponentChildren[];
-}) {
-  return (
-    <div class="incident-stack">
-      <ul class={listClass}>{children.slice(0, limit)}</ul>
-      {children.length > limit && (
-        <details>
-          <summary>{children.length - limit} more</summary>
-          <ul class={listClass}>{children.slice(limit)}</ul>
-        </details>
-      )}
-    </div>
+    <ol class="incident-numbered">
+      {steps.map((step) => (
+        <li key={step}>{step}</li>
+      ))}
+    </ol>
   );
 }

@@ -12,7 +12,6 @@ export function Verification({ plan: { verification: v, state } }: { plan: Remed
   const timeout = durationMillis(v.timeout);
   return (
     <div>
-      <h3>Verification</h3>
       <p>{v.description}</p>
       {state === RemediationState.VERIFYING && (
         <p class="muted">

@@ -42,7 +42,7 @@ export function RemediationsPage() {
 export function RemediationPage({ id }: { id: string }) {
   return (
     <Page title="Plan" breadcrumb={{ href: "/remediations", label: "Remediations" }}>
-      <Plan id={id} expandAudit />
+      <Plan id={id} />
     </Page>
   );
 }

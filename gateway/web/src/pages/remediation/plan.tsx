@@ -16,14 +16,17 @@ import { formatPercent } from "../../model/number";
 import { awaitsApproval, blockingGuards, canOverride, isPending } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
-import { Guards, Verification } from "./checks";
+import { GuardList, Guards, Verification } from "./checks";
 import { PlanStatus, planCause, planHref } from "./list";
 import { type Review, ReviewDialog } from "./review-dialog";
 import { Steps } from "./steps";
 import "./plan.css";
 
-/** A remediation plan with its approval controls, progress and audit trail. */
-export function Plan({ id, expandAudit = false }: { id: string; expandAudit?: boolean }) {
+/**
+ * A remediation plan with its approval controls, progress and audit trail. The compact form is for the
+ * page of its incident, and omits what is not needed for a decision.
+ */
+export function Plan({ id, compact = false }: { id: string; compact?: boolean }) {
   // Guards and signals change without a change of state.
   const result = useQuery(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
     refreshOn: ChangeKind.REMEDIATION,
@@ -35,28 +38,54 @@ export function Plan({ id, expandAudit = false }: { id: string; expandAudit?: bo
         plan && (
           <Section
             title="Plan"
-            note={<Origin plan={plan} />}
+            note={compact ? plan.playbook : <Origin plan={plan} />}
             actions={<CopyButton label="plan hash" value={plan.planHash} text={plan.planHash.slice(0, 12)} />}
           >
-            <div class="plan">
+            <div class={compact ? "plan is-compact" : "plan"}>
               <Decision plan={plan} />
               {plan.reason && <p>{plan.reason}</p>}
-              <div class="plan-columns">
-                <Steps steps={plan.steps} />
-                <div class="plan">
-                  <Guards plan={plan} />
-                  <Verification plan={plan} />
-                </div>
-              </div>
-              <details open={expandAudit}>
-                <summary>Audit trail</summary>
-                <Audit entries={audit} />
-              </details>
+              {compact ? <CompactDetails plan={plan} /> : <Details plan={plan} audit={audit} />}
             </div>
           </Section>
         )
       }
     </QueryView>
+  );
+}
+
+function Details({ plan, audit }: { plan: Remediation; audit: AuditEntry[] }) {
+  return (
+    <>
+      <div class="plan-columns">
+        <Steps steps={plan.steps} title={plan.title} />
+        <div class="plan">
+          <Guards plan={plan} />
+          {plan.verification && <h3>Verification</h3>}
+          <Verification plan={plan} />
+        </div>
+      </div>
+      <h3>Audit trail</h3>
+      <Audit entries={audit} />
+    </>
+  );
+}
+
+function CompactDetails({ plan }: { plan: Remediation }) {
+  const failed = plan.guards.filter((g) => !g.passed);
+  return (
+    <>
+      {failed.length > 0 && <GuardList guards={failed} overridden={plan.overriddenGuards} />}
+      <Steps steps={plan.steps} title={plan.title} compact />
+      <div class="plan-foot">
+        {plan.verification && (
+          <details>
+            <summary>Verification</summary>
+            <Verification plan={plan} />
+          </details>
+        )}
+        <a href={planHref(plan)}>Parameters, guards and audit trail</a>
+      </div>
+    </>
   );
 }
 

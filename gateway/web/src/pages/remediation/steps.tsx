@@ -1,29 +1,35 @@
 import { Fragment } from "preact";
 import { Status, StatusIcon } from "../../components/status";
-import type { Step } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { type Step, StepState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { formatBlastRadius, stepLabels } from "../../model/plan";
 
-/** The steps of a plan, each with its diff, blast radius, undo and result. */
-export function Steps({ steps }: { steps: Step[] }) {
+/**
+ * The steps of a plan, each with its diff, blast radius, undo and result. A step does not repeat the
+ * title of the plan, if that is given. The compact form omits the parameters.
+ */
+export function Steps({ steps, title, compact = false }: { steps: Step[]; title?: string; compact?: boolean }) {
   return (
     <ol class="steps">
       {steps.map((s, i) => (
-        <StepItem key={i} step={s} />
+        <StepItem key={i} step={s} title={title} compact={compact} />
       ))}
     </ol>
   );
 }
 
-function StepItem({ step }: { step: Step }) {
+function StepItem({ step, title, compact }: { step: Step; title: string | undefined; compact: boolean }) {
   const [tone, label] = stepLabels[step.state];
   const { target, blastRadius } = step;
-  const parameters = Object.entries(step.parameters).sort();
+  const parameters = compact ? [] : Object.entries(step.parameters).sort();
+  const heading = step.dryRun === title ? "" : step.dryRun || step.dryRunError;
   return (
     <li>
-      <div class="state-line">
-        <h3>{step.dryRun || step.dryRunError}</h3>
-        <Status tone={tone}>{label}</Status>
-      </div>
+      {(heading || step.state > StepState.PENDING) && (
+        <div class="state-line">
+          {heading && <h3>{heading}</h3>}
+          <Status tone={tone}>{label}</Status>
+        </div>
+      )}
       {step.diff.length > 0 && (
         <pre class="diff">
           {step.diff.map(({ path, before, after }) => (

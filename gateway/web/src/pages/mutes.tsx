@@ -1,0 +1,152 @@
+import { useState } from "preact/hooks";
+import { diagnosis } from "../api";
+import { useReadOnly } from "../components/auth";
+import { FormDialog } from "../components/form-dialog";
+import { RelativeTime, Section } from "../components/page";
+import { ErrorAlert } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
+import { type Incident, IncidentState, type Mute } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { notifyChange } from "../live";
+import { type MuteScope, muteLabel, muteScopes } from "../model/incident";
+import { millis, timestamp } from "../model/time";
+import { useQuery } from "../query";
+import { ServiceInput } from "./incident/service-input";
+
+const durationHours = { "1 hour": 1, "4 hours": 4, "1 day": 24, "3 days": 72, "1 week": 168, "4 weeks": 672 };
+
+/** A button that creates a mute. With an incident, it offers the scopes that match it. */
+export function MuteButton({ incident }: { incident?: Incident }) {
+  // The dialog keeps the scopes that the user saw, even if the diagnosis is revised meanwhile.
+  const [scopes, setScopes] = useState<MuteScope[]>();
+  if (useReadOnly()) return null;
+  return (
+    <>
+      <button type="button" class="button" onClick={() => setScopes(incident ? muteScopes(incident) : [])}>
+        Mute
+      </button>
+      {scopes && <MuteDialog scopes={scopes} onClose={() => setScopes(undefined)} />}
+    </>
+  );
+}
+
+function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
+  const submit = async (form: FormData) => {
+    const field = (name: string) => String(form.get(name) ?? "").trim();
+    await diagnosis.createMute({
+      ...(scopes[Number(field("scope"))] ?? { service: field("service"), namespace: field("namespace") }),
+      reason: field("reason"),
+      endTime: timestamp(Date.now() + Number(field("hours")) * 3_600_000),
+    });
+    notifyChange(ChangeKind.INCIDENT, "");
+  };
+  return (
+    <FormDialog title="Mute incidents" label="Mute" onSubmit={submit} onClose={onClose}>
+      <p>Incidents with a matching cause are still recorded. Their notifications and plans are held.</p>
+      {scopes.length > 0 ? (
+        <label class="field">
+          Scope
+          <select name="scope">
+            {scopes.map((scope, i) => (
+              <option key={i} value={i}>
+                {muteLabel(scope)}
+              </option>
+            ))}
+          </select>
+        </label>
+      ) : (
+        <>
+          <ServiceInput defaultValue="" placeholder="All services in the namespace" />
+          <label class="field">
+            Namespace
+            <input name="namespace" autocomplete="off" placeholder="All namespaces of the service" />
+          </label>
+        </>
+      )}
+      <label class="field">
+        Duration
+        <select name="hours">
+          {Object.entries(durationHours).map(([label, hours]) => (
+            <option key={hours} value={hours}>
+              {label}
+            </option>
+          ))}
+        </select>
+      </label>
+      <label class="field">
+        Reason
+        <textarea name="reason" maxLength={1024} required />
+      </label>
+    </FormDialog>
+  );
+}
+
+function EndMuteButton({ mute }: { mute: Mute }) {
+  const [open, setOpen] = useState(false);
+  if (useReadOnly()) return null;
+  const submit = async () => {
+    await diagnosis.endMute({ id: mute.id });
+    notifyChange(ChangeKind.INCIDENT, "");
+  };
+  return (
+    <>
+      <button type="button" class="button is-small" onClick={() => setOpen(true)}>
+        End mute
+      </button>
+      {open && (
+        <FormDialog title="End this mute?" label="End mute" onSubmit={submit} onClose={() => setOpen(false)}>
+          <p class="name">{muteLabel(mute)}: notifications and plans resume, also for incidents that are open.</p>
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+/** Describes the mute of an incident, if it has one. */
+export function MuteNote({ incident: { mute, state } }: { incident: Incident }) {
+  if (!mute) return null;
+  const active = state === IncidentState.OPEN;
+  return (
+    <div class="state-line name">
+      <Status tone="off" soft>
+        Muted
+      </Status>
+      <span role="status">
+        {muteLabel(mute)}, by {mute.actor}: {mute.reason}
+      </span>
+      {active && (
+        <span class="muted">
+          Ends <RelativeTime ms={millis(mute.endTime)} />
+        </span>
+      )}
+      {active && <EndMuteButton key={mute.id} mute={mute} />}
+    </div>
+  );
+}
+
+/** Lists the active mutes, if there are any. */
+export function Mutes() {
+  const { data, error, reload } = useQuery("mutes", (signal) => diagnosis.listMutes({}, { signal }), {
+    refreshOn: ChangeKind.INCIDENT,
+    intervalMillis: 30_000,
+  });
+  if (!error && !data?.mutes.length) return null;
+  return (
+    <Section title="Mutes" flush note="Notifications and plans are held">
+      {error && <ErrorAlert error={error} onRetry={reload} />}
+      <Table
+        label="Mutes"
+        rows={data?.mutes ?? []}
+        id={(m) => m.id}
+        columns={[
+          { title: "Scope", cell: (m) => <strong class="name">{muteLabel(m)}</strong> },
+          { title: "Reason", cell: (m) => <span class="name">{m.reason}</span> },
+          { title: "Created by", width: "180px", hideSmall: true, cell: (m) => m.actor },
+          { title: "Ends", width: "110px", cell: (m) => <RelativeTime ms={millis(m.endTime)} /> },
+          { title: "Action", width: "110px", cell: (m) => <EndMuteButton mute={m} /> },
+        ]}
+      />
+    </Section>
+  );
+}
