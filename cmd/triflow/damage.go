@@ -61,6 +61,7 @@ func storeKinds() []storeKind {
 		{pattern: "anomaly/remote", check: pebbledb.Check, contents: "the position and queue of remote write"},
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},
+		{pattern: "diagnosis/mutes", check: pebbledb.Check, contents: "mutes", control: true, salvage: true},
 		{pattern: "remediation/plans", check: pebbledb.Check, contents: "plans and the stop switch", control: true, salvage: true},
 		{pattern: "remediation/audit", check: pebbledb.Check, contents: "the audit log", control: true, salvage: true},
 		{pattern: "remediation/notifications", check: pebbledb.Check, contents: "pending notifications", control: true, salvage: true},

@@ -53,8 +53,9 @@ type commands struct {
 	Playbook       playbookcmd.Playbook     `cmd:"" group:"client" help:"List, validate and test remediation playbooks."`
 	Plans          plancmd.Plans            `cmd:"" group:"client" help:"Review, approve and reject remediation plans, or stop all remediation."`
 	Audit          plancmd.Audit            `cmd:"" group:"client" help:"List and verify the audit log of remediations."`
-	Backup         backupcmd.Backup         `cmd:"" group:"client" help:"Save the incidents, plans, audit logs and documents of all tenants to a file."`
+	Backup         backupcmd.Backup         `cmd:"" group:"client" help:"Save the incidents, mutes, plans, audit logs and documents of all tenants to a file."`
 	Restore        backupcmd.Restore        `cmd:"" group:"client" help:"Restore a backup to an instance that has no audit log, and stop remediation."`
+	Mutes          incidentcmd.Mutes        `cmd:"" group:"client" help:"Hold the notifications and plans of a service or namespace for a time."`
 	Changes        incidentcmd.Changes      `cmd:"" group:"client" help:"Report and list deploys, configuration changes and feature flag changes."`
 	Metrics        servicecmd.Metrics       `cmd:"" group:"client" help:"Show how diagnosis understands metrics, and which are unmapped."`
 	Diagnose       diagnoseCmd              `cmd:"" group:"offline" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`

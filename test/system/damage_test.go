@@ -122,6 +122,7 @@ func populateData(t *testing.T) *populatedData {
 		fmt.Sprintf("/prometheus/api/v1/query?query=traces_span_metrics_calls_total&time=%d", end-60): `"\d+"\]`,
 		"/api/v1/anomalies":    `"id":`, // detection may still revise them
 		"/api/v1/changes":      `"time":"[^"]+"`,
+		"/api/v1/mutes":        `"id":"\w+"`,
 		"/api/v1/incidents":    `"anonymous"`,
 		"/api/v1/remediations": `"planHash":"\w+"`,
 		"/api/v1/audit":        `"hash":"\w+"`,

@@ -72,6 +72,9 @@ var methodProbes = map[string]probe{
 	"ServerReflection/ServerReflectionInfo": {kind: probeStatic, request: `{"list_services":"*"}`, want: "AssemblyService"},
 
 	"DiagnosisService/AcknowledgeIncident": {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
+	"DiagnosisService/CreateMute":          {kind: probeWrite, request: `{"service":"other","reason":"test","end_time":"$LATER"}`},
+	"DiagnosisService/EndMute":             {kind: probeWrite, request: `{"id":"$MUTE"}`},
+	"DiagnosisService/ListMutes":           {},
 	"DiagnosisService/Diagnose":            {request: `{"start_time":"$FAULT","end_time":"$END"}`},
 	"DiagnosisService/GetIncident":         {request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/ListChanges":         {},

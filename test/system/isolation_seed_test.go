@@ -19,7 +19,7 @@ import (
 // The seeded recording is healthy until the last seededFault of seededLength.
 const seededLength, seededFault = 5 * time.Minute, 90 * time.Second
 
-// seedConfiguration stores marked policies, agent configurations and a change.
+// seedConfiguration stores marked policies, agent configurations, a change and a mute.
 func (c *tenantClient) seedConfiguration() {
 	put := func(name, target, fields string) {
 		r := c.do(http.MethodPut, target, fmt.Sprintf(`{%s,"comment":"$MARKER","etag":%q}`, fields, c.vars["ETAG_"+name]))
@@ -30,6 +30,9 @@ func (c *tenantClient) seedConfiguration() {
 	put("policies", "/api/v1/sampling/policies", markedSet)
 	require.True(c.t, c.do(http.MethodPut, "/api/v1/sampling/trial", "{"+markedSet+"}").ok)
 	require.True(c.t, c.do(http.MethodPost, "/api/v1/changes", `{"service":"$MARKER","kind":"CHANGE_KIND_FLAG"}`).ok)
+	end := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
+	require.True(c.t, c.do(http.MethodPost, "/api/v1/mutes", `{"service":"other","reason":"$MARKER","end_time":"`+end+`"}`).ok)
+	c.awaitField("MUTE", "/api/v1/mutes", "id")
 	for _, name := range []string{"collector", "delete", "rollback"} {
 		for version := range 2 {
 			put(name, "/api/v1/documents/agent."+name, fmt.Sprintf(`"content":"$MARKER: %d"`, version))

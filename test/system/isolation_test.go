@@ -72,6 +72,7 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 	client := func(role, name, marker string) *tenantClient {
 		c := &tenantClient{system: s, client: &http.Client{Transport: transport, Timeout: 5 * time.Minute}, header: http.Header{}, vars: map[string]string{
 			"TENANT": name, "MARKER": marker, "TRACE": fmt.Sprintf("%032x", 1),
+			"LATER": d.start.Add(time.Hour).Format(time.RFC3339),
 			"FAULT": d.start.Add(seededLength - seededFault).Format(time.RFC3339),
 			"START": d.start.Format(time.RFC3339), "END": d.start.Add(seededLength).Format(time.RFC3339),
 		}}
@@ -276,7 +277,7 @@ var shadowCounts = regexp.MustCompile(`,\s*\{"name":\s*"shadow\.counts"[^}]*\}`)
 
 // mutableState returns everything of the client's tenant that a probeWrite can change.
 func (c *tenantClient) mutableState() (all []string) {
-	for _, target := range []string{"changes", "documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
+	for _, target := range []string{"changes", "mutes", "documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
 		all = append(all, shadowCounts.ReplaceAllString(c.do(http.MethodGet, "/api/v1/"+target, "").text, ""))
 	}
 	c.awaitField("STATE", "/api/v1/remediations/$PLAN", "state")

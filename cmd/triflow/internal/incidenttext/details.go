@@ -38,6 +38,9 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	t.Field("Duration:", duration(i))
 	t.Field("Acknowledged:", UserAction(i.GetAcknowledgement()))
 	t.Field("Resolved:", UserAction(i.GetManualResolution()))
+	if m := i.GetMute(); m != nil {
+		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
+	}
 	t.Field("Severity:", enumWord(i.GetSeverity()))
 	t.Field("Affected:", strings.Join(i.GetServiceIds(), ", "))
 	t.Field("Impact:", i.GetImpact().GetSummary())

@@ -44,6 +44,18 @@ func Changes(changes []*diagnosisv1.Change) string {
 	return t.Format("")
 }
 
+// Mutes returns a table with one row per mute.
+func Mutes(mutes ...*diagnosisv1.Mute) string {
+	if len(mutes) == 0 {
+		return "No active mutes.\n"
+	}
+	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
+	for _, m := range mutes {
+		t.Row(m.GetId(), cmp.Or(m.GetService(), "*"), cmp.Or(m.GetNamespace(), "*"), cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
+	}
+	return t.Format("")
+}
+
 // Feedback returns a phrase such as "corrected to cart (cpu) by ann".
 func Feedback(f *diagnosisv1.Feedback) string {
 	action := "corrected to "
@@ -92,6 +104,9 @@ func state(i *diagnosisv1.Incident) string {
 	}
 	if text != "" && !i.GetLive() {
 		text += " (replayed)"
+	}
+	if i.GetMute() != nil {
+		text += " (muted)"
 	}
 	return text
 }

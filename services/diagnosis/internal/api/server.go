@@ -86,7 +86,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	for _, r := range records {
 		out.Incidents = append(out.Incidents, summary(report.Public(r)))
 	}
-	return out, nil
+	return out, srv.setMutes(ctx, out.GetIncidents()...)
 }
 
 // interval is the time range [start, end) of a list request.
@@ -133,7 +133,7 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)
-	return &diagnosisv1.GetIncidentResponse{Incident: i}, nil
+	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
 }
 
 // incidentError converts an error of the store to a gRPC status, unless it is one.
@@ -149,6 +149,9 @@ func incidentError(id string, err error) error {
 
 // writeError converts an unexpected error of the store to a gRPC status.
 func writeError(err error) error {
+	if errors.Is(err, store.ErrTooManyTenants) || errors.Is(err, store.ErrTooManyMutes) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
 	if errors.Is(err, table.ErrUnavailable) {
 		return rpc.Unavailable(time.Second, err.Error())
 	}

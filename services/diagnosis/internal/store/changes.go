@@ -19,13 +19,20 @@ const (
 	maxTenants = 10_000
 )
 
-// ErrTooManyTenants is returned by PutChange.
-var ErrTooManyTenants = fmt.Errorf("at most %d tenants can report changes", maxTenants)
+// ErrTooManyTenants is returned by PutChange and AddMute.
+var ErrTooManyTenants = fmt.Errorf("at most %d tenants can report changes or create mutes", maxTenants)
+
+func checkTenantLimit(existing []string, tenant string) error {
+	if len(existing) >= maxTenants && !slices.Contains(existing, tenant) {
+		return ErrTooManyTenants
+	}
+	return nil
+}
 
 // PutChange stores a change. Storing the same change again has no effect.
 func (s *Store) PutChange(tenant string, c *diagnosisv1.Change) error {
-	if tenants := s.changes.Tenants(); len(tenants) >= maxTenants && !slices.Contains(tenants, tenant) {
-		return ErrTooManyTenants
+	if err := checkTenantLimit(s.changes.Tenants(), tenant); err != nil {
+		return err
 	}
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
 	if err != nil {

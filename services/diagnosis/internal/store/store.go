@@ -1,4 +1,4 @@
-// Package store keeps the incidents of each tenant, their evidence bundles and reported changes.
+// Package store keeps the incidents of each tenant, their evidence bundles, reported changes and mutes.
 package store
 
 import (
@@ -60,6 +60,7 @@ type View struct {
 type Store struct {
 	incidents *table.Table[*diagnosisv1.IncidentRecord]
 	changes   *table.Table[*diagnosisv1.Change]
+	mutes     *table.Table[*diagnosisv1.Mute]
 	bundles   bundleStore
 	limit     int
 	onChange  func(tenant, id string)
@@ -79,11 +80,15 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close())
 	}
-	bundles, err := openBundles(shared, filepath.Join(dir, "bundles"))
+	mutes, err := table.OpenShared(shared, "diagnosis_mutes", filepath.Join(dir, "mutes"), maxMutes, func() *diagnosisv1.Mute { return new(diagnosisv1.Mute) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close())
 	}
-	s := &Store{incidents: incidents, changes: changes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
+	bundles, err := openBundles(shared, filepath.Join(dir, "bundles"))
+	if err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close())
+	}
+	s := &Store{incidents: incidents, changes: changes, mutes: mutes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -137,7 +142,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.bundles.close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.bundles.close())
 }
 
 // Tenants returns the sorted tenants that have incidents.

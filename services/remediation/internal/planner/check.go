@@ -99,6 +99,9 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	if incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN {
 		return "the incident has ended"
 	}
+	if incident.GetMute() != nil {
+		return "the incident was muted"
+	}
 	cause := proto.CloneOf(playbook.CauseOf(incident))
 	if !addresses(p, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {
 		return "the diagnosis has changed"

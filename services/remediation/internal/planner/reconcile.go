@@ -101,6 +101,8 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 	switch {
 	case incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN:
 		return "the incident has ended"
+	case incident.GetMute() != nil:
+		return "the incident is muted until " + incident.GetMute().GetEndTime().AsTime().Format(time.RFC3339)
 	case pl.deps.Store.AwaitsRestore():
 		return "remediation is stopped until a backup is restored or it is resumed"
 	case !incident.GetLive():

@@ -39,7 +39,9 @@ func (e Event) ConditionAlert() Alert {
 // updateAlerts derives the firing alerts from the records and ends all other previous alerts.
 func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediationv1.Remediation) {
 	for _, id := range t.State.OpenIncidents() {
-		t.State.Alerts = append(t.State.Alerts, t.State.Records[id].alerts(plans[id])...)
+		if r := t.State.Records[id]; r.isReportedOpen() {
+			t.State.Alerts = append(t.State.Alerts, r.alerts(plans[id])...)
+		}
 	}
 	firing := map[Labels]bool{}
 	for _, a := range t.State.Alerts {

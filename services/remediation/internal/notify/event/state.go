@@ -39,7 +39,11 @@ type record struct {
 	CauseChanges        int
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
+	// Held is true if a mute has prevented the report that the incident opened.
+	Held bool
 }
+
+func (r record) isReportedOpen() bool { return r.Incident.isOpen() && !r.Held }
 
 // Snapshot is the current state of a tenant. Both lists are ordered latest first.
 type Snapshot struct {
@@ -62,7 +66,7 @@ type Transition struct {
 	now time.Time
 }
 
-// OpenIncidents returns the sorted IDs of the incidents that were reported as open.
+// OpenIncidents returns the sorted IDs of the incidents that are recorded as open.
 func (s State) OpenIncidents() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Records)), func(id string) bool { return !s.Records[id].Incident.isOpen() })
 }
@@ -84,7 +88,9 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 			r := s.Records[id]
 			if r.Incident.isOpen() && !snapshot.PlansOnly {
 				r.Incident.Resolution, r.Incident.EndTime = Withdrawn, t.now
-				t.emit(Resolved, r.Incident, Plan{})
+				if !r.Held {
+					t.emit(Resolved, r.Incident, Plan{})
+				}
 			}
 			t.updateUnlisted(r, plans[id])
 		}
@@ -95,16 +101,24 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 
 // updateListed handles an incident in the snapshot. r is zero if the incident is new.
 func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*remediationv1.Remediation) {
-	isNew, wasOpen := r.Incident.ID == "", r.Incident.isOpen()
+	isNew, wasOpen := r.Incident.ID == "", r.isReportedOpen()
 	if isNew && in.GetRestored() { // record its events without repeating them
 		defer func(earlier int) { t.Events = t.Events[:earlier] }(len(t.Events))
 	}
-	escalated := in.GetSeverity() > r.PeakSeverity
-	r.Incident, r.PeakSeverity = summarizeIncident(in), max(r.PeakSeverity, in.GetSeverity())
-	open := r.Incident.isOpen()
-	switch {
-	case isNew && (!in.GetLive() || t.isExpired(r.Incident)):
+	r.Incident = summarizeIncident(in)
+	if isNew && (!in.GetLive() || t.isExpired(r.Incident)) {
 		return
+	}
+	open, muted := r.Incident.isOpen(), in.GetMute() != nil
+	held := muted && !wasOpen || r.Held && !open
+	t.Changed = t.Changed || held != r.Held
+	r.Held = held
+	escalated := !muted && in.GetSeverity() > r.PeakSeverity
+	if escalated {
+		r.PeakSeverity = in.GetSeverity()
+	}
+	switch {
+	case muted: // its end is reported if its start was, and so are the plans that have started
 	case isNew, open && !wasOpen:
 		r.Reported, r.Candidate = r.Incident.Cause.Fault, r.Incident.Cause.Fault
 		t.emit(Opened, r.Incident, Plan{})
@@ -115,7 +129,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		t.updateCause(&r, in)
 	}
 	t.updatePlans(&r, plans)
-	if !open && (isNew || wasOpen) {
+	if !open && !held && (isNew || wasOpen) {
 		t.emit(Resolved, r.Incident, Plan{})
 	}
 	t.State.Records[in.GetId()] = r

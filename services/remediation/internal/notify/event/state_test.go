@@ -87,6 +87,45 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 	expect(Opened)
 }
 
+func TestMutedIncidentIsReportedOnlyIfItOutlastsTheMute(t *testing.T) {
+	for name, test := range map[string]struct {
+		next func(*history)
+		want []Type
+	}{
+		"continues": {func(*history) {}, []Type{Opened}},
+		"resolves":  {(*history).resolve, nil},
+		"withdrawn": {func(h *history) { h.Incidents = nil }, nil},
+	} {
+		h := newHistory()
+		h.incident.Mute = new(diagnosisv1.Mute)
+		require.Empty(t, h.after(time.Second), name)
+		require.True(t, h.Changed, "a restart must know that the incident was held")
+		require.Empty(t, h.firing(), name)
+		h.incident.Mute = nil
+		test.next(h)
+		require.Equal(t, test.want, h.after(time.Second), name)
+		require.Empty(t, h.after(time.Second), name)
+		require.Len(t, h.firing(), len(test.want), name)
+	}
+}
+
+func TestMuteHoldsUpdatesOfReportedIncident(t *testing.T) {
+	h := newHistory()
+	h.after(0)
+	h.incident.Mute, h.incident.Severity = new(diagnosisv1.Mute), diagnosisv1.Severity_SEVERITY_CRITICAL
+	h.swapCauses()
+	require.Empty(t, h.after(time.Hour))
+	require.Empty(t, h.after(time.Hour))
+	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing(), "the end of an alert would report a recovery")
+	h.incident.Mute = nil
+	require.Equal(t, []Type{Escalated}, h.after(time.Second))
+	h.incident.Mute = new(diagnosisv1.Mute)
+	h.resolve()
+	require.Equal(t, []Type{Resolved}, h.after(time.Second))
+	h.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	require.Empty(t, h.after(time.Second))
+}
+
 func TestAutomaticRunIsReportedWhileIncidentsAreUnavailable(t *testing.T) {
 	h := newHistory()
 	p := h.addPlan(remediationv1.Mode_MODE_AUTOMATIC)

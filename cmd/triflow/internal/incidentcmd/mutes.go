@@ -1,0 +1,74 @@
+package incidentcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// Mutes holds the mute commands. Without a subcommand, it lists mutes.
+type Mutes struct {
+	List   listMutesCmd  `cmd:"" default:"withargs" help:"List the active mutes (default)."`
+	Create createMuteCmd `cmd:"" help:"Mute the incidents that a service or namespace causes."`
+	End    endMuteCmd    `cmd:"" help:"End a mute now."`
+}
+
+type listMutesCmd struct {
+	cli.ClientFlags
+	cli.OutputFlags
+}
+
+// Run prints the active mutes.
+func (c listMutesCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().ListMutes(ctx, connect.NewRequest(new(diagnosisv1.ListMutesRequest)))
+	if err != nil {
+		return fmt.Errorf("list mutes: %w", err)
+	}
+	return c.Write(out, resp.Msg, incidenttext.Mutes(resp.Msg.GetMutes()...))
+}
+
+type createMuteCmd struct {
+	cli.ClientFlags
+	cli.OutputFlags
+	Service   string        `env:"-" help:"Name or ID of the service."`
+	Namespace string        `env:"-" help:"Kubernetes namespace or service.namespace."`
+	For       time.Duration `env:"-" required:"" xor:"end" help:"Duration of the mute, at most 30d."`
+	Until     time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute in RFC 3339 format."`
+	Reason    string        `env:"-" required:"" help:"Reason for the mute, which incidents show."`
+}
+
+// Run creates the mute and prints it.
+func (c createMuteCmd) Run(ctx context.Context, out io.Writer) error {
+	if c.Until.IsZero() {
+		c.Until = time.Now().Add(c.For)
+	}
+	resp, err := c.Diagnosis().CreateMute(ctx, connect.NewRequest(&diagnosisv1.CreateMuteRequest{
+		Service: c.Service, Namespace: c.Namespace, Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until),
+	}))
+	if err != nil {
+		return fmt.Errorf("create mute: %w", err)
+	}
+	return c.Write(out, resp.Msg, incidenttext.Mutes(resp.Msg.GetMute()))
+}
+
+type endMuteCmd struct {
+	cli.ClientFlags
+	cli.OutputFlags
+	ID string `arg:"" help:"ID of the mute."`
+}
+
+// Run ends the mute.
+func (c endMuteCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().EndMute(ctx, connect.NewRequest(&diagnosisv1.EndMuteRequest{Id: c.ID}))
+	if err != nil {
+		return fmt.Errorf("end mute: %w", err)
+	}
+	return c.Write(out, resp.Msg, "The mute ended at "+cli.FormatTime(resp.Msg.GetMute().GetEndTime())+".\n")
+}

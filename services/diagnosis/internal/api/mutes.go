@@ -1,0 +1,113 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+// maxMuteDuration prevents a forgotten mute from hiding incidents indefinitely.
+const maxMuteDuration = 30 * 24 * time.Hour
+
+func (srv *server) CreateMute(ctx context.Context, in *diagnosisv1.CreateMuteRequest) (*diagnosisv1.CreateMuteResponse, error) {
+	now := srv.Now()
+	m := &diagnosisv1.Mute{
+		Id: id.New(now, rand.Uint32()), Service: strings.TrimSpace(in.GetService()), Namespace: strings.TrimSpace(in.GetNamespace()),
+		Reason: strings.TrimSpace(in.GetReason()), CreateTime: timestamppb.New(now), EndTime: in.GetEndTime(), Actor: auth.Actor(ctx),
+	}
+	if err := validateMute(m, now); err != nil {
+		return nil, err
+	}
+	if err := srv.Store.AddMute(tenant.FromContext(ctx), m); err != nil {
+		return nil, writeError(err)
+	}
+	return &diagnosisv1.CreateMuteResponse{Mute: m}, nil
+}
+
+func validateMute(m *diagnosisv1.Mute, now time.Time) error {
+	var violations rpc.Violations
+	if m.GetService() == "" && m.GetNamespace() == "" {
+		violations.Add("service", "is required unless namespace is set")
+	}
+	if m.GetReason() == "" {
+		violations.Add("reason", "is required")
+	}
+	// The minute allows for the clock of a client that asks for the longest duration.
+	if left := m.GetEndTime().AsTime().Sub(now); !m.GetEndTime().IsValid() || left <= 0 || left > maxMuteDuration+time.Minute {
+		violations.Add("end_time", "must be in the future, by at most 30 days")
+	}
+	violations.Check("service", checkLength(m.GetService()))
+	violations.Check("namespace", checkLength(m.GetNamespace()))
+	violations.Check("reason", checkLength(m.GetReason()))
+	return violations.Err()
+}
+
+func (srv *server) ListMutes(ctx context.Context, _ *diagnosisv1.ListMutesRequest) (*diagnosisv1.ListMutesResponse, error) {
+	mutes, err := srv.Store.Mutes(tenant.FromContext(ctx))
+	now := srv.Now()
+	return &diagnosisv1.ListMutesResponse{Mutes: slices.DeleteFunc(mutes, func(m *diagnosisv1.Mute) bool { return !isActive(m, now) })}, err
+}
+
+func (srv *server) EndMute(ctx context.Context, in *diagnosisv1.EndMuteRequest) (*diagnosisv1.EndMuteResponse, error) {
+	m, err := srv.Store.EndMute(tenant.FromContext(ctx), in.GetId(), srv.Now())
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, rpc.NotFound("mute", in.GetId())
+	}
+	if err != nil {
+		return nil, writeError(err)
+	}
+	return &diagnosisv1.EndMuteResponse{Mute: m}, nil
+}
+
+func isActive(m *diagnosisv1.Mute, t time.Time) bool {
+	return !t.Before(m.GetCreateTime().AsTime()) && t.Before(m.GetEndTime().AsTime())
+}
+
+// setMutes sets the field Mute of incidents.
+func (srv *server) setMutes(ctx context.Context, incidents ...*diagnosisv1.Incident) error {
+	mutes, err := srv.Store.Mutes(tenant.FromContext(ctx))
+	for _, i := range incidents {
+		i.Mute = muteOf(i, mutes, srv.Now())
+	}
+	return err
+}
+
+// muteOf returns the mute that holds i, or nil. A muted caller does not hide the fault of its
+// dependency, and a muted dependency covers its effects on the callers.
+func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (found *diagnosisv1.Mute) {
+	if !report.IsOpen(i) {
+		now = i.GetEndTime().AsTime()
+	}
+	services, namespace := i.GetServiceIds(), i.GetNamespace()
+	if cause := report.FirstCause(i); cause != nil {
+		services = []string{cause.GetServiceId()}
+	}
+	if f := i.GetFeedback(); f != nil && !slices.Equal(services, []string{f.GetServiceId()}) {
+		services, namespace = []string{f.GetServiceId()}, ""
+	}
+	for _, service := range services {
+		at := slices.IndexFunc(mutes, func(m *diagnosisv1.Mute) bool {
+			namespaces := []string{"", namespace, entity.ParseService(service).Namespace}
+			return isActive(m, now) && entity.MatchService(m.GetService(), service) && slices.Contains(namespaces, m.GetNamespace())
+		})
+		if at < 0 {
+			return nil
+		}
+		found = mutes[at]
+	}
+	return found
+}
