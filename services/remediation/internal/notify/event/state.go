@@ -43,7 +43,7 @@ type record struct {
 	Held bool
 }
 
-func (r record) isReportedOpen() bool { return r.Incident.isOpen() && !r.Held }
+func (r record) isReportedOpen() bool { return r.Incident.ID != "" && r.Incident.isOpen() && !r.Held }
 
 // Snapshot is the current state of a tenant. Both lists are ordered latest first.
 type Snapshot struct {
