@@ -108,6 +108,25 @@ func TestLongOutageKeepsItsBaseline(t *testing.T) {
 	h.expect("cart 10-120 RESOLVED")
 }
 
+func TestIncidentContinuesAcrossOutageOfAllTelemetry(t *testing.T) {
+	for resume, want := range map[float64][]string{
+		16: {"cart 5-19 OPEN"},
+		22: {"cart 5-25 OPEN"},
+	} {
+		h := newHarness(t, faults{"cart": minutes(5, 99)})
+		h.send(0, 10)
+		for m := resume; m < resume+3; m += 0.125 {
+			h.send(m, m+0.125)
+		}
+		h.expect(want...)
+		require.NotContains(t, h.log.String(), "incident resolved")
+	}
+	h := newHarness(t, faults{"cart": minutes(5, 12)})
+	h.send(0, 10)
+	h.send(16, 18)
+	h.expect("cart 5-10 RESOLVED")
+}
+
 func TestIncidentSurvivesExpiryAndOutage(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(18, 99)})
 	h.send(0, 15)

@@ -32,6 +32,8 @@ const (
 	// GrossFactor is the increase that matters whatever a quantity measures.
 	GrossFactor = 4
 
+	// maxOutage is the longest time without any telemetry across which a run continues.
+	maxOutage = 15 * time.Minute
 	// recoveryTime is the normal time that ends a run.
 	recoveryTime = 3 * Resolution
 )
@@ -60,6 +62,8 @@ type Track struct {
 	Effect Effect
 	// Events is true if the values are events per unit of count, such as an error ratio.
 	Events bool
+	// Received has the sorted times at which any entity has data of the same source.
+	Received []evidence.Time
 }
 
 // NewTrack returns the track of the given points, which it may share. Times must be increasing.
@@ -136,8 +140,16 @@ func (t *Track) sustained(d time.Duration) int {
 	return t.Points(d)
 }
 
+// followsGap reports whether the series had stopped before point i. An outage of all telemetry, as
+// during a restart of Triflow, says nothing about the series.
 func (t *Track) followsGap(i int) bool {
-	return t.Times[i].Sub(t.Times[i-1]) > max(Staleness, 2*MinPoints*t.Step)
+	gap := t.Times[i].Sub(t.Times[i-1])
+	if gap <= max(Staleness, 2*MinPoints*t.Step) {
+		return false
+	}
+	// Senders stop and resume at slightly different times.
+	next, _ := slices.BinarySearch(t.Received, t.Times[i-1].Add(Smoothing))
+	return gap > maxOutage || next < len(t.Received) && t.Times[i].Sub(t.Received[next]) > Smoothing
 }
 
 // Quantile interpolates the q-quantile of sorted, which must not be empty (type 7 of Hyndman and Fan

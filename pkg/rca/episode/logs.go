@@ -31,6 +31,7 @@ func (f *finder) inLogs() []Episode {
 	for _, entity := range slices.Sorted(maps.Keys(errors)) {
 		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
 		for q, t := range logTracks(grid, errors[entity]) {
+			t.Received = f.activity.all[evidence.Logs]
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
 			episodes = append(episodes, f.episodes(evidence.Logs, t, runs, q)...)
 		}

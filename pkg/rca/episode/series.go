@@ -16,6 +16,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
 		for q, t := range tracks(p) {
+			t.Received = f.activity.all[p.Source]
 			skipRampUp(p, t, f.traffic[p.Entity])
 			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
