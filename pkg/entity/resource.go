@@ -24,6 +24,8 @@ type Resource struct {
 	Instance string
 	// Version is service.version.
 	Version string
+	// Commit is the URL of the commit that the vcs attributes name.
+	Commit string
 	// Host is the Kubernetes node, else the name or ID of the host.
 	Host string
 	// Zone is cloud.availability_zone.
@@ -65,6 +67,7 @@ func FromAttributes(attr func(key string) string) Resource {
 		Target:      target,
 		IP:          attr("k8s.pod.ip"),
 		Version:     attr("service.version"),
+		Commit:      commitURL(attr("vcs.repository.url.full"), attr("vcs.ref.head.revision")),
 		Host:        cmp.Or(attr("k8s.node.name"), attr("host.name"), attr("host.id")),
 		Zone:        attr("cloud.availability_zone"),
 		Cluster:     cmp.Or(attr("k8s.cluster.name"), attr("k8s.cluster.uid")),

@@ -36,6 +36,7 @@ func (r *Resource) labelFields() []labelField {
 	return []labelField{
 		{"address", &r.Address},
 		{"cluster", &r.Cluster},
+		{"commit", &r.Commit},
 		{"container", &r.Container},
 		{"container_id", &r.ContainerID},
 		{"dependency", &r.Dependency},

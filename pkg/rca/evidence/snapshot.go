@@ -203,6 +203,8 @@ type Change struct {
 	// Version and Previous are set for a deploy.
 	Version  string `json:"version,omitempty"`
 	Previous string `json:"previous,omitempty"`
+	// URL is the web page of the deployed commit, if it is known.
+	URL string `json:"url,omitempty"`
 	// Reason is the reason of a Kubernetes event, such as OOMKilling.
 	Reason      string `json:"reason,omitempty"`
 	Description string `json:"description,omitempty"`

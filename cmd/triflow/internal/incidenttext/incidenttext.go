@@ -72,7 +72,7 @@ func changeDetails(c *diagnosisv1.Change) string {
 	if !mentioned(c.GetPreviousVersion()) || !mentioned(c.GetVersion()) {
 		versions = cli.Join(" -> ", c.GetPreviousVersion(), c.GetVersion())
 	}
-	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason()}, mentioned)
+	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason(), c.GetUrl()}, mentioned)
 	if c.GetActor() != "" {
 		details = append(details, "reported by "+c.GetActor())
 	}

@@ -86,7 +86,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 		process := spanclass.Instance(r.View, &otlp.Span{Resource: int32(i)}, res.Instance)
 		service := hash(tenant, res.ServiceID)
 		all := hash(service, res.Instance, res.Version, res.Host, res.Zone, res.Cluster, res.Namespace,
-			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID)
+			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID, res.Commit)
 		x.resources = append(x.resources, resource{tenant, service, all, process})
 	}
 	*b = Batch{spans: slices.Grow(b.spans[:0], len(r.Spans))[:len(r.Spans)], fragments: b.fragments[:0]}

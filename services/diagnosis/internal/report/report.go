@@ -74,7 +74,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 			Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
 			Time: timestamp(c.Time), Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
 			Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
-			Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor,
+			Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor, Url: c.URL,
 		})
 	}
 	return out

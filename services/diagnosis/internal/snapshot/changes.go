@@ -35,8 +35,9 @@ func (s *Series) processKey() processKey {
 // process is one run of an instance.
 type process struct {
 	processKey
-	items []*Series
-	seen  evidence.Range
+	commit string
+	items  []*Series
+	seen   evidence.Range
 	// started and stopped report whether the ends of seen are events rather than limits of the data.
 	started, stopped bool
 	replaced         bool
@@ -98,6 +99,7 @@ func processes(in *Input) map[string][]*process {
 		}
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, s)
+		p.commit = cmp.Or(p.commit, s.resource.Commit)
 	}
 	for _, p := range byKey {
 		for _, s := range p.items {
@@ -268,6 +270,6 @@ func (p *process) ranOnlyDuring(pause evidence.Range) bool {
 func deploy(at evidence.Time, p *process, previous string) evidence.Change {
 	return evidence.Change{
 		Time: at, Kind: evidence.Deploy, Entity: p.entity, Instance: p.instance, Version: p.version, Previous: previous,
-		Description: fmt.Sprintf("Version changed from %s to %s", previous, p.version),
+		Description: fmt.Sprintf("Version changed from %s to %s", previous, p.version), URL: p.commit,
 	}
 }

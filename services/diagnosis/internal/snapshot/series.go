@@ -29,7 +29,7 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 	}
 	r := in.GetResource()
 	resource := entity.Resource{
-		Service: entity.ParseService(r.GetServiceId()), Dependency: r.GetKind(), Instance: r.GetInstance(), Version: r.GetVersion(),
+		Service: entity.ParseService(r.GetServiceId()), Dependency: r.GetKind(), Instance: r.GetInstance(), Version: r.GetVersion(), Commit: r.GetCommit(),
 		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Name: r.GetWorkload()}, Pod: r.GetPod(), IP: r.GetIp(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
