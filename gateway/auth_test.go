@@ -93,7 +93,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 var mutatingMethods = []string{
 	"AcknowledgeIncident", "ApproveRemediation", "CreateBackup", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
-	"UpdateStopSwitch", "UpdateVoters",
+	"UpdateStopSwitch", "UpdateVoters", "CreateMute", "EndMute",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

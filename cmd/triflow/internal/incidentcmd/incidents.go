@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/cmd/triflow/internal/plantext"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -72,7 +73,7 @@ type incidentArgs struct {
 
 type showIncidentCmd struct {
 	incidentArgs
-	cli.OutputFlags
+	Output string `short:"o" enum:"table,json,markdown" default:"table" help:"Output format: ${enum}."`
 }
 
 // Run prints the incident. The text form includes its plans, if they are available.
@@ -81,7 +82,12 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
-	if err := c.Write(k.Stdout, resp.Msg, incidenttext.Details(resp.Msg.GetIncident())); err != nil || c.Output == "json" {
+	format := incidenttext.Details
+	if c.Output == "markdown" {
+		format = incidentreport.Markdown
+	}
+	output := cli.OutputFlags{Output: c.Output}
+	if err := output.Write(k.Stdout, resp.Msg, format(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
 		return err
 	}
 	if plans, err := c.ListPlans(ctx, c.ID, remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED); err != nil {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -134,6 +135,14 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	}
 	anomalies.Link(i)
 	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
+}
+
+func (srv *server) GetIncidentReport(ctx context.Context, in *diagnosisv1.GetIncidentReportRequest) (*diagnosisv1.GetIncidentReportResponse, error) {
+	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
+	if err != nil {
+		return nil, err
+	}
+	return &diagnosisv1.GetIncidentReportResponse{Markdown: incidentreport.Markdown(out.GetIncident())}, nil
 }
 
 // incidentError converts an error of the store to a gRPC status, unless it is one.
