@@ -16,15 +16,18 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/gateway/internal/mcpapi"
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
 const (
@@ -57,7 +60,7 @@ type Deps struct {
 	UI fs.FS
 	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
-	// Version is the version of Triflow, for the OpenAPI description.
+	// Version is the version of Triflow, for the OpenAPI description and MCP clients.
 	Version string
 }
 
@@ -165,6 +168,11 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	}
 	mountConnect(mux, conn)
 	mountCompat(mux, conn)
+	mux.Handle("/mcp", mcpapi.API{
+		Diagnosis: diagnosisv1.NewDiagnosisServiceClient(conn(diagnosisv1.DiagnosisService_ServiceDesc.ServiceName)),
+		Assembly:  assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName)),
+		Logs:      logsv1.NewLogsServiceClient(conn(logsv1.LogsService_ServiceDesc.ServiceName)),
+	}.Handler(deps.Version))
 	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)

@@ -74,6 +74,7 @@ var methodProbes = map[string]probe{
 	"DiagnosisService/AcknowledgeIncident": {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/CreateMute":          {kind: probeWrite, request: `{"service":"other","reason":"test","end_time":"$LATER"}`},
 	"DiagnosisService/EndMute":             {kind: probeWrite, request: `{"id":"$MUTE"}`},
+	"DiagnosisService/GetIncidentReport":   {request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/ListMutes":           {},
 	"DiagnosisService/Diagnose":            {request: `{"start_time":"$FAULT","end_time":"$END"}`},
 	"DiagnosisService/GetIncident":         {request: `{"id":"$INCIDENT"}`},
@@ -157,6 +158,7 @@ var routeProbes = map[string]probe{
 	"/":             {kind: probeStatic},
 	"/api/":         {kind: probeStatic}, // methodProbes covers the paths below it
 	"/healthz":      {kind: probeStatic},
+	"/mcp":          {kind: probeStatic}, // toolArguments covers its tools
 	"/metrics":      {kind: probeCluster},
 	"/openapi.json": {kind: probeStatic},
 	"/readyz":       {kind: probeStatic},

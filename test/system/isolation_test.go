@@ -33,6 +33,7 @@ func TestTenantIsolation(t *testing.T) {
 			checkEmpty, checkStreams := d.recordEmptyResponses(), d.openStreams()
 			d.seed()
 			d.checkReads()
+			d.checkTools()
 			checkEmpty()
 			checkStreams()
 			d.checkSharedState()

@@ -1,0 +1,114 @@
+package mcpapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+)
+
+// maxSpans limits the spans that are listed, apart from their ancestors.
+const maxSpans = 40
+
+type traceArguments struct {
+	TraceID string `json:"trace_id" jsonschema:"32 hex digits."`
+}
+
+type span struct {
+	*tracev1.Span
+	note     *assemblyv1.SpanNote
+	listed   bool
+	children []*span
+}
+
+func (s *span) start() time.Time {
+	return cmp.Or(s.note.GetCorrectedStartTime(), s.note.GetEventTime()).AsTime()
+}
+
+// importance ranks failed spans first, and then long ones.
+func (s *span) importance() time.Duration {
+	if s.failed() {
+		return math.MaxInt64
+	}
+	return s.note.GetDuration().AsDuration()
+}
+
+func (s *span) failed() bool { return s.GetStatus().GetCode() == tracev1.Status_STATUS_CODE_ERROR }
+
+func (a API) getTrace(ctx context.Context, in traceArguments) (string, error) {
+	out, err := a.Assembly.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: in.TraceID})
+	return formatTrace(out), err
+}
+
+func formatTrace(t *assemblyv1.GetTraceResponse) string {
+	var spans []*span
+	for _, resource := range t.GetResourceSpans() {
+		for _, scope := range resource.GetScopeSpans() {
+			for _, s := range scope.GetSpans() {
+				spans = append(spans, &span{Span: s, note: t.GetSpanNotes()[len(spans)]})
+			}
+		}
+	}
+	root := &span{listed: true}
+	ranked := slices.SortedStableFunc(slices.Values(spans), func(a, b *span) int { return cmp.Compare(b.importance(), a.importance()) })
+	listed := 0
+	for _, s := range ranked[:min(len(ranked), maxSpans)] {
+		for !s.listed {
+			parent := root
+			if s.note.Parent != nil {
+				parent = spans[s.note.GetParent()]
+			}
+			s.listed = true
+			listed++
+			parent.children = append(parent.children, s)
+			s = parent
+		}
+	}
+	var b strings.Builder
+	fmt.Fprintln(&b, formatSummary(t.GetSummary()))
+	if listed < len(spans) {
+		fmt.Fprintf(&b, "Omitted %d spans. Failed and long ones are listed.\n", len(spans)-listed)
+	}
+	root.writeChildren(&b, "", t.GetSummary().GetStartTime().AsTime())
+	return b.String()
+}
+
+func (s *span) writeChildren(b *strings.Builder, indent string, traceStart time.Time) {
+	slices.SortStableFunc(s.children, func(a, b *span) int { return a.start().Compare(b.start()) })
+	for _, c := range s.children {
+		if b.Len() > maxResultBytes {
+			return
+		}
+		fmt.Fprintf(b, "%s%s offset=%v duration=%v", indent, quote(c.note.GetService()+" "+c.GetName()),
+			c.start().Sub(traceStart).Round(time.Microsecond), c.note.GetDuration().AsDuration().Round(time.Microsecond))
+		if c.failed() {
+			attributes := slices.Clip(c.GetAttributes())
+			for _, e := range c.GetEvents() {
+				attributes = append(attributes, e.GetAttributes()...)
+			}
+			b.WriteString(" error=" + quote(c.GetStatus().GetMessage()) + formatAttributes(attributes, maxValueBytes))
+		}
+		b.WriteString("\n")
+		c.writeChildren(b, indent+"  ", traceStart)
+	}
+}
+
+// formatAttributes returns the attributes that have a scalar value as one field.
+func formatAttributes(attributes []*commonv1.KeyValue, maxBytes int) string {
+	var pairs []string
+	for _, a := range attributes {
+		m := a.GetValue().ProtoReflect()
+		if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil && f.Message() == nil {
+			pairs = append(pairs, fmt.Sprintf("%s=%v", a.GetKey(), m.Get(f)))
+		}
+	}
+	return field("attributes", shorten(strings.Join(pairs, ", "), maxBytes))
+}
