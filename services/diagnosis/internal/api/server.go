@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -86,7 +87,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	for _, r := range records {
 		out.Incidents = append(out.Incidents, summary(report.Public(r)))
 	}
-	return out, nil
+	return out, srv.setMutes(ctx, out.GetIncidents()...)
 }
 
 // interval is the time range [start, end) of a list request.
@@ -136,7 +137,15 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)
-	return &diagnosisv1.GetIncidentResponse{Incident: i}, nil
+	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
+}
+
+func (srv *server) GetIncidentReport(ctx context.Context, in *diagnosisv1.GetIncidentReportRequest) (*diagnosisv1.GetIncidentReportResponse, error) {
+	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
+	if err != nil {
+		return nil, err
+	}
+	return &diagnosisv1.GetIncidentReportResponse{Markdown: incidentreport.Markdown(out.GetIncident())}, nil
 }
 
 // incidentError converts an error of the store to a gRPC status, unless it is one.
@@ -152,6 +161,9 @@ func incidentError(id string, err error) error {
 
 // writeError converts an unexpected error of the store to a gRPC status.
 func writeError(err error) error {
+	if errors.Is(err, store.ErrTooManyTenants) || errors.Is(err, store.ErrTooManyMutes) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
 	if errors.Is(err, table.ErrUnavailable) {
 		return rpc.Unavailable(time.Second, err.Error())
 	}
