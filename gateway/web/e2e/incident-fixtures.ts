@@ -108,7 +108,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       diagnosis: {
         ...diagnosis,
         endTime: at(60),
-        ...((request as DiagnoseRequest).service === "ads" && { causes: [] }),
+        ...((request as DiagnoseRequest).service === "ads" && { title: "No symptoms found", causes: [] }),
       },
     }),
     "DiagnosisService/SubmitFeedback": (request) => {

@@ -122,7 +122,7 @@ test("the query bar completes, searches and locates errors", async () => {
     ["check", "checkout"],
   ] as const) {
     await bar.pressSequentially(typed);
-    await page.getByRole("option", { name: option }).waitFor();
+    await page.getByRole("listbox").getByRole("option", { name: option }).waitFor();
     await bar.press("ArrowDown");
     await bar.press("Enter");
   }

@@ -4,7 +4,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { absolute, type Bounds } from "../model/range";
 import { chartData, type Line, type Samples, valueRange } from "../model/series";
-import { formatTime, formatTimestamp } from "../model/time";
+import { formatTime, formatTimeMillis, formatTimestamp } from "../model/time";
 import { zoomTo } from "../range";
 import { href } from "../router";
 import { theme } from "../theme";
@@ -89,7 +89,7 @@ export function Chart(props: ChartProps) {
         {
           ...axis,
           size: 64,
-          space: 22,
+          space: (_, _axis, _min, _max, height) => Math.max(22, height / 6),
           grid: { stroke: (u) => cssValue(u, "--line"), width: 1 },
           values: (_, ticks) => ticks.map(latest.current.format),
         },
@@ -217,7 +217,8 @@ function usePlot(
 /** Formats ticks as times of day, or as "12-25 10:00" if they span more than 12 hours. */
 function timeLabels(ticks: number[]): string[] {
   const long = ticks.at(-1)! - ticks[0]! > 12 * 3_600_000;
-  return ticks.map((t) => (long ? formatTimestamp(t).slice(5, 16) : formatTime(t)));
+  const format = ticks[1]! - ticks[0]! < 1000 ? formatTimeMillis : formatTime;
+  return ticks.map((t) => (long ? formatTimestamp(t).slice(5, 16) : format(t)));
 }
 
 /** Returns a y-axis range for the values and baselines. With a baseline, it omits zero if that would hide a small change. */
@@ -287,7 +288,7 @@ function drawMarkers(u: uPlot, { markers = [] }: ChartProps): void {
   for (const { time, label } of markers.toSorted((a, b) => a.time - b.time)) {
     const x = u.valToPos(time, "x", true);
     const width = ctx.measureText(label).width + 2 * gap;
-    const left = x + width > bbox.left + bbox.width ? x - width : x;
+    const left = x + width > bbox.left + bbox.width ? Math.max(bbox.left, x - width) : x;
     const row = rowEnds.findIndex((end) => end <= left);
     // Each line starts at its own label, so that it does not cross those of earlier markers.
     const top = bbox.top + (row < 0 ? markerRows : row) * rowHeight;

@@ -92,7 +92,7 @@ function Entities({ rows }: { rows: Entity[] }) {
         },
         {
           title: "Relations",
-          width: "32%",
+          width: "24%",
           hideSmall: true,
           cell: (e) =>
             e.relations.map((r) => (

@@ -217,7 +217,7 @@ function TemplateTable({ rows }: { rows: LogTemplate[] }) {
       href={(t) => href("/logs", { q: narrow(query, `template=${t.id}`) })}
       columns={[
         { title: "Template", cell: (t) => <code class="body">{t.template}</code> },
-        { title: "Service", width: "150px", cell: (t) => serviceLabel(t.serviceId) },
+        { title: "Service", width: "240px", cell: (t) => serviceLabel(t.serviceId) },
         { title: "Severity", width: "92px", hideSmall: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
         { title: "Records", alignRight: true, width: "100px", cell: (t) => formatCount(t.count) },
         { title: "Current rate", alignRight: true, width: "110px", hideSmall: true, cell: (t) => formatRate(t.rate) },

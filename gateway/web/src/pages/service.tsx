@@ -313,7 +313,7 @@ function Changes({ changes }: { changes: Change[] }) {
               {
                 title: "Time",
                 alignRight: true,
-                width: "170px",
+                width: "190px",
                 cell: (c) => formatTimestamp(millis(c.time)).slice(0, 19),
               },
             ]}

@@ -158,7 +158,7 @@ function Outcomes({ signals }: { signals: SignalLedger[] }) {
       rows={rows}
       id={(r) => `${r.signal} ${r.outcome} ${r.reason}`}
       columns={[
-        { title: "Signal", width: "100px", cell: (r) => <strong>{signalLabels[r.signal]}</strong> },
+        { title: "Signal", width: "140px", cell: (r) => <strong>{signalLabels[r.signal]}</strong> },
         { title: "Outcome", cell: (r) => r.outcome },
         { title: "Reason", cell: (r) => r.reason },
         { title: "Count", alignRight: true, width: "100px", cell: (r) => r.count },

@@ -161,29 +161,30 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
   return (
-    <dl class="stats">
-      <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
-      <TraceStateStats summary={s} />
-      <Stat
-        label="Spans"
-        note={
-          s &&
-          s.missingSpanCount > 0 &&
-          `at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received`
-        }
-      >
-        {s?.spanCount ?? "–"}
-      </Stat>
-      <Stat label="Errors" note={s?.error}>
-        {s?.errorCount ?? "–"}
-      </Stat>
-      <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
-      <Stat label="Critical path" note={path?.reason}>
-        {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
-      </Stat>
-      <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
-        {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
-      </Stat>
-    </dl>
+    <>
+      <dl class="stats">
+        <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
+        <TraceStateStats summary={s} />
+        <Stat
+          label="Spans"
+          note={
+            s &&
+            s.missingSpanCount > 0 &&
+            `at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received`
+          }
+        >
+          {s?.spanCount ?? "–"}
+        </Stat>
+        <Stat label="Errors">{s?.errorCount ?? "–"}</Stat>
+        <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
+        <Stat label="Critical path" note={path?.reason}>
+          {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
+        </Stat>
+        <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
+          {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
+        </Stat>
+      </dl>
+      {s?.error && <p class="trace-error name">{s.error}</p>}
+    </>
   );
 }

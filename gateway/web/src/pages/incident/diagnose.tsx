@@ -57,7 +57,7 @@ export function DiagnosePage() {
 function Result({ incident }: { incident: Incident }) {
   if (incident.causes.length === 0) {
     return (
-      <Empty title="No symptoms found">
+      <Empty title={incident.title}>
         <p>
           Analyzed {localTime(millis(incident.startTime))} to {localTime(millis(incident.endTime))}.
         </p>

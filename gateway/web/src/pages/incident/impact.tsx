@@ -14,7 +14,10 @@ export function Impact({ incident }: { incident: Incident }) {
   const summary = incident.telemetryLost ? "" : incident.impact?.summary;
   if (!chart && !summary) return null;
   return (
-    <Section title="Impact" note={summary && <span class="impact-summary">{summary}</span>}>
+    <Section
+      title={incident.impact ? "Impact" : "Main symptom"}
+      note={summary && <span class="impact-summary">{summary}</span>}
+    >
       {chart && <ImpactChart chart={chart} incident={incident} />}
     </Section>
   );
@@ -30,7 +33,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
       <figcaption class="impact-legend">
         <span class="is-series">{chart.title}</span>
         {chart.baseline !== undefined && <span class="is-baseline">Baseline {format(chart.baseline)}</span>}
-        <span class="is-period">Incident</span>
+        <span class="is-period">{incident.id ? "Incident" : "Analyzed range"}</span>
         {markers.map((m) => (
           <span key={`${m.time} ${m.label}`} class="sr-only">
             {m.label} at {formatTime(m.time)}

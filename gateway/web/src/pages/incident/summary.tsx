@@ -63,11 +63,17 @@ function Facts({ incident }: { incident: Incident }) {
           {verdict}
         </Status>
       )}
-      <span class="muted">
-        Started {formatTimestamp(start).slice(0, 19)} (<RelativeTime ms={start} />)
-        {incident.endTime && ` and lasted ${incidentDuration(incident)}`}
-        {incident.id && !incident.live && " · Replayed history"}
-      </span>
+      {incident.id ? (
+        <span class="muted">
+          Started {formatTimestamp(start).slice(0, 19)} (<RelativeTime ms={start} />)
+          {incident.endTime && ` and lasted ${incidentDuration(incident)}`}
+          {!incident.live && " · Replayed history"}
+        </span>
+      ) : (
+        <span class="muted">
+          Analyzed {incidentDuration(incident)} from {formatTimestamp(start).slice(0, 19)}
+        </span>
+      )}
     </p>
   );
 }

@@ -29,7 +29,7 @@ export function PlanTable({ label, rows }: { label: string; rows: Remediation[] 
         { title: "Plan", cell: (r) => <strong class="name">{r.title || r.playbook}</strong> },
         { title: "State", width: "210px", cell: (r) => <PlanStatus plan={r} /> },
         { title: "Reason", hideSmall: true, cell: (r) => <span class="name">{r.reason}</span> },
-        { title: "Cause", width: "200px", hideMedium: true, cell: planCause },
+        { title: "Cause", width: "280px", hideMedium: true, cell: planCause },
         {
           title: "Created",
           alignRight: true,
