@@ -6,7 +6,7 @@ import { QueryView } from "../../components/states";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { pluralize } from "../../model/labels";
-import { currentPlan } from "../../model/plan";
+import { currentPlan, isPending, isRunning } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { AnomalyTable } from "../anomalies";
@@ -56,11 +56,13 @@ function Content({ incident }: { incident: Incident }) {
   const stepCount = incident.causes[0]?.nextSteps.length ?? 0;
   // A plan replaces the next steps, unless it has ended and no other one follows.
   const showSteps = !current || noPlanReason !== "";
+  const hasEnded = current && showSteps && !isPending(current) && !isRunning(current);
+  // The key closes the approval dialog of a plan that is replaced.
+  const plan = current && <Plan key={current.id} id={current.id} compact />;
   return (
     <>
       <Summary incident={incident}>
-        {/* The key closes the approval dialog of a plan that is replaced. */}
-        {current && <Plan key={current.id} id={current.id} compact />}
+        {!hasEnded && plan}
         {showSteps && (
           <Section title="Next steps">
             <div class="incident-stack is-loose">
@@ -81,6 +83,7 @@ function Content({ incident }: { incident: Incident }) {
             </div>
           </Section>
         )}
+        {hasEnded && plan}
       </Summary>
       <div class="folds">
         <Reasoning incident={incident} />
