@@ -91,9 +91,10 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"AcknowledgeIncident", "ApproveRemediation", "CreateBackup", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange",
+	"AcknowledgeIncident", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
+	"RejectRemediation", "ReportChange",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
-	"UpdateStopSwitch", "UpdateVoters", "CreateMute", "EndMute",
+	"UpdateStopSwitch", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {
