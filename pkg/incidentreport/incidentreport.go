@@ -15,6 +15,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+// minConfidence is the probability from which an alternative cause is listed.
+const minConfidence = 0.01
+
 var (
 	// invisible matches line breaks, control characters and format characters.
 	invisible = regexp.MustCompile(`[\p{C}\p{Z}]+`)
@@ -33,14 +36,14 @@ func Markdown(i *diagnosisv1.Incident) string {
 	for n, c := range i.GetCauses() {
 		if n == 0 {
 			first = c
-		} else {
+		} else if c.GetConfidence() >= minConfidence {
 			others = append(others, escape(c.GetTitle())+", "+confidence(c))
 		}
 	}
 	if first != nil {
 		r.cause(i, first)
 	}
-	r.list("Changes", changes(i))
+	r.list("Changes", changes(i, first))
 	r.list("Timeline", timeline(i))
 	r.list("Evidence", evidence(first))
 	r.list("Other possible causes", others)
@@ -88,7 +91,7 @@ func (r *report) cause(i *diagnosisv1.Incident, c *diagnosisv1.Cause) {
 	}
 	r.field("Verdict", EnumWord(i.GetVerdict())+", "+confidence(c))
 	r.field("Comment", i.GetFeedback().GetComment())
-	r.field("Explanation", c.GetExplanation())
+	r.field("Explanation", withoutEvidence(c.GetExplanation(), c))
 	r.field("Version", c.GetVersion())
 	r.field("Instances", strings.Join(c.GetInstances(), ", "))
 	r.field("Node", c.GetNode())
@@ -102,13 +105,21 @@ func (r *report) cause(i *diagnosisv1.Incident, c *diagnosisv1.Cause) {
 	r.field("Error", c.GetErrorText())
 }
 
-func changes(i *diagnosisv1.Incident) (items []string) {
+// withoutEvidence removes the statements that the evidence of c has from text.
+func withoutEvidence(text string, c *diagnosisv1.Cause) string {
+	for _, e := range c.GetEvidence() {
+		text = strings.ReplaceAll(text, e.GetStatement(), "")
+	}
+	return strings.TrimSpace(text)
+}
+
+func changes(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (items []string) {
 	for _, c := range i.GetChanges() {
 		item := escape(fmt.Sprintf("%s, %s of %s: %s", formatTime(c.GetTime()), EnumWord(c.GetKind()), c.GetService(), describe(c)))
 		if c.GetUrl() != "" {
 			item += fmt.Sprintf(" ([commit](%s))", c.GetUrl()) // built from validated parts
 		}
-		items = append(items, item+". "+escape(c.GetAssessment()))
+		items = append(items, strings.TrimSpace(item+". "+escape(withoutEvidence(c.GetAssessment(), first))))
 	}
 	return items
 }

@@ -21,11 +21,12 @@ func TestReport(t *testing.T) {
 		id: "i1" title: "Version 2 of cart fails" start_time {seconds: 60} end_time {seconds: 150}
 		severity: SEVERITY_CRITICAL verdict: VERDICT_LIKELY services: ["cart", "front"] impact {summary: "Half of the requests failed."}
 		causes {
-			title: "Version 2 of cart fails" confidence: 0.8 error_text: "no_such_column"
+			title: "Version 2 of cart fails" confidence: 0.8 error_text: "no_such_column" explanation: "It is new. Errors rose to 50%."
 			propagation_path: ["cart,namespace=shop", "front"] next_steps: "Roll back."
 			evidence {statement: "Errors rose to 50%." error_text: "no_such_column" trace {trace_id: "ab"}}
 		}
 		causes {title: "front fails" confidence: 0.1}
+		causes {title: "db fails" confidence: 0.001}
 		changes {
 			time {seconds: 55} kind: CHANGE_KIND_DEPLOY service: "cart" version: "2" assessment: "Only version 2 fails."
 			url: "https://git.example/cart/commit/0a1b2c3"
@@ -43,6 +44,7 @@ func TestReport(t *testing.T) {
 ## Diagnosis
 
 - **Verdict:** likely, confidence 80%
+- **Explanation:** It is new.
 - **Propagation:** cart → front
 - **Error:** no_such_column
 

@@ -43,7 +43,7 @@ func TestLargeTraceKeepsFailedSpansWithTheirAncestors(t *testing.T) {
 	require.Contains(t, text, `
 "api root" offset=0s duration=1s
   "api short" offset=0s duration=0s
-    "api query" offset=0s duration=0s error="line 1\nline 2" attributes="code=500"
+    "api query" offset=0s duration=0s FAILED message="line 1\nline 2" attributes="code=500"
   "api call 0" offset=0s duration=1ms
 `)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // pageSize and maxValueBytes let a page fit into a result.
-const pageSize, maxValueBytes = 20, 400
+const pageSize, maxValueBytes = 20, 300
 
 type timeRange struct {
 	Start time.Time `json:"start,omitzero" jsonschema:"Start of the time range in RFC 3339 format."`
@@ -102,7 +102,7 @@ func (a API) searchLogs(ctx context.Context, in logQuery) (string, error) {
 	})
 	return formatPage(out.GetLogs(), out.GetNextPageToken(), func(r *logsv1.LogRecord) string {
 		return formatTime(r.GetTime()) + field("service", r.GetService()) + field("severity", r.GetSeverityText()) +
-			field("trace_id", r.GetTraceId()) + field("body", r.GetBody()) + formatAttributes(r.GetAttributes(), maxValueBytes/2)
+			field("trace_id", r.GetTraceId()) + field("body", r.GetBody()) + field("attributes", joinAttributes(r.GetAttributes()))
 	}), err
 }
 
@@ -127,13 +127,11 @@ func field(name, value string) string {
 }
 
 // quote limits text from telemetry, and escapes its line breaks and invisible characters.
-func quote(text string) string { return strconv.Quote(shorten(text, maxValueBytes)) }
-
-func shorten(text string, maxBytes int) string {
-	if len(text) <= maxBytes {
-		return text
+func quote(text string) string {
+	if len(text) > maxValueBytes {
+		text = truncate.Prefix(text, maxValueBytes) + "…"
 	}
-	return truncate.Prefix(text, maxBytes) + "…"
+	return strconv.Quote(text)
 }
 
 func timestamp(t time.Time) *timestamppb.Timestamp {

@@ -90,19 +90,18 @@ func (s *span) writeChildren(b *strings.Builder, indent string, traceStart time.
 		fmt.Fprintf(b, "%s%s offset=%v duration=%v", indent, quote(c.note.GetService()+" "+c.GetName()),
 			c.start().Sub(traceStart).Round(time.Microsecond), c.note.GetDuration().AsDuration().Round(time.Microsecond))
 		if c.failed() {
-			attributes := slices.Clip(c.GetAttributes())
-			for _, e := range c.GetEvents() {
-				attributes = append(attributes, e.GetAttributes()...)
+			b.WriteString(" FAILED" + field("message", c.GetStatus().GetMessage()) + field("attributes", joinAttributes(c.GetAttributes())))
+			if i := slices.IndexFunc(c.GetEvents(), func(e *tracev1.Span_Event) bool { return e.GetName() == "exception" }); i >= 0 {
+				b.WriteString(field("exception", joinAttributes(c.GetEvents()[i].GetAttributes())))
 			}
-			b.WriteString(" error=" + quote(c.GetStatus().GetMessage()) + formatAttributes(attributes, maxValueBytes))
 		}
 		b.WriteString("\n")
 		c.writeChildren(b, indent+"  ", traceStart)
 	}
 }
 
-// formatAttributes returns the attributes that have a scalar value as one field.
-func formatAttributes(attributes []*commonv1.KeyValue, maxBytes int) string {
+// joinAttributes returns the attributes that have a scalar value.
+func joinAttributes(attributes []*commonv1.KeyValue) string {
 	var pairs []string
 	for _, a := range attributes {
 		m := a.GetValue().ProtoReflect()
@@ -110,5 +109,5 @@ func formatAttributes(attributes []*commonv1.KeyValue, maxBytes int) string {
 			pairs = append(pairs, fmt.Sprintf("%s=%v", a.GetKey(), m.Get(f)))
 		}
 	}
-	return field("attributes", shorten(strings.Join(pairs, ", "), maxBytes))
+	return strings.Join(pairs, ", ")
 }
