@@ -211,6 +211,7 @@ func TestRESTErrorsNameField(t *testing.T) {
 		"unknown parameter":   {"/api/v1/traces?colour=red", "colour", "unknown parameter", 400},
 		"an unknown trace":    {"/api/v1/traces/00", "", `trace "00" not found`, 404},
 		"an unknown path":     {"/api/v1/rockets", "", "no route for /api/v1/rockets", 404},
+		"the path of plans":   {"/api/v1/plans/p1", "", "plans are at /api/v1/remediations/p1", 404},
 		"unknown API version": {"/api/v2/traces", "", "no route", 404},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -232,8 +233,9 @@ func TestRESTErrorsNameField(t *testing.T) {
 			}
 		})
 	}
-	code, _, body := get(t, base+"/api/v1/traces?service=cart&minDuration=0.5s&pageSize=20")
+	code, _, body := get(t, base+"/api/v1/traces?service=cart&minDuration=0.5s&pageSize=20&status=error")
 	require.Equal(t, 200, code, body)
+	require.Equal(t, "STATUS_FILTER_ERROR", backend.searched.GetStatus().String())
 	require.Equal(t, "cart", backend.searched.GetService())
 	require.Equal(t, 500*time.Millisecond, backend.searched.GetMinDuration().AsDuration())
 	require.Equal(t, int32(20), backend.searched.GetPageSize())

@@ -131,11 +131,25 @@ func (q strictQuery) Parse(m proto.Message, values url.Values, filter *utilities
 		if field == nil {
 			return fmt.Errorf("%s: unknown parameter, see /openapi.json", name)
 		}
+		for i, text := range texts {
+			texts[i] = expandEnum(field.Enum(), text)
+		}
 		if err := q.lenient.Parse(m, url.Values{name: texts}, filter); err != nil {
 			return fmt.Errorf("%s: %q, want %s", name, strings.Join(texts, ","), expectedValue(field, err))
 		}
 	}
 	return nil
+}
+
+// expandEnum returns the full name for a short one such as "open", and other text unchanged. enum may be nil.
+func expandEnum(enum protoreflect.EnumDescriptor, text string) string {
+	if enum != nil {
+		name := strings.TrimSuffix(string(enum.Values().Get(0).Name()), "UNSPECIFIED") + strings.ToUpper(text)
+		if enum.Values().ByName(protoreflect.Name(name)) != nil {
+			return name
+		}
+	}
+	return text
 }
 
 // fieldAt returns the field at path, or nil.
@@ -193,6 +207,9 @@ func writeRoutingError(ctx context.Context, mux *runtime.ServeMux, m runtime.Mar
 	switch code {
 	case http.StatusNotFound:
 		err = status.Errorf(codes.NotFound, "no route for %s, see /openapi.json", r.URL.Path)
+		if rest, ok := strings.CutPrefix(r.URL.Path, "/api/v1/plans"); ok {
+			err = status.Errorf(codes.NotFound, "no route for %s; plans are at /api/v1/remediations%s", r.URL.Path, rest)
+		}
 	case http.StatusMethodNotAllowed:
 		err = &runtime.HTTPStatusError{HTTPStatus: code, Err: status.Errorf(codes.Unimplemented, "method %s is not allowed for %s, see /openapi.json", r.Method, r.URL.Path)}
 	}
