@@ -60,7 +60,7 @@ type commands struct {
 	Metrics        servicecmd.Metrics       `cmd:"" group:"client" help:"Show how diagnosis understands metrics, and which are unmapped."`
 	Diagnose       diagnoseCmd              `cmd:"" group:"offline" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
 	Ledger         servicecmd.Ledger        `cmd:"" group:"client" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
-	Trace          tracecmd.Trace           `cmd:"" group:"offline" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
+	Trace          tracecmd.Trace           `cmd:"" group:"offline" help:"Analyze trace files or trace IDs: span tree, critical path, flame graph and warnings."`
 	Detect         anomalycmd.Detect        `cmd:"" group:"offline" help:"Detect anomalies in a CSV file of one or more time series."`
 	Localize       anomalycmd.Localize      `cmd:"" group:"offline" help:"Find the attribute combinations that account for an anomaly."`
 	Availability   incidentcmd.Availability `cmd:"" group:"client" help:"Print the observed availability of services, or calculate it from an assumed MTBF and MTTR."`

@@ -122,7 +122,7 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 	}
 	require.Contains(t, cli("list", "--service", "store"), s.incidents()[1].Title)
 	id := s.incidents()[0].ID
-	require.Regexp(t, `(?s)Cause: +shop,namespace=retail .*price list is missing`, cli("show", id))
+	require.Regexp(t, `(?s)Cause: +shop \[retail\] .*price list is missing`, cli("show", id))
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodDelete, s.rest+"/api/v1/tenants/default/logs", "", nil))
 	require.NotContains(t, cli("show", id), "price list")
 

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"connectrpc.com/connect"
@@ -36,41 +35,26 @@ func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
 		return c.show(ctx, client, out)
 	}
 	req := &anomalyv1.ListAnomaliesRequest{Service: c.Service, Active: c.Active, PageSize: 1000}
-	all, byEntity := new(anomalyv1.ListAnomaliesResponse), map[string][]*anomalyv1.Anomaly{}
-	for {
-		resp, err := client.ListAnomalies(ctx, connect.NewRequest(req))
-		if err != nil {
-			return fmt.Errorf("list anomalies: %w", err)
-		}
-		for _, a := range resp.Msg.GetAnomalies() {
-			entity := anomalyEntity(a)
-			all.Anomalies, byEntity[entity] = append(all.Anomalies, a), append(byEntity[entity], a)
-		}
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			break
-		}
+	all, err := cli.AllPages(ctx, "anomalies", client.ListAnomalies, req, &req.PageToken)
+	if err != nil {
+		return err
 	}
-	if c.JSON() {
-		return c.Write(out, all, "")
-	}
-	return printAnomalies(out, byEntity)
+	return c.Write(out, all, cmp.Or(formatAnomalies(all.GetAnomalies()), "No anomalies.\n"))
 }
 
-func printAnomalies(out io.Writer, byEntity map[string][]*anomalyv1.Anomaly) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	if len(byEntity) == 0 {
-		fmt.Fprintln(w, "No anomalies.")
+func formatAnomalies(anomalies []*anomalyv1.Anomaly) (text string) {
+	byEntity := make(map[string]cli.Table)
+	for _, a := range anomalies {
+		entity, name := anomalyEntity(a), a.GetSeries().GetName()
+		byEntity[entity] = append(byEntity[entity], []string{
+			a.GetId(), cli.FormatTime(a.GetStartTime()), anomalyDuration(a), anomalyKind(a), cli.FormatMeasurement(name, a.GetUnit(), a.GetValue()),
+			cli.FormatMeasurement(name, a.GetUnit(), a.GetExpected()), fmt.Sprintf("%.1f", a.GetScore()), formatSeries(a.GetSeries()),
+		})
 	}
 	for _, entity := range slices.Sorted(maps.Keys(byEntity)) {
-		fmt.Fprintf(w, "%s\n  ID\tSTART\tDURATION\tKIND\tVALUE\tEXPECTED\tSCORE\tSERIES\n", entity)
-		for _, a := range byEntity[entity] {
-			name := a.GetSeries().GetName()
-			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\t%s\t%.1f\t%s\n", a.GetId(), a.GetStartTime().AsTime().Format(time.RFC3339),
-				anomalyDuration(a), anomalyKind(a), cli.FormatMeasurement(name, a.GetUnit(), a.GetValue()),
-				cli.FormatMeasurement(name, a.GetUnit(), a.GetExpected()), a.GetScore(), formatSeries(a.GetSeries()))
-		}
+		text += cli.Section(entity, append(cli.Table{{"ID", "START", "DURATION", "KIND", "VALUE", "EXPECTED", "SCORE", "SERIES"}}, byEntity[entity]...))
 	}
-	return w.Flush()
+	return text
 }
 
 func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServiceClient, out io.Writer) error {
@@ -78,10 +62,7 @@ func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServ
 	if err != nil {
 		return fmt.Errorf("get anomaly: %w", err)
 	}
-	if c.JSON() {
-		return c.Write(out, found.Msg, "")
-	}
-	if err := printAnomaly(out, found.Msg.GetAnomaly()); err != nil {
+	if err := c.Write(out, found.Msg, formatAnomaly(found.Msg.GetAnomaly())); err != nil || c.JSON() {
 		return err
 	}
 	localized, err := client.LocalizeAnomaly(ctx, connect.NewRequest(&anomalyv1.LocalizeAnomalyRequest{Id: c.ID}))
@@ -91,30 +72,25 @@ func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServ
 	return printBreakdowns(out, localized.Msg)
 }
 
-func printAnomaly(out io.Writer, a *anomalyv1.Anomaly) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	field := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(w, "%s:\t%s\n", name, value)
-		}
-	}
+func formatAnomaly(a *anomalyv1.Anomaly) string {
+	var t cli.Table
 	change := func(s *anomalyv1.Series, unit string, value, expected float64) string {
 		return cli.FormatMeasurement(s.GetName(), unit, value) + ", expected " + cli.FormatMeasurement(s.GetName(), unit, expected)
 	}
-	field("Entity", anomalyEntity(a))
-	field("Series", formatSeries(a.GetSeries()))
-	field("Kind", anomalyKind(a))
-	field("Description", a.GetDescription())
-	field("Start", a.GetStartTime().AsTime().Format(time.RFC3339))
-	field("Duration", anomalyDuration(a))
-	field("Value", change(a.GetSeries(), a.GetUnit(), a.GetValue(), a.GetExpected()))
-	field("Score", fmt.Sprintf("%.1f, confidence %.0f%%", a.GetScore(), 100*a.GetConfidence()))
-	field("Example record", strings.Join(strings.Fields(a.GetLogTemplate().GetExample()), " "))
+	t.Field("Entity:", anomalyEntity(a))
+	t.Field("Series:", formatSeries(a.GetSeries()))
+	t.Field("Kind:", anomalyKind(a))
+	t.Field("Description:", a.GetDescription())
+	t.Field("Start:", a.GetStartTime().AsTime().Format(time.RFC3339))
+	t.Field("Duration:", anomalyDuration(a))
+	t.Field("Value:", change(a.GetSeries(), a.GetUnit(), a.GetValue(), a.GetExpected()))
+	t.Field("Score:", fmt.Sprintf("%.1f, confidence %.0f%%", a.GetScore(), 100*a.GetConfidence()))
+	t.Field("Example record:", strings.Join(strings.Fields(a.GetLogTemplate().GetExample()), " "))
 	for _, c := range a.GetContributions() {
-		field("Contribution", fmt.Sprintf("%.0f%% %s: %s", 100*c.GetShare(), formatSeries(c.GetSeries()),
+		t.Field("Contribution:", fmt.Sprintf("%.0f%% %s: %s", 100*c.GetShare(), formatSeries(c.GetSeries()),
 			change(c.GetSeries(), c.GetUnit(), c.GetValue(), c.GetExpected())))
 	}
-	return w.Flush()
+	return t.Format("")
 }
 
 func printBreakdowns(out io.Writer, l *anomalyv1.LocalizeAnomalyResponse) error {
@@ -159,7 +135,7 @@ func anomalyDuration(a *anomalyv1.Anomaly) string {
 
 // anomalyEntity returns the service of an anomaly, followed by its other entities.
 func anomalyEntity(a *anomalyv1.Anomaly) string {
-	text, e := a.GetServiceId(), a.GetEntities()
+	text, e := cli.ServiceLabel(a.GetServiceId()), a.GetEntities()
 	for _, part := range [][2]string{{"instance", e.GetInstance()}, {"pod", e.GetPod()}, {"workload", e.GetWorkload()}, {"host", e.GetHost()}} {
 		if part[1] != "" && (part[0] != "instance" || part[1] != e.GetPod()) {
 			text += " " + part[0] + "=" + part[1]
@@ -172,7 +148,7 @@ func anomalyEntity(a *anomalyv1.Anomaly) string {
 func formatSeries(s *anomalyv1.Series) string {
 	labels := maps.Clone(s.GetLabels())
 	if strings.HasPrefix(s.GetName(), "edge.") {
-		return s.GetName() + " from " + cmp.Or(labels["client_id"], labels["client"])
+		return s.GetName() + " from " + cli.ServiceLabel(cmp.Or(labels["client_id"], labels["client"]))
 	}
 	entities := []string{"service", "service_id", "resource_id", "service.instance.id", "host.name", "k8s.node.name", "k8s.pod.name"}
 	maps.DeleteFunc(labels, func(name, _ string) bool { return slices.Contains(entities, name) })

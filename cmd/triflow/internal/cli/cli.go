@@ -2,6 +2,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,13 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 	defer stop()
 	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately
 	ctx.BindTo(signalCtx, (*context.Context)(nil))
-	if err := ctx.Run(ctx); err != nil {
+	if command, ok := cmp.Or(ctx.Selected(), parser.Model.Node).Target.Addr().Interface().(idCompleter); ok {
+		err = command.CompleteID(signalCtx)
+	}
+	if err == nil {
+		err = ctx.Run(ctx)
+	}
+	if err != nil {
 		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
 		switch {
 		case errors.Is(err, errCannotConnect):

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,12 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
@@ -107,16 +107,19 @@ func (f ClientFlags) Remediation() remediationv1connect.RemediationServiceClient
 // ListPlans returns all plans in a state and of an incident. Zero values match all plans.
 func (f ClientFlags) ListPlans(ctx context.Context, incidentID string, state remediationv1.RemediationState) (*remediationv1.ListRemediationsResponse, error) {
 	req := &remediationv1.ListRemediationsRequest{IncidentId: incidentID, State: state, PageSize: 200}
-	all := new(remediationv1.ListRemediationsResponse)
-	for {
-		resp, err := f.Remediation().ListRemediations(ctx, connect.NewRequest(req))
-		if err != nil {
-			return nil, fmt.Errorf("list plans: %w", err)
-		}
-		all.Remediations = append(all.Remediations, resp.Msg.GetRemediations()...)
-		all.NoPlanReason = cmp.Or(all.GetNoPlanReason(), resp.Msg.GetNoPlanReason())
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return all, nil
-		}
-	}
+	return AllPages(ctx, "plans", f.Remediation().ListRemediations, req, &req.PageToken)
+}
+
+// CompleteIncidentID is CompleteID for incidents.
+func (f ClientFlags) CompleteIncidentID(ctx context.Context, id *string) error {
+	return CompleteID(id, func() ([]*diagnosisv1.Incident, error) {
+		req := &diagnosisv1.ListIncidentsRequest{PageSize: 200}
+		all, err := AllPages(ctx, "incidents", f.Diagnosis().ListIncidents, req, &req.PageToken)
+		return all.GetIncidents(), err
+	})
+}
+
+// Assembly returns a client of the assembly API.
+func (f ClientFlags) Assembly() assemblyv1connect.AssemblyServiceClient {
+	return assemblyv1connect.NewAssemblyServiceClient(f.AnalysisClient(), f.Server)
 }

@@ -24,11 +24,11 @@ func ReadFileOrStdin(path string, read func(io.Reader) error) error {
 	return nil
 }
 
-// ReadTraceFiles reads trace files in any format that package recording supports.
-func ReadTraceFiles(files []string) (*recording.Recording, error) {
+// ReadTraces reads files with readFile, in any format that package recording supports.
+func ReadTraces(files []string, readFile func(string) ([]byte, error)) (*recording.Recording, error) {
 	all := new(recording.Recording)
 	for _, file := range files {
-		b, err := os.ReadFile(file)
+		b, err := readFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("read traces: %w", err)
 		}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
 )
@@ -26,7 +27,7 @@ func Run[G any](args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errOut.String()
 }
 
-// Serve serves the diagnosis and remediation APIs until the test ends, and returns their URL. A nil
+// Serve serves the assembly, diagnosis and remediation APIs until the test ends, and returns their URL. A nil
 // response from handle is an UNAVAILABLE error.
 func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse) string {
 	t.Helper()
@@ -40,6 +41,7 @@ func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse)
 		}
 	}))
 	mux := http.NewServeMux()
+	mux.Handle(assemblyv1connect.NewAssemblyServiceHandler(assemblyv1connect.UnimplementedAssemblyServiceHandler{}, respond))
 	mux.Handle(diagnosisv1connect.NewDiagnosisServiceHandler(diagnosisv1connect.UnimplementedDiagnosisServiceHandler{}, respond))
 	mux.Handle(remediationv1connect.NewRemediationServiceHandler(remediationv1connect.UnimplementedRemediationServiceHandler{}, respond))
 	srv := httptest.NewServer(mux)

@@ -12,12 +12,9 @@ import (
 	"strconv"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/config/settings"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
 const (
@@ -39,7 +36,7 @@ type Availability struct {
 
 // Help returns the long help text.
 func (Availability) Help() string {
-	return `An incident counts as an outage of the service that is its most probable cause, from its first anomaly until it is resolved. This includes periods of high latency or errors, not only complete outages. Deleted incidents are not counted.
+	return `An incident with failed requests counts as an outage of the service that is its most probable cause. Its downtime is its duration multiplied by the share of requests that failed. Slow requests are not downtime. Deleted incidents are not counted.
 
 The observed period of a service starts with its first retained telemetry and excludes the time in which no service handled requests, such as while Triflow was not running. MTBF and MTTR are estimated from three or more outages.
 
@@ -67,7 +64,8 @@ func (c Availability) Run(ctx context.Context, out io.Writer) error {
 		_, err := io.WriteString(out, c.formatAssumed())
 		return err
 	}
-	incidents, err := c.incidents(ctx)
+	req := &diagnosisv1.ListIncidentsRequest{PageSize: 200}
+	incidents, err := cli.AllPages(ctx, "incidents", c.Diagnosis().ListIncidents, req, &req.PageToken)
 	if err != nil {
 		return err
 	}
@@ -76,7 +74,7 @@ func (c Availability) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(out, c.formatObserved(o, incidents))
+	_, err = io.WriteString(out, c.formatObserved(o, incidents.GetIncidents()))
 	return err
 }
 
@@ -109,27 +107,28 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 		if first, ok := o.firstSeen[service]; ok && first.After(lifetime.from) {
 			lifetime.from = first
 		}
-		var down time.Duration
+		var duration, down time.Duration
 		for _, outage := range all[service] {
-			outage, _ = outage.intersect(lifetime)
-			down += o.covered.within(outage)
+			part, _ := outage.intersect(lifetime)
+			duration += o.covered.within(part)
+			down += time.Duration(float64(o.covered.within(part)) * min(1, outage.downtime.Seconds()/outage.until.Sub(outage.from).Seconds()))
 		}
 		n, observed := len(all[service]), o.covered.within(lifetime)
 		availability, mtbf, mttr := "-", "-", "-"
 		if observed > 0 {
 			fraction := unavailability(observed-down, down)
 			availability = formatAvailability(fraction)
-			assumed.Row(service, formatAvailability(math.Pow(fraction, float64(c.Replicas))))
+			assumed.Row(cli.ServiceLabel(service), formatAvailability(math.Pow(fraction, float64(c.Replicas))))
 		}
 		if n >= minOutages && observed > 0 {
-			mtbf, mttr = formatSeconds((observed-down)/time.Duration(n)), formatSeconds(down/time.Duration(n))
+			mtbf, mttr = formatSeconds((observed-duration)/time.Duration(n)), formatSeconds(duration/time.Duration(n))
 		} else {
 			footnote = fmt.Sprintf("\nMTBF and MTTR need at least %d observed outages.\n", minOutages)
 		}
-		table.Row(service, formatSeconds(observed), strconv.Itoa(n), formatSeconds(down), availability, mtbf, mttr)
+		table.Row(cli.ServiceLabel(service), formatSeconds(observed), strconv.Itoa(n), formatSeconds(down), availability, mtbf, mttr)
 	}
 	if len(all) == 0 {
-		return text + "No incident in this period was attributed to a service.\n"
+		return text + "No incident with failed requests in this period was attributed to a service.\n"
 	}
 	text += "\n" + table.Format("") + footnote
 	if c.Replicas > 1 {
@@ -139,21 +138,6 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 }
 
 func formatSeconds(d time.Duration) string { return settings.FormatDuration(d.Round(time.Second)) }
-
-// incidents fetches all incidents from the server.
-func (c Availability) incidents(ctx context.Context) (all []*diagnosisv1.Incident, err error) {
-	client := diagnosisv1connect.NewDiagnosisServiceClient(c.Client(), c.Server)
-	for req := (&diagnosisv1.ListIncidentsRequest{PageSize: 200}); ; {
-		got, err := client.ListIncidents(ctx, connect.NewRequest(req))
-		if err != nil {
-			return nil, fmt.Errorf("list incidents: %w", err)
-		}
-		all = append(all, got.Msg.GetIncidents()...)
-		if req.PageToken = got.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return all, nil
-		}
-	}
-}
 
 // unavailability returns the fraction of time that a service is down.
 func unavailability(mtbf, mttr time.Duration) float64 {
@@ -182,29 +166,41 @@ func formatYearlyDowntime(down float64) string {
 	return d.Round(time.Millisecond).String()
 }
 
+// outage is a period with failed requests. downtime is its length multiplied by their share.
+type outage struct {
+	period
+	downtime time.Duration
+}
+
 // outages returns each service's outages within span, sorted and with overlaps merged.
-func outages(incidents []*diagnosisv1.Incident, span period) map[string][]period {
-	all := map[string][]period{}
+func outages(incidents []*diagnosisv1.Incident, span period) map[string][]outage {
+	all := map[string][]outage{}
 	for _, i := range incidents {
-		o := period{i.GetStartTime().AsTime(), span.until}
+		p := period{i.GetStartTime().AsTime(), span.until}
 		if i.GetEndTime() != nil {
-			o.until = i.GetEndTime().AsTime()
+			p.until = i.GetEndTime().AsTime()
 		}
-		o, ok := o.intersect(span)
-		if !ok {
+		p, ok := p.intersect(span)
+		failed := i.GetImpact().GetFailedRequests()
+		if !ok || failed == 0 {
 			continue
 		}
+		share := failed / max(failed, i.GetImpact().GetRequests())
 		for _, service := range rootCauseServices(i) {
-			all[service] = append(all[service], o)
+			all[service] = append(all[service], outage{p, time.Duration(share * float64(p.until.Sub(p.from)))})
 		}
 	}
-	for service, periods := range all {
-		slices.SortFunc(periods, func(a, b period) int { return a.from.Compare(b.from) })
-		merged := periods[:1]
-		for _, o := range periods[1:] {
-			if last := &merged[len(merged)-1]; o.from.After(last.until) {
+	for service, list := range all {
+		slices.SortFunc(list, func(a, b outage) int { return a.from.Compare(b.from) })
+		merged := list[:1]
+		for _, o := range list[1:] {
+			last := &merged[len(merged)-1]
+			if o.from.After(last.until) {
 				merged = append(merged, o)
-			} else if o.until.After(last.until) {
+				continue
+			}
+			last.downtime += o.downtime
+			if o.until.After(last.until) {
 				last.until = o.until
 			}
 		}

@@ -61,7 +61,7 @@ func TestOutagesFromIncidents(t *testing.T) {
 		return &diagnosisv1.Cause{Service: service, Confidence: confidence, Kind: kind}
 	}
 	const slow, contextLost = diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
-	all := outages([]*diagnosisv1.Incident{
+	incidents := []*diagnosisv1.Incident{
 		{StartTime: at(50), Causes: []*diagnosisv1.Cause{{Service: "db", Tied: true}, {Service: "cart", Tied: true}, cause("front", 0.1, slow)}},
 		{StartTime: at(30), EndTime: at(40), Causes: []*diagnosisv1.Cause{cause("front", 0.9, contextLost)}},
 		{StartTime: at(12), EndTime: at(20), Causes: []*diagnosisv1.Cause{cause("front", 0.9, slow)}, Feedback: &diagnosisv1.Feedback{Service: "cart"}},
@@ -69,7 +69,14 @@ func TestOutagesFromIncidents(t *testing.T) {
 		{StartTime: at(-9), EndTime: at(1), Causes: []*diagnosisv1.Cause{cause("cart", 0.9, slow)}},
 		{StartTime: at(-9), EndTime: at(-1), Causes: []*diagnosisv1.Cause{cause("old", 0.9, slow)}},
 		{StartTime: at(5), EndTime: at(6)},
-	}, period{start, start.Add(time.Hour)})
+	}
+	for _, i := range incidents {
+		i.Impact = &diagnosisv1.Impact{Requests: 100, FailedRequests: 50}
+	}
+	onlySlow := &diagnosisv1.Impact{Requests: 100, SlowedRequests: 100}
+	incidents = append(incidents, &diagnosisv1.Incident{StartTime: at(5), Impact: onlySlow, Causes: []*diagnosisv1.Cause{cause("pricing", 0.9, slow)}})
+	all := outages(incidents, period{start, start.Add(time.Hour)})
+	require.Equal(t, 5*time.Minute, all["db"][0].downtime)
 	span := func(from, until int) period { return period{at(from).AsTime(), at(until).AsTime()} }
 	for service, want := range map[string][]period{"cart": {span(0, 1), span(10, 20), span(50, 60)}, "db": {span(50, 60)}} {
 		require.Len(t, all[service], len(want))
@@ -81,7 +88,7 @@ func TestOutagesFromIncidents(t *testing.T) {
 }
 
 // serveHistory serves incidents and services whose first telemetry has the given age in minutes.
-// Requests arrived except between the ages gap[0] and gap[1].
+// Half of the requests fail during an outage. Requests arrived except between the ages gap[0] and gap[1].
 func serveHistory(t *testing.T, ages map[string]int, gap [2]int, outages map[string][][2]int) string {
 	now := time.Now().Truncate(time.Second)
 	ago := func(minutes int) *timestamppb.Timestamp {
@@ -91,7 +98,10 @@ func serveHistory(t *testing.T, ages map[string]int, gap [2]int, outages map[str
 	for service, age := range ages {
 		entities.Entities = append(entities.Entities, &assemblyv1.Entity{ServiceIds: []string{service}, FirstSeenTime: ago(age), LastSeenTime: ago(0)})
 		for _, o := range outages[service] {
-			incidents.Incidents = append(incidents.Incidents, &diagnosisv1.Incident{StartTime: ago(o[0]), EndTime: ago(o[1]), Causes: []*diagnosisv1.Cause{{Service: "name", ServiceId: service}}})
+			incidents.Incidents = append(incidents.Incidents, &diagnosisv1.Incident{
+				StartTime: ago(o[0]), EndTime: ago(o[1]), Causes: []*diagnosisv1.Cause{{Service: "name", ServiceId: service}},
+				Impact: &diagnosisv1.Impact{Requests: 100, FailedRequests: 50},
+			})
 		}
 	}
 	mux := http.NewServeMux()
@@ -133,15 +143,15 @@ func TestAvailabilityCountsOnlyObservedTime(t *testing.T) {
 		"no outage": {ages: map[string]int{"cart": 11}, want: []string{"Observed 11m of the last 30d", "No incident"}},
 		"new installation": {
 			ages: map[string]int{"cart": 11}, outages: map[string][][2]int{"cart": {{5, 4}}},
-			want: []string{"Observed 11m of the last 30d", "Too little data", "cart 11m 1 1m 90.91 % - -", "need at least 3"},
+			want: []string{"Observed 11m of the last 30d", "Too little data", "cart 11m 1 30s 95.45 % - -", "need at least 3"},
 		},
 		"server stopped during an outage": {
 			ages: map[string]int{"cart": 300}, gap: [2]int{290, 10}, outages: map[string][][2]int{"cart": {{291, 9}}},
-			want: []string{"Observed 20m of", "cart 20m 1 2m 90.00 % - -"},
+			want: []string{"Observed 20m of", "cart 20m 1 1m 95.00 % - -"},
 		},
 		"new service": {
 			ages: map[string]int{"front": 2000, "cart": 100}, outages: map[string][][2]int{"cart": {{90, 86}, {50, 47}, {20, 17}}},
-			want: []string{"Observed 1d9h20m of", "cart 1h40m 3 10m 90.00 % 30m 3m20s", "Assumed, not observed: 2 replicas that fail independently. SERVICE AVAILABILITY cart 99.0"},
+			want: []string{"Observed 1d9h20m of", "cart 1h40m 3 5m 95.00 % 30m 3m20s", "Assumed, not observed: 2 replicas that fail independently. SERVICE AVAILABILITY cart 99.7"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

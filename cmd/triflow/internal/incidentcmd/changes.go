@@ -4,19 +4,24 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
+	"github.com/triflow/triflow/pkg/entity"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // Changes holds the change commands. Without a subcommand, it lists changes.
 type Changes struct {
-	List   listChangesCmd  `cmd:"" default:"withargs" help:"List reported changes, latest first (default)."`
+	List   listChangesCmd  `cmd:"" default:"withargs" help:"List reported changes and the deploys seen in telemetry, latest first (default)."`
 	Report reportChangeCmd `cmd:"" help:"Report a deploy, configuration change or feature flag change."`
 }
 
@@ -26,19 +31,73 @@ type listChangesCmd struct {
 	Service string `help:"List only the changes of the service with this name or ID."`
 }
 
-// Run prints all matching changes.
-func (c listChangesCmd) Run(ctx context.Context, out io.Writer) error {
+// Run prints the matching reported changes and observed deploys.
+func (c listChangesCmd) Run(ctx context.Context, k *kong.Context) error {
 	req := &diagnosisv1.ListChangesRequest{Service: c.Service}
-	all := new(diagnosisv1.ListChangesResponse)
-	for {
-		resp, err := c.Diagnosis().ListChanges(ctx, connect.NewRequest(req))
-		if err != nil {
-			return fmt.Errorf("list changes: %w", err)
+	all, err := cli.AllPages(ctx, "changes", c.Diagnosis().ListChanges, req, &req.PageToken)
+	if err != nil {
+		return err
+	}
+	query := &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_VERSION, Service: c.Service, PageSize: 1000}
+	versions, err := cli.AllPages(ctx, "versions", c.Assembly().ListEntities, query, &query.PageToken)
+	if err != nil {
+		cli.Warn(k.Stderr, "only reported changes are listed: "+err.Error())
+	}
+	all.Changes = append(all.Changes, observedDeploys(versions.GetEntities(), all.GetChanges())...)
+	slices.SortStableFunc(all.Changes, func(a, b *diagnosisv1.Change) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
+	if len(all.GetChanges()) == 0 {
+		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
+	}
+	return c.Write(k.Stdout, all, incidenttext.Changes(all.GetChanges()))
+}
+
+const (
+	// rolloutTime is the time within which a reported and an observed deploy are the same.
+	rolloutTime = 10 * time.Minute
+	// exportInterval is the time for which a running version may send nothing.
+	exportInterval = time.Minute
+)
+
+// observedDeploys returns the deploys that were not reported: the first telemetry of each version
+// but the oldest, and the last telemetry of a version after which only older ones run.
+func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Change) (deploys []*diagnosisv1.Change) {
+	add := func(at time.Time, from, to *assemblyv1.Entity, description string) {
+		service := to.GetServiceIds()[0]
+		if !slices.ContainsFunc(reported, func(c *diagnosisv1.Change) bool {
+			return entity.MatchService(c.GetServiceId(), service) && c.GetVersion() == to.GetName() && c.GetTime().AsTime().Sub(at).Abs() < rolloutTime
+		}) {
+			deploys = append(deploys, &diagnosisv1.Change{
+				Time: timestamppb.New(at), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Service: entity.ServiceName(service), ServiceId: service,
+				PreviousVersion: from.GetName(), Version: to.GetName(), Description: description,
+			})
 		}
-		all.Changes = append(all.Changes, resp.Msg.GetChanges()...)
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return c.Write(out, all, incidenttext.Changes(all.GetChanges()))
+	}
+	start := func(v *assemblyv1.Entity) time.Time { return v.GetFirstSeenTime().AsTime() }
+	slices.SortStableFunc(versions, func(a, b *assemblyv1.Entity) int { return start(b).Compare(start(a)) })
+	byService := make(map[string][]*assemblyv1.Entity) // newest first
+	for _, v := range versions {
+		for _, service := range v.GetServiceIds() {
+			byService[service] = append(byService[service], v)
 		}
+	}
+	for _, list := range byService {
+		for i, v := range list[:len(list)-1] {
+			older, end := list[i+1:], v.GetLastSeenTime().AsTime()
+			if previous := older[max(0, slices.IndexFunc(older, runsAt(start(v).Add(-exportInterval))))]; start(previous).Before(start(v)) {
+				add(start(v), previous, v, "first seen in telemetry")
+			}
+			if next := slices.IndexFunc(list, runsAt(end.Add(exportInterval))); next > i {
+				add(end, v, list[next], "rollback seen in telemetry")
+			}
+		}
+	}
+	return deploys
+}
+
+// runsAt returns a function that reports whether a version has telemetry before and after t.
+func runsAt(t time.Time) func(*assemblyv1.Entity) bool {
+	return func(v *assemblyv1.Entity) bool {
+		return !v.GetFirstSeenTime().AsTime().After(t) && !v.GetLastSeenTime().AsTime().Before(t)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/cmd/triflow/internal/plantext"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -43,33 +44,38 @@ type listIncidentsCmd struct {
 }
 
 // Run prints all matching incidents.
-func (c listIncidentsCmd) Run(ctx context.Context, out io.Writer) error {
+func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	state := diagnosisv1.IncidentState_value["INCIDENT_STATE_"+strings.ToUpper(c.State)] // 0 matches all
 	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state)}
 	if c.Since != 0 {
 		req.StartTime = cli.TimestampOrNil(time.Now().Add(-c.Since.Abs()))
 	}
-	all := new(diagnosisv1.ListIncidentsResponse)
-	for {
-		resp, err := c.Diagnosis().ListIncidents(ctx, connect.NewRequest(req))
-		if err != nil {
-			return fmt.Errorf("list incidents: %w", err)
-		}
-		if req.GetPageToken() == "" {
-			all.AnalyzedTime = resp.Msg.GetAnalyzedTime()
-		}
-		all.Incidents = append(all.Incidents, resp.Msg.GetIncidents()...)
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return c.Write(out, all, incidenttext.List(all.GetIncidents()))
-		}
+	all, err := cli.AllPages(ctx, "incidents", c.Diagnosis().ListIncidents, req, &req.PageToken)
+	if err != nil {
+		return err
+	}
+	if len(all.GetIncidents()) == 0 {
+		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
+	}
+	return c.Write(k.Stdout, all, incidenttext.List(all.GetIncidents()))
+}
+
+// warnUnknownService explains an empty result if no retained telemetry matches the service filter.
+func warnUnknownService(ctx context.Context, stderr io.Writer, f cli.ClientFlags, service string) {
+	resp, err := f.Assembly().ListEntities(ctx, connect.NewRequest(&assemblyv1.ListEntitiesRequest{Service: service, PageSize: 1}))
+	if service != "" && err == nil && len(resp.Msg.GetEntities()) == 0 {
+		cli.Warn(stderr, fmt.Sprintf("service %q is unknown; list the services with `triflow services`", service))
 	}
 }
 
 // incidentArgs selects a gateway and an incident.
 type incidentArgs struct {
 	cli.ClientFlags
-	ID string `arg:"" help:"ID of the incident."`
+	ID string `arg:"" help:"ID of the incident, or a unique prefix of it."`
 }
+
+// CompleteID resolves a prefix of the incident ID.
+func (a *incidentArgs) CompleteID(ctx context.Context) error { return a.CompleteIncidentID(ctx, &a.ID) }
 
 type showIncidentCmd struct {
 	incidentArgs

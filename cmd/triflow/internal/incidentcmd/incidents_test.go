@@ -3,15 +3,18 @@ package incidentcmd
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
@@ -40,7 +43,7 @@ func TestIncidentAndChangeRequests(t *testing.T) {
 		"changes --service cart":                          `{"service": "cart"}`,
 		"changes report deploy cart --version 2":          `{"kind": "CHANGE_KIND_DEPLOY", "service": "cart", "version": "2"}`,
 	} {
-		requests := make(chan string, 1)
+		requests := make(chan string, 3)
 		runAgainst(t, args, func(request proto.Message) connect.AnyResponse {
 			requests <- protojson.Format(request)
 			return connect.NewResponse(new(emptypb.Empty))
@@ -99,4 +102,71 @@ func TestShowIncludesPlansIfAvailable(t *testing.T) {
 		require.Contains(t, stdout, "cart is slow")
 		require.Contains(t, stdout+stderr, want)
 	}
+}
+
+func TestIncidentIDPrefix(t *testing.T) {
+	const first, second = "20260102T100000.000-0a1b2c3d", "20260102T110000.000-4e5f6a7b"
+	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		if r, ok := request.(*diagnosisv1.GetIncidentRequest); ok {
+			return connect.NewResponse(&diagnosisv1.GetIncidentResponse{Incident: &diagnosisv1.Incident{Id: r.GetId()}})
+		}
+		return connect.NewResponse(&diagnosisv1.ListIncidentsResponse{Incidents: []*diagnosisv1.Incident{{Id: first}, {Id: second}}})
+	})
+	for id, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"20260102T11":                  {0, second},
+		first[:len(first)-1]:           {0, first},
+		"20250102T100000.000-00000000": {0, "20250102T100000.000-00000000"},
+		"20260102":                     {cli.ExitFailed, `2 IDs start with "20260102"`},
+		"2025":                         {cli.ExitFailed, `no ID starts with "2025"`},
+	} {
+		code, stdout, stderr := triflow("incidents", "show", id, "-o", "json", "--server", url)
+		require.Equal(t, want.code, code, id)
+		require.Contains(t, stdout+stderr, want.text)
+	}
+}
+
+func TestWarnsAboutUnknownService(t *testing.T) {
+	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		if r, _ := request.(*assemblyv1.ListEntitiesRequest); r.GetService() == "checkout" {
+			return connect.NewResponse(&assemblyv1.ListEntitiesResponse{Entities: []*assemblyv1.Entity{{Name: "checkout"}}})
+		}
+		return connect.NewResponse(new(emptypb.Empty))
+	})
+	for _, command := range []string{"incidents", "changes"} {
+		_, _, stderr := triflow(command, "--service", "chekout", "--server", url)
+		require.Contains(t, stderr, `service "chekout" is unknown`)
+		for _, service := range []string{"checkout", ""} {
+			_, _, stderr = triflow(command, "--service="+service, "--server", url)
+			require.Empty(t, stderr)
+		}
+	}
+}
+
+func TestChangesIncludeObservedDeploys(t *testing.T) {
+	at := func(minute int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(60*minute, 0)) }
+	version := func(service, name string, first, last int64) *assemblyv1.Entity {
+		return &assemblyv1.Entity{ServiceIds: []string{service}, Name: name, FirstSeenTime: at(first), LastSeenTime: at(last)}
+	}
+	out := runAgainst(t, "changes", func(request proto.Message) connect.AnyResponse {
+		if _, ok := request.(*diagnosisv1.ListChangesRequest); ok {
+			return connect.NewResponse(&diagnosisv1.ListChangesResponse{Changes: []*diagnosisv1.Change{
+				{Time: at(14), ServiceId: "api", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Version: "2"},
+			}})
+		}
+		return connect.NewResponse(&assemblyv1.ListEntitiesResponse{Entities: []*assemblyv1.Entity{
+			version("api,namespace=shop", "1", 0, 15), version("api,namespace=shop", "2", 15, 59),
+			version("cart,namespace=shop", "1", 0, 40), version("cart,namespace=shop", "2", 10, 20),
+			version("cart,namespace=shop", "3", 20, 30), version("cart,namespace=shop", "4", 40, 59),
+			version("mixed", "1", 0, 59), version("mixed", "2", 0, 59),
+		}})
+	})
+	require.Equal(t, strings.Fields(`TIME SERVICE KIND DETAILS
+		1970-01-01T00:40:00Z cart [shop] deploy first seen in telemetry; 1 -> 4
+		1970-01-01T00:30:00Z cart [shop] deploy rollback seen in telemetry; 3 -> 1
+		1970-01-01T00:20:00Z cart [shop] deploy first seen in telemetry; 2 -> 3
+		1970-01-01T00:14:00Z api deploy 2
+		1970-01-01T00:10:00Z cart [shop] deploy first seen in telemetry; 1 -> 2`), strings.Fields(out))
 }

@@ -10,13 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/prometheus/common/model"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/spanseries"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 )
 
 // period is the time range [from, until).
@@ -59,27 +58,21 @@ type observation struct {
 // observe finds the parts of window for which the server has data.
 func (c Availability) observe(ctx context.Context, window period) (observation, error) {
 	o := observation{span: period{window.until, window.from}, firstSeen: make(map[string]time.Time)}
-	client := assemblyv1connect.NewAssemblyServiceClient(c.AnalysisClient(), c.Server)
 	req := &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_SERVICE, StartTime: timestamppb.New(window.from), PageSize: 1000}
-	for {
-		resp, err := client.ListEntities(ctx, connect.NewRequest(req))
-		if err != nil {
-			return o, fmt.Errorf("list services: %w", err)
+	services, err := cli.AllPages(ctx, "services", c.Assembly().ListEntities, req, &req.PageToken)
+	if err != nil {
+		return o, err
+	}
+	for _, e := range services.GetEntities() {
+		first, last := e.GetFirstSeenTime().AsTime(), e.GetLastSeenTime().AsTime()
+		for _, id := range e.GetServiceIds() {
+			o.firstSeen[id] = first
 		}
-		for _, e := range resp.Msg.GetEntities() {
-			first, last := e.GetFirstSeenTime().AsTime(), e.GetLastSeenTime().AsTime()
-			for _, id := range e.GetServiceIds() {
-				o.firstSeen[id] = first
-			}
-			if first.Before(o.span.from) {
-				o.span.from = first
-			}
-			if last.After(o.span.until) {
-				o.span.until = last
-			}
+		if first.Before(o.span.from) {
+			o.span.from = first
 		}
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			break
+		if last.After(o.span.until) {
+			o.span.until = last
 		}
 	}
 	span, ok := o.span.intersect(window)

@@ -42,7 +42,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
 	}
 	t.Field("Severity:", enumWord(i.GetSeverity()))
-	t.Field("Affected:", strings.Join(i.GetServiceIds(), ", "))
+	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
 	t.Field("Impact:", i.GetImpact().GetSummary())
 	if first == nil {
 		t.Field("Cause:", "none identified")
@@ -58,15 +58,22 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	t.Field("Node:", first.GetNode())
 	t.Field("Error:", first.GetErrorText())
 	if path := first.GetPropagationPath(); len(path) > 1 {
-		t.Field("Propagation:", strings.Join(path, " -> "))
+		t.Field("Propagation:", serviceLabels(path, " -> "))
 	}
 	for _, c := range i.GetChanges() {
-		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), c.GetServiceId(), enumWord(c.GetKind()))
+		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), enumWord(c.GetKind()))
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
 	t.Field("Next steps:", first.GetNextSteps()...)
 	t.Field("Warnings:", i.GetWarnings()...)
 	return t
+}
+
+func serviceLabels(ids []string, separator string) (text string) {
+	for _, id := range ids {
+		text = cli.Join(separator, text, cli.ServiceLabel(id))
+	}
+	return text
 }
 
 func whyChain(c *diagnosisv1.Cause) (t cli.Table) {

@@ -39,7 +39,7 @@ func Changes(changes []*diagnosisv1.Change) string {
 	}
 	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
-		t.Row(cli.FormatTime(c.GetTime()), cmp.Or(c.GetServiceId(), c.GetService()), enumWord(c.GetKind()), changeDetails(c))
+		t.Row(cli.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), enumWord(c.GetKind()), changeDetails(c))
 	}
 	return t.Format("")
 }
@@ -81,9 +81,9 @@ func changeDetails(c *diagnosisv1.Change) string {
 
 func causeName(serviceID, faultType string) string {
 	if faultType == "" || faultType == "unknown" {
-		return serviceID
+		return cli.ServiceLabel(serviceID)
 	}
-	return serviceID + " (" + faultType + ")"
+	return cli.ServiceLabel(serviceID) + " (" + faultType + ")"
 }
 
 func confidenceOf(c *diagnosisv1.Cause) string {

@@ -13,7 +13,6 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/logfile"
@@ -88,14 +87,9 @@ type Sequences struct {
 // Run prints the patterns, most frequent first.
 func (c Sequences) Run(ctx context.Context, out io.Writer) error {
 	req := &logsv1.ListSequencesRequest{
-		Service: c.Service, GroupBy: c.GroupBy, MinSupport: c.MinSupport, MinShare: c.MinShare,
+		Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End),
+		GroupBy: c.GroupBy, MinSupport: c.MinSupport, MinShare: c.MinShare,
 		MaxLength: c.MaxLength, MaxPatterns: c.MaxPatterns, All: c.All,
-	}
-	if !c.Start.IsZero() {
-		req.StartTime = timestamppb.New(c.Start)
-	}
-	if !c.End.IsZero() {
-		req.EndTime = timestamppb.New(c.End)
 	}
 	resp, err := logsv1connect.NewLogsServiceClient(c.Client(), c.Server).ListSequences(ctx, connect.NewRequest(req))
 	if err != nil {
@@ -115,7 +109,7 @@ func formatSequences(r *logsv1.ListSequencesResponse, unit string) string {
 		examples := slices.Concat(p.GetExampleTraceIds(), p.GetExampleSessionIds())
 		fmt.Fprintf(&b, "\nSupport %d (%.1f%%), for example %s\n", p.GetSupport(), 100*p.GetShare(), strings.Join(examples, ", "))
 		for i, s := range p.GetSteps() {
-			fmt.Fprintf(&b, "%3d. %s: %s\n", i+1, s.GetServiceId(), cmp.Or(s.GetTemplate(), s.GetTemplateId()))
+			fmt.Fprintf(&b, "%3d. %s: %s\n", i+1, cli.ServiceLabel(s.GetServiceId()), cmp.Or(s.GetTemplate(), s.GetTemplateId()))
 		}
 	}
 	return b.String()
@@ -163,7 +157,7 @@ func (c Trace) Run(ctx context.Context, out io.Writer) error {
 	for _, m := range resp.Msg.GetMatches() {
 		r, method := m.GetLog(), strings.TrimPrefix(m.GetMethod().String(), "MATCH_METHOD_")
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.2f\t%q\n", r.GetTime().AsTime().Format("15:04:05.000Z"),
-			r.GetServiceId(), m.GetSpanId(), strings.ToLower(method), m.GetConfidence(), r.GetBody())
+			cli.ServiceLabel(r.GetServiceId()), m.GetSpanId(), strings.ToLower(method), m.GetConfidence(), r.GetBody())
 	}
 	for _, warning := range resp.Msg.GetWarnings() {
 		fmt.Fprintln(w, "Warning:", warning)

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"text/tabwriter"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -66,16 +63,13 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 	if len(receivers) == 0 {
 		return "No receivers are configured.\n"
 	}
-	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "RECEIVER\tPENDING\tLAST SUCCESS\tSTATUS")
+	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS"}}
 	for _, r := range receivers {
 		last, status := "-", "-"
 		if at := r.GetLastSuccessTime(); at != nil {
-			last, status = at.AsTime().Format(time.RFC3339), "ok"
+			last, status = cli.FormatTime(at), "ok"
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", r.GetName(), r.GetPending(), last, cmp.Or(r.GetError(), status))
+		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, cmp.Or(r.GetError(), status))
 	}
-	_ = w.Flush() // writing to a strings.Builder cannot fail
-	return text.String()
+	return t.Format("")
 }

@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
@@ -29,21 +30,17 @@ func AwaitAnalysis(ctx context.Context, client diagnosisv1connect.DiagnosisServi
 
 // Incidents returns all incidents with their evidence.
 func Incidents(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient) ([]*diagnosisv1.Incident, error) {
-	var incidents []*diagnosisv1.Incident
-	for req := new(diagnosisv1.ListIncidentsRequest); ; {
-		page, err := client.ListIncidents(ctx, connect.NewRequest(req))
-		if err != nil {
-			return nil, fmt.Errorf("list incidents: %w", err)
-		}
-		for _, summary := range page.Msg.GetIncidents() {
-			resp, err := client.GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: summary.GetId()}))
-			if err != nil {
-				return nil, fmt.Errorf("get incident: %w", err)
-			}
-			incidents = append(incidents, resp.Msg.GetIncident())
-		}
-		if req.PageToken = page.Msg.GetNextPageToken(); req.PageToken == "" {
-			return incidents, nil
-		}
+	req := new(diagnosisv1.ListIncidentsRequest)
+	all, err := cli.AllPages(ctx, "incidents", client.ListIncidents, req, &req.PageToken)
+	if err != nil {
+		return nil, err
 	}
+	for i, summary := range all.GetIncidents() {
+		resp, err := client.GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: summary.GetId()}))
+		if err != nil {
+			return nil, fmt.Errorf("get incident: %w", err)
+		}
+		all.Incidents[i] = resp.Msg.GetIncident()
+	}
+	return all.GetIncidents(), nil
 }

@@ -36,6 +36,11 @@ type listCmd struct {
 	State    string `enum:"all,planned,approved,executing,verifying,undoing,recovered,not_recovered,inconclusive,completed,failed,refused,rejected,expired,void" default:"all" help:"State of the plans: ${enum}."`
 }
 
+// CompleteID resolves a prefix of the incident ID.
+func (c *listCmd) CompleteID(ctx context.Context) error {
+	return c.CompleteIncidentID(ctx, &c.Incident)
+}
+
 // Run prints all matching plans, and a warning if remediation is stopped.
 func (c listCmd) Run(ctx context.Context, k *kong.Context) error {
 	state := remediationv1.RemediationState_value["REMEDIATION_STATE_"+strings.ToUpper(c.State)] // 0 matches all
@@ -56,7 +61,15 @@ func (c listCmd) Run(ctx context.Context, k *kong.Context) error {
 type planArgs struct {
 	cli.ClientFlags
 	cli.OutputFlags
-	ID string `arg:"" help:"ID of the plan."`
+	ID string `arg:"" help:"ID of the plan, or a unique prefix of it."`
+}
+
+// CompleteID resolves a prefix of the plan ID.
+func (a *planArgs) CompleteID(ctx context.Context) error {
+	return cli.CompleteID(&a.ID, func() ([]*remediationv1.Remediation, error) {
+		all, err := a.ListPlans(ctx, "", remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED)
+		return all.GetRemediations(), err
+	})
 }
 
 func (a planArgs) get(ctx context.Context) (*remediationv1.GetRemediationResponse, error) {

@@ -84,3 +84,15 @@ func TestApprovalRequiresConfirmationOfDisplayedHash(t *testing.T) {
 		require.Empty(t, approved)
 	}
 }
+
+func TestPlanIDPrefix(t *testing.T) {
+	const id = "20260102T100000.000-0a1b2c3d"
+	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		if r, ok := request.(*remediationv1.RejectRemediationRequest); ok && r.GetId() != id {
+			return nil
+		}
+		return connect.NewResponse(&remediationv1.ListRemediationsResponse{Remediations: []*remediationv1.Remediation{{Id: id}}})
+	})
+	code, _, stderr := triflow("plans", "reject", "20260102T10", "--server", url)
+	require.Zero(t, code, stderr)
+}

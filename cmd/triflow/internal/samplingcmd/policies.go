@@ -122,7 +122,7 @@ type outcomeCount struct {
 
 // Run prints trace counts by outcome, followed by the totals.
 func (c tryPoliciesCmd) Run(out io.Writer) error {
-	recorded, err := cli.ReadTraceFiles(c.Files)
+	recorded, err := cli.ReadTraces(c.Files, os.ReadFile)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
 )
@@ -67,14 +66,13 @@ type Traces struct{ Flags }
 
 // Run prints one row per trace, newest first.
 func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
-	client := assemblyv1connect.NewAssemblyServiceClient(c.AnalysisClient(), c.Server)
 	req := &assemblyv1.SearchTracesRequest{Query: c.query(), StartTime: c.start(), EndTime: cli.TimestampOrNil(c.End), PageSize: int32(min(c.Limit, pageSize))}
 	if _, err := id.ParseTrace(c.query()); err == nil {
-		return c.lookUp(ctx, k.Stdout, client)
+		return c.lookUp(ctx, k.Stdout)
 	}
 	all := new(assemblyv1.SearchTracesResponse)
 	for more := true; more; more = req.GetPageToken() != "" && len(all.GetTraces()) < c.Limit {
-		page, err := client.SearchTraces(ctx, connect.NewRequest(req))
+		page, err := c.Assembly().SearchTraces(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("search traces: %w", err)
 		}
@@ -88,8 +86,8 @@ func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
 }
 
 // lookUp prints the trace whose ID is the query, whatever its age.
-func (c *Traces) lookUp(ctx context.Context, out io.Writer, client assemblyv1connect.AssemblyServiceClient) error {
-	trace, err := client.GetTrace(ctx, connect.NewRequest(&assemblyv1.GetTraceRequest{TraceId: c.query(), SummaryOnly: true}))
+func (c *Traces) lookUp(ctx context.Context, out io.Writer) error {
+	trace, err := c.Assembly().GetTrace(ctx, connect.NewRequest(&assemblyv1.GetTraceRequest{TraceId: c.query(), SummaryOnly: true}))
 	if err != nil {
 		return fmt.Errorf("get trace: %w", err)
 	}
@@ -160,7 +158,7 @@ func formatRecords(records []*logsv1.LogRecord) string {
 	var b strings.Builder
 	for _, r := range records {
 		fmt.Fprintf(&b, "%s %-5s %s %s\n", r.GetTime().AsTime().Format("2006-01-02T15:04:05.000Z"), severity(r.GetSeverityNumber()),
-			cli.SingleLine(r.GetServiceId()), cli.SingleLine(drain.Clean(cmp.Or(r.GetBody(), r.GetEventName()))))
+			cli.SingleLine(cli.ServiceLabel(r.GetServiceId())), cli.SingleLine(drain.Clean(cmp.Or(r.GetBody(), r.GetEventName()))))
 	}
 	return b.String()
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"connectrpc.com/connect"
 
@@ -29,23 +28,19 @@ func (c Metrics) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list metric meanings: %w", err)
 	}
-	if c.JSON() {
-		return c.Write(out, resp.Msg, "")
-	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "METRIC\tCLASS\tHARMFUL\tMIN CHANGE\tSOURCE")
+	t := cli.Table{{"METRIC", "CLASS", "HARMFUL", "MIN CHANGE", "SOURCE"}}
 	for _, m := range resp.Msg.GetMetrics() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%g %s\t%s\n", m.GetName(), m.GetClass(), cmp.Or(m.GetHarmful(), "-"), m.GetMinChange(), m.GetUnit(),
+		t.Row(m.GetName(), m.GetClass(), cmp.Or(m.GetHarmful(), "-"), fmt.Sprintf("%g %s", m.GetMinChange(), m.GetUnit()),
 			cmp.Or(m.GetSource(), "unmapped, guessed from the name"))
 		if c.Name == "" {
 			continue
 		}
 		for _, rule := range m.GetRules() {
-			fmt.Fprintln(w, " ", rule)
+			t.Row("  " + rule)
 		}
 		if m.GetFailed() {
-			fmt.Fprintln(w, "A series with these labels counts failed requests.")
+			t.Row("A series with these labels counts failed requests.")
 		}
 	}
-	return w.Flush()
+	return c.Write(out, resp.Msg, t.Format(""))
 }

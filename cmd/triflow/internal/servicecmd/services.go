@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"text/tabwriter"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,7 +15,6 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -26,10 +25,6 @@ type rangeFlags struct {
 	Window time.Duration `placeholder:"DURATION" help:"Length of the time range, such as 1h or 7d. Defaults to one minute for statistics and to all retained data for entities."`
 	Start  time.Time     `placeholder:"TIME" help:"Start of the time range in RFC 3339 format, instead of --window."`
 	End    time.Time     `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to now."`
-}
-
-func (f rangeFlags) assembly() assemblyv1connect.AssemblyServiceClient {
-	return assemblyv1connect.NewAssemblyServiceClient(f.Client(), f.Server)
 }
 
 // bounds returns the flags as request fields, which are nil if unset.
@@ -53,69 +48,51 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	}
 	req := new(assemblyv1.ListServicesRequest)
 	req.Window, req.StartTime, req.EndTime = c.bounds()
-	resp, err := c.assembly().ListServices(ctx, connect.NewRequest(req))
+	resp, err := c.Assembly().ListServices(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("list services: %w", err)
 	}
-	if c.JSON() {
-		return c.Write(out, resp.Msg, "")
+	if c.JSON() || len(resp.Msg.GetServices()) == 0 {
+		return c.Write(out, resp.Msg, "No services in the time range. Use --window for a longer one.\n")
 	}
-	if len(resp.Msg.GetServices()) == 0 {
-		_, err := fmt.Fprintln(out, "No services in the time range. Use --window for a longer one.")
-		return err
-	}
-	states, err := c.states(ctx)
+	states, err := c.Diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
 	if err != nil {
-		return err
+		return fmt.Errorf("list service states: %w", err)
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "SERVICE\tKIND\t%s\tCURRENT STATE\tREASON\n", redHeader)
+	byID := make(map[string]*diagnosisv1.ServiceState)
+	for _, s := range states.Msg.GetStates() {
+		byID[s.GetServiceId()] = s
+	}
+	t := cli.Table{append(redHeader("SERVICE", "KIND"), "CURRENT STATE", "REASON")}
 	for _, s := range resp.Msg.GetServices() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.GetId(), cli.EnumWord(s.GetKind(), "NODE_KIND_"), redCells(s.GetRed()), cmp.Or(states[s.GetId()], "unknown\t"))
+		state := byID[s.GetId()]
+		health := cli.EnumWord(cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN), "HEALTH_STATE_")
+		t.Row(append(redCells(s.GetRed(), s.GetId(), cli.EnumWord(s.GetKind(), "NODE_KIND_")), health, state.GetReason())...)
 	}
-	return w.Flush()
-}
-
-// states returns the state and reason cells by service ID.
-func (c Services) states(ctx context.Context) (map[string]string, error) {
-	resp, err := c.Diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
-	if err != nil {
-		return nil, fmt.Errorf("list service states: %w", err)
-	}
-	cells := make(map[string]string)
-	for _, s := range resp.Msg.GetStates() {
-		cells[s.GetServiceId()] = cli.EnumWord(s.GetState(), "HEALTH_STATE_") + "\t" + s.GetReason()
-	}
-	return cells, nil
+	return c.Write(out, resp.Msg, t.Format(""))
 }
 
 func (c Services) describe(ctx context.Context, out io.Writer) error {
 	req := &assemblyv1.GetServiceRequest{Service: c.Service}
 	req.Window, req.StartTime, req.EndTime = c.bounds()
-	resp, err := c.assembly().GetService(ctx, connect.NewRequest(req))
+	resp, err := c.Assembly().GetService(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("get service: %w", err)
 	}
-	if c.JSON() {
-		return c.Write(out, resp.Msg, "")
-	}
-	w, s := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0), resp.Msg
-	fmt.Fprintf(w, "SERVICE\t%s\n%s\t%s\n", redHeader, s.GetService().GetId(), redCells(s.GetService().GetRed()))
-	fmt.Fprintf(w, "\nOPERATION\t%s\n", redHeader)
+	s := resp.Msg
+	t := cli.Table{redHeader("SERVICE"), redCells(s.GetService().GetRed(), s.GetService().GetId()), nil, redHeader("OPERATION")}
 	for _, o := range s.GetOperations() {
-		fmt.Fprintf(w, "%s\t%s\n", o.GetName(), redCells(o.GetRed()))
+		t.Row(redCells(o.GetRed(), o.GetName())...)
 	}
-	fmt.Fprintf(w, "\nVERSION\t%s\n", redHeader)
+	t = append(t, nil, redHeader("VERSION"))
 	for _, v := range s.GetVersions() {
-		fmt.Fprintf(w, "%s\t%s\n", cmp.Or(v.GetVersion(), "-"), redCells(v.GetRed()))
+		t.Row(redCells(v.GetRed(), cmp.Or(v.GetVersion(), "-"))...)
 	}
-	fmt.Fprintf(w, "\nINSTANCE\tVERSION\t%s\n", redHeader)
+	t = append(t, nil, redHeader("INSTANCE", "VERSION"))
 	for _, i := range s.GetInstances() {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(i.GetId(), "-"), cmp.Or(i.GetVersion(), "-"), redCells(i.GetRed()))
+		t.Row(redCells(i.GetRed(), cmp.Or(i.GetId(), "-"), cmp.Or(i.GetVersion(), "-"))...)
 	}
-	fmt.Fprintln(w)
-	printEdges(w, append(s.GetCallers(), s.GetCallees()...))
-	return w.Flush()
+	return c.Write(out, s, t.Format("")+"\n"+formatEdges(slices.Concat(s.GetCallers(), s.GetCallees())))
 }
 
 // Graph prints the service graph.
@@ -125,30 +102,28 @@ type Graph struct{ rangeFlags }
 func (c Graph) Run(ctx context.Context, out io.Writer) error {
 	req := new(assemblyv1.GetGraphRequest)
 	req.Window, req.StartTime, req.EndTime = c.bounds()
-	resp, err := c.assembly().GetGraph(ctx, connect.NewRequest(req))
+	resp, err := c.Assembly().GetGraph(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("get service graph: %w", err)
 	}
-	if c.JSON() {
-		return c.Write(out, resp.Msg, "")
-	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	printEdges(w, resp.Msg.GetEdges())
-	return w.Flush()
+	return c.Write(out, resp.Msg, formatEdges(resp.Msg.GetEdges()))
 }
 
-func printEdges(w io.Writer, edges []*assemblyv1.Edge) {
-	fmt.Fprintf(w, "CLIENT\tSERVER\t%s\tTRANSIT P90\tCONNECTION WAIT P90\tCONNECTION ERRORS\n", redHeader)
+func formatEdges(edges []*assemblyv1.Edge) string {
+	t := cli.Table{append(redHeader("CLIENT", "SERVER"), "TRANSIT P90", "CONNECTION WAIT P90", "CONNECTION ERRORS")}
 	for _, e := range edges {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", e.GetClientId(), e.GetServerId(), redCells(e.GetRed()),
-			durationCell(e.GetTransit().GetP90()), durationCell(e.GetConnectionWait().GetP90()), e.GetConnectionErrors())
+		t.Row(append(redCells(e.GetRed(), e.GetClientId(), e.GetServerId()),
+			durationCell(e.GetTransit().GetP90()), durationCell(e.GetConnectionWait().GetP90()), fmt.Sprint(e.GetConnectionErrors()))...)
 	}
+	return t.Format("")
 }
 
-const redHeader = "REQUESTS\tRATE\tERRORS\tP50\tP90\tP99"
+func redHeader(first ...string) []string {
+	return append(first, "REQUESTS", "RATE", "ERRORS", "P50", "P90", "P99")
+}
 
-func redCells(r *assemblyv1.Red) string {
-	return fmt.Sprintf("%d\t%.2f/s\t%.1f %%\t%s\t%s\t%s", r.GetRequests(), r.GetRate(), 100*r.GetErrorRatio(),
+func redCells(r *assemblyv1.Red, first ...string) []string {
+	return append(first, fmt.Sprint(r.GetRequests()), fmt.Sprintf("%.2f/s", r.GetRate()), fmt.Sprintf("%.1f %%", 100*r.GetErrorRatio()),
 		durationCell(r.GetP50()), durationCell(r.GetP90()), durationCell(r.GetP99()))
 }
 

@@ -1,8 +1,9 @@
-// Package tracecmd implements the trace command, which analyzes trace files.
+// Package tracecmd implements the trace command, which analyzes trace files and stored traces.
 package tracecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/align"
 	"github.com/triflow/triflow/pkg/trace/bottleneck"
@@ -18,16 +24,18 @@ import (
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/recording"
 	"github.com/triflow/triflow/pkg/trace/tree"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// Trace analyzes trace files offline.
+// Trace analyzes trace files, and traces that it fetches by ID.
 type Trace struct {
-	Files []string `arg:"" type:"existingfile" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format."`
+	cli.ClientFlags
+	Files []string `arg:"" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format, or IDs of traces to fetch from the server."`
 
 	ID      string   `help:"Include only traces with this ID prefix."`
 	Traces  int      `default:"10" help:"Number of slowest traces to print. The summary always covers all traces."`
 	Lines   int      `default:"100" help:"Maximum rows per table, at least 1."`
-	Against []string `type:"existingfile" placeholder:"FILE" help:"Baseline trace files. Two traces are compared span by span, larger sets statistically. Flame graphs become differential."`
+	Against []string `placeholder:"FILE" help:"Baseline trace files or IDs. Two traces are compared span by span, larger sets statistically. Flame graphs become differential."`
 
 	Folded     string `type:"path" placeholder:"FILE" help:"Write a flame graph as folded stacks in nanoseconds. With --against, the baseline value comes first."`
 	Pprof      string `type:"path" placeholder:"FILE" help:"Write a flame graph for go tool pprof."`
@@ -35,21 +43,21 @@ type Trace struct {
 	SVG        string `name:"svg" type:"path" placeholder:"FILE" help:"Write a flame graph as an SVG image."`
 }
 
-// Validate checks the numeric flags.
+// Validate checks the numeric flags and the server.
 func (c *Trace) Validate() error {
 	if c.Traces < 0 || c.Lines < 1 {
 		return fmt.Errorf("--traces must be at least 0 and --lines at least 1, got --traces %d --lines %d", c.Traces, c.Lines)
 	}
-	return nil
+	return c.ClientFlags.Validate()
 }
 
 // Run prints the slowest traces and a summary of all traces, and writes any requested flame graphs.
-func (c *Trace) Run(out io.Writer) error {
-	traces, rejected, err := c.read(c.Files)
+func (c *Trace) Run(ctx context.Context, out io.Writer) error {
+	traces, rejected, err := c.read(ctx, c.Files)
 	if err != nil {
 		return err
 	}
-	baseline, _, err := (&Trace{}).read(c.Against)
+	baseline, _, err := (&Trace{ClientFlags: c.ClientFlags}).read(ctx, c.Against)
 	if err != nil {
 		return err
 	}
@@ -86,8 +94,8 @@ func (c *Trace) Run(out io.Writer) error {
 }
 
 // read returns the traces in files that match --id, and the rejected spans.
-func (c *Trace) read(files []string) ([]*recording.Trace, []otlp.Rejection, error) {
-	all, err := cli.ReadTraceFiles(files)
+func (c *Trace) read(ctx context.Context, files []string) ([]*recording.Trace, []otlp.Rejection, error) {
+	all, err := cli.ReadTraces(files, func(name string) ([]byte, error) { return c.load(ctx, name) })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -100,6 +108,19 @@ func (c *Trace) read(files []string) ([]*recording.Trace, []otlp.Rejection, erro
 		}
 	}
 	return traces, all.Rejected, nil
+}
+
+// load returns the named file or, if there is none and name is a trace ID, that trace as OTLP.
+func (c *Trace) load(ctx context.Context, name string) ([]byte, error) {
+	data, err := os.ReadFile(name)
+	if _, invalid := id.ParseTrace(name); err == nil || invalid != nil {
+		return data, err
+	}
+	resp, err := c.Assembly().GetTrace(ctx, connect.NewRequest(&assemblyv1.GetTraceRequest{TraceId: name}))
+	if err != nil {
+		return nil, err
+	}
+	return proto.Marshal(&tracepb.TracesData{ResourceSpans: resp.Msg.GetResourceSpans()})
 }
 
 func (c *Trace) writeFlameGraphs(profile flame.Profile) error {

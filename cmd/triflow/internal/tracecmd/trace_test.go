@@ -9,10 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
 	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/require"
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 var triflow = clitest.Run[struct {
@@ -154,4 +158,20 @@ func TestTraceWarnsOfMissingLinkedTrace(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, fmt.Sprintf("s1 op: linked trace %032x is not in the input", 3))
 	require.NotContains(t, stdout, "s0 op: linked")
+}
+
+func TestTraceFetchesByID(t *testing.T) {
+	const id = "4bf92f3577b34da6a3ce929d0e0e4736"
+	span := &tracepb.Span{TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567"), Name: "GET /stored", StartTimeUnixNano: 1e18, EndTimeUnixNano: 1e18 + 1e6}
+	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		if r, _ := request.(*assemblyv1.GetTraceRequest); r.GetTraceId() != id {
+			return nil
+		}
+		return connect.NewResponse(&assemblyv1.GetTraceResponse{
+			ResourceSpans: []*tracepb.ResourceSpans{{ScopeSpans: []*tracepb.ScopeSpans{{Spans: []*tracepb.Span{span}}}}},
+		})
+	})
+	code, stdout, stderr := triflow("trace", id, "--server", url)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "GET /stored")
 }
