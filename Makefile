@@ -8,12 +8,13 @@ WEB_DEPS  := $(WEB)/node_modules/.package-lock.json
 TESTBED   := test/testbed
 BUF       := tools/node_modules/.bin/buf
 BUF_DEPS  := tools/node_modules/.package-lock.json
-MODULES   := . sdk test
+MODULES   := . sdk test tools/image
 PLATFORMS := linux/amd64 linux/arm64 darwin/arm64
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unversioned)
+IMAGE     := triflow
 LDFLAGS   := -s -w -X main.version=$(VERSION)
 PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
-GO_TOOLS  := $(PLUGINS) $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
+GO_TOOLS  := $(PLUGINS) $(BIN)/actionlint $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
 # Each distinct build configuration recompiles all dependencies, which takes minutes. Builds, tools,
 # linters and tests therefore share this one. The only other is the race detector's (RACE=1).
@@ -64,14 +65,30 @@ build: web ## Build .bin/triflow with the web UI embedded
 web: $(WEB_DEPS) ## Build the web UI
 	npm --prefix $(WEB) run build
 
+# binaries PLATFORMS returns the paths of the release binaries.
+binaries = $(addprefix dist/triflow-$(VERSION)-,$(subst /,-,$(1)))
+
+dist/triflow-$(VERSION)-%: web
+	GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)) go build -tags web -ldflags '$(LDFLAGS)' -o $@ ./cmd/triflow
+
 .PHONY: release
-release: web ## Build binaries and checksums for all platforms into dist/
-	@rm -rf dist && mkdir dist
-	@for p in $(PLATFORMS); do \
-		out=dist/triflow-$(VERSION)-$${p%/*}-$${p#*/}; echo "$$out"; \
-		GOOS=$${p%/*} GOARCH=$${p#*/} go build -tags web -ldflags '$(LDFLAGS)' -o "$$out" ./cmd/triflow || exit 1; \
-	done
-	@cd dist && sha256sum triflow-* > SHA256SUMS
+release: $(call binaries,$(PLATFORMS)) ## Build binaries and checksums for all platforms into dist/
+	cd dist && sha256sum $(^F) > SHA256SUMS
+
+.PHONY: image
+image: $(call binaries,$(filter linux/%,$(PLATFORMS))) ## Build the multi-architecture image into dist/, without Docker (IMAGE=registry/name PUSH=1)
+	@rm -rf dist/image
+	go -C tools/image run . $(if $(PUSH),-push,-layout $(CURDIR)/dist/image -archive $(CURDIR)/dist/image.tar) \
+		-source '$(SOURCE)' $(IMAGE):$(VERSION) $(abspath $^)
+
+# Helm requires a semantic version, which a commit without a tag does not have.
+CHART_VERSION := $(if $(filter v%,$(VERSION)),$(VERSION:v%=%),0.0.0-g$(VERSION))
+.PHONY: chart
+chart: ## Package the Helm chart into dist/, with IMAGE as its default image (PUSH=1 pushes it to IMAGE/charts)
+	@rm -rf dist/chart && mkdir -p dist && cp -R deploy/helm/triflow dist/chart
+	sed 's|^  repository: ""|  repository: "$(IMAGE)"|' deploy/helm/triflow/values.yaml > dist/chart/values.yaml
+	helm package dist/chart --version $(CHART_VERSION) --app-version $(VERSION) --destination dist
+	$(if $(PUSH),helm push dist/triflow-$(CHART_VERSION).tgz oci://$(IMAGE)/charts)
 
 .PHONY: generate
 generate: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS) ## Regenerate protobuf code, OpenAPI and docs/reference
@@ -175,7 +192,7 @@ eval: ## Score log mining, anomaly detection and diagnosis, fit the ranking, and
 ##### Static checks
 
 .PHONY: lint
-lint: lint-go lint-proto lint-web check-generated check-tidy check-breaking check-darwin ## Run linters and check generated code, go.mod and API compatibility
+lint: lint-go lint-proto lint-web lint-workflows check-generated check-tidy check-breaking check-darwin ## Run linters and check generated code, go.mod and API compatibility
 
 .PHONY: lint-go
 lint-go: $(BIN)/gofumpt $(BIN)/golangci-lint
@@ -190,6 +207,10 @@ lint-proto: $(BUF_DEPS)
 lint-web: $(WEB_DEPS)
 	npm --prefix $(WEB) run typecheck
 	npm --prefix $(WEB) run lint
+
+.PHONY: lint-workflows
+lint-workflows: $(BIN)/actionlint
+	$(BIN)/actionlint .github/workflows/*.yaml
 
 # Generates into a scratch directory, so that the check does not modify the working tree.
 .PHONY: check-generated

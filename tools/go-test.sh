@@ -47,6 +47,7 @@ run() (
 
 status=0
 run sdk || status=1
+run tools/image || status=1
 # Many parallel tests mostly wait, so run more of them than a small machine has cores.
 run . -parallel 8 || status=1
 # The race detector is so slow that Raft leaders lose their leases if other packages run beside them.

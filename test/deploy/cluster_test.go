@@ -31,19 +31,17 @@ func (c *controlPlane) run(args ...string) string {
 	return string(out)
 }
 
-// Each base must apply without warnings and idempotently, and its pods must be admitted under the
-// restricted Pod Security Standard.
+// The chart shares the cluster, which takes seconds to start. Each overlay must apply without
+// warnings and idempotently, and its pods must be admitted under the restricted Pod Security Standard.
 func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 	cluster := kubetest.New(t, root)
+	t.Run("chart", func(t *testing.T) { testChart(t, cluster.AdminConfig) })
 	files := filepath.Join(t.TempDir(), "k8s")
 	require.NoError(t, os.CopyFS(files, os.DirFS(filepath.Join(root, "deploy", "k8s"))))
 	for _, tc := range []struct{ base, component string }{
-		{"single", ""},
 		{"microservices", ""},
-		{"single", "secured"},
 		{"microservices", "secured"},
 		{"microservices", "internal-tls"},
-		{"single", "remediation"},
 		{"microservices", "remediation"},
 		{"../production", ""},
 	} {

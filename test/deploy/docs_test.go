@@ -127,7 +127,7 @@ func (c *checker) command(doc, line string) {
 	case "export":
 		variable, _, _ := strings.Cut(words[1], "=")
 		check(strings.HasPrefix(variable, "OTEL_") || strings.Contains(c.reference, "`"+variable+"`"), "no such variable")
-	case "kubectl", "docker", "go", "npm", "tools/node_modules/.bin/buf":
+	case "kubectl", "helm", "docker", "go", "npm", "tools/node_modules/.bin/buf":
 		for _, word := range words[1:] {
 			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "services"}, head) {
 				_, err := os.Stat(filepath.Join(root, strings.TrimSuffix(word, "/...")))

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,10 +114,6 @@ func TestBaseWorkloads(t *testing.T) {
 	for name, pod := range microservices.pods {
 		require.Equal(t, name, pod.Spec.Containers[0].Args[0], "the command must match the workload name")
 	}
-
-	single := build(t, "single")
-	require.Equal(t, []string{"triflow"}, keys(single.pods))
-	require.Equal(t, int32(1), *single.sets["triflow"].Spec.Replicas)
 }
 
 func TestProductionReplicatesServices(t *testing.T) {
@@ -158,7 +155,6 @@ func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 		base, component string
 		workloads       []string
 	}{
-		{"single", "secured", []string{"triflow"}},
 		{"microservices", "secured", []string{"ingestion", "sampling", "gateway"}},
 		{"microservices", "internal-tls", []string{"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway"}},
 	} {
@@ -179,10 +175,8 @@ func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 }
 
 func TestPodsAreRestrictedAndProbed(t *testing.T) {
-	for _, base := range []string{"microservices", "single"} {
-		for name, pod := range build(t, base).pods {
-			t.Run(base+"/"+name, func(t *testing.T) { checkPod(t, pod.Spec) })
-		}
+	for name, pod := range build(t, "microservices").pods {
+		t.Run(name, func(t *testing.T) { checkPod(t, pod.Spec) })
 	}
 }
 
@@ -215,50 +209,46 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 }
 
 func TestReferencesResolve(t *testing.T) {
-	for _, base := range []string{"microservices", "single"} {
-		c := build(t, base)
-		for name, s := range c.services {
-			require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool {
-				return selects(&metav1.LabelSelector{MatchLabels: s.Spec.Selector}, p.Labels) && !slices.ContainsFunc(s.Spec.Ports, func(want corev1.ServicePort) bool {
-					return !hasPort(p, want.TargetPort.StrVal)
-				})
-			}), "%s: service %s has no pod with its ports", base, name)
+	c := build(t, "microservices")
+	for name, s := range c.services {
+		require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool {
+			return selects(&metav1.LabelSelector{MatchLabels: s.Spec.Selector}, p.Labels) && !slices.ContainsFunc(s.Spec.Ports, func(want corev1.ServicePort) bool {
+				return !hasPort(p, want.TargetPort.StrVal)
+			})
+		}), "service %s has no pod with its ports", name)
+	}
+	for name, b := range c.budgets {
+		require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool { return selects(b.Spec.Selector, p.Labels) }), "budget %s", name)
+	}
+	for name, n := range c.policies {
+		for pod, p := range c.pods {
+			require.True(t, selects(&n.Spec.PodSelector, p.Labels), "policy %s does not cover %s", name, pod)
 		}
-		for name, b := range c.budgets {
-			require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool { return selects(b.Spec.Selector, p.Labels) }), "budget %s", name)
-		}
-		for name, n := range c.policies {
-			for pod, p := range c.pods {
-				require.True(t, selects(&n.Spec.PodSelector, p.Labels), "policy %s does not cover %s", name, pod)
-			}
-		}
-		for name, set := range c.sets {
-			require.Contains(t, c.services, set.Spec.ServiceName, name)
-			require.Equal(t, set.Spec.VolumeClaimTemplates[0].Name, set.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name)
-		}
-		for name, p := range c.pods {
-			require.Contains(t, c.settings, p.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name, name)
-		}
+	}
+	for name, set := range c.sets {
+		require.Contains(t, c.services, set.Spec.ServiceName, name)
+		require.Equal(t, set.Spec.VolumeClaimTemplates[0].Name, set.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name)
+	}
+	for name, p := range c.pods {
+		require.Contains(t, c.settings, p.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name, name)
 	}
 }
 
 func TestManifestFlagsAndVariablesExist(t *testing.T) {
 	b := compile(t)
-	for _, base := range []string{"microservices", "single"} {
-		c := build(t, base)
-		var help strings.Builder
-		for _, p := range c.pods {
-			args := p.Spec.Containers[0].Args
-			require.Empty(t, b.checkArgs(args), "%v", args)
-			help.WriteString(b.help(args[0]))
-			for _, v := range p.Spec.Containers[0].Env {
-				require.Contains(t, b.help(args[0]), "$"+v.Name, "%s does not read this variable", args[0])
-			}
+	c := build(t, "microservices")
+	var help strings.Builder
+	for _, p := range c.pods {
+		args := p.Spec.Containers[0].Args
+		require.Empty(t, b.checkArgs(args), "%v", args)
+		help.WriteString(b.help(args[0]))
+		for _, v := range p.Spec.Containers[0].Env {
+			require.Contains(t, b.help(args[0]), "$"+v.Name, "%s does not read this variable", args[0])
 		}
-		for _, settings := range c.settings {
-			for key := range settings.Data {
-				require.Contains(t, help.String(), "$"+key, "%s: no service reads this variable", base)
-			}
+	}
+	for _, settings := range c.settings {
+		for key := range settings.Data {
+			require.Contains(t, help.String(), "$"+key, "no service reads this variable")
 		}
 	}
 }
@@ -308,12 +298,18 @@ func TestAssemblyReplicasCanReachEachOther(t *testing.T) {
 	}
 }
 
-func TestImageIsMinimalAndNonRoot(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "deploy", "Dockerfile"))
-	require.NoError(t, err)
-	require.Contains(t, string(text), "\nFROM scratch\n")
-	require.Contains(t, string(text), "\nUSER 65532:65532\n")
-	require.Regexp(t, `(?s)\nCOPY --chown=65532:65532 \S+ /data\n.*\nVOLUME /data\n`, string(text))
+// The development overlay also runs ClickHouse and Redis, from the images of their vendors.
+func TestManifestsNameOnlyBuiltImage(t *testing.T) {
+	built := regexp.MustCompile(`(?m)^IMAGE +:= (\S+)$`).FindStringSubmatch(read(t, "Makefile"))[1]
+	for _, base := range []string{"microservices", "../production"} {
+		for name, pod := range build(t, base).pods {
+			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+				require.Equal(t, built, c.Image, name)
+			}
+		}
+	}
+	require.Contains(t, read(t, "tilt/Tiltfile"), "custom_build(\n        '"+built+"',")
+	require.Contains(t, read(t, "deploy/helm/triflow/values.yaml"), "\n  repository: \"\"\n", "make chart replaces this line")
 }
 
 func anyPod(c manifests, ok func(corev1.PodTemplateSpec) bool) bool {

@@ -29,8 +29,11 @@ type fakeTilt struct {
 	commands  []string // serve_cmd values
 }
 
-// builtBinary is the output of the build, relative to the Tiltfile.
-const builtBinary = "../.bin/triflow"
+// The outputs of the builds for local processes and for pods, relative to the Tiltfile.
+const (
+	builtBinary = "../.bin/triflow"
+	imageBinary = "../dist/triflow-dev"
+)
 
 // params lists the allowed parameters of each Tilt builtin.
 var params = map[string][]string{
@@ -38,7 +41,7 @@ var params = map[string][]string{
 		"name", "cmd", "dir", "env", "deps", "ignore", "serve_cmd", "serve_dir", "serve_env", "resource_deps",
 		"readiness_probe", "links", "labels",
 	},
-	"docker_build":      {"ref", "context", "dockerfile", "build_args", "only"},
+	"custom_build":      {"ref", "command", "deps", "dir"},
 	"k8s_yaml":          {"yaml"},
 	"kustomize":         {"pathToDir"},
 	"k8s_resource":      {"workload", "resource_deps", "port_forwards", "labels"},
@@ -145,12 +148,12 @@ func (ft *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlar
 	case "local_resource", "k8s_resource":
 		ft.resource(text(given["name"])+text(given["workload"]), given)
 	}
-	for _, param := range []string{"dir", "serve_dir", "context", "dockerfile", "pathToDir"} {
+	for _, param := range []string{"dir", "serve_dir", "pathToDir"} {
 		ft.exists(text(given[param]))
 	}
 	if deps, ok := given["deps"].(*starlark.List); ok {
 		for v := range deps.Elements() {
-			if text(v) != builtBinary {
+			if text(v) != builtBinary && text(v) != imageBinary {
 				ft.exists(text(v))
 			}
 		}

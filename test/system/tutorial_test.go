@@ -48,8 +48,9 @@ func TestIntegrationTutorialOwnApplication(t *testing.T) {
 func TestIntegrationTutorialKubernetes(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "kubectl")
+	testenv.Program(t, "helm")
 	cluster, dir := kubetest.New(t, root), t.TempDir()
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "deploy/k8s"), os.DirFS(filepath.Join(root, "deploy/k8s"))))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "deploy/helm"), os.DirFS(filepath.Join(root, "deploy/helm"))))
 	runTutorial(t, "kubernetes.md", dir, "KUBECONFIG="+cluster.AdminConfig, "HOME="+dir)
 }
 

@@ -1,4 +1,4 @@
-# Gives the remediation service of either base a service account. It has no permissions until you
+# Gives the remediation service a service account. It has no permissions until you
 # bind the roles: see docs/how-to/kubernetes-actions.md. Actions also require the component secured.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -6,4 +6,4 @@ resources:
   - rbac.yaml
 patches:
   - path: pod.yaml
-    target: {name: triflow|remediation, kind: StatefulSet}
+    target: {name: remediation, kind: StatefulSet}

@@ -24,7 +24,3 @@ patches:
     target: {kind: StatefulSet}
   - path: pod-stateless.yaml
     target: {kind: Deployment}
-images:
-  - name: triflow
-    newName: ghcr.io/triflow/triflow
-    newTag: latest

@@ -1,0 +1,69 @@
+image:
+  # The image that "make image" built. A released chart sets this to the released image.
+  repository: ""
+  # Defaults to the appVersion of the chart.
+  tag: ""
+  pullSecrets: [] # such as [{name: registry}]
+
+# Authentication is always enabled.
+auth:
+  # A Secret with the key access.yaml and the files that it refers to, mounted at /secrets/access.
+  # If empty, the chart generates one token for each role and keeps them across upgrades.
+  # "helm template" and Argo CD cannot keep generated tokens, so they require this value.
+  existingSecret: ""
+
+tls:
+  # A Secret with tls.crt and tls.key. If set, all ports of the Service use TLS.
+  existingSecret: ""
+
+# Kubernetes does not allow changing these values after the installation.
+persistence:
+  size: 40Gi
+  storageClass: "" # defaults to that of the cluster
+
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {memory: 3Gi}
+
+# Exposes the web UI and the API, but not OTLP. Enabled if host is set.
+ingress:
+  host: ""
+  className: ""
+  annotations: {}
+  # The Secret with the certificate of the host.
+  tlsSecret: ""
+
+# URL of the web UI for links in notifications. Defaults to that of the Ingress.
+externalURL: ""
+
+alertmanager:
+  # One URL for each replica. Put URLs with credentials in a Secret, and use envFrom.
+  urls: []
+
+remediation:
+  # Existing namespaces that plans may change, each as NAMESPACE or TENANT/NAMESPACE. The chart
+  # creates a Role in each. If empty, the pod has no access to the Kubernetes API.
+  namespaces: []
+  # The k8s.cluster.name in telemetry from this cluster, if it has that attribute.
+  cluster: ""
+  # Tenants whose plans may cordon nodes, such as [default]. The chart creates a ClusterRole.
+  nodeTenants: []
+
+# A PodMonitor and a PrometheusRule for the health of Triflow. Requires the Prometheus Operator.
+monitoring:
+  enabled: false
+  # kube-prometheus-stack selects only objects whose release label is the name of its Helm release.
+  labels:
+    release: kube-prometheus-stack
+
+# Settings from docs/reference/commands.md as strings, such as {TRIFLOW_ASSEMBLY_RETENTION: 7d}.
+env: {}
+# Secrets and ConfigMaps with more settings, such as [{secretRef: {name: triflow-slack}}].
+envFrom: []
+# Files such as playbooks and CA bundles.
+extraVolumes: []
+extraVolumeMounts: []
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
