@@ -17,7 +17,7 @@ func TestMuteHoldsNotificationsAndPlans(t *testing.T) {
 	s := startAll(t, dir, flags...)
 	mute := func(flag, value string) (id string) {
 		out := s.mustRun("mutes", "create", flag, value, "--for", "1h", "--reason", "migration")
-		return regexp.MustCompile(`\n(\S+)`).FindStringSubmatch(out)[1]
+		return regexp.MustCompile(`\n(\d\S+)`).FindStringSubmatch(out)[1]
 	}
 	// An early diagnosis may name the caller.
 	caller, namespace := mute("--service", "front-zebra"), mute("--namespace", "zebra")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
@@ -45,7 +46,7 @@ type createMuteCmd struct {
 }
 
 // Run creates the mute and prints it.
-func (c createMuteCmd) Run(ctx context.Context, out io.Writer) error {
+func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 	if c.Until.IsZero() {
 		c.Until = time.Now().Add(c.For)
 	}
@@ -55,7 +56,8 @@ func (c createMuteCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("create mute: %w", err)
 	}
-	return c.Write(out, resp.Msg, incidenttext.Mutes(resp.Msg.GetMute()))
+	warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
+	return c.Write(k.Stdout, resp.Msg, incidenttext.Mutes(resp.Msg.GetMute()))
 }
 
 type endMuteCmd struct {
