@@ -46,6 +46,10 @@ func rateOf(increase, gap float64) float32 { return float32(min(ratio(increase, 
 // addUntyped evaluates the rate of a counter, and otherwise the value.
 func (s *Series) addUntyped(p Point, gap float64) Result {
 	c := &s.counter
+	if gap == 0 && p.Cumulative { // the first point
+		*c = counter{previous: p.Value, increases: counterEvidence, active: true}
+		return Result{}
+	}
 	previous, wasActive := c.previous, c.active
 	// The first large decrease that does not restart near zero is scored as a negative rate.
 	drop := wasActive && c.decreases == 0 && p.Value > previous/4 && previous-p.Value > minDrop*max(s.expected, 0)*gap

@@ -49,6 +49,8 @@ type Point struct {
 	Weight float64 // number of observations, or 0 if unknown
 	// Exposure is the seconds that a rate covers times its sampling probability, or 0 if unknown.
 	Exposure float64
+	// Cumulative makes an Untyped series start as a counter. Decreases can still refute that.
+	Cumulative bool
 }
 
 // Status reports whether a point was accepted.

@@ -8,6 +8,7 @@ package otlpseries
 import (
 	"cmp"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
@@ -77,8 +78,10 @@ func (s Series) Kind() detect.Kind {
 // AppendPoints appends the finite values of the series to dst. A weight is the number of events, or
 // 0 if it is unknown.
 func (s Series) AppendPoints(dst []detect.Point, samples []metricstore.Sample) []detect.Point {
+	// Prometheus reserves these suffixes for counters, whose type federation omits.
+	cumulative := strings.HasSuffix(s.Stream.Name, "_total") || strings.HasSuffix(s.Stream.Name, "_bucket")
 	for _, x := range samples {
-		p := detect.Point{At: x.Time * int64(time.Millisecond), Value: s.value(x)}
+		p := detect.Point{At: x.Time * int64(time.Millisecond), Value: s.value(x), Cumulative: cumulative}
 		if s.Measure != Value && x.Value > 0 && x.Value == math.Trunc(x.Value) {
 			p.Weight = x.Value
 		}
