@@ -22,6 +22,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/truncate"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -51,6 +52,7 @@ func methodRoles() map[string]auth.Role {
 		}
 	}
 	roles[anomalyv1.SeriesService_QueryPrometheus_FullMethodName] = auth.Read
+	roles[diagnosisv1.AlertService_ReceiveAlerts_FullMethodName] = auth.Send
 	return roles
 }
 
@@ -199,7 +201,7 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store") // the response depends on the tenant
-		identify := a.identifier(r)
+		identify := a.identifier(r, pattern)
 		caller, err := identify()
 		// authorize would reject a restore only after its large body has been read.
 		restricted := pattern == "/metrics" || bodyLimit(r.URL.Path) == maxRestoreBytes
@@ -218,8 +220,12 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 }
 
 // identifier returns the identifyFunc of r. If authentication is enabled, the caller must have at
-// least the read role. A bearer token takes precedence over a session.
-func (a authorizer) identifier(r *http.Request) identifyFunc {
+// least the read role, or the send role for alertsRoute. A bearer token takes precedence over a session.
+func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
+	role := auth.Read
+	if pattern == alertsRoute {
+		role = auth.Send
+	}
 	ctx, authorization, session := r.Context(), r.Header.Get("Authorization"), cookieValue(r, sessionCookie)
 	requested, err := requestedTenant(r.Header, a.tenantHeaders)
 	return func() (auth.Caller, error) {
@@ -229,13 +235,13 @@ func (a authorizer) identifier(r *http.Request) identifyFunc {
 		case !a.control.RequiresToken():
 			return auth.Caller{Tenant: cmp.Or(requested, tenant.Default)}, nil
 		case session == "" || auth.BearerToken(authorization) != "":
-			return a.control.AuthorizeRequest(ctx, authorization, requested, auth.Read)
+			return a.control.AuthorizeRequest(ctx, authorization, requested, role)
 		}
 		caller, err := a.control.AuthenticateSession(ctx, session)
 		if err != nil {
 			return auth.Caller{}, err
 		}
-		return a.control.AuthorizeTenant(ctx, caller, requested, auth.Read)
+		return a.control.AuthorizeTenant(ctx, caller, requested, role)
 	}
 }
 

@@ -2,13 +2,18 @@ package gateway
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
@@ -64,4 +69,23 @@ func mountPrefixed(mux *route.Mux, prefix string, mount func(*route.Mux, string)
 		mux.Handle(pattern, handler)
 	}
 	return handler
+}
+
+// alertsRoute receives Alertmanager's webhook. It is the only route for the send role.
+const alertsRoute = "POST /api/v1/alerts"
+
+// receiveAlerts is not a REST binding, because those reject the fields that Alertmanager may add.
+func receiveAlerts(conn grpc.ClientConnInterface) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		in := new(diagnosisv1.ReceiveAlertsRequest)
+		body, err := io.ReadAll(r.Body)
+		if err == nil {
+			err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, in)
+		}
+		if err != nil {
+			writeAuthError(w, r, status.Errorf(codes.InvalidArgument, "read Alertmanager webhook: %v", err))
+		} else if _, err := diagnosisv1.NewAlertServiceClient(conn).ReceiveAlerts(r.Context(), in); err != nil {
+			writeAuthError(w, r, err)
+		}
+	}
 }

@@ -165,6 +165,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	}
 	mountConnect(mux, conn)
 	mountCompat(mux, conn)
+	mux.Handle(alertsRoute, receiveAlerts(conn(diagnosisv1.AlertService_ServiceDesc.ServiceName)))
 	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)

@@ -37,6 +37,7 @@ func services() []service {
 		newService(anomalyv1.File_triflow_anomaly_v1_anomaly_proto, "AnomalyService", anomalyv1.RegisterAnomalyServiceHandlerClient, anomalyv1.NewAnomalyServiceClient),
 		newService(diagnosisv1.File_triflow_diagnosis_v1_diagnosis_proto, "DiagnosisService", diagnosisv1.RegisterDiagnosisServiceHandlerClient, diagnosisv1.NewDiagnosisServiceClient),
 		newService(diagnosisv1.File_triflow_diagnosis_v1_evidence_proto, "EvidenceService", diagnosisv1.RegisterEvidenceServiceHandlerClient, diagnosisv1.NewEvidenceServiceClient),
+		newService(diagnosisv1.File_triflow_diagnosis_v1_alert_proto, "AlertService", diagnosisv1.RegisterAlertServiceHandlerClient, diagnosisv1.NewAlertServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_remediation_proto, "RemediationService", remediationv1.RegisterRemediationServiceHandlerClient, remediationv1.NewRemediationServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_notification_proto, "NotificationService", remediationv1.RegisterNotificationServiceHandlerClient, remediationv1.NewNotificationServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_backup_proto, "BackupService", remediationv1.RegisterBackupServiceHandlerClient, remediationv1.NewBackupServiceClient),

@@ -59,6 +59,7 @@ func storeKinds() []storeKind {
 		{pattern: "anomaly/anomalies/rows", check: pebbledb.Check, contents: "anomalies and baselines", unit: ".."},
 		{pattern: "anomaly/anomalies/charts", check: pebbledb.Check, contents: "the charts of anomalies"},
 		{pattern: "anomaly/remote", check: pebbledb.Check, contents: "the position and queue of remote write"},
+		{pattern: "diagnosis/alerts", check: pebbledb.Check, contents: "received alerts"},
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},
 		{pattern: "remediation/plans", check: pebbledb.Check, contents: "plans and the stop switch", control: true, salvage: true},

@@ -49,6 +49,7 @@ type commands struct {
 	Search         searchcmd.Search         `cmd:"" group:"client" help:"Search traces or logs, or follow logs."`
 	Anomalies      anomalycmd.Anomalies     `cmd:"" group:"client" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentcmd.Incidents    `cmd:"" group:"client" help:"List, inspect, acknowledge, resolve and export incidents, and confirm or correct their causes."`
+	Alerts         incidentcmd.Alerts       `cmd:"" group:"client" help:"List the alerts received from Alertmanager, with their diagnoses."`
 	Notifications  notifycmd.Notifications  `cmd:"" group:"client" help:"List and test the receivers of notifications."`
 	Playbook       playbookcmd.Playbook     `cmd:"" group:"client" help:"List, validate and test remediation playbooks."`
 	Plans          plancmd.Plans            `cmd:"" group:"client" help:"Review, approve and reject remediation plans, or stop all remediation."`

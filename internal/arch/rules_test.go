@@ -87,7 +87,8 @@ var serviceImports = map[string]map[string][]string{
 		"source":    {"collect", "store"},
 		"monitor":   {"anomalies", "collect", "source", "store"},
 		"export":    {"source", "store"},
-		"api":       {"anomalies", "monitor", "source", "store"},
+		"alerts":    {"source", "store"},
+		"api":       {"alerts", "anomalies", "monitor", "source", "store"},
 	},
 	"remediation": {
 		"api":             {"planner", "store"},

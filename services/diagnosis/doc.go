@@ -12,6 +12,7 @@
 //   - analysis: runs package rca on an input and encodes inputs as bundles
 //   - report, health: convert results to API messages
 //   - anomalies: links incidents to the anomalies of the streaming detector
-//   - store: incidents, their bundles and reported changes
+//   - alerts: diagnoses the alerts of other systems
+//   - store: incidents, their bundles, reported changes and alerts
 //   - api, export: gRPC handlers
 package diagnosis

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -12,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/alerts"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
@@ -49,10 +51,12 @@ func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
-	store    *store.Store
-	monitor  *monitor.Monitor
-	server   diagnosisv1.DiagnosisServiceServer
-	exporter diagnosisv1.EvidenceServiceServer
+	store     *store.Store
+	monitor   *monitor.Monitor
+	server    diagnosisv1.DiagnosisServiceServer
+	exporter  diagnosisv1.EvidenceServiceServer
+	diagnoser *alerts.Diagnoser
+	alerts    diagnosisv1.AlertServiceServer
 }
 
 // New opens the store. Call Run to start the analysis.
@@ -81,23 +85,28 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
-	return &Service{store: db, monitor: m, server: server, exporter: export.NewServer(inputs, db)}, nil
+	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
+	apiDeps := api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base}
+	return &Service{store: db, monitor: m, server: api.NewServer(apiDeps), exporter: export.NewServer(inputs, db), diagnoser: diagnoser, alerts: api.NewAlertServer(apiDeps)}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
 func APIs() []*grpc.ServiceDesc {
-	return []*grpc.ServiceDesc{&diagnosisv1.DiagnosisService_ServiceDesc, &diagnosisv1.EvidenceService_ServiceDesc}
+	return []*grpc.ServiceDesc{&diagnosisv1.DiagnosisService_ServiceDesc, &diagnosisv1.EvidenceService_ServiceDesc, &diagnosisv1.AlertService_ServiceDesc}
 }
 
-// Register registers the DiagnosisService and the EvidenceService with r.
+// Register registers the services of APIs with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
 	diagnosisv1.RegisterEvidenceServiceServer(r, s.exporter)
+	diagnosisv1.RegisterAlertServiceServer(r, s.alerts)
 }
 
-// Run analyzes telemetry until ctx is canceled, then closes the store.
+// Run analyzes telemetry and alerts until ctx is canceled, then closes the store.
 func (s *Service) Run(ctx context.Context) error {
+	var workers sync.WaitGroup
+	workers.Go(func() { s.diagnoser.Run(ctx) })
 	s.monitor.Run(ctx)
+	workers.Wait()
 	return s.store.Close()
 }

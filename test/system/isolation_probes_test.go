@@ -36,6 +36,8 @@ const (
 var methodProbes = map[string]probe{
 	"AgentService/ListAgents": {},
 
+	"AlertService/ListAlerts": {},
+
 	"AnomalyService/GetAnomaly":      {request: `{"id":"$ANOMALY"}`},
 	"AnomalyService/ListAnomalies":   {},
 	"AnomalyService/LocalizeAnomaly": {request: `{"id":"$ANOMALY"}`, want: `"measure"`},
@@ -157,6 +159,8 @@ var routeProbes = map[string]probe{
 	"/metrics":      {kind: probeCluster},
 	"/openapi.json": {kind: probeStatic},
 	"/readyz":       {kind: probeStatic},
+
+	"/api/v1/alerts": {kind: probeWrite}, // seedAlert covers the send role
 
 	"/api/traces":                               {request: jaegerSearch},
 	"/jaeger/":                                  {kind: probeStatic},

@@ -37,6 +37,12 @@ func (c *tenantClient) seedConfiguration() {
 	}
 }
 
+// seedAlert sends a marked alert. All tenants use the same labels, and therefore the same ID.
+func (c *tenantClient) seedAlert() {
+	c.send(c.rest+"/api/v1/alerts", []byte(c.expand(
+		`{"version":"4","alerts":[{"labels":{"alertname":"Errors","service":"api"},"annotations":{"summary":"$MARKER"},"startsAt":"$END"}]}`)))
+}
+
 // awaitField sets a variable to the first value of a JSON field in the response to target.
 func (c *tenantClient) awaitField(variable, target, field string) {
 	value := regexp.MustCompile(`"` + field + `":"([^"]*)"`)

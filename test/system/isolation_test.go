@@ -134,6 +134,7 @@ func (d *tenantDeployment) seed() {
 	for _, c := range d.owners() {
 		c.seedConfiguration()
 		c.seedTelemetry(d.start)
+		c.seedAlert()
 	}
 	for i, c := range d.owners() {
 		configuration := c.connectAgent(d.opamp)

@@ -39,6 +39,8 @@ func TestIntegrationKubernetesRollbackFromOTLP(t *testing.T) {
 		require.Equal(t, http.StatusOK, s.get("/api/v1/remediations?state=REMEDIATION_STATE_PLANNED", &list))
 		return len(list.Remediations) > 0
 	})
+	_, incidents := s.getText("/api/v1/incidents")
+	require.Regexp(t, `"namespace":"shop",\s*"cluster":"eu/prod"`, incidents)
 	plan := list.Remediations[0]
 	require.Equal(t, "Roll back Deployment shop/cart-api to revision 1", plan.Steps[0].DryRun)
 	require.Equal(t, bad, awaitCartPod(t, cluster, "2.0"), "nothing may change before the approval")

@@ -330,6 +330,24 @@ export function shopHandlers(): Handlers {
         reason: i < 2 ? "Latency increased." : "",
       })),
     }),
+    "AlertService/ListAlerts": () => ({
+      alerts: [
+        {
+          id: "al1",
+          name: "HighErrorRatio",
+          startTime: anomaly.startTime,
+          serviceId: "cart",
+          diagnosis: { id: "i1", title: "cart is failing" },
+        },
+        {
+          id: "al2",
+          name: "ErrorBudgetBurn",
+          startTime: anomaly.startTime,
+          reason:
+            "The labels match no entity that has telemetry. The rule needs a label such as service, job, deployment, pod or node.",
+        },
+      ],
+    }),
     "AnomalyService/ListAnomalies": () => ({ anomalies: [anomaly] }),
     "AnomalyService/GetAnomaly": () => ({
       anomaly: { ...anomaly, contributions: [{ series, unit: "s", share: 1, value: 0.4 }] },

@@ -19,6 +19,7 @@ const paths = [
   `/logs?by=service&show=${"0e".repeat(16)}`,
   "/logs?view=templates",
   "/explore?expr=up",
+  "/alerts",
   "/anomalies",
   "/anomalies/a1",
   "/incidents",

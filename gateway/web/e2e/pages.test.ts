@@ -56,6 +56,7 @@ test("every page loads without errors, is accessible in both themes and works by
     templates: "/logs?view=templates",
     "metric-list": "/explore",
     metrics: '/explore?expr=triflow_service_error_ratio{service="checkout"}&from=now-5m',
+    alerts: "/alerts",
     anomalies: "/anomalies",
     anomaly: `/anomalies/${encodeURIComponent((await firstOf("anomalies?service=checkout", "anomalies")).id!)}`,
     incidents: "/incidents",

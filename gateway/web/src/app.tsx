@@ -40,6 +40,7 @@ interface NavItem {
 const navItems: NavItem[] = [
   { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
   { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents", "diagnose"] },
+  { path: "/alerts", label: "Alerts", icon: "alert", key: "b", prefixes: ["alerts"] },
   { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
   { path: "/entities", label: "Entities", icon: "entity", key: "e", prefixes: ["entities"] },
   { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
@@ -101,6 +102,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <IncidentsPage />;
       case "incidents/*":
         return <IncidentPage key={second} id={second!} />;
+      case "alerts":
+        return <AlertsPage />;
       case "diagnose":
         return <DiagnosePage />;
       case "remediations":
@@ -132,6 +135,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 }
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
+const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts")).AlertsPage, pageFallback("Alerts"));
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
 const IncidentPage = lazy(
   "incident",

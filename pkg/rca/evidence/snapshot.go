@@ -96,6 +96,9 @@ type Entity struct {
 	ID        string     `json:"id"`
 	Kind      EntityKind `json:"kind"`
 	Instances []Instance `json:"instances,omitempty"`
+	// Namespace and Cluster locate the entity in Kubernetes. Each is empty if it is unknown or not unique.
+	Namespace string `json:"namespace,omitempty"`
+	Cluster   string `json:"cluster,omitempty"`
 }
 
 // Instance is a replica of a service.

@@ -12,6 +12,7 @@ const groups: [string, [string[], string][]][] = [
       [["g", "l"], "Logs"],
       [["g", "x"], "Metrics"],
       [["g", "a"], "Anomalies"],
+      [["g", "b"], "Alerts"],
       [["g", "r"], "Remediations"],
       [["g", "v"], "Ingestion"],
       [["g", "p"], "Sampling"],

@@ -17,6 +17,7 @@ const shapes = {
   trace: <path d="M2 3.8h7.5M4.5 8h7M8 12.2h6" stroke-width="2.2" />,
   log: <path d="M2.5 3.5h11M2.5 6.5h7.5M2.5 9.5h11M2.5 12.5h5.5" />,
   plan: <path d="M8 1.9 13.3 4v3.8c0 3-2.2 5.2-5.3 6.3-3.1-1.1-5.3-3.3-5.3-6.3V4ZM5.7 8l1.7 1.7L10.5 6.4" />,
+  alert: <path d="M2.8 11.8h10.4L12 9.6V6.4a4 4 0 0 0-8 0v3.2ZM6.6 14h2.8" />,
   anomaly: <path d="M1.5 11.5h3l1.8-1.2L8.5 2.6l2 8.9 1.2-.9h2.8" />,
   sampling: <path d="M2 2.5h12L9.5 8v5.2l-3-1.6V8Z" />,
   system: (

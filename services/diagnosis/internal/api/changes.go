@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
@@ -18,7 +17,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChangeRequest) (*diagnosisv1.ReportChangeResponse, error) {
@@ -30,10 +28,7 @@ func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChang
 		Version: in.GetVersion(), PreviousVersion: in.GetPreviousVersion(), Description: in.GetDescription(), Actor: auth.Actor(ctx),
 	}
 	name := tenant.FromContext(ctx)
-	switch err := srv.Store.PutChange(name, c); {
-	case errors.Is(err, store.ErrTooManyTenants):
-		return nil, status.Error(codes.ResourceExhausted, err.Error())
-	case err != nil:
+	if err := srv.Store.PutChange(name, c); err != nil {
 		return nil, writeError(err)
 	}
 	srv.Monitor.Invalidate(name, evidence.TimeOf(c.GetTime().AsTime()))

@@ -1,4 +1,4 @@
-// Package api implements the DiagnosisService gRPC API.
+// Package api implements the DiagnosisService and AlertService gRPC APIs.
 package api
 
 import (
@@ -50,6 +50,7 @@ type Deps struct {
 
 type server struct {
 	diagnosisv1.UnimplementedDiagnosisServiceServer
+	diagnosisv1.UnimplementedAlertServiceServer
 	Deps
 }
 
@@ -84,7 +85,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		records, out.NextPageToken = records[:size], pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
 	for _, r := range records {
-		out.Incidents = append(out.Incidents, summary(report.Public(r)))
+		out.Incidents = append(out.Incidents, report.Summary(report.Public(r)))
 	}
 	return out, nil
 }
@@ -114,15 +115,6 @@ func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
 		slices.ContainsFunc(e.Services, func(id string) bool { return entity.MatchService(in.GetService(), id) })
 }
 
-// summary removes the details that a list omits from i, and returns it.
-func summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
-	i.Anomalies, i.RejectedCauses, i.Timeline = nil, nil, nil
-	for _, c := range i.GetCauses() {
-		c.Evidence, c.WhyChain = nil, nil
-	}
-	return i
-}
-
 func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
 	record, err := srv.Store.Get(tenant.FromContext(ctx), in.GetId())
 	if err != nil {
@@ -133,6 +125,7 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)
+	srv.addAlerts(tenant.FromContext(ctx), i)
 	return &diagnosisv1.GetIncidentResponse{Incident: i}, nil
 }
 
@@ -149,6 +142,9 @@ func incidentError(id string, err error) error {
 
 // writeError converts an unexpected error of the store to a gRPC status.
 func writeError(err error) error {
+	if errors.Is(err, store.ErrTooManyTenants) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
 	if errors.Is(err, table.ErrUnavailable) {
 		return rpc.Unavailable(time.Second, err.Error())
 	}

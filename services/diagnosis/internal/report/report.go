@@ -2,6 +2,7 @@
 package report
 
 import (
+	"cmp"
 	"hash/crc32"
 	"maps"
 	"regexp"
@@ -44,6 +45,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 		out.Title = "Triflow is blind: no telemetry from " + truncate.Valid(strings.Join(out.GetServices(), ", "), maxListBytes)
 		out.Impact.Summary = "No failed requests were observed. Check the Collector and the exporters, and that the processes are running."
 	}
+	setLocation(out, s)
 	out.Timeline = timeline(in)
 	SetEnd(out, fault.End, in.Ongoing)
 	return out
@@ -63,6 +65,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 			out.Title = "Possible cause: " + out.GetTitle()
 		}
 		setServices(out, d.Causes[0].Affected)
+		setLocation(out, s)
 	}
 	for _, r := range d.Rejected {
 		out.RejectedCauses = append(out.RejectedCauses, &diagnosisv1.RejectedCause{
@@ -129,6 +132,29 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 		names[entity.ServiceName(service)] = true
 	}
 	i.Services = slices.Sorted(maps.Keys(names))
+}
+
+// setLocation sets the namespace and cluster of i to those of its first cause, or else to those that
+// its services share.
+func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
+	namespaces, clusters := entity.Unique[bool, string]{}, entity.Unique[bool, string]{} // keyed by isCause
+	for _, e := range s.Entities {
+		if isCause := e.ID == FirstCause(i).GetServiceId(); isCause || slices.Contains(i.GetServiceIds(), e.ID) {
+			namespaces.Add(isCause, e.Namespace)
+			clusters.Add(isCause, e.Cluster)
+		}
+	}
+	i.Namespace = cmp.Or(namespaces[true], namespaces[false])
+	i.Cluster = cmp.Or(clusters[true], clusters[false])
+}
+
+// Summary removes the details that a list omits from i, and returns it.
+func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
+	i.Anomalies, i.RejectedCauses, i.Timeline = nil, nil, nil
+	for _, c := range i.GetCauses() {
+		c.Evidence, c.WhyChain = nil, nil
+	}
+	return i
 }
 
 // Redact removes everything from i that may quote a span or log record.

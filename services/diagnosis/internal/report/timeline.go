@@ -22,9 +22,10 @@ const (
 	reviewed     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK
 	acknowledged = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ACKNOWLEDGED
 	remediated   = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION
+	alerted      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ALERT
 )
 
-// maxEventsPerKind limits the symptoms, revisions and remediation events in a timeline.
+// maxEventsPerKind limits the symptoms, revisions, remediation events and alerts in a timeline.
 const maxEventsPerKind = 10
 
 var changeNames = map[evidence.ChangeKind]string{
@@ -113,3 +114,18 @@ func event(t evidence.Time, kind diagnosisv1.TimelineEventKind, description stri
 }
 
 func words[S ~string](name S) string { return strings.ReplaceAll(string(name), "_", " ") }
+
+// SetAlerts adds the first alerts to the timeline of i, one for each name and entity. alerts is sorted
+// latest first.
+func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
+	var events []*diagnosisv1.TimelineEvent
+	listed := map[string]bool{}
+	for _, a := range slices.Backward(alerts) {
+		description := "Alert " + a.GetName() + " fired for " + entity.ServiceName(a.GetServiceId())
+		if !listed[description] && len(events) < maxEventsPerKind {
+			listed[description] = true
+			events = append(events, &diagnosisv1.TimelineEvent{Time: a.GetStartTime(), Kind: alerted, Description: description})
+		}
+	}
+	setEvents(i, alerted, events...)
+}

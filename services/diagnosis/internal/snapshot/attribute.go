@@ -31,6 +31,7 @@ func locateTargets(series []Series) {
 			common.Add(label{s.Entity, s.Instance, "pod"}, cmp.Or(s.attr("k8s.pod.name", "pod", "kubernetes_pod_name", "pod_name"), absent))
 			common.Add(label{s.Entity, s.Instance, "namespace"}, cmp.Or(s.attr("k8s.namespace.name", "namespace", "kubernetes_namespace"), absent))
 			common.Add(label{s.Entity, s.Instance, "node"}, cmp.Or(s.attr("k8s.node.name", "node", "kubernetes_node"), absent))
+			common.Add(label{s.Entity, s.Instance, "cluster"}, cmp.Or(s.attr("k8s.cluster.name", "cluster"), absent))
 		}
 	}
 	for i := range series {
@@ -40,6 +41,7 @@ func locateTargets(series []Series) {
 			r.Pod = cmp.Or(r.Pod, value("pod"))
 			r.Namespace = cmp.Or(r.Namespace, value("namespace"))
 			r.Host = cmp.Or(r.Host, value("node"))
+			s.cluster = cmp.Or(s.cluster, value("cluster"))
 		}
 	}
 }

@@ -141,8 +141,13 @@ func (d *directory) callee(t target) string {
 // list returns the entities with their instances. An instance has its latest version and host.
 func (d *directory) list(series []Series) (out []evidence.Entity) {
 	instances := map[string]map[string]evidence.Instance{}
+	namespaces, clusters := entity.Unique[string, string]{}, entity.Unique[string, string]{}
 	for i := range series {
 		s := &series[i]
+		clusters.Add(s.Entity, s.cluster)
+		if d.kinds[s.Entity] == evidence.Service { // other entities have the namespace of their exporter
+			namespaces.Add(s.Entity, s.resource.Namespace)
+		}
 		if s.Instance == "" || s.Signal != evidence.Items && s.Signal != "" {
 			continue
 		}
@@ -160,7 +165,7 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.kinds)) {
 		sorted := slices.SortedFunc(maps.Values(instances[id]), func(a, b evidence.Instance) int { return cmp.Compare(a.ID, b.ID) })
-		out = append(out, evidence.Entity{ID: id, Kind: d.kinds[id], Instances: sorted})
+		out = append(out, evidence.Entity{ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id]})
 	}
 	return out
 }

@@ -14,6 +14,7 @@ type Series struct {
 	evidence.Series
 	// resource is the sender, and after attribution the subject.
 	resource entity.Resource
+	cluster  string // of the sender
 	peerKind string
 	async    bool
 }
@@ -33,7 +34,7 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Name: r.GetWorkload()}, Pod: r.GetPod(), IP: r.GetIp(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
-	return Series{resource: resource, peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
+	return Series{resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
 		Entity: in.GetResource().GetServiceId(), Instance: in.GetResource().GetInstance(), Peer: in.GetPeer().GetServiceId(),
 		Source: sources[source], Signal: evidence.Signal(in.GetSignal()), Operation: in.GetOperation(),
 		Name: in.GetName(), Unit: in.GetUnit(), Attributes: in.GetAttributes(), Rate: in.GetRate(),

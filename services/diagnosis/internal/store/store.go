@@ -1,4 +1,4 @@
-// Package store keeps the incidents of each tenant, their evidence bundles and reported changes.
+// Package store keeps the incidents of each tenant, their evidence bundles, and reported changes and alerts.
 package store
 
 import (
@@ -61,6 +61,7 @@ type Store struct {
 	incidents *table.Table[*diagnosisv1.IncidentRecord]
 	changes   *table.Table[*diagnosisv1.Change]
 	bundles   bundleStore
+	alerts    *table.Table[*diagnosisv1.Alert]
 	limit     int
 	onChange  func(tenant, id string)
 
@@ -84,6 +85,9 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 		return nil, errors.Join(err, incidents.Close(), changes.Close())
 	}
 	s := &Store{incidents: incidents, changes: changes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
+	if s.alerts, err = openAlerts(shared, dir); err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), bundles.close())
+	}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -137,7 +141,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.bundles.close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.bundles.close(), s.alerts.Close())
 }
 
 // Tenants returns the sorted tenants that have incidents.
@@ -223,7 +227,7 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 	return s.write(tenant, map[string]*diagnosisv1.IncidentRecord{id: r})
 }
 
-// Redact deletes the bundles of a tenant and the parts of its incidents that quote telemetry.
+// Redact deletes the bundles and alerts of a tenant and the parts of its incidents that quote telemetry.
 func (s *Store) Redact(tenant string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -247,7 +251,7 @@ func (s *Store) Redact(tenant string) error {
 			return err
 		}
 	}
-	return s.bundles.clear(tenant)
+	return errors.Join(s.bundles.clear(tenant), s.alerts.Clear(tenant))
 }
 
 // write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.

@@ -371,6 +371,8 @@ const (
 	TimelineEventKind_TIMELINE_EVENT_KIND_ACKNOWLEDGED  TimelineEventKind = 7
 	// The start or outcome of a remediation.
 	TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION TimelineEventKind = 8
+	// The start of an attached alert of another system. See AlertService.
+	TimelineEventKind_TIMELINE_EVENT_KIND_ALERT TimelineEventKind = 9
 )
 
 // Enum value maps for TimelineEventKind.
@@ -385,6 +387,7 @@ var (
 		6: "TIMELINE_EVENT_KIND_FEEDBACK",
 		7: "TIMELINE_EVENT_KIND_ACKNOWLEDGED",
 		8: "TIMELINE_EVENT_KIND_REMEDIATION",
+		9: "TIMELINE_EVENT_KIND_ALERT",
 	}
 	TimelineEventKind_value = map[string]int32{
 		"TIMELINE_EVENT_KIND_UNSPECIFIED":   0,
@@ -396,6 +399,7 @@ var (
 		"TIMELINE_EVENT_KIND_FEEDBACK":      6,
 		"TIMELINE_EVENT_KIND_ACKNOWLEDGED":  7,
 		"TIMELINE_EVENT_KIND_REMEDIATION":   8,
+		"TIMELINE_EVENT_KIND_ALERT":         9,
 	}
 )
 
@@ -4935,7 +4939,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSEVERITY_INFO\x10\x01\x12\x14\n" +
 	"\x10SEVERITY_WARNING\x10\x02\x12\x15\n" +
-	"\x11SEVERITY_CRITICAL\x10\x03*\xd0\x02\n" +
+	"\x11SEVERITY_CRITICAL\x10\x03*\xef\x02\n" +
 	"\x11TimelineEventKind\x12#\n" +
 	"\x1fTIMELINE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aTIMELINE_EVENT_KIND_CHANGE\x10\x01\x12\x1f\n" +
@@ -4945,7 +4949,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x1cTIMELINE_EVENT_KIND_RESOLVED\x10\x05\x12 \n" +
 	"\x1cTIMELINE_EVENT_KIND_FEEDBACK\x10\x06\x12$\n" +
 	" TIMELINE_EVENT_KIND_ACKNOWLEDGED\x10\a\x12#\n" +
-	"\x1fTIMELINE_EVENT_KIND_REMEDIATION\x10\b*n\n" +
+	"\x1fTIMELINE_EVENT_KIND_REMEDIATION\x10\b\x12\x1d\n" +
+	"\x19TIMELINE_EVENT_KIND_ALERT\x10\t*n\n" +
 	"\bRecovery\x12\x18\n" +
 	"\x14RECOVERY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12RECOVERY_RECOVERED\x10\x01\x12\x1a\n" +

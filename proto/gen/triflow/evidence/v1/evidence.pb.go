@@ -304,6 +304,7 @@ type Resource struct {
 	Process       string `protobuf:"bytes,12,opt,name=process,proto3" json:"process,omitempty"`
 	Executable    string `protobuf:"bytes,13,opt,name=executable,proto3" json:"executable,omitempty"`
 	Target        string `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
+	Cluster       string `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +433,13 @@ func (x *Resource) GetExecutable() string {
 func (x *Resource) GetTarget() string {
 	if x != nil {
 		return x.Target
+	}
+	return ""
+}
+
+func (x *Resource) GetCluster() string {
+	if x != nil {
+		return x.Cluster
 	}
 	return ""
 }
@@ -1829,7 +1837,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\xf6\x02\n" +
+	"\tselection\x18\x03 \x01(\x04R\tselection\"\x90\x03\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -1848,7 +1856,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\n" +
 	"executable\x18\r \x01(\tR\n" +
 	"executable\x12\x16\n" +
-	"\x06target\x18\x0e \x01(\tR\x06target\"\x84\x04\n" +
+	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
+	"\acluster\x18\x0f \x01(\tR\acluster\"\x84\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +

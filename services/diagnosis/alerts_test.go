@@ -1,0 +1,145 @@
+package diagnosis
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+type alertEntry = diagnosisv1.ReceiveAlertsRequest_Entry
+
+func firing(name, service string, minute float64) *alertEntry {
+	return &alertEntry{Status: "firing", Labels: map[string]string{"alertname": name, "service": service}, StartsAt: timestamppb.New(at(minute).UTC())}
+}
+
+// newAlertHarness has 7 minutes of telemetry, which the monitor has not analyzed. cart is slow from minute 5.
+func newAlertHarness(t *testing.T) *harness {
+	h := newHarness(t, faults{"cart": minutes(5, 99)})
+	h.now, h.written = at(7).UTC(), append(h.written, minutes(0, 7))
+	return h
+}
+
+func (h *harness) receive(entries ...*alertEntry) {
+	_, err := h.alerts.ReceiveAlerts(h.t.Context(), &diagnosisv1.ReceiveAlertsRequest{Version: "4", Alerts: entries})
+	require.NoError(h.t, err)
+}
+
+func (h *harness) alertsByName() map[string]*diagnosisv1.Alert {
+	out, err := h.alerts.ListAlerts(h.t.Context(), &diagnosisv1.ListAlertsRequest{})
+	require.NoError(h.t, err)
+	byName := map[string]*diagnosisv1.Alert{}
+	for _, a := range out.GetAlerts() {
+		require.NotContains(h.t, byName, a.GetName())
+		byName[a.GetName()] = a
+	}
+	return byName
+}
+
+func TestAlertGetsOnlyTheFaultOfItsEntity(t *testing.T) {
+	h := newAlertHarness(t)
+	watchdog := firing("Watchdog", "cart", 6)
+	watchdog.Labels["severity"] = "none"
+	h.receive(firing("Slow", "cart", 7), firing("Healthy", "mail", 7), firing("Unknown", "billing", 7), firing("TriflowIncident", "cart", 7), watchdog)
+	h.diagnoser.Step(t.Context())
+	got := h.alertsByName()
+	require.Len(t, got, 3)
+	require.Equal(t, "cart", got["Slow"].GetDiagnosis().GetCauses()[0].GetService())
+	require.Empty(t, got["Slow"].GetReason())
+	require.Nil(t, got["Healthy"].GetDiagnosis())
+	require.Contains(t, got["Healthy"].GetReason(), "do not affect")
+	require.Nil(t, got["Unknown"].GetDiagnosis())
+	require.Contains(t, got["Unknown"].GetReason(), "match no entity")
+	h.expect()
+
+	require.NoError(t, h.store.Redact(tenant.Default))
+	require.Empty(t, h.alertsByName())
+}
+
+func TestAlertIsAttachedToLaterIncident(t *testing.T) {
+	h := newAlertHarness(t)
+	earlier := firing("Earlier", "cart", 2)
+	earlier.Status, earlier.EndsAt = "resolved", timestamppb.New(at(3).UTC())
+	h.receive(firing("Slow", "cart", 6), firing("Healthy", "mail", 6), earlier)
+	h.diagnoser.Step(t.Context())
+	h.diagnoser.Step(t.Context())
+	require.Empty(t, h.alertsByName()["Slow"].GetDiagnosis().GetId())
+	require.Equal(t, "cart", h.alertsByName()["Earlier"].GetServiceId())
+
+	h.run(5 * time.Second)
+	incident := h.latest()
+	attached := h.alertsByName()
+	require.Nil(t, attached["Healthy"].GetDiagnosis())
+	require.Empty(t, attached["Earlier"].GetDiagnosis().GetId())
+	require.Equal(t, incident.GetId(), attached["Slow"].GetDiagnosis().GetId())
+	var events []string
+	for _, e := range incident.GetTimeline() {
+		if e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ALERT {
+			events = append(events, e.GetDescription())
+		}
+	}
+	require.Equal(t, []string{"Alert Slow fired for cart"}, events)
+}
+
+func TestRepeatedAndResolvedAlertsKeepTheirDiagnosis(t *testing.T) {
+	h, alert := newAlertHarness(t), firing("Slow", "cart", 7)
+	h.receive(alert)
+	h.diagnoser.Step(t.Context())
+	for _, alert.Status = range []string{"firing", "resolved", "resolved"} {
+		alert.EndsAt = timestamppb.New(at(8).UTC())
+		h.receive(alert, alert)
+		h.diagnoser.Step(t.Context())
+		got := h.alertsByName()["Slow"]
+		require.NotNil(t, got.GetDiagnosis())
+		require.Equal(t, alert.GetStatus() == "resolved", got.GetEndTime() != nil)
+	}
+	require.Equal(t, 1, h.collected)
+}
+
+func TestAlertStormIsAnalyzedTwice(t *testing.T) {
+	h := newAlertHarness(t)
+	var storm []*alertEntry
+	for i := range 500 {
+		storm = append(storm, firing(fmt.Sprint("New", i), "cart", 7-float64(i)/500), firing(fmt.Sprint("Chronic", i), "cart", float64(-100*(i+1))))
+	}
+	h.receive(storm...)
+	require.Zero(t, h.collected)
+	for _, want := range []int{1, 2, 2} {
+		for range 3 {
+			h.diagnoser.Step(t.Context())
+		}
+		require.Equal(t, want, h.collected)
+		h.now = h.now.Add(time.Hour)
+		h.crash()
+	}
+	pending, _, err := h.store.ListAlerts(tenant.Default, "", 1, func(a *diagnosisv1.Alert) bool { return a.GetDiagnosis() == nil })
+	require.NoError(t, err)
+	require.Empty(t, pending)
+}
+
+func TestFailedAlertAnalysisIsRepeated(t *testing.T) {
+	h := newAlertHarness(t)
+	h.receive(firing("Slow", "cart", 7))
+	h.collectErr = errors.New("unavailable")
+	h.diagnoser.Step(t.Context())
+	require.Contains(t, h.alertsByName()["Slow"].GetReason(), "pending")
+	h.collectErr = nil
+	h.diagnoser.Step(t.Context())
+	require.NotNil(t, h.alertsByName()["Slow"].GetDiagnosis())
+}
+
+func TestInvalidAlertsAreRejected(t *testing.T) {
+	h := newAlertHarness(t)
+	for _, in := range []*diagnosisv1.ReceiveAlertsRequest{{Version: "5"}, {Version: "4", Alerts: []*alertEntry{{}}}} {
+		_, err := h.alerts.ReceiveAlerts(t.Context(), in)
+		require.Equal(t, codes.InvalidArgument, status.Code(err))
+	}
+}

@@ -1,0 +1,177 @@
+// Package alerts diagnoses the alerts of other systems in the background. It never writes incidents.
+package alerts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	// interval is the time between two analyses of a tenant, however many alerts it has.
+	interval = 10 * time.Second
+	// batchWidth is the range of focus times that share an analysis.
+	batchWidth = 2 * time.Minute
+	// margin is analyzed before and after a batch. A recent alert is analyzed at once, and again when
+	// its margin has passed.
+	margin          = 3 * time.Minute
+	analysisTimeout = 2 * time.Minute
+	// maxIncidentGap is the longest time between an alert's focus time and a matching incident. Rules
+	// commonly average over 5 minutes, so they fire for that long after a fault.
+	maxIncidentGap = 5 * time.Minute
+)
+
+// Diagnoser analyzes stored alerts. Its methods must not be called concurrently.
+type Diagnoser struct {
+	Log    *slog.Logger
+	Now    func() time.Time
+	Source *source.Source
+	Store  *store.Store
+}
+
+// Run calls Step periodically until ctx is done.
+func (d *Diagnoser) Run(ctx context.Context) {
+	for range ctxtime.Ticks(ctx, interval) {
+		d.Step(ctx)
+	}
+}
+
+// Step runs at most one analysis for each tenant. A failed one is repeated by the next call.
+func (d *Diagnoser) Step(ctx context.Context) {
+	for _, name := range d.Store.AlertTenants() {
+		if err := d.diagnoseBatch(tenant.NewContext(ctx, name), name); err != nil && ctx.Err() == nil {
+			d.Log.Warn("failed to diagnose alerts", "tenant", name, "error", err)
+		}
+	}
+}
+
+// diagnoseBatch analyzes the latest alert that is due, with those that began shortly before it.
+func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
+	now := d.Now()
+	settleTime := func(a *diagnosisv1.Alert) time.Time { return a.GetFocusTime().AsTime().Add(margin) }
+	due, _, err := d.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool {
+		return a.GetAnalysisTime() == nil || a.GetAnalysisTime().AsTime().Before(settleTime(a)) && !now.Before(settleTime(a))
+	})
+	if err != nil || len(due) == 0 {
+		return err
+	}
+	end := settleTime(slices.MaxFunc(due, func(a, b *diagnosisv1.Alert) int { return settleTime(a).Compare(settleTime(b)) }))
+	batch := slices.DeleteFunc(due, func(a *diagnosisv1.Alert) bool { return end.Sub(settleTime(a)) > batchWidth })
+	r := evidence.Range{Start: evidence.TimeOf(end.Add(-batchWidth - 2*margin)), End: evidence.TimeOf(end)}
+	entities, found, err := d.analyze(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, a := range batch {
+		a.AnalysisTime, a.Diagnosis = timestamppb.New(now), nil
+		if a.ServiceId, a.Reason = findEntity(entities, a.GetLabels()); a.GetServiceId() != "" {
+			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId())
+		}
+	}
+	return d.Store.MergeAlerts(name, batch, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
+		if stored == nil { // deleted during the analysis
+			return nil
+		}
+		next = proto.CloneOf(next)
+		next.EndTime = stored.GetEndTime()
+		return next
+	})
+}
+
+// analyze returns the entities and faults in the part of r that has telemetry. It recovers from a
+// panic, because the same stored alert would otherwise crash the process after every restart.
+func (d *Diagnoser) analyze(ctx context.Context, r evidence.Range) (entities []evidence.Entity, found *diagnosisv1.DiagnoseResponse, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("analysis panicked: %v\n%s", p, debug.Stack())
+		}
+	}()
+	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
+	defer cancel()
+	extent, err := d.Source.Extent(ctx)
+	if r.End = min(r.End, extent.End); err != nil || r.End <= r.Start {
+		return nil, nil, err
+	}
+	err = d.Source.AdHoc(ctx, r, "", func(in analysis.Input) (err error) {
+		entities = in.Snapshot.Entities
+		found, err = in.Diagnose(r, "")
+		return err
+	})
+	return entities, found, err
+}
+
+// selectFault returns a summary of the fault that affects an entity, or else the reason why there is none.
+func selectFault(found *diagnosisv1.DiagnoseResponse, id string) (fault *diagnosisv1.Incident, reason string) {
+	if report.FirstCause(found.GetDiagnosis()) == nil {
+		return nil, found.GetDiagnosis().GetTitle() + "."
+	}
+	for _, i := range append([]*diagnosisv1.Incident{found.GetDiagnosis()}, found.GetConcurrent()...) {
+		if report.FirstCause(i).GetServiceId() == id || slices.Contains(i.GetServiceIds(), id) {
+			return report.Summary(i), ""
+		}
+	}
+	return nil, "The faults at that time do not affect this entity."
+}
+
+// findEntity returns the ID of the entity that the labels of an alert identify, or else the reason why
+// there is none. The most specific label decides, because the others may describe an exporter.
+func findEntity(entities []evidence.Entity, labels map[string]string) (id, reason string) {
+	agrees := func(label, value string) bool { return labels[label] == "" || value == "" || labels[label] == value }
+	host, _, _ := net.SplitHostPort(labels["instance"]) // empty without a port
+	for _, name := range []string{
+		labels["deployment"], labels["statefulset"], labels["daemonset"], labels["pod"], entity.WorkloadName(labels["pod"]),
+		labels["service_name"], labels["service"], labels["app"], labels["instance"],
+		strings.TrimPrefix(labels["job"], labels["namespace"]+"/"), labels["node"], host,
+	} {
+		var ids []string
+		for _, e := range entities {
+			named := entity.ServiceName(e.ID) == name || slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool { return i.ID == name })
+			if named && agrees("namespace", e.Namespace) && agrees("cluster", e.Cluster) {
+				ids = append(ids, e.ID)
+			}
+		}
+		if len(ids) == 1 {
+			return ids[0], ""
+		} else if len(ids) > 1 {
+			return "", "The labels match several entities named " + name + ". Add a namespace or pod label to the rule."
+		}
+	}
+	return "", "The labels match no entity that has telemetry. The rule needs a label such as service, job, deployment, pod or node."
+}
+
+// MatchIncident returns the ID of the incident that affects the entity of an alert and is nearest to
+// its focus time, or "". It is evaluated for each read, so it follows incidents that open or change later.
+func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
+	focus, nearest := evidence.TimeOf(a.GetFocusTime().AsTime()), maxIncidentGap
+	for _, e := range view.Entries {
+		fault := e.Window.Fault
+		if e.Ongoing && e.Dismissed == 0 {
+			fault.End = max(fault.End, focus)
+		}
+		gap := max(0, fault.Start.Sub(focus), focus.Sub(cmp.Or(e.Dismissed, fault.End)))
+		endedBefore := a.GetEndTime() != nil && a.GetEndTime().AsTime().Before(fault.Start.UTC())
+		if gap <= nearest && !endedBefore && slices.Contains(e.Services, a.GetServiceId()) {
+			id, nearest = e.ID, gap
+		}
+	}
+	return id
+}

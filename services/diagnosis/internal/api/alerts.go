@@ -1,0 +1,118 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/pkg/truncate"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/alerts"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	maxLabels, maxLabelBytes = 64, 256
+	// chronicAge is the age from which a firing alert is diagnosed at its receipt. Its start may
+	// precede the telemetry, and a backlog of such alerts then shares one analysis.
+	chronicAge = time.Hour
+)
+
+// NewAlertServer returns an AlertService.
+func NewAlertServer(deps Deps) diagnosisv1.AlertServiceServer { return &server{Deps: deps} }
+
+func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAlertsRequest) (*diagnosisv1.ReceiveAlertsResponse, error) {
+	if in.GetVersion() != "4" {
+		return nil, rpc.InvalidArgument("version", fmt.Sprintf(`must be "4", as in the webhook of Alertmanager, got %.20q`, in.GetVersion()))
+	}
+	var received []*diagnosisv1.Alert
+	for i, e := range in.GetAlerts() {
+		if e.GetStartsAt() == nil || checkTime(e.GetStartsAt()) != nil {
+			return nil, rpc.InvalidArgument(fmt.Sprintf("alerts[%d].startsAt", i), "must be between the years 1970 and 2262")
+		}
+		// Alerts without a severity, such as Watchdog, always fire.
+		if !strings.HasPrefix(e.GetLabels()["alertname"], "Triflow") && e.GetLabels()["severity"] != "none" {
+			received = append(received, newAlert(e, srv.Now()))
+		}
+	}
+	err := srv.Store.MergeAlerts(tenant.FromContext(ctx), received, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
+		merged := proto.CloneOf(cmp.Or(stored, next))
+		merged.EndTime = next.GetEndTime()
+		return merged
+	})
+	if err != nil {
+		return nil, writeError(err)
+	}
+	return new(diagnosisv1.ReceiveAlertsResponse), nil
+}
+
+func newAlert(e *diagnosisv1.ReceiveAlertsRequest_Entry, now time.Time) *diagnosisv1.Alert {
+	clip := func(s string) string { return truncate.Valid(s, maxLabelBytes) }
+	start, labels := e.GetStartsAt().AsTime(), e.GetLabels()
+	a := &diagnosisv1.Alert{
+		Id: id.New(start, crc32.ChecksumIEEE(fmt.Appendf(nil, "%q", labels))), Name: clip(labels["alertname"]), Labels: map[string]string{},
+		Summary:   clip(cmp.Or(e.GetAnnotations()["summary"], e.GetAnnotations()["description"])),
+		StartTime: e.GetStartsAt(), FocusTime: e.GetStartsAt(), Reason: "The diagnosis is pending.",
+	}
+	for _, name := range slices.Sorted(maps.Keys(labels))[:min(len(labels), maxLabels)] {
+		a.Labels[clip(name)] = clip(labels[name])
+	}
+	if e.GetStatus() == "resolved" {
+		a.EndTime = e.GetEndsAt()
+	}
+	if start.After(now) || a.GetEndTime() == nil && now.Sub(start) > chronicAge {
+		a.FocusTime = timestamppb.New(now)
+	}
+	return a
+}
+
+func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsRequest) (*diagnosisv1.ListAlertsResponse, error) {
+	var violations rpc.Violations
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
+	violations.Check("page_size", err)
+	before, err := pagination.Decode(in, in.GetPageToken())
+	violations.Check("page_token", err)
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	name := tenant.FromContext(ctx)
+	view := srv.Store.View(name)
+	page, next, err := srv.Store.ListAlerts(name, before, size, nil)
+	if err != nil {
+		return nil, writeError(err)
+	}
+	for _, a := range page {
+		if record, err := srv.Store.Get(name, alerts.MatchIncident(view, a)); err == nil {
+			a.Diagnosis, a.Reason = report.Summary(report.Public(record)), ""
+		} else if !errors.Is(err, store.ErrNotFound) {
+			return nil, writeError(err)
+		}
+	}
+	return &diagnosisv1.ListAlertsResponse{Alerts: page, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+// addAlerts adds the alerts that are attached to an incident to its timeline.
+func (srv *server) addAlerts(name string, i *diagnosisv1.Incident) {
+	view := srv.Store.View(name)
+	attached, _, err := srv.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool {
+		return slices.Contains(i.GetServiceIds(), a.GetServiceId()) && alerts.MatchIncident(view, a) == i.GetId()
+	})
+	if err != nil {
+		report.Warn(i, "Alerts are missing from the timeline: "+err.Error()+".")
+	}
+	report.SetAlerts(i, attached)
+}
