@@ -19,6 +19,8 @@ type Config struct {
 	Webhook       URLs            `name:"webhook" placeholder:"URL" help:"URLs that receive signed JSON notifications. TENANT=URL limits a receiver to one tenant."`
 	WebhookSecret settings.Secret `name:"webhook-secret" help:"Secret that signs notification webhooks in the Standard Webhooks format."`
 	Heartbeat     bool            `name:"heartbeat" help:"Send the alert TriflowHeartbeat to Alertmanagers and generic webhooks every minute, for a dead man's switch."`
+	Namespace     string          `name:"namespace" help:"Label namespace of the alerts about Triflow itself, and of incidents that have no namespace. Set it to the namespace of Triflow."`
+	Cluster       string          `name:"cluster" help:"Label cluster of the alerts about Triflow itself, and of incidents whose telemetry names no cluster."`
 	ExternalURL   string          `name:"external-url" placeholder:"URL" help:"URL of the web UI for links in notifications. Defaults to the gateway's address in a single process, and otherwise to http://127.0.0.1:8080."`
 }
 

@@ -87,6 +87,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 		}
 		return cmp.Or(cfg.ExternalURL, defaultExternalURL)
 	}}
+	n.client.Location = event.Location{Namespace: cfg.Namespace, Cluster: cfg.Cluster}
 	for range receivers {
 		n.wake = append(n.wake, make(chan struct{}, 1))
 	}

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"cmp"
 	"time"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -10,11 +11,12 @@ import (
 // repeated for the same time, in case its end was lost or ignored.
 const AlertTTL = 5 * time.Minute
 
-// Labels identify an alert. They change only with a reported cause change or a rise in severity,
-// which ends the alert and starts another.
+// Labels identify an alert. They change only with a reported cause change, a rise in severity or a
+// location that becomes known, which ends the alert and starts another.
 type Labels struct {
 	Name, IncidentID, PlanID, Severity string
 	Fault                              Fault
+	Location                           Location
 }
 
 // Alert is a condition that requires attention: an open incident, or one of its plans that awaits
@@ -61,9 +63,21 @@ func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediat
 	t.Changed = t.Changed || continued < len(firing)
 }
 
+// updateLocation keeps the first known location of the reported entity, so that labels do not flap.
+func (r *record) updateLocation() {
+	if r.Incident.Cause.ServiceID != r.Reported.ServiceID {
+		return
+	}
+	if r.LocatedID != r.Reported.ServiceID {
+		r.Location, r.LocatedID = Location{}, r.Reported.ServiceID
+	}
+	r.Location.Namespace = cmp.Or(r.Location.Namespace, r.Incident.Namespace)
+	r.Location.Cluster = cmp.Or(r.Location.Cluster, r.Incident.Cluster)
+}
+
 func (r record) alerts(plans []*remediationv1.Remediation) []Alert {
 	a := Alert{
-		Labels: Labels{Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported},
+		Labels: Labels{Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported, Location: r.Location},
 		Event:  Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
 	}
 	alerts := []Alert{a}

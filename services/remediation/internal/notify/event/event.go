@@ -60,18 +60,25 @@ type Condition struct {
 
 // Incident summarizes an incident.
 type Incident struct {
-	ID        string    `json:"id"`
-	Title     string    `json:"title"`
-	Severity  string    `json:"severity"`
-	Verdict   string    `json:"verdict"`
-	Impact    string    `json:"impact"`
-	Cause     Cause     `json:"cause,omitzero"`
+	ID       string `json:"id"`
+	Title    string `json:"title"`
+	Severity string `json:"severity"`
+	Verdict  string `json:"verdict"`
+	Impact   string `json:"impact"`
+	Cause    Cause  `json:"cause,omitzero"`
+	Location
 	StartTime time.Time `json:"startTime"`
 	EndTime   time.Time `json:"endTime,omitzero"`
 	// Resolution is "automatic", "manual" or "withdrawn", or empty while the incident is open.
 	Resolution     string `json:"resolution,omitempty"`
 	ResolvedBy     string `json:"resolvedBy,omitempty"`
 	AcknowledgedBy string `json:"acknowledgedBy,omitempty"`
+}
+
+// Location is the place of an incident in Kubernetes. Unknown fields are empty.
+type Location struct {
+	Namespace string `json:"namespace,omitempty"`
+	Cluster   string `json:"cluster,omitempty"`
 }
 
 // Withdrawn is the resolution of an incident that a later analysis removed.
@@ -108,6 +115,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 	out := Incident{
 		ID: in.GetId(), Title: clip(in.GetTitle()), Impact: clip(in.GetImpact().GetSummary()),
 		Severity: enumWord(in.GetSeverity(), "SEVERITY_"), Verdict: enumWord(in.GetVerdict(), "VERDICT_"),
+		Location:  Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
 		StartTime: in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
 	}
 	if in.GetFeedback() != nil {

@@ -37,6 +37,9 @@ type record struct {
 	Reported, Candidate Fault
 	CandidateSince      time.Time
 	CauseChanges        int
+	// Location is that of the alerts. It was determined for the entity LocatedID.
+	Location  Location
+	LocatedID string
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
 }
@@ -114,6 +117,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		}
 		t.updateCause(&r, in)
 	}
+	r.updateLocation()
 	t.updatePlans(&r, plans)
 	if !open && (isNew || wasOpen) {
 		t.emit(Resolved, r.Incident, Plan{})

@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -62,6 +63,7 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 		Labels: withoutEmpty(map[string]string{
 			"alertname": l.Name, "tenant": m.Tenant, "incident_id": l.IncidentID, "plan_id": l.PlanID, "severity": l.Severity,
 			"service": l.Fault.Service, "service_id": l.Fault.ServiceID, "fault_type": l.Fault.FaultType,
+			"namespace": cmp.Or(l.Location.Namespace, c.Location.Namespace), "cluster": cmp.Or(l.Location.Cluster, c.Location.Cluster),
 		}),
 		Annotations: withoutEmpty(map[string]string{
 			"summary": m.Summary, "description": strings.Join(m.details(), "\n"), "cause": m.cause(), "impact": m.Incident.Impact,

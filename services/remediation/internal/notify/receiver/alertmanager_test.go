@@ -167,3 +167,12 @@ func TestIntegrationInvalidAlertsAreRejected(t *testing.T) {
 		require.Len(t, a.send(), tc.firing)
 	}
 }
+
+func TestAlertsWithoutLocationGetTheDefault(t *testing.T) {
+	c, incident := client, incidentAlert()
+	c.Location = event.Location{Namespace: "triflow", Cluster: "prod"}
+	incident.Labels.Location.Namespace = "shop"
+	condition := event.Event{Condition: event.Condition{Name: "TriflowOverloaded"}}.ConditionAlert()
+	require.Subset(t, c.newAlert(t.Context(), incident).Labels, map[string]string{"namespace": "shop", "cluster": "prod"})
+	require.Subset(t, c.newAlert(t.Context(), condition).Labels, map[string]string{"namespace": "triflow", "cluster": "prod"})
+}

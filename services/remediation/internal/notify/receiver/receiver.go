@@ -76,6 +76,8 @@ type Client struct {
 	Now       func() time.Time
 	// ExternalURL returns the base URL of links to the web UI.
 	ExternalURL func() string
+	// Location has the default labels of alerts.
+	Location event.Location
 }
 
 // Send posts an event. Only tests and events with a condition may be sent to an Alertmanager.
