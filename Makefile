@@ -231,10 +231,10 @@ $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 	@touch $@
 
 .PHONY: otelcol
-otelcol: $(BIN)/otelcol ## Build .bin/otelcol, a minimal OpenTelemetry Collector for the tutorials
+otelcol: $(BIN)/otelcol ## Build .bin/otelcol, a minimal OpenTelemetry Collector for the tutorials and tests
 
 $(BIN)/otelcol: $(wildcard tools/otelcol/*)
-	go -C tools/otelcol build -ldflags '-s -w' -o $@ .
+	go -C tools/otelcol build -tags remove_all_sd -ldflags '-s -w' -o $@ .
 	@touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json

@@ -1,5 +1,5 @@
-// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials use: the
-// OTLP receiver, the OTLP/gRPC exporter and the debug exporter.
+// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials and the
+// configuration in deploy/collector use.
 package main
 
 import (
@@ -7,8 +7,11 @@ import (
 	"errors"
 	"os"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8seventsreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/prometheusreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
+	"go.opentelemetry.io/collector/confmap/provider/envprovider"
 	"go.opentelemetry.io/collector/confmap/provider/fileprovider"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/exporter/otlpexporter"
@@ -23,8 +26,8 @@ func main() {
 		BuildInfo: component.BuildInfo{Command: "otelcol", Description: "OpenTelemetry Collector for the Triflow tutorials"},
 		Factories: factories,
 		ConfigProviderSettings: otelcol.ConfigProviderSettings{ResolverSettings: confmap.ResolverSettings{
-			ProviderFactories: []confmap.ProviderFactory{fileprovider.NewFactory()},
-			DefaultScheme:     "file",
+			ProviderFactories: []confmap.ProviderFactory{fileprovider.NewFactory(), envprovider.NewFactory()},
+			DefaultScheme:     "env",
 		}},
 	})
 	if cmd.Execute() != nil {
@@ -33,7 +36,7 @@ func main() {
 }
 
 func factories() (otelcol.Factories, error) {
-	receivers, receiverErr := otelcol.MakeFactoryMap(otlpreceiver.NewFactory())
+	receivers, receiverErr := otelcol.MakeFactoryMap(otlpreceiver.NewFactory(), prometheusreceiver.NewFactory(), k8seventsreceiver.NewFactory())
 	exporters, exporterErr := otelcol.MakeFactoryMap(otlpexporter.NewFactory(), debugexporter.NewFactory())
 	// The standard telemetry factory would add the Kubernetes and AWS clients to the build.
 	logsOnly := telemetry.NewFactory(func() component.Config { return &struct{}{} }, telemetry.WithCreateLogger(newLogger))
