@@ -173,6 +173,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		Assembly:  assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName)),
 		Logs:      logsv1.NewLogsServiceClient(conn(logsv1.LogsService_ServiceDesc.ServiceName)),
 	}.Handler(deps.Version))
+	mux.Handle(alertsRoute, receiveAlerts(conn(diagnosisv1.AlertService_ServiceDesc.ServiceName)))
 	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
