@@ -1,5 +1,5 @@
 // Command otelcol is an OpenTelemetry Collector with only the components that the tutorials and the
-// configuration in deploy/collector use.
+// configuration in deploy/collector.yaml use.
 package main
 
 import (

@@ -2,10 +2,7 @@ package incidentcmd
 
 import (
 	"context"
-	"fmt"
 	"io"
-
-	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -21,17 +18,12 @@ type Alerts struct {
 // Run prints all alerts with their diagnoses.
 func (c Alerts) Run(ctx context.Context, out io.Writer) error {
 	client := diagnosisv1connect.NewAlertServiceClient(c.Client(), c.Server)
-	req, all := new(diagnosisv1.ListAlertsRequest), new(diagnosisv1.ListAlertsResponse)
-	for {
-		resp, err := client.ListAlerts(ctx, connect.NewRequest(req))
-		if err != nil {
-			return fmt.Errorf("list alerts: %w", err)
-		}
-		all.Alerts = append(all.Alerts, resp.Msg.GetAlerts()...)
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return c.Write(out, all, formatAlerts(all.GetAlerts()))
-		}
+	req := new(diagnosisv1.ListAlertsRequest)
+	all, err := cli.AllPages(ctx, "alerts", client.ListAlerts, req, &req.PageToken)
+	if err != nil {
+		return err
 	}
+	return c.Write(out, all, formatAlerts(all.GetAlerts()))
 }
 
 func formatAlerts(alerts []*diagnosisv1.Alert) string {
@@ -44,7 +36,7 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 		if a.GetEndTime() != nil {
 			state = "resolved"
 		}
-		t.Row(cli.FormatTime(a.GetStartTime()), a.GetName(), state, a.GetServiceId(), d.GetId(), d.GetTitle()+a.GetReason())
+		t.Row(cli.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), d.GetTitle()+a.GetReason())
 	}
 	return t.Format("")
 }

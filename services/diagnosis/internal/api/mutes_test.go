@@ -17,8 +17,8 @@ func TestMuteFollowsTheCause(t *testing.T) {
 		mutes    = []*diagnosisv1.Mute
 	)
 	now := time.Unix(1e9, 0)
-	at := func(minutes time.Duration) *timestamppb.Timestamp {
-		return timestamppb.New(now.Add(minutes * time.Minute))
+	at := func(minutes int) *timestamppb.Timestamp {
+		return timestamppb.New(now.Add(time.Duration(minutes) * time.Minute))
 	}
 	resolve := func(end *timestamppb.Timestamp) func(*incident) {
 		return func(i *incident) { i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, end }
