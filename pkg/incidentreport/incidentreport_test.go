@@ -71,6 +71,15 @@ func TestReport(t *testing.T) {
 `, "'", "`"), Markdown(i))
 }
 
+func TestEveryFieldIsOptional(t *testing.T) {
+	for _, i := range []*diagnosisv1.Incident{
+		nil, parse(t, `changes {assessment: "a"} warnings: "b" mute {reason: "c"} namespace: "d" cluster: "e"`),
+		parse(t, `feedback {comment: "a"} causes {title: "b" tied: true version: "c" instances: "d" node: "e" evidence {error_text: "f"}}`),
+	} {
+		require.NotRegexp(t, "incomplete|no value|nil|\n\n\n", Markdown(i))
+	}
+}
+
 func TestTelemetryIsLiteralText(t *testing.T) {
 	report := Markdown(parse(t, `causes {error_text: "a\n## b\u200b<i>[c](d) *e* _f_"}`))
 	require.Contains(t, report, `- **Error:** a ## b \<i>\[c\](d) \*e\* \_f\_`+"\n")

@@ -42,9 +42,9 @@ func (a API) Handler(version string) http.Handler {
 	addTool(s, "list_incidents", "List incidents, latest first.", a.listIncidents)
 	addTool(s, "get_incident_report", "Get the cause, impact, changes, timeline and evidence of an incident.", a.getIncidentReport)
 	addTool(s, "diagnose", "Rank the causes of the symptoms in a time range, whether or not it has an incident.", a.diagnose)
-	addTool(s, "search_traces", "Search stored traces, newest first. They are a sample, so do not compute rates from them.", a.searchTraces)
+	addTool(s, "search_traces", "Search a sample of traces, newest first. Example query: service=checkout status=error duration>500ms", a.searchTraces)
 	addTool(s, "get_trace", "Get the spans of a trace as a tree, with the attributes of failed spans.", a.getTrace)
-	addTool(s, "search_logs", "Search log records, newest first.", a.searchLogs)
+	addTool(s, "search_logs", "Search log records, newest first. Example query: service=checkout severity>=warn timeout", a.searchLogs)
 	return mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return s }, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true, PropagateRequestCancellation: true,
 		// The gateway checks the Host header. The check of the SDK would reject a proxy on the same host.

@@ -20,14 +20,11 @@ import (
 // pageSize and maxValueBytes let a page fit into a result.
 const pageSize, maxValueBytes = 20, 300
 
-type timeRange struct {
-	Start time.Time `json:"start,omitzero" jsonschema:"Start of the time range in RFC 3339 format."`
-	End   time.Time `json:"end,omitzero" jsonschema:"End of the time range in RFC 3339 format."`
-}
-
+// page selects a page of a list.
 type page struct {
-	timeRange
-	PageToken string `json:"page_token,omitempty" jsonschema:"The token of the previous result. The other arguments must be unchanged."`
+	Start     time.Time `json:"start,omitzero" jsonschema:"Start of the time range in RFC 3339 format."`
+	End       time.Time `json:"end,omitzero" jsonschema:"End of the time range in RFC 3339 format."`
+	PageToken string    `json:"page_token,omitempty" jsonschema:"The token of the previous result. The other arguments must be unchanged."`
 }
 
 type listArguments struct {
@@ -45,7 +42,7 @@ func (a API) listIncidents(ctx context.Context, in listArguments) (string, error
 	}
 	out, err := a.Diagnosis.ListIncidents(ctx, req)
 	return formatPage(out.GetIncidents(), out.GetNextPageToken(), func(i *diagnosisv1.Incident) string {
-		return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), formatTime(i.GetStartTime()),
+		return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
 			incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle()))
 	}), err
 }
@@ -74,12 +71,12 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 	return text, err
 }
 
-type traceQuery struct {
+type searchArguments struct {
 	page
-	Query string `json:"query,omitempty" jsonschema:"Conditions such as: service=checkout status=error duration>500ms http.route=/cart. Other words are searched as text. TraceQL also works."`
+	Query string `json:"query,omitempty" jsonschema:"Conditions on fields and attributes. Other words are searched as text."`
 }
 
-func (a API) searchTraces(ctx context.Context, in traceQuery) (string, error) {
+func (a API) searchTraces(ctx context.Context, in searchArguments) (string, error) {
 	out, err := a.Assembly.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{
 		Query: in.Query, StartTime: timestamp(in.Start), EndTime: timestamp(in.End), PageSize: pageSize, PageToken: in.PageToken,
 	})
@@ -87,21 +84,16 @@ func (a API) searchTraces(ctx context.Context, in traceQuery) (string, error) {
 }
 
 func formatSummary(t *assemblyv1.TraceSummary) string {
-	return fmt.Sprintf("trace_id=%s start=%s duration=%v spans=%d", t.GetTraceId(), formatTime(t.GetStartTime()), t.GetDuration().AsDuration(), t.GetSpanCount()) +
+	return fmt.Sprintf("trace_id=%s start=%s duration=%v spans=%d", t.GetTraceId(), incidentreport.FormatTime(t.GetStartTime()), t.GetDuration().AsDuration(), t.GetSpanCount()) +
 		field("root", t.GetRootService()+" "+t.GetRootOperation()) + field("error", t.GetError()) + field("incomplete", t.GetIncompleteReason())
 }
 
-type logQuery struct {
-	page
-	Query string `json:"query,omitempty" jsonschema:"Conditions such as: service=checkout severity>=warn trace_id=ID. Other words are searched as text."`
-}
-
-func (a API) searchLogs(ctx context.Context, in logQuery) (string, error) {
+func (a API) searchLogs(ctx context.Context, in searchArguments) (string, error) {
 	out, err := a.Logs.SearchLogs(ctx, &logsv1.SearchLogsRequest{
 		Query: in.Query, StartTime: timestamp(in.Start), EndTime: timestamp(in.End), PageSize: pageSize, PageToken: in.PageToken,
 	})
 	return formatPage(out.GetLogs(), out.GetNextPageToken(), func(r *logsv1.LogRecord) string {
-		return formatTime(r.GetTime()) + field("service", r.GetService()) + field("severity", r.GetSeverityText()) +
+		return incidentreport.FormatTime(r.GetTime()) + field("service", r.GetService()) + field("severity", r.GetSeverityText()) +
 			field("trace_id", r.GetTraceId()) + field("body", r.GetBody()) + field("attributes", joinAttributes(r.GetAttributes()))
 	}), err
 }
@@ -140,5 +132,3 @@ func timestamp(t time.Time) *timestamppb.Timestamp {
 	}
 	return timestamppb.New(t)
 }
-
-func formatTime(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }

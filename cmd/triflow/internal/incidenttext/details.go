@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -41,14 +42,14 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	if m := i.GetMute(); m != nil {
 		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
 	}
-	t.Field("Severity:", enumWord(i.GetSeverity()))
+	t.Field("Severity:", incidentreport.EnumWord(i.GetSeverity()))
 	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
 	t.Field("Impact:", i.GetImpact().GetSummary())
 	if first == nil {
 		t.Field("Cause:", "none identified")
 	} else {
 		t.Field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
-		t.Field("Verdict:", enumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
+		t.Field("Verdict:", incidentreport.EnumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
 	}
 	if f := i.GetFeedback(); f != nil {
 		t.Field("Feedback:", Feedback(f), f.GetComment())
@@ -61,7 +62,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Propagation:", serviceLabels(path, " -> "))
 	}
 	for _, c := range i.GetChanges() {
-		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), enumWord(c.GetKind()))
+		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
 	t.Field("Next steps:", first.GetNextSteps()...)

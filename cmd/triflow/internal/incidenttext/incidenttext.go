@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -27,7 +28,7 @@ func List(incidents []*diagnosisv1.Incident) string {
 		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
 			title += "; " + Feedback(f)
 		}
-		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), enumWord(i.GetSeverity()), enumWord(i.GetVerdict()), confidence, title)
+		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), confidence, title)
 	}
 	return t.Format("")
 }
@@ -39,7 +40,7 @@ func Changes(changes []*diagnosisv1.Change) string {
 	}
 	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
-		t.Row(cli.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), enumWord(c.GetKind()), changeDetails(c))
+		t.Row(cli.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
 	}
 	return t.Format("")
 }
@@ -98,7 +99,7 @@ func confidenceOf(c *diagnosisv1.Cause) string {
 }
 
 func state(i *diagnosisv1.Incident) string {
-	text := enumWord(i.GetState())
+	text := incidentreport.EnumWord(i.GetState())
 	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN && i.GetAcknowledgement() != nil {
 		text = "acknowledged"
 	}
@@ -124,10 +125,4 @@ func duration(i *diagnosisv1.Incident) string {
 		return "ongoing"
 	}
 	return i.GetEndTime().AsTime().Sub(i.GetStartTime().AsTime()).Round(time.Second).String()
-}
-
-// enumWord returns the last word of an enum value in lower case, or "" if it is unspecified.
-func enumWord(value fmt.Stringer) string {
-	name := strings.TrimSuffix(value.String(), "UNSPECIFIED")
-	return strings.ToLower(name[strings.LastIndex(name, "_")+1:])
 }
