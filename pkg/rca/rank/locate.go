@@ -107,12 +107,13 @@ func (n *node) deviatesBy(score float64) bool {
 	})
 }
 
-// independent reports whether h is a fault of its own. It requires a bad state, or a call graph and spans.
+// independent reports whether h is a fault of its own. It requires a bad state, a call graph and spans,
+// or traces in which errors originate in h.
 func (h hypothesis) independent(explained findingSet) bool {
 	if state := h.badState(); state != nil && !explained[state] {
 		return true
 	}
-	if !h.connected() || h.mechanism.fault.Kind == knowledge.Unknown {
+	if !h.connected() && !h.has(symptom.ErrorOrigin) || h.mechanism.fault.Kind == knowledge.Unknown {
 		return false
 	}
 	located := slices.ContainsFunc(h.present(), func(f *finding) bool {

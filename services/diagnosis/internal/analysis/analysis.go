@@ -103,6 +103,10 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 	if !slices.ContainsFunc(d.Health, func(h rank.Health) bool { return h.State != rank.Unknown }) && len(d.Causes) == 0 {
 		out.Diagnosis.Title = "Too little telemetry in or before this time range"
 	}
+	isFocus := func(id string) bool { return entity.MatchService(service, id) }
+	if len(d.Causes) > 0 && !isFocus(d.Causes[0].Entity) && !slices.ContainsFunc(d.Causes[0].Affected, isFocus) {
+		out.Diagnosis.Title = fmt.Sprintf("No effect on %s was found. Elsewhere: %s", entity.ServiceName(service), out.GetDiagnosis().GetTitle())
+	}
 	for _, other := range d.Concurrent {
 		out.Concurrent = append(out.Concurrent, report.Diagnosis(in.Snapshot, other))
 	}
