@@ -108,7 +108,7 @@ func TestAlertStormIsAnalyzedTwice(t *testing.T) {
 	h := newAlertHarness(t)
 	var storm []*alertEntry
 	for i := range 500 {
-		storm = append(storm, firing(fmt.Sprint("New", i), "cart", 7-float64(i)/500), firing(fmt.Sprint("Chronic", i), "cart", float64(-100*(i+1))))
+		storm = append(storm, firing(fmt.Sprint("New", i), "cart", 7-float64(i)/500))
 	}
 	h.receive(storm...)
 	require.Zero(t, h.collected)
@@ -123,6 +123,19 @@ func TestAlertStormIsAnalyzedTwice(t *testing.T) {
 	pending, _, err := h.store.ListAlerts(tenant.Default, "", 1, func(a *diagnosisv1.Alert) bool { return a.GetDiagnosis() == nil })
 	require.NoError(t, err)
 	require.Empty(t, pending)
+}
+
+func TestAlertThatPredatesTheFaultHasNoDiagnosis(t *testing.T) {
+	h := newAlertHarness(t)
+	other := firing("OtherWorkload", "cart", 7)
+	other.Labels["deployment"] = "redis"
+	h.receive(firing("Chronic", "cart", -3*24*60), other)
+	h.diagnoser.Step(t.Context())
+	h.diagnoser.Step(t.Context())
+	for name, a := range h.alertsByName() {
+		require.Nil(t, a.GetDiagnosis(), name)
+		require.NotContains(t, a.GetReason(), "pending", name)
+	}
 }
 
 func TestFailedAlertAnalysisIsRepeated(t *testing.T) {

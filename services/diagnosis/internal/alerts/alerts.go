@@ -137,11 +137,14 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, id string) (fault *diagnos
 func findEntity(entities []evidence.Entity, labels map[string]string) (id, reason string) {
 	agrees := func(label, value string) bool { return labels[label] == "" || value == "" || labels[label] == value }
 	host, _, _ := net.SplitHostPort(labels["instance"]) // empty without a port
-	for _, name := range []string{
-		labels["deployment"], labels["statefulset"], labels["daemonset"], labels["pod"], entity.WorkloadName(labels["pod"]),
-		labels["service_name"], labels["service"], labels["app"], labels["instance"],
+	names := []string{
+		labels["pod"], entity.WorkloadName(labels["pod"]), labels["service_name"], labels["service"], labels["app"], labels["instance"],
 		strings.TrimPrefix(labels["job"], labels["namespace"]+"/"), labels["node"], host,
-	} {
+	}
+	if workload := cmp.Or(labels["deployment"], labels["statefulset"], labels["daemonset"]); workload != "" {
+		names = []string{workload}
+	}
+	for _, name := range names {
 		var ids []string
 		for _, e := range entities {
 			named := entity.ServiceName(e.ID) == name || slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool { return i.ID == name })
@@ -155,7 +158,7 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 			return "", "The labels match several entities named " + name + ". Add a namespace or pod label to the rule."
 		}
 	}
-	return "", "The labels match no entity that has telemetry. The rule needs a label such as service, job, deployment, pod or node."
+	return "", "The labels match no entity that had telemetry when the alert began. A label such as service, job or deployment must name one, and namespace and cluster must agree."
 }
 
 // MatchIncident returns the ID of the incident that affects the entity of an alert and is nearest to

@@ -25,12 +25,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-const (
-	maxLabels, maxLabelBytes = 64, 256
-	// chronicAge is the age from which a firing alert is diagnosed at its receipt. Its start may
-	// precede the telemetry, and a backlog of such alerts then shares one analysis.
-	chronicAge = time.Hour
-)
+const maxLabels, maxLabelBytes = 64, 256
 
 // NewAlertServer returns an AlertService.
 func NewAlertServer(deps Deps) diagnosisv1.AlertServiceServer { return &server{Deps: deps} }
@@ -74,7 +69,7 @@ func newAlert(e *diagnosisv1.ReceiveAlertsRequest_Entry, now time.Time) *diagnos
 	if e.GetStatus() == "resolved" {
 		a.EndTime = e.GetEndsAt()
 	}
-	if start.After(now) || a.GetEndTime() == nil && now.Sub(start) > chronicAge {
+	if start.After(now) {
 		a.FocusTime = timestamppb.New(now)
 	}
 	return a

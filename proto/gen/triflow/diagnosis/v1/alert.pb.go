@@ -37,8 +37,8 @@ type Alert struct {
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Unset while the alert is firing.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// The time around which the telemetry is analyzed: start_time, or the time of receipt if the alert
-	// had been firing for more than an hour.
+	// The time around which the telemetry is analyzed: start_time, or the time of receipt if that is
+	// earlier.
 	FocusTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=focus_time,json=focusTime,proto3" json:"focus_time,omitempty"`
 	// Wall-clock time of the last analysis. Unset until the first.
 	AnalysisTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=analysis_time,json=analysisTime,proto3" json:"analysis_time,omitempty"`

@@ -64,8 +64,8 @@ export type Alert = Message<"triflow.diagnosis.v1.Alert"> & {
   endTime?: Timestamp | undefined;
 
   /**
-   * The time around which the telemetry is analyzed: start_time, or the time of receipt if the alert
-   * had been firing for more than an hour.
+   * The time around which the telemetry is analyzed: start_time, or the time of receipt if that is
+   * earlier.
    *
    * @generated from field: google.protobuf.Timestamp focus_time = 7;
    */
