@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	iofs "io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -79,10 +82,20 @@ func checkSynced(dir, syncedName string) error {
 	}
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // Pebble has replaced the file
+		if isReplaced(dir, name) {
+			return nil
+		}
+		return fmt.Errorf("%s is missing", name)
 	}
 	if err == nil && (len(data) < int(size) || crc32.ChecksumIEEE(data[:size]) != sum) {
 		return fmt.Errorf("%s does not contain the %d bytes that were synced", name, size)
 	}
 	return err
+}
+
+// isReplaced reports whether dir has a later file of the same kind. Pebble creates it before it
+// deletes a WAL or manifest.
+func isReplaced(dir, name string) bool {
+	files, _ := iofs.Glob(os.DirFS(dir), regexp.MustCompile(`\d+`).ReplaceAllString(name, "*")) // the pattern is valid
+	return slices.ContainsFunc(files, func(f string) bool { return len(f) > len(name) || len(f) == len(name) && f > name })
 }
