@@ -25,8 +25,8 @@ import (
 const (
 	// quarantineDir is the subdirectory of each service that keeps damaged stores.
 	quarantineDir = "quarantine"
-	// plansMarker names an empty file in the data directory, which shows that it has had a store of plans.
-	plansMarker = "has-plans"
+	// storesMarker names a file in the data directory that lists the control stores of the last start.
+	storesMarker = "control-stores"
 	// damagePollInterval is how often running stores are checked for a damage marker.
 	damagePollInterval = 5 * time.Second
 )
@@ -143,15 +143,40 @@ func quarantinePath(serviceDir, path string) (string, error) {
 	return filepath.Join(dir, name), os.MkdirAll(dir, 0o700)
 }
 
-// damagedControlState returns the quarantined copies of control state, and the store of plans if it is missing.
-func (p *process) damagedControlState() (names []string) {
-	if p.clickhouse == nil && len(p.glob(plansMarker)) > 0 && len(p.glob("remediation/plans")) == 0 {
-		names = append(names, "remediation/plans is missing")
-	}
+// controlStores returns the paths of control state, relative to the data directory.
+func controlStores() []string {
+	names := []string{"sampling"}
 	for _, kind := range storeKinds() {
-		if service, store := filepath.Split(kind.pattern); kind.control {
-			names = append(names, p.glob(service+quarantineDir+"/"+store+"-*")...)
+		if kind.control {
+			names = append(names, kind.pattern)
 		}
+	}
+	return names
+}
+
+// missingControlStores describes the recorded stores that do not exist. No store must have been opened.
+func (p *process) missingControlStores() (findings []string) {
+	text, _ := os.ReadFile(filepath.Join(p.flags.Data, storesMarker)) // a new directory has none
+	for _, name := range controlStores() {
+		if p.clickhouse == nil && strings.Contains(string(text), name) && len(p.glob(name)) == 0 {
+			findings = append(findings, name+" was missing at "+now().Format(time.RFC3339))
+		}
+	}
+	return findings
+}
+
+// recordControlStores ignores errors such as a full disk, because the next start tries again.
+func (p *process) recordControlStores() {
+	names := slices.DeleteFunc(controlStores(), func(name string) bool { return len(p.glob(name)) == 0 })
+	_ = os.WriteFile(filepath.Join(p.flags.Data, storesMarker), []byte(strings.Join(names, "\n")), 0o600)
+}
+
+// damagedControlState returns the quarantined copies of control state, and the stores that were missing.
+func (p *process) damagedControlState() []string {
+	names := slices.Clone(p.missing)
+	for _, name := range controlStores() {
+		service, store := filepath.Split(name)
+		names = append(names, p.glob(service+quarantineDir+"/"+store+"-*")...)
 	}
 	return names
 }

@@ -75,6 +75,7 @@ type process struct {
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
 	checked      []string                                         // services whose stores have been checked
+	missing      []string                                         // control stores that were missing at the start
 	gatewayURL   string                                           // set before run if the process has a gateway
 	components   []component
 	closers      []func() error
@@ -126,6 +127,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	if p.clickhouse, err = clickhouse.Open(s.ClickHouse); err != nil {
 		return nil, err
 	}
+	p.missing = p.missingControlStores()
 	if p.clickhouse != nil {
 		p.closers = append(p.closers, p.clickhouse.Close)
 	}

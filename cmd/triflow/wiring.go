@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"path/filepath"
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/gateway/web"
@@ -180,8 +179,7 @@ func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File
 			Damage: p.damagedControlState(), CountDamagedStores: p.countDamagedStores,
 		})
 		if err == nil && shared == nil {
-			// If this fails, as on a full disk, the next start tries again.
-			_ = os.WriteFile(filepath.Join(p.flags.Data, plansMarker), nil, 0o600)
+			p.recordControlStores()
 		}
 		return s, err
 	})

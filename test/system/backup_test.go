@@ -94,6 +94,25 @@ func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 	c.checkControlState()
 }
 
+func TestMissingControlStateStopsRemediation(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := startAll(t, dir)
+	for _, pattern := range []string{"diagnosis/mutes/*.log", "diagnosis/mutes", "diagnosis/records"} {
+		s.mustRun("mutes", "create", "--namespace", "shop", "--for", "1h", "--reason", "test")
+		s.setStopped(false)
+		s.gateway.stop()
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		require.NoError(t, err)
+		for _, path := range paths {
+			require.NoError(t, os.RemoveAll(path))
+		}
+		s = startAll(t, dir)
+		_, stop := s.getText("/api/v1/remediation-stop")
+		require.Regexp(t, `"stopped":true.*damaged or missing`, stop, pattern)
+	}
+}
+
 func TestRestoresBackupsOfStoredFormats(t *testing.T) {
 	t.Parallel()
 	for number := format.Oldest; number <= format.Current; number++ {

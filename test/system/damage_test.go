@@ -122,7 +122,7 @@ func populateData(t *testing.T) *populatedData {
 		fmt.Sprintf("/prometheus/api/v1/query?query=traces_span_metrics_calls_total&time=%d", end-60): `"\d+"\]`,
 		"/api/v1/anomalies":    `"id":`, // detection may still revise them
 		"/api/v1/changes":      `"time":"[^"]+"`,
-		"/api/v1/mutes":        `"id":"\w+"`,
+		"/api/v1/mutes":        `"id":"[^"]+"`,
 		"/api/v1/incidents":    `"anonymous"`,
 		"/api/v1/remediations": `"planHash":"\w+"`,
 		"/api/v1/audit":        `"hash":"\w+"`,
@@ -182,7 +182,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), f.data, 0o600))
 		require.NoError(t, os.Truncate(filepath.Join(dir, name), f.sizeBytes))
 	}
-	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records)`).FindString(damaged)
+	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes)`).FindString(damaged)
 	s := tryStartAll(t, dir, d.flags...)
 	if s.rest == "" {
 		output := s.gateway.output.String()
