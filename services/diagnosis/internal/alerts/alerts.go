@@ -162,9 +162,10 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 }
 
 // MatchIncident returns the ID of the incident that affects the entity of an alert and is nearest to
-// its focus time, or "". It is evaluated for each read, so it follows incidents that open or change later.
+// its focus time, or "". An incident that the entity causes takes precedence. It is evaluated for each
+// read, so it follows incidents that open or change later.
 func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
-	focus, nearest := evidence.TimeOf(a.GetFocusTime().AsTime()), maxIncidentGap
+	focus, nearest := evidence.TimeOf(a.GetFocusTime().AsTime()), 2*maxIncidentGap
 	for _, e := range view.Entries {
 		fault := e.Window.Fault
 		if e.Ongoing && e.Dismissed == 0 {
@@ -172,7 +173,13 @@ func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 		}
 		gap := max(0, fault.Start.Sub(focus), focus.Sub(cmp.Or(e.Dismissed, fault.End)))
 		endedBefore := a.GetEndTime() != nil && a.GetEndTime().AsTime().Before(fault.Start.UTC())
-		if gap <= nearest && !endedBefore && slices.Contains(e.Services, a.GetServiceId()) {
+		if gap > maxIncidentGap || endedBefore || !slices.Contains(e.Services, a.GetServiceId()) {
+			continue
+		}
+		if e.Cause != a.GetServiceId() {
+			gap += maxIncidentGap
+		}
+		if gap <= nearest {
 			id, nearest = e.ID, gap
 		}
 	}
