@@ -80,5 +80,9 @@ func TestMuteDoesNotHideSimultaneousFault(t *testing.T) {
 	s.gateway.await(time.Minute, "a notification about search", func() bool {
 		return strings.Contains(notifications.String(), `"service":"search"`)
 	})
-	require.Regexp(t, `^(No symptoms found|No effect on mail)`, s.mustRun("incidents", "diagnose", "--service", "mail"))
+	diagnose := func(service string) string {
+		return s.mustRun("incidents", "diagnose", "--service", service, "--start", start.Add(seededLength-seededFault).Format(time.RFC3339))
+	}
+	require.Regexp(t, `^(No symptoms found|No effect on mail)`, diagnose("mail"))
+	require.NotContains(t, diagnose("search"), "No effect")
 }

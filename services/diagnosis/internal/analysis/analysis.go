@@ -104,7 +104,10 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 		out.Diagnosis.Title = "Too little telemetry in or before this time range"
 	}
 	isFocus := func(id string) bool { return entity.MatchService(service, id) }
-	if len(d.Causes) > 0 && !isFocus(d.Causes[0].Entity) && !slices.ContainsFunc(d.Causes[0].Affected, isFocus) {
+	isAffected := func(h rank.Health) bool {
+		return isFocus(h.Entity) && (h.State == rank.Degraded || h.State == rank.Failing)
+	}
+	if len(d.Causes) > 0 && !isFocus(d.Causes[0].Entity) && !slices.ContainsFunc(d.Causes[0].Affected, isFocus) && !slices.ContainsFunc(d.Health, isAffected) {
 		out.Diagnosis.Title = fmt.Sprintf("No effect on %s was found. Elsewhere: %s", entity.ServiceName(service), out.GetDiagnosis().GetTitle())
 	}
 	for _, other := range d.Concurrent {
