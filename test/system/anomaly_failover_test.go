@@ -86,7 +86,7 @@ func requestsOf(service string) string {
 }
 
 // awaitIncidentOf returns the ID of the only incident that began at least 30 s before a time and has
-// the service among its causes.
+// the service as its first cause.
 func (s *system) awaitIncidentOf(service string, before time.Time) string {
 	var ids []string
 	s.gateway.await(diagnosisTimeout, "an incident of "+service, func() bool {
@@ -100,7 +100,7 @@ func (s *system) awaitIncidentOf(service string, before time.Time) string {
 		}
 		s.get("/api/v1/incidents", &list)
 		for _, i := range list.Incidents {
-			if before.Sub(i.StartTime) >= 30*time.Second && slices.Contains(i.Causes, cause{service}) {
+			if before.Sub(i.StartTime) >= 30*time.Second && slices.Index(i.Causes, cause{service}) == 0 {
 				ids = append(ids, i.ID)
 			}
 		}
