@@ -88,7 +88,7 @@ type: Warning, reason: Unhealthy, message: Readiness probe failed, lastTimestamp
 	assert.Regexp(t, `"failedRequests":[1-9]`, get("/api/v1/incidents?service=cart"))
 	text, err := exec.Command(binaryPath, "alerts", "--server", s.rest, "--token-file", writeStackFile(t, "token", "read-default")).CombinedOutput()
 	require.NoError(t, err, "%s", text)
-	assert.Regexp(t, `HighErrorRatio +firing +cart\S* +`+id, string(text))
+	assert.Regexp(t, `HighErrorRatio +firing +cart \[shop\] +`+id, string(text))
 	assert.NotRegexp(t, "Watchdog|TriflowIncident", string(text))
 	for _, exporter := range []string{"kubelet", "kube-state-metrics"} {
 		assert.NotContains(t, get("/api/v1/service-states"), exporter)
