@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
@@ -35,29 +34,20 @@ const cursorPrefix = "seen"
 // errStaleToken rejects a token issued when there was only one instance.
 var errStaleToken = errors.New("token has expired, request the first page again")
 
-type pageRequest interface {
-	proto.Message
-	GetPageSize() int32
-	GetPageToken() string
-}
-
 // pager holds the decoded pagination state of a request.
 type pager struct {
-	request pageRequest
+	request pagination.Request
 	size    int
 	seen    []byte // concatenated row hashes
 }
 
-func newPager(q pageRequest) (pager, error) {
+func newPager(q pagination.Request) (pager, error) {
 	var errs rpc.Violations
-	size, err := pagination.Size(q.GetPageSize(), defaultPageSize, maxPageSize)
-	errs.Check("page_size", err)
-	cursor, err := pagination.Decode(q, q.GetPageToken())
+	size, cursor := pagination.Parse(&errs, q, defaultPageSize, maxPageSize)
 	seen, ours := bytes.CutPrefix([]byte(cursor), []byte(cursorPrefix))
-	if err == nil && cursor != "" && (!ours || len(seen)%len(rowHash{}) != 0) {
-		err = errStaleToken
+	if cursor != "" && (!ours || len(seen)%len(rowHash{}) != 0) {
+		errs.Check("page_token", errStaleToken)
 	}
-	errs.Check("page_token", err)
 	return pager{q, size, seen}, errs.Err()
 }
 

@@ -11,10 +11,28 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/triflow/triflow/pkg/rpc"
 )
 
 // ErrInvalidToken is returned for a malformed token or one issued for a different filter.
 var ErrInvalidToken = errors.New("must be the next_page_token of a request with the same filter")
+
+// Request is a request for one page of a list.
+type Request interface {
+	proto.Message
+	GetPageSize() int32
+	GetPageToken() string
+}
+
+// Parse returns the results of Size and Decode for req, and adds their errors to violations.
+func Parse(violations *rpc.Violations, req Request, def, limit int) (size int, cursor string) {
+	size, err := Size(req.GetPageSize(), def, limit)
+	violations.Check("page_size", err)
+	cursor, err = Decode(req, req.GetPageToken())
+	violations.Check("page_token", err)
+	return size, cursor
+}
 
 // Size validates the page size n and returns it, or def if n is 0.
 func Size(n int32, def, limit int) (int, error) {

@@ -44,10 +44,7 @@ func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.S
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
 	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err

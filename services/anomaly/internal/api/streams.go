@@ -30,13 +30,8 @@ const truncationWarning = "the range is truncated: this endpoint returns only th
 func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
 	var violations rpc.Violations
 	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	var after streamCursor
-	cursor, err := pagination.Decode(in, in.GetPageToken())
-	if err == nil {
-		after, err = parseCursor(cursor)
-	}
+	size, cursor := pagination.Parse(&violations, in, defaultPage, maxPage)
+	after, err := parseCursor(cursor)
 	violations.Check("page_token", err)
 	if err := violations.Err(); err != nil {
 		return nil, err

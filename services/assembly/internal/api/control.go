@@ -18,11 +18,7 @@ import (
 func (srv *Server) ListControlFaults(ctx context.Context, req *assemblyv1.ListControlFaultsRequest) (*assemblyv1.ListControlFaultsResponse, error) {
 	q := control.Query{Pattern: req.GetPattern(), Service: req.GetService()}
 	var violations rpc.Violations
-	var err error
-	q.Limit, err = pagination.Size(req.GetPageSize(), 50, 200)
-	violations.Check("page_size", err)
-	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
-	violations.Check("page_token", err)
+	q.Limit, q.Cursor = pagination.Parse(&violations, req, 50, 200)
 	q.From, q.Until = parseInterval(&violations, req.GetStartTime(), req.GetEndTime())
 	if _, ok := assemblyv1.ControlPattern_name[int32(q.Pattern)]; !ok {
 		violations.Add("pattern", fmt.Sprintf("must be LOST_SIGNAL, LOOP or CONFLICT, got %d", q.Pattern))

@@ -17,11 +17,7 @@ func (srv *Server) ListEntities(ctx context.Context, req *assemblyv1.ListEntitie
 	if _, ok := assemblyv1.EntityKind_name[int32(q.Kind)]; !ok {
 		violations.Add("kind", fmt.Sprintf("must be a value of EntityKind, got %d", q.Kind))
 	}
-	var err error
-	q.Limit, err = pagination.Size(req.GetPageSize(), 100, 1000)
-	violations.Check("page_size", err)
-	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
-	violations.Check("page_token", err)
+	q.Limit, q.Cursor = pagination.Parse(&violations, req, 100, 1000)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}

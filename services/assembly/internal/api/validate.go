@@ -24,11 +24,7 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 		Service: req.GetService(), Operation: req.GetOperation(), Status: req.GetStatus(),
 		MinDuration: req.GetMinDuration().AsDuration(), MaxDuration: req.GetMaxDuration().AsDuration(),
 	}
-	var err error
-	q.Limit, err = pagination.Size(req.GetPageSize(), 20, 200)
-	violations.Check("page_size", err)
-	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
-	violations.Check("page_token", err)
+	q.Limit, q.Cursor = pagination.Parse(&violations, req, 20, 200)
 	q.From, q.Until = parseInterval(&violations, req.GetStartTime(), req.GetEndTime())
 	if q.MinDuration < 0 {
 		violations.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))

@@ -77,10 +77,7 @@ func newAlert(e *diagnosisv1.ReceiveAlertsRequest_Entry, now time.Time) *diagnos
 
 func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsRequest) (*diagnosisv1.ListAlertsResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}

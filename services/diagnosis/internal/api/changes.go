@@ -53,10 +53,7 @@ func validateChange(in *diagnosisv1.ReportChangeRequest) error {
 
 func (srv *server) ListChanges(ctx context.Context, in *diagnosisv1.ListChangesRequest) (*diagnosisv1.ListChangesResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
 	during := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err

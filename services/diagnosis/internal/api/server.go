@@ -60,10 +60,7 @@ func NewServer(deps Deps) diagnosisv1.DiagnosisServiceServer { return &server{De
 
 func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
 	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
 		violations.Add("state", fmt.Sprintf("unknown IncidentState %d", in.GetState()))
 	}

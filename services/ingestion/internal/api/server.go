@@ -99,10 +99,7 @@ func (s *Server) GetLedger(ctx context.Context, _ *ingestionv1.GetLedgerRequest)
 // ListSenders returns a page of senders, most recently active first.
 func (s *Server) ListSenders(ctx context.Context, req *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
 	var errs rpc.Violations
-	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
-	errs.Check("page_size", err)
-	cursor, err := pagination.Decode(req, req.GetPageToken())
-	errs.Check("page_token", err)
+	size, cursor := pagination.Parse(&errs, req, 100, 1000)
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}
@@ -194,10 +191,7 @@ func (s *Server) ListRuntimeConfigs(context.Context, *ingestionv1.ListRuntimeCon
 // ListFaults returns a page of detected faults, newest first.
 func (s *Server) ListFaults(ctx context.Context, req *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
 	var errs rpc.Violations
-	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
-	errs.Check("page_size", err)
-	cursor, err := pagination.Decode(req, req.GetPageToken())
-	errs.Check("page_token", err)
+	size, cursor := pagination.Parse(&errs, req, 100, 1000)
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}

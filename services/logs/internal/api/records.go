@@ -111,13 +111,10 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	if !q.From.IsZero() && !q.Until.IsZero() && !q.From.Before(q.Until) {
 		violations.Add("end_time", fmt.Sprintf("must be after start_time, got %s", q.Until.Format(time.RFC3339Nano)))
 	}
-	q.Limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	q.Cursor, err = pagination.Decode(in, in.GetPageToken())
-	if err == nil && q.Cursor != "" && len(q.Cursor) != logstore.CursorSize {
-		err = pagination.ErrInvalidToken
+	q.Limit, q.Cursor = pagination.Parse(&violations, in, defaultPage, maxPage)
+	if q.Cursor != "" && len(q.Cursor) != logstore.CursorSize {
+		violations.Check("page_token", pagination.ErrInvalidToken)
 	}
-	violations.Check("page_token", err)
 	return q, violations
 }
 

@@ -22,10 +22,7 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 	violations.Check("first_seen_after", err)
 	ids, err := parseTemplateIDs(in.GetIds())
 	violations.Check("ids", err)
-	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	violations.Check("page_size", err)
-	token, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, token := pagination.Parse(&violations, in, defaultPage, maxPage)
 	last, err := parseCursor(token)
 	violations.Check("page_token", err)
 	if err := violations.Err(); err != nil {

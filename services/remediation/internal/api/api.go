@@ -76,10 +76,7 @@ func (s *Server) UpdateStopSwitch(ctx context.Context, in *remediationv1.UpdateS
 // ListAuditEntries returns a page of the tenant's audit log.
 func (s *Server) ListAuditEntries(ctx context.Context, in *remediationv1.ListAuditEntriesRequest) (*remediationv1.ListAuditEntriesResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultAuditPage, maxAuditPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultAuditPage, maxAuditPage)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}

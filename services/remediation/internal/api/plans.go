@@ -25,10 +25,7 @@ const (
 // ListRemediations returns a page of the tenant's plans.
 func (s *Server) ListRemediations(ctx context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultPlanPage, maxPlanPage)
-	violations.Check("page_size", err)
-	before, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, before := pagination.Parse(&violations, in, defaultPlanPage, maxPlanPage)
 	if _, known := remediationv1.RemediationState_name[int32(in.GetState())]; !known {
 		violations.Add("state", fmt.Sprintf("unknown RemediationState %d", in.GetState()))
 	}

@@ -26,10 +26,7 @@ const (
 // ListAgents merges the agents of all voters. If an agent appears twice, its latest report wins.
 func (s *Server) ListAgents(ctx context.Context, in *samplingv1.ListAgentsRequest) (*samplingv1.ListAgentsResponse, error) {
 	var violations rpc.Violations
-	size, err := pagination.Size(in.GetPageSize(), defaultAgentsPage, maxAgentsPage)
-	violations.Check("page_size", err)
-	after, err := pagination.Decode(in, in.GetPageToken())
-	violations.Check("page_token", err)
+	size, after := pagination.Parse(&violations, in, defaultAgentsPage, maxAgentsPage)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
