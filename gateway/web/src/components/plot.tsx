@@ -85,7 +85,7 @@ export function Chart(props: ChartProps) {
     {
       series: [{}, ...lines.map((_, i) => seriesStyle(() => latest.current.lines[i], barMillis))],
       axes: [
-        { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
+        { ...axis, size: 22, space: 100, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
         {
           ...axis,
           size: 64,

@@ -86,7 +86,7 @@ export function TraceTable({
         },
         {
           title: "State",
-          width: "126px",
+          width: "136px",
           hideMedium: true,
           cell: (r) => {
             const [tone, label] = traceLabels[r.state];

@@ -108,7 +108,7 @@ function Incidents({ rows }: { rows: Incident[] }) {
           ),
         },
         { title: "State", width: "116px", cell: (i) => <IncidentStatus state={i.state} /> },
-        { title: "Severity", width: "104px", cell: (i) => <IncidentSeverity severity={i.severity} /> },
+        { title: "Severity", width: "116px", cell: (i) => <IncidentSeverity severity={i.severity} /> },
         { title: "Cause", width: "270px", hideMedium: true, cell: causeText },
         { title: "Verdict", width: "180px", hideSmall: true, cell: verdictText },
         { title: "Duration", alignRight: true, width: "100px", hideSmall: true, cell: incidentDuration },
