@@ -35,7 +35,7 @@ run() (
 		all=$(go list -f '{{.ImportPath}} {{.Dir}} {{.Imports}}' ./...) || exit
 		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | while read -r package dir _; do
 			grep -qsE '^[[:space:]]*go |\.Go\(' "$dir"/*.go && echo "$package"
-		done | grep -vE '/(services/sampling|cmd/triflow|tilt/shop)$')
+		done | grep -vE '/(services/sampling|cmd/triflow|demo/shop)$')
 	fi
 	if [ -n "${only:-}" ]; then
 		packages=$(echo "$packages" | $only "$timed")

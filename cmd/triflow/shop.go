@@ -15,10 +15,10 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
+	"github.com/triflow/triflow/demo/shop"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/services/ingestion"
-	"github.com/triflow/triflow/tilt/shop"
 )
 
 // shopCmd runs the demo shop as a separate process.

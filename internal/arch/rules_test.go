@@ -12,10 +12,10 @@ const module = "github.com/triflow/triflow/"
 // allowedImports lists, per top-level directory, the other directories it may import. Each service
 // counts as its own directory. Tests outside the SDK may also import the helpers in internal.
 var allowedImports = map[string][]string{
-	"cmd":      {"services", "gateway", "tilt", "pkg", "proto/gen"},
+	"cmd":      {"services", "gateway", "demo", "pkg", "proto/gen"},
 	"services": {"pkg", "proto/gen"},
 	"gateway":  {"pkg", "proto/gen"},
-	"tilt":     {"pkg", "proto/gen"},
+	"demo":     {"pkg", "proto/gen"},
 	"internal": {"pkg", "proto/gen"},
 	"pkg":      {"proto/gen"},
 	"proto":    nil,

@@ -101,7 +101,7 @@ func (s *supervisor) start(ctx context.Context) error {
 	c, err := localcluster.New(localcluster.Options{
 		Dir: s.dir, Binary: "triflow", Replicas: replicas, DefaultPorts: true,
 		Flags: map[string][]string{"remediation": {
-			"--remediation-playbooks=tilt/shop/playbooks.yaml", "--remediation-cooldown=0s", "--remediation-webhook-allow=127.0.0.1",
+			"--remediation-playbooks=demo/shop/playbooks.yaml", "--remediation-cooldown=0s", "--remediation-webhook-allow=127.0.0.1",
 			"--remediation-webhook-secret=" + secret, "--remediation-notify-external-url=http://" + gatewayAddress,
 		}},
 	})

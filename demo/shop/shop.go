@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/demo/shop/internal/operation"
 	"github.com/triflow/triflow/pkg/security/signature"
-	"github.com/triflow/triflow/tilt/shop/internal/operation"
 )
 
 // Shutdown timeouts for in-flight work and for the final telemetry export.

@@ -23,7 +23,7 @@ import (
 const (
 	batchDelay     = time.Second
 	metricInterval = 5 * time.Second
-	scope          = "github.com/triflow/triflow/tilt/shop"
+	scope          = "github.com/triflow/triflow/demo/shop"
 )
 
 // telemetry is the OpenTelemetry SDK of one replica.

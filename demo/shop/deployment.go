@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/triflow/triflow/tilt/shop/internal/operation"
+	"github.com/triflow/triflow/demo/shop/internal/operation"
 )
 
 // maxStopping limits the removed replicas of a service that have not finished flushing telemetry.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/tilt/shop/internal/operation"
+	"github.com/triflow/triflow/demo/shop/internal/operation"
 )
 
 //go:embed playbooks.yaml

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/tilt/shop/internal/operation"
+	"github.com/triflow/triflow/demo/shop/internal/operation"
 )
 
 // simulatedShop returns a shop with only the pricing service and no network, for use with synctest.
