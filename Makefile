@@ -18,9 +18,10 @@ GO_TOOLS  := $(PLUGINS) $(BIN)/actionlint $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)
 
 # Each distinct build configuration recompiles all dependencies, which takes minutes. Builds, tools,
 # linters and tests therefore share this one. The only other is the race detector's (RACE=1).
+# Binaries and tests are linked without DWARF, so the compiler need not generate it.
 export GOWORK      := off
 export CGO_ENABLED := 0
-export GOFLAGS     := $(strip $(GOFLAGS) -trimpath)
+export GOFLAGS     := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false)
 export PATH        := $(CONDA)/bin:$(BIN):$(PATH)
 
 .DEFAULT_GOAL := help
