@@ -56,14 +56,16 @@ func (s *nameSet) contains(text []byte) bool {
 	return false
 }
 
-// hasPrefixFold and containsFold ignore the ASCII case of text. The second argument is in lower case.
+// hasPrefixFold and containsAny ignore the ASCII case of text. The other arguments are in lower case.
 func hasPrefixFold(text []byte, prefix string) bool {
 	return len(text) >= len(prefix) && toLower(text[0]) == prefix[0] && bytes.EqualFold(text[:len(prefix)], []byte(prefix))
 }
 
-func containsFold(text []byte, phrase string) bool {
-	for i := range text {
-		if hasPrefixFold(text[i:], phrase) {
+func containsAny(text []byte, phrases ...string) bool {
+	const typicalBytes = 256 // of a user agent or an error message
+	lower := appendLower(make([]byte, 0, typicalBytes), text)
+	for _, phrase := range phrases {
+		if bytes.Contains(lower, []byte(phrase)) {
 			return true
 		}
 	}

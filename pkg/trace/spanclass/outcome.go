@@ -36,7 +36,7 @@ func (a *attributes) outcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outco
 // violatesConstraint reports whether a database refused invalid data, as in SQLSTATE classes 22 and 23.
 // Many instrumentations record only the message.
 func violatesConstraint(code, message []byte) bool {
-	return len(code) == 5 && (hasPrefix(code, "22") || hasPrefix(code, "23")) || known.ConstraintCodes.contains(code) || containsAny(message, known.ConstraintPhrases)
+	return len(code) == 5 && (hasPrefix(code, "22") || hasPrefix(code, "23")) || known.ConstraintCodes.contains(code) || containsAny(message, known.ConstraintPhrases...)
 }
 
 // expectsHTTPStatus reports whether the span would have a status code had a response arrived. A
@@ -72,8 +72,8 @@ func (a *attributes) isCanceled(t *otlp.Traces, s *otlp.Span, outcome Outcome) b
 	if s.Kind == otlp.KindServer && string(message) == "aborted" { // Node.js, if the client disconnects
 		return true
 	}
-	return !containsAny(message, known.TimeoutPhrases) && (a.grpcStatus == grpcCanceled || a.httpStatus == 499 ||
-		containsAny(message, known.CancelPhrases) || containsAny(a.errorType, known.CancelPhrases))
+	return !containsAny(message, known.TimeoutPhrases...) && (a.grpcStatus == grpcCanceled || a.httpStatus == 499 ||
+		containsAny(message, known.CancelPhrases...) || containsAny(a.errorType, known.CancelPhrases...))
 }
 
 func httpOutcome(code int, status Outcome) Outcome {

@@ -2,7 +2,6 @@ package spanclass
 
 import (
 	"bytes"
-	"slices"
 	"time"
 )
 
@@ -61,10 +60,10 @@ func (a *attributes) commandPurpose(name []byte) Purpose {
 			return Wait
 		case known.StreamReadCommands.contains(command):
 			// A sanitized statement has no keywords. Consumers of a stream usually block.
-			if containsFold(a.statement, "block") || !containsFold(a.statement, "streams") {
+			if containsAny(a.statement, "block") || !containsAny(a.statement, "streams") {
 				return Wait
 			}
-		case string(command) == "getMore" && containsFold(a.statement, "maxtimems"): // a MongoDB change stream
+		case string(command) == "getMore" && containsAny(a.statement, "maxtimems"): // a MongoDB change stream
 			return Wait
 		}
 	}
@@ -95,7 +94,7 @@ func (a *attributes) isRead() bool {
 func (a *attributes) isProbe(name, path []byte) bool {
 	product := before(before(a.userAgent, '/'), ' ')
 	if string(product) == "Mozilla" { // a site may have a page named /health or /live
-		return containsAny(a.userAgent, known.BrowserLikeProbes)
+		return containsAny(a.userAgent, known.BrowserLikeProbes...)
 	}
 	if path == nil {
 		path = name[bytes.LastIndexByte(name, ' ')+1:]
@@ -140,8 +139,4 @@ func before(text []byte, separator byte) []byte {
 		return text[:end]
 	}
 	return text
-}
-
-func containsAny(text []byte, phrases []string) bool {
-	return slices.ContainsFunc(phrases, func(phrase string) bool { return containsFold(text, phrase) })
 }
