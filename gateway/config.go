@@ -8,7 +8,7 @@ import (
 // Config configures the gateway.
 type Config struct {
 	Listen       string `name:"listen" default:"127.0.0.1:8080" help:"Listen address (host:port) for REST, Connect, gRPC and the web UI."`
-	TenantHeader string `name:"tenant-header" help:"Header that carries the tenant ID, in addition to X-Scope-OrgID. In a single process it defaults to --ingestion-tenant-header."`
+	TenantHeader string `name:"tenant-header" help:"Header that carries the tenant ID, in addition to X-Scope-OrgID. Set it to the value of --ingestion-tenant-header."`
 }
 
 // Validate returns an error if c is invalid.

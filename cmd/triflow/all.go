@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +39,7 @@ type serviceConfigs struct {
 // Validate reports all invalid settings.
 func (c serviceConfigs) Validate() error {
 	return errors.Join(c.Ingestion.Validate(), c.Sampling.Validate(), c.Assembly.Validate(), c.Logs.Validate(),
-		c.Anomaly.Validate(), c.Diagnosis.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
+		c.Anomaly.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
 }
 
 // allCmd runs all services in one process.
@@ -77,7 +76,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err != nil {
 		return err
 	}
-	c.Gateway.TenantHeader = cmp.Or(c.Gateway.TenantHeader, c.Ingestion.TenantHeader)
+	c.Gateway.TenantHeader = c.Ingestion.TenantHeader
 	g, err := p.gateway(c.Gateway, effectiveSettings(k))
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -10,14 +9,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/config/settings"
 )
-
-func TestBannerAnnouncesIncidentOnlyAfterBaseline(t *testing.T) {
-	for after, announced := range map[time.Duration]bool{20 * time.Second: false, time.Minute: true} {
-		var out strings.Builder
-		demoFlags{DemoFault: "slow-leaf", DemoFaultAfter: after}.printBanner(&out, "http://127.0.0.1:7070")
-		require.Equal(t, announced, strings.Contains(out.String(), "an incident will appear"), out.String())
-	}
-}
 
 func TestDemoRelaxesOnlyTheDefaultCooldown(t *testing.T) {
 	cooldown := func(args ...string) time.Duration {

@@ -19,7 +19,7 @@ import (
 )
 
 func newParser(t *testing.T) *kong.Kong {
-	parser, err := kong.New(new(commands), settings.Units(), kong.Configuration(loadYAML))
+	parser, err := kong.New(new(commands), settings.Units(), kong.Configuration(loadYAML), kong.PostBuild(hideMicroservicesFlags))
 	require.NoError(t, err)
 	return parser
 }
@@ -49,7 +49,9 @@ func resolve(t *testing.T, config string, args ...string) *kong.Context {
 func flagValues(k *kong.Context) map[string]any {
 	values := make(map[string]any)
 	for _, flag := range k.Selected().Flags {
-		values[flag.Name] = flag.Target.Interface()
+		if !flag.Hidden {
+			values[flag.Name] = flag.Target.Interface()
+		}
 	}
 	return values
 }

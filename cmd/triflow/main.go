@@ -82,16 +82,6 @@ type logsGroup struct {
 	Trace      logscmd.Trace      `cmd:"" help:"List the log records of a trace, including likely ones without a trace ID."`
 }
 
-// Validate rejects environment variables that, if ignored, would silently disable authentication or TLS.
-func (*commands) Validate() error {
-	for name, want := range map[string]string{"TRIFLOW_ACCESS": "TRIFLOW_AUTH_FILE", "TRIFLOW_ROLES_CA_FILE": "TRIFLOW_INTERNAL_TLS_CA_FILE"} {
-		if os.Getenv(name) != "" {
-			return fmt.Errorf("%s is not supported; use %s", name, want)
-		}
-	}
-	return nil
-}
-
 func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
@@ -99,6 +89,7 @@ func main() {
 // run executes a command line and returns the exit code.
 func run(args []string, stdout, stderr io.Writer) int {
 	return cli.Run(new(commands), expandAliases(args), stdout, stderr, kong.Configuration(loadYAML), commandGroups(),
+		kong.PostBuild(hideMicroservicesFlags),
 		kong.Description("Tail sampling, root cause analysis and remediation for OpenTelemetry.\n\n"+
 			`To start a server with demo data, run "triflow all --demo".`))
 }

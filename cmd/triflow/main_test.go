@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,7 +50,7 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestStartupErrors(t *testing.T) {
-	code, _, stderr := triflow("all", "--redis", "nowhere")
+	code, _, stderr := triflow("logs", "--redis", "nowhere")
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, `redis must have the form`)
 	code, _, stderr = triflow("gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "192.0.2.1:1")
@@ -58,8 +59,8 @@ func TestStartupErrors(t *testing.T) {
 }
 
 func TestActionsRequireAuthenticationOnPublicAddresses(t *testing.T) {
-	const actions = " --remediation-webhook-allow hooks.example --remediation-webhook-secret key --redis nowhere"
-	const started = "redis must have the form" // the next error
+	const actions = " --remediation-webhook-allow hooks.example --remediation-webhook-secret key --allowed-hosts a/b"
+	const started = "allowed-hosts" // the next error
 	for line, want := range map[string]string{
 		"all":                               started,
 		"all --gateway-listen :8080":        "--gateway-listen=:8080 is reachable without authentication",
@@ -87,7 +88,7 @@ func TestHelpAndVersion(t *testing.T) {
 func TestConfigPrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "triflow.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(`
-assembly: {trace-idle-timeout: 3s, trace-max-wait: 20s, max_edges: 7}
+assembly: {trace-idle-timeout: 3s, trace-max-wait: 20s, max_store_bytes: 7GiB}
 logs-retention: 1h
 peer: {sampling: "dns:///s:1", logs: "dns:///l:2"}
 remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
@@ -99,7 +100,7 @@ remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 	require.NoError(t, yaml.Unmarshal([]byte(stdout), &got))
 	require.Equal(t, "4s", got["assembly-trace-idle-timeout"], "flag")
 	require.Equal(t, "25s", got["assembly-trace-max-wait"], "environment")
-	require.Equal(t, 7, got["assembly-max-edges"], "file")
+	require.Equal(t, "7GiB", got["assembly-max-store-bytes"], "file")
 	require.Equal(t, "1h", got["logs-retention"], "file, flat")
 	require.Equal(t, map[string]any{"logs": "dns:///l:2", "sampling": "dns:///s:1"}, got["peer"])
 	require.Equal(t, []any{"a.example", "b.example"}, got["remediation-webhook-allow"])
@@ -132,4 +133,32 @@ func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
 			require.Contains(t, stderr, name+" is not supported")
 		})
 	}
+}
+
+func TestRemovedSettingsAreRejected(t *testing.T) {
+	for _, c := range []struct{ command, flag, value, want string }{
+		{"config", "logs-queue-size", "1", `(?i)unknown flag --logs-queue-size|logs.queue.size(: unknown setting| is no longer configurable)`},
+		{"all", "sampling-raft-groups", "2", "--sampling-raft-groups .* does not apply to a single process"},
+		{"all", "redis", "redis://host", "--redis .* does not apply to a single process"},
+	} {
+		t.Run(c.flag, func(t *testing.T) {
+			check := func(args ...string) {
+				code, _, stderr := triflow(append([]string{c.command}, args...)...)
+				require.Equal(t, cli.ExitUsage, code)
+				require.Regexp(t, c.want, stderr)
+			}
+			check("--"+c.flag, c.value)
+			check("--config", writeConfig(t, c.flag+": "+c.value))
+			t.Setenv("TRIFLOW_"+strings.ToUpper(strings.ReplaceAll(c.flag, "-", "_")), c.value)
+			check()
+		})
+	}
+}
+
+func TestAllHasAtMost80Flags(t *testing.T) {
+	t.Setenv("COLUMNS", "120")
+	_, help, _ := triflow("all", "--help-all")
+	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
+	require.Greater(t, len(flags), 50)
+	require.LessOrEqual(t, len(flags), 80)
 }

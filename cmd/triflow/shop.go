@@ -35,13 +35,18 @@ func (c *shopCmd) Run(ctx context.Context) error {
 	return s.Run(ctx)
 }
 
+const (
+	// demoFaultAfter is the delay before the fault starts. An earlier fault would be learned as the baseline.
+	demoFaultAfter = time.Minute
+	// demoRate is the number of simulated user requests per second.
+	demoRate = 20
+)
+
 // demoFlags configures the demo shop in "triflow all".
 type demoFlags struct {
-	Demo           bool          `name:"demo" help:"Also run the demo shop, inject a fault into it and load its playbooks. Relaxes the default remediation cooldown and rate limit." group:"demo"`
-	DemoFault      string        `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
-	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"1m" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
-	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the shop's control API." group:"demo"`
-	DemoRate       float64       `name:"demo-rate" default:"20" help:"Simulated user requests per second, 0.1 to 2000." group:"demo"`
+	Demo        bool   `name:"demo" help:"Also run the demo shop, inject a fault into it and load its playbooks. Relaxes the default remediation cooldown and rate limit." group:"demo"`
+	DemoFault   string `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
+	DemoControl string `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the shop's control API." group:"demo"`
 
 	controlURL string // set by addDemo
 }
@@ -50,11 +55,7 @@ type demoFlags struct {
 func (d demoFlags) printBanner(out io.Writer, controlURL string) {
 	fmt.Fprintf(out, "  Shop       %s (control API)\n", controlURL)
 	if d.DemoFault != "none" {
-		outcome := "an incident will appear in the web UI"
-		if d.DemoFaultAfter < time.Minute {
-			outcome = "too early to raise an incident, because the baseline takes a minute to learn"
-		}
-		fmt.Fprintf(out, "             %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
+		fmt.Fprintf(out, "             %s starts in %v; an incident will appear in the web UI\n", d.DemoFault, demoFaultAfter)
 	}
 }
 
@@ -94,7 +95,7 @@ func (c *allCmd) addDemo(p *process, otlp *ingestion.Service) ([]playbook.File, 
 	}
 	endpoint, _ := otlp.Addrs()
 	cfg := shop.Config{
-		Endpoint: endpoint.String(), ControlAddress: c.DemoControl, Rate: c.DemoRate, FaultAfter: c.DemoFaultAfter, Seed: 1,
+		Endpoint: endpoint.String(), ControlAddress: c.DemoControl, Rate: demoRate, FaultAfter: demoFaultAfter, Seed: 1,
 		WebhookSecret: c.Remediation.Webhook.Secret, AllowedHosts: c.AllowedHosts,
 	}
 	if c.DemoFault != "none" {

@@ -148,8 +148,8 @@ func (s *countingStore) ReadPoints(ctx context.Context, ref *metricstore.StreamR
 func (h *harness) countReads() *countingStore {
 	store := &countingStore{Store: h.s.store}
 	m, err := monitor.New(monitor.Options{
-		Detector: h.cfg.options(), Multivariate: h.cfg.MultivariateMethod, ResolveTimeout: h.cfg.ResolveTimeout, SeriesTTL: h.cfg.SeriesTTL,
-		MaxSeries: h.cfg.MaxSeries, Store: store, Anomalies: h.s.anomalies, Now: h.deps.Now,
+		Detector: h.cfg.options(), Multivariate: h.cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
+		MaxSeries: h.cfg.detectedSeries(), Store: store, Anomalies: h.s.anomalies, Now: h.deps.Now,
 	})
 	require.NoError(h.t, err)
 	h.s.monitor = m

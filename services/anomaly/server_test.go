@@ -96,7 +96,7 @@ func TestConfigValidation(t *testing.T) {
 	require.NoError(t, settings.Defaults[Config]().Validate())
 	err := Config{FalseAlarmsPerDay: math.NaN()}.Validate()
 	for _, field := range []string{
-		"false-alarms-per-day", "history-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl",
+		"false-alarms-per-day", "series-retention", "series-bytes", "series-active",
 	} {
 		require.ErrorContains(t, err, "anomaly."+field+" must be")
 	}

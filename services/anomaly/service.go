@@ -120,13 +120,13 @@ func anomaliesDir(deps Deps) string { return filepath.Join(deps.Dir, "anomalies"
 
 // openDetection opens the anomalies and restores the baselines. shared may be nil.
 func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.Shared) (err error) {
-	if s.anomalies, err = anomalystore.Open(anomaliesDir(s.deps), shared, cfg.MaxAnomalies, s.notify); err != nil {
+	if s.anomalies, err = anomalystore.Open(anomaliesDir(s.deps), shared, maxAnomalies, s.notify); err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.anomalies.Close)
 	s.monitor, err = monitor.New(monitor.Options{
-		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: cfg.ResolveTimeout, SeriesTTL: cfg.SeriesTTL,
-		MaxSeries: cfg.MaxSeries, HistoryPoints: cfg.HistoryPoints,
+		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
+		MaxSeries: cfg.detectedSeries(), HistoryPoints: cmp.Or(cfg.historyPoints, historyPoints),
 		Store: s.store, Anomalies: s.anomalies, Now: s.deps.Now,
 	})
 	if err != nil {

@@ -80,7 +80,7 @@ func TestOnlyNewWarningOrErrorTemplatesAreAnomalous(t *testing.T) {
 }
 
 func TestMetricFloodDoesNotStopDetection(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxSeries = 100 })
+	h := newHarness(t, func(c *Config) { c.maxSeries = 100 })
 	flood := func(format string) (all []*metricsv1.Metric) {
 		for i := range 300 {
 			all = append(all, gauge(fmt.Sprintf(format, i), begin, 1))
@@ -100,7 +100,7 @@ func TestMetricFloodDoesNotStopDetection(t *testing.T) {
 }
 
 func TestSeriesBeyondTheLimitAreCountedAndIdleOnesExpire(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxSeries = 30 })
+	h := newHarness(t, func(c *Config) { c.maxSeries = 30 })
 	h.replay(-200, -100, healthy("gone"))
 	h.replay(-3, 0, healthy("new"))
 	h.replay(-20, 0, func(n int) []load { return []load{{window: n, service: "pay", server: "db", ok: 10}} })

@@ -117,7 +117,7 @@ func TestQueryMetricsPaginationAndFilters(t *testing.T) {
 }
 
 func TestQueryMetricsReportsTruncation(t *testing.T) {
-	r := newHarness(t, func(c *Config) { c.HistoryPoints = 10 })
+	r := newHarness(t, func(c *Config) { c.historyPoints = 10 })
 	second := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Second) }
 	for i := 1; i <= 12; i++ {
 		r.push(uint64(i), gauge("g", second(i), 1))

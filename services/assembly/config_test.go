@@ -11,10 +11,9 @@ import (
 func TestConfigValidate(t *testing.T) {
 	c := settings.Defaults[Config]()
 	require.NoError(t, c.Validate())
-	c.TraceIdleTimeout, c.MaxJournalBytes, c.MaxEdges = 0, 7, 0
+	c.TraceIdleTimeout, c.MaxJournalBytes = 0, 7
 	err := c.Validate()
 	require.ErrorContains(t, err, "assembly.trace-idle-timeout must be between 100ms and 1m, got 0s")
 	require.ErrorContains(t, err, "assembly.max-journal-bytes must be between")
-	require.ErrorContains(t, err, "assembly.max-edges must be at least 1, got 0")
 	require.Error(t, Config{}.Validate())
 }

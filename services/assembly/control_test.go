@@ -34,7 +34,7 @@ func (h *harness) controlFlow(trace uint64) (*assemblyv1.GetControlFlowResponse,
 	return h.server.GetControlFlow(context.Background(), &assemblyv1.GetControlFlowRequest{TraceId: TraceID(trace).String()})
 }
 
-func shortOrphanTimeout(c *Config) { c.OrphanTimeout = time.Minute }
+func shortOrphanTimeout(c *Config) { c.tuning.orphanTimeout = time.Minute }
 
 func TestMissingParentIsReportedAfterTimeout(t *testing.T) {
 	h := newHarness(t, shortOrphanTimeout)

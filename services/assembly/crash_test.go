@@ -134,7 +134,7 @@ func TestLedgerIsExactAcrossCrashes(t *testing.T) {
 
 func newSimulation(t *rapid.T) *simulation {
 	sim := &simulation{t: t, senders: []*simSender{{name: "a"}, {name: "b"}}}
-	sim.harness = newHarness(t, func(c *Config) { c.MaxTraceSpans = 5 })
+	sim.harness = newHarness(t, func(c *Config) { c.tuning.maxTraceSpans = 5 })
 	sim.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
 	sim.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
 	return sim

@@ -106,7 +106,7 @@ func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 }
 
 func TestProvisionalDecisionsAreReconciled(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.ProvisionalAfter = 10 * time.Second })
+	h := newHarness(t, func(c *Config) { c.tuning.provisionalAfter = 10 * time.Second })
 	defer func() { h.close() }()
 	h.sampler.policies = probabilistic(3, 0.001)
 	h.push(1, ShopTrace(1)...)

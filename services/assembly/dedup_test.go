@@ -102,7 +102,7 @@ func requireIncomplete(t *testing.T, h *harness, trace uint64, reason string) *a
 }
 
 func TestTruncatedTraceIsIncomplete(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxTraceSpans = 1 })
+	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans = 1 })
 	defer h.close()
 	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "a", KindServer, 0, 9), NewSpan(1, 2, 1, "b", KindInternal, 0, 1), NewSpan(1, 3, 1, "b", KindInternal, 0, 1)),
 		ServiceSpans("front", NewSpan(1, 4, 1, "b", KindInternal, 0, 1), NewSpan(1, 5, 1, "b", KindInternal, 0, 1)))

@@ -14,7 +14,7 @@
 //   - A trace has one decision. Policies are evaluated locally and the first proposal to reach the
 //     sampling service wins. Late spans follow that decision.
 //   - If an error makes a keep certain, it is proposed while the trace is still open.
-//   - If the sampling service is unavailable for ProvisionalAfter, the last known policies decide.
+//   - If the sampling service is unavailable for a minute, the last known policies decide.
 //     These decisions are reconciled later, and a keep wins over a drop.
 //   - If a decision has expired, late spans join the stored trace or are evaluated on their own.
 //   - Kept spans carry their sampling threshold in the tracestate (ot=th).

@@ -61,8 +61,8 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 		change func(*Config)
 		open   uint64 // minimum pending spans at the end
 	}{
-		"within the memory limit": {large, func(c *Config) { c.MaxTraceSpans, c.MaxTraceBytes = 10_000_000, 1<<30 }, 100 * uint64(large)},
-		"beyond the memory limit": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
+		"within the memory limit": {large, func(c *Config) { c.tuning.maxTraceSpans, c.tuning.maxTraceBytes = 10_000_000, 1<<30 }, 100 * uint64(large)},
+		"beyond the memory limit": {1000, func(c *Config) { c.tuning.maxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, e := newHarness(t, c.change), newEndlessSender(t, c.batch)

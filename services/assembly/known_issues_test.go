@@ -204,7 +204,7 @@ func collectMetrics(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 
 // refinery#1533, contrib#14760: traces were evicted silently under memory pressure.
 func TestEarlyDecisionStatesReason(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
+	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
 	defer h.close()
 	h.push(1, ShopTrace(1)...)
 	h.wait(time.Second)

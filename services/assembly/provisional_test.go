@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func shortProvisionalAfter(c *Config) { c.ProvisionalAfter = 10 * time.Second }
+func shortProvisionalAfter(c *Config) { c.tuning.provisionalAfter = 10 * time.Second }
 
 // waitIgnoringErrors is wait for use during a sampling outage.
 func (h *harness) waitIgnoringErrors(d time.Duration) {
@@ -126,7 +126,7 @@ func TestReconcileAfterRecoveryWithinRound(t *testing.T) {
 		h.push(n, ShopTrace(n)...)
 	}
 	h.waitIgnoringErrors(5 * time.Second)
-	h.clock.advance(h.cfg.ProvisionalAfter)
+	h.clock.advance(h.cfg.tuning.provisionalAfter)
 
 	// The first batch is decided provisionally, and the backoff expires before the second.
 	h.sampler.down, h.sampler.failNext, h.clock.step = false, true, decision.MaxBackoff

@@ -223,7 +223,7 @@ func TestMemoryLimitBlocksPush(t *testing.T) {
 }
 
 func TestOversizedTraceIsDecidedEarly(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxTraceSpans = 3 })
+	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans = 3 })
 	defer h.close()
 	h.push(1, ShopTrace(7)...)
 	h.wait(time.Second)
@@ -231,7 +231,7 @@ func TestOversizedTraceIsDecidedEarly(t *testing.T) {
 }
 
 func TestStoredTraceGrowthIsBounded(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxTraceSpans = 2 })
+	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans = 2 })
 	defer h.close()
 	for i := range uint64(10) {
 		h.push(i+1, ServiceSpans("front", NewSpan(1, 2*i+1, 0, "a", KindServer, 0, 1), NewSpan(1, 2*i+2, 1, "b", KindInternal, 0, 1)))
@@ -411,21 +411,4 @@ func TestStaleTimerIsIgnored(t *testing.T) {
 	}
 	h.wait(time.Minute)
 	require.Equal(t, uint64(20), h.checkLedger().GetTracesKept())
-}
-
-func TestLongestServiceMaxWaitApplies(t *testing.T) {
-	h := newHarness(t, func(c *Config) {
-		c.ServiceMaxWait = map[string]time.Duration{"batch": 45 * time.Second, "fast": 5 * time.Second}
-	})
-	defer h.close()
-	h.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "work", KindInternal, 0, 10)))
-	h.push(2, ServiceSpans("cart", NewSpan(2, 2, 1, "work", KindInternal, 0, 10)), ServiceSpans("batch", NewSpan(2, 3, 2, "work", KindInternal, 0, 10)))
-	h.push(3, ServiceSpans("fast", NewSpan(3, 2, 1, "work", KindInternal, 0, 10)))
-	for _, open := range []struct {
-		after  time.Duration
-		traces uint64
-	}{{4 * time.Second, 3}, {2 * time.Second, 2}, {26 * time.Second, 1}, {12 * time.Second, 1}, {3 * time.Second, 0}} {
-		h.wait(open.after)
-		require.Equal(t, open.traces, h.checkLedger().GetTracesOpen(), "after another %v", open.after)
-	}
 }

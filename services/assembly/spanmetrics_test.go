@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
@@ -145,7 +146,9 @@ func TestInstanceSlotsExpireInEventTime(t *testing.T) {
 }
 
 func TestLimitsAreFairAndKeepTotals(t *testing.T) {
-	h := newHarness(t, func(c *Config) { c.MaxServices, c.MaxSpanSeries, c.MaxEdges = 2, 2, 2 })
+	h := newHarness(t, func(c *Config) {
+		c.tuning.spanMetrics = spancount.Limits{Services: 2, Operations: 500, Series: 2, Edges: 2}
+	})
 	defer h.close()
 	position := uint64(0)
 	for _, h.tenant = range []string{"first", "second"} {

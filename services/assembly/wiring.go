@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
-	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
@@ -60,6 +60,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
 	}
+	cfg.tuning = cmp.Or(cfg.tuning, defaultTuning())
 	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
 	for name, saved := range rec.Faults {
 		if err := faults.Get(name).Restore(saved); err != nil {
@@ -90,7 +91,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		return nil, fmt.Errorf("load replica name: %w", err)
 	}
 	s.forwarder, err = forwarder.New(
-		forwarder.Config{URLs: cfg.Forward, TokenFile: cfg.ForwardTokenFile, ConfigFile: cfg.ForwardConfigFile, MaxBytes: cfg.ForwardMaxBytes},
+		forwarder.Config{URLs: cfg.Forward, ConfigFile: cfg.ForwardConfigFile, MaxBytes: maxForwardBytes},
 		export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv},
 		filepath.Join(deps.Dir, "forward"), s.metrics.forwardDropped,
 	)
@@ -119,7 +120,7 @@ func openSpanMetrics(cfg *Config, deps *Deps, fs vfs.FS) (*spanmetrics.Recorder,
 		journalBytes = min(journalBytes, volume/20)
 	}
 	return spanmetrics.Open(spanmetrics.Config{
-		Limits:          spancount.Limits{Services: cfg.MaxServices, Operations: cfg.MaxOperations, Series: cfg.MaxSpanSeries, Edges: cfg.MaxEdges},
+		Limits:          cfg.tuning.spanMetrics,
 		MaxJournalBytes: journalBytes, MaxOutboxBytes: journalBytes / 4,
 		FS: fs, Dir: filepath.Join(deps.Dir, "spanmetrics"),
 		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log,
@@ -133,11 +134,11 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 		m.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
 	}
 	s.live = livetraces.New(livetraces.Limits{
-		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait, ServiceMaxWait: cfg.ServiceMaxWait,
-		MaxTraceSpans: cfg.MaxTraceSpans, MaxTraceBytes: cfg.MaxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
+		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
+		MaxTraceSpans: cfg.tuning.maxTraceSpans, MaxTraceBytes: cfg.tuning.maxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
 	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption})
 	s.decider = decision.New(decision.Config{
-		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
+		Node: deps.Node, ProvisionalAfter: cfg.tuning.provisionalAfter, Sampling: deps.Sampling, Store: s.store,
 		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures, KeepOpenedBefore: s.keepOpenedBefore,
 	})
 	limits := flush.LocalLimits()
@@ -146,7 +147,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	}
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
-		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans, Limits: limits,
+		OrphanTimeout: cfg.tuning.orphanTimeout, MaxTraceSpans: cfg.tuning.maxTraceSpans, Limits: limits,
 		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,

@@ -5,19 +5,17 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
+
+// maxIncidents limits the stored incidents per tenant. The oldest are deleted first.
+const maxIncidents = 1000
 
 // Config configures the diagnosis service.
 type Config struct {
 	KnowledgeFiles []string `name:"knowledge-files" help:"YAML files that add or replace fault types and symptoms in the knowledge base. They are read at startup." placeholder:"FILE,…"`
-	MaxIncidents   int      `name:"max-incidents" default:"1000" help:"Maximum stored incidents per tenant (10 to 100000). The oldest are deleted first."`
-}
 
-// Validate returns an error if a field is out of range.
-func (c Config) Validate() error {
-	return settings.CheckRange("diagnosis.max-incidents", c.MaxIncidents, 10, 100_000)
+	maxIncidents int // replaces the default in tests
 }
 
 // readKnowledge reads and validates the knowledge files.

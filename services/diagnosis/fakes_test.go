@@ -124,7 +124,7 @@ type harness struct {
 }
 
 func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
-	h := &harness{t: t, cfg: Config{MaxIncidents: 10, KnowledgeFiles: knowledgeFiles}, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
+	h := &harness{t: t, cfg: Config{maxIncidents: 10, KnowledgeFiles: knowledgeFiles}, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
 	h.slow = slow
 	h.open()
 	t.Cleanup(func() { require.NoError(t, h.store.Close()) })

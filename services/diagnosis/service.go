@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -65,14 +66,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source.Collector) (*Service, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
 	files, base, err := cfg.readKnowledge()
 	if err != nil {
 		return nil, err
 	}
-	db, err := store.Open(deps.Shared, deps.Dir, cfg.MaxIncidents, func(tenant, id string) {
+	db, err := store.Open(deps.Shared, deps.Dir, cmp.Or(cfg.maxIncidents, maxIncidents), func(tenant, id string) {
 		if deps.OnChange != nil {
 			deps.OnChange(tenant, "incident", id)
 		}

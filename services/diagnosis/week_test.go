@@ -212,7 +212,7 @@ func TestGeneratedWeek(t *testing.T) {
 			disturbance{service: 30, during: during(day, 23.5, 45), delay: 0.1, failure: 0.01})
 	}
 	h := newHarness(t, nil)
-	h.cfg.MaxIncidents = 100
+	h.cfg.maxIncidents = 100
 	h.crash()
 	h.generated = w
 	h.addHistory(minutes(0, clockTime(3, 1)))

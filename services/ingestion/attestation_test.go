@@ -396,6 +396,4 @@ func TestInvalidAttestationConfig(t *testing.T) {
 	cfg.AttestationKey = t.TempDir()
 	_, err = New(cfg, deps)
 	require.ErrorContains(t, err, "ingestion.attestation-key")
-	cfg.AttestationBatches = 1
-	require.ErrorContains(t, cfg.Validate(), "ingestion.attestation-batches must be between 1000 and 1000000, got 1")
 }

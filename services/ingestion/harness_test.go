@@ -33,13 +33,13 @@ const (
 func smallConfig() Config {
 	c := settings.Defaults[Config]()
 	c.GRPC, c.HTTP = "127.0.0.1:0", "127.0.0.1:0"
-	c.MaxBytes, c.InFlightBytes, c.SegmentBytes, c.WALBytes = 1<<16, 1<<20, 1<<17, 1<<18
+	c.MaxBytes, c.InFlightBytes, c.WALBytes = 1<<16, 1<<20, 1<<18
 	return c
 }
 
 func largeWALConfig() Config {
 	c := smallConfig()
-	c.SegmentBytes, c.WALBytes = 4<<20, 64<<20
+	c.WALBytes = 64 << 20
 	return c
 }
 

@@ -123,8 +123,8 @@ func (s *Service) initAdmission() (err error) {
 	s.admission, err = admission.New(admission.Settings{
 		Bytes:     s.cfg.InFlightBytes,
 		Reserve:   max(minReserve, min(0.5, float64(s.cfg.MaxBytes)/float64(s.cfg.InFlightBytes))),
-		Threshold: s.cfg.LoadShedThreshold,
-		Tenants:   s.cfg.Tenants,
+		Threshold: loadShedThreshold,
+		Tenants:   maxTenants,
 		Burst:     rateLimitBurst,
 		Random:    s.deps.Rand,
 	})
@@ -143,7 +143,7 @@ func (s *Service) initAdmission() (err error) {
 func (s *Service) initRouter() error {
 	s.router = router.New(router.Options{
 		Name: s.cfg.Name, Dir: s.deps.Dir, WALBytes: s.cfg.WALBytes,
-		MaxUnackedBytes: s.cfg.MaxUnackedBytes, LoadShedThreshold: s.cfg.LoadShedThreshold,
+		MaxUnackedBytes: s.cfg.InFlightBytes, LoadShedThreshold: loadShedThreshold,
 		Log: s.deps.Log, Now: s.deps.Now, Rand: s.deps.Rand, LookupEnv: s.deps.LookupEnv,
 		Faults: s.faults, Senders: s.senders,
 	})
@@ -177,14 +177,11 @@ func (s *Service) listen() (err error) {
 }
 
 func (s *Service) openQueues() (err error) {
-	segmentBytes := max(diskspace.Stat(s.deps.Dir).LimitFileBytes(s.cfg.SegmentBytes), min(s.cfg.SegmentBytes, s.cfg.minSegmentBytes()))
-	opts := wal.Options{
-		SegmentBytes: segmentBytes, MaxBytes: s.cfg.WALBytes, QuarantineWarnBytes: s.cfg.WALQuarantineWarnBytes,
-		Sync: s.cfg.syncPolicy(), Log: s.deps.Log,
-	}
+	segmentBytes := max(diskspace.Stat(s.deps.Dir).LimitFileBytes(s.cfg.segmentBytes()), s.cfg.minSegmentBytes())
+	opts := wal.Options{SegmentBytes: segmentBytes, MaxBytes: s.cfg.WALBytes, Sync: s.cfg.syncPolicy(), Log: s.deps.Log}
 	for i := range s.queues {
 		signal := otlp.Signal(i).String()
-		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, s.cfg.Tenants, s.buffers); err != nil {
+		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, maxTenants, s.buffers); err != nil {
 			return fmt.Errorf("open %s WAL: %w", signal, err)
 		}
 	}
@@ -193,7 +190,7 @@ func (s *Service) openQueues() (err error) {
 
 func (s *Service) initAttestor() (err error) {
 	s.attestor, err = attestation.New(attestation.Config{
-		Name: s.cfg.Name, PeersFile: s.cfg.AttestationPeers, Batches: s.cfg.AttestationBatches,
+		Name: s.cfg.Name, PeersFile: s.cfg.AttestationPeers, Batches: attestationBatches,
 		KeyFile: cmp.Or(s.cfg.AttestationKey, filepath.Join(s.deps.Dir, "attestation.key")),
 	}, attestation.Deps{
 		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Rand: s.deps.Rand, Dial: s.deps.Dial,

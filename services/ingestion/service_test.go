@@ -153,14 +153,14 @@ func TestAddressInUse(t *testing.T) {
 func TestValidateListsAllErrors(t *testing.T) {
 	t.Parallel()
 	err := Config{}.Validate()
-	for _, name := range []string{"name", "grpc", "http", "max-bytes", "segment-bytes"} {
+	for _, name := range []string{"name", "grpc", "http", "max-bytes", "wal-bytes"} {
 		require.ErrorContains(t, err, "ingestion."+name)
 	}
 }
 
 func BenchmarkExport512Spans(b *testing.B) {
 	cfg := smallConfig()
-	cfg.MaxBytes, cfg.InFlightBytes, cfg.SegmentBytes, cfg.WALBytes = 16<<20, 256<<20, 64<<20, 1<<30
+	cfg.MaxBytes, cfg.InFlightBytes, cfg.WALBytes = 16<<20, 256<<20, 1<<30
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(b, cfg, b.TempDir(), to)

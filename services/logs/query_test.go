@@ -82,7 +82,7 @@ func TestRejectsPageTokenOfOtherQuery(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	err := Config{}.Validate()
-	for _, name := range []string{"retention", "max-bytes", "max-templates", "max-services", "max-tokens", "queue-size", "scan-limit"} {
+	for _, name := range []string{"retention", "max-bytes"} {
 		require.Regexp(t, `logs\.`+name+" must be between .*, got 0", err)
 	}
 	require.NoError(t, settings.Defaults[Config]().Validate())

@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -59,13 +60,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 	ingester, err := ingest.New(ingest.Config{
-		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cfg.QueueSize,
-		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens,
+		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cmp.Or(cfg.queueSize, queueSize),
+		MaxTemplates: MaxTemplates, MaxServices: maxServices, MaxTokens: MaxTokens,
 	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
 	if err != nil {
 		return nil, err
 	}
-	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: cfg.ScanLimit}
+	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: scanLimit}
 	lookup := func(ctx context.Context, name string) (api.Tenant, error) {
 		t, err := ingester.Lookup(ctx, name)
 		if t == nil || err != nil {
@@ -73,7 +74,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		}
 		return t, nil
 	}
-	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit, traceLogs)}, nil
+	return &Service{ingester: ingester, server: api.NewServer(lookup, scanLimit, traceLogs)}, nil
 }
 
 func newProvider(cfg Config, deps Deps) (logstore.Provider, error) {

@@ -156,7 +156,7 @@ func TestUndecodableBatchIsAcknowledged(t *testing.T) {
 
 func TestPushBlocksOnFullQueueUntilCanceled(t *testing.T) {
 	cfg := settings.Defaults[Config]()
-	cfg.QueueSize = 1
+	cfg.queueSize = 1
 	s, err := New(cfg, deps(t.TempDir()))
 	require.NoError(t, err)
 	done := make(chan struct{})

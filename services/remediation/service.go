@@ -112,7 +112,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	})
 	s.runner = run.New(run.Deps{
 		Log: deps.Log, Now: deps.Now, Store: s.store, Actions: s.actions, Preflight: s.planner.Preflight,
-		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: cfg.StepTimeout,
+		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: stepTimeout,
 	})
 	damage, err := s.store.StopIfDamaged(deps.Damage)
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.playbooks.Run(ctx) })
 	wg.Go(func() { s.notifier.Run(ctx) })
 	wg.Go(func() { s.runner.Run(ctx) })
-	s.watcher.Run(ctx, s.cfg.PollInterval)
+	s.watcher.Run(ctx, pollInterval)
 	wg.Wait()
 	s.webhook.Close()
 	return errors.Join(s.notifier.Close(), s.store.Close())

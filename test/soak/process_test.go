@@ -13,8 +13,7 @@ const mib = 1 << 20
 
 // sizes are limits small enough to be reached within seconds.
 var sizes = settings{
-	"--ingestion-max-bytes": 4 * mib, "--ingestion-in-flight-bytes": 32 * mib, "--ingestion-max-unacked-bytes": 16 * mib,
-	"--ingestion-segment-bytes": 6 * mib, "--ingestion-wal-bytes": 36 * mib,
+	"--ingestion-max-bytes": 4 * mib, "--ingestion-in-flight-bytes": 32 * mib, "--ingestion-wal-bytes": 36 * mib,
 }
 
 // settings maps flags to sizes in bytes.
@@ -29,11 +28,10 @@ func (s settings) args() []string {
 }
 
 // memory returns the process limit: requests in flight, each signal's WAL tail cache and
-// unacknowledged bytes, and a fixed overhead. Unacknowledged batches are not retained for remote
-// consumers; that allowance covers buffers, which can be twice the size of their contents.
+// buffers, and a fixed overhead. Unacknowledged batches are not retained for remote consumers.
 func (s settings) memory() int64 {
-	const tail, process = 32 * mib, 96 * mib
-	return s["--ingestion-in-flight-bytes"] + int64(numSignals)*(s["--ingestion-max-unacked-bytes"]+tail) + process
+	const buffers, tail, process = 16 * mib, 32 * mib, 96 * mib
+	return s["--ingestion-in-flight-bytes"] + int64(numSignals)*(buffers+tail) + process
 }
 
 const readyTimeout = 30 * time.Second

@@ -78,7 +78,7 @@ type populatedData struct {
 func populateData(t *testing.T) *populatedData {
 	receiver, _ := startNotificationSink(t)
 	d := &populatedData{files: map[string]storedFile{}, facts: map[string][]string{}, flags: slices.Concat(receiver, webhookPlaybookFlags(t), []string{
-		"--assembly-trace-idle-timeout=1s", "--ingestion-max-bytes=1MiB", "--ingestion-segment-bytes=2MiB",
+		"--assembly-trace-idle-timeout=1s", "--ingestion-max-bytes=1MiB", "--ingestion-wal-bytes=32MiB",
 	})}
 	dir, start := t.TempDir(), time.Now().Add(-seededLength)
 	s := startAll(t, dir, d.flags...)

@@ -34,7 +34,7 @@ func doRequest(t *testing.T, method, url, body string, header ...string) (int, s
 
 func TestListenersRejectForeignHostsAndOrigins(t *testing.T) {
 	t.Parallel()
-	args := []string{"--allowed-hosts=proxy.example", "--remediation-notify-external-url=https://links.example/", "--demo", "--demo-fault=none", "--demo-rate=0.1"}
+	args := []string{"--allowed-hosts=proxy.example", "--remediation-notify-external-url=https://links.example/", "--demo", "--demo-fault=none"}
 	flags := []string{"--ingestion-http", "--sampling-opamp", "--sampling-remote-http", "--admin", "--demo-control"}
 	base := make(map[string]string)
 	for i, port := range freePorts(t, len(flags)) {

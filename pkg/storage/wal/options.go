@@ -52,9 +52,9 @@ type Options struct {
 	// MaxBytes limits the size of segments and spares. The default is 4 GiB; the minimum is two
 	// segments.
 	MaxBytes int64
-	// QuarantineWarnBytes is the total size of quarantined segments above which an error is logged
+	// quarantineWarnBytes is the total size of quarantined segments above which an error is logged
 	// for each additional one. They are never deleted. The default is 1 GiB.
-	QuarantineWarnBytes int64
+	quarantineWarnBytes int64
 	// MaxRecordBytes limits the size of a record. It defaults to the capacity of a segment.
 	MaxRecordBytes int
 	// Sync defaults to SyncAlways.
@@ -74,8 +74,8 @@ func (o *Options) normalize() error {
 	if o.MaxBytes == 0 {
 		o.MaxBytes = max(4<<30, 2*o.SegmentBytes)
 	}
-	if o.QuarantineWarnBytes == 0 {
-		o.QuarantineWarnBytes = 1 << 30
+	if o.quarantineWarnBytes == 0 {
+		o.quarantineWarnBytes = 1 << 30
 	}
 	capacity := o.SegmentBytes - headerBytes - recordHeaderBytes - terminatorBytes - alignment
 	if o.MaxRecordBytes == 0 {
@@ -97,7 +97,6 @@ func (o *Options) normalize() error {
 		maxSegmentBytes-alignment, o.SegmentBytes)
 	check(o.SegmentBytes%alignment == 0, "segment size must be a multiple of %d, got %d", alignment, o.SegmentBytes)
 	check(o.MaxBytes >= 2*o.SegmentBytes, "maximum size must be at least two segments of %d bytes, got %d", o.SegmentBytes, o.MaxBytes)
-	check(o.QuarantineWarnBytes > 0, "quarantine warning threshold must be positive, got %d", o.QuarantineWarnBytes)
 	check(o.MaxRecordBytes > 0 && int64(o.MaxRecordBytes) <= capacity && o.MaxRecordBytes <= 1<<30,
 		"maximum record size must be between 1 and %d bytes, got %d", min(capacity, 1<<30), o.MaxRecordBytes)
 	check(o.Sync >= SyncAlways && o.Sync <= SyncNone, "sync policy must be always, interval or none, got %d", o.Sync)

@@ -42,9 +42,9 @@ func (l *Log) countQuarantined(name string) {
 }
 
 func (l *Log) checkQuarantineSize() {
-	if bytes := l.Stats().QuarantineBytes; bytes > l.opts.QuarantineWarnBytes {
+	if bytes := l.Stats().QuarantineBytes; bytes > l.opts.quarantineWarnBytes {
 		l.opts.Log.Error("quarantined WAL segments exceed the warning threshold; inspect and delete them",
-			"file.name", "*"+segmentSuffix+quarantineSuffix, "bytes", bytes, "threshold", l.opts.QuarantineWarnBytes)
+			"file.name", "*"+segmentSuffix+quarantineSuffix, "bytes", bytes, "threshold", l.opts.quarantineWarnBytes)
 	}
 }
 

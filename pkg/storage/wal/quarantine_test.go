@@ -123,7 +123,7 @@ func TestCorruptLastRecordIsQuarantined(t *testing.T) {
 func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
 	d := newMemDisk()
 	var logs bytes.Buffer
-	o := Options{QuarantineWarnBytes: 10_000, Log: slog.New(slog.NewTextHandler(&logs, nil))}
+	o := Options{quarantineWarnBytes: 10_000, Log: slog.New(slog.NewTextHandler(&logs, nil))}
 	for i := range 3 {
 		l := openMemory(t, d, o)
 		for range 12 { // four per segment

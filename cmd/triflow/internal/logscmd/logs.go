@@ -16,7 +16,6 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/logfile"
-	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
@@ -37,8 +36,7 @@ type Parse struct {
 
 // Run writes the templates to standard output and progress to standard error.
 func (c Parse) Run(ctx context.Context, k *kong.Context) error {
-	cfg := settings.Defaults[logs.Config]()
-	miner := drain.New("", drain.Limits{Templates: cfg.MaxTemplates, Tokens: cfg.MaxTokens})
+	miner := drain.New("", drain.Limits{Templates: logs.MaxTemplates, Tokens: logs.MaxTokens})
 	records := 0
 	for _, path := range c.Files {
 		add := func(line int, text string) error {

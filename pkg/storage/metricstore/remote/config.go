@@ -4,17 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"time"
 
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Config selects the backend.
 type Config struct {
-	WriteURL   settings.Secret `name:"write-url" placeholder:"URL" help:"Prometheus remote write endpoint that receives all series: http[s]://[USER:PASSWORD@]HOST:9090/api/v1/write."`
-	QueryURL   settings.Secret `name:"query-url" placeholder:"URL" help:"Base URL of the Prometheus query API of the same backend: http[s]://[USER:PASSWORD@]HOST:9090. Required with remote-write-url."`
-	CAFile     string          `name:"ca-file" placeholder:"FILE" help:"CA bundle for the remote write and query URLs. Defaults to the system's roots."`
-	WriteDelay time.Duration   `name:"write-delay" default:"2m" help:"Age at which samples are sent with remote write (10s to 30m). Data that arrives later is stored only locally."`
+	WriteURL settings.Secret `name:"write-url" placeholder:"URL" help:"Prometheus remote write endpoint that receives all series: http[s]://[USER:PASSWORD@]HOST:9090/api/v1/write."`
+	QueryURL settings.Secret `name:"query-url" placeholder:"URL" help:"Base URL of the Prometheus query API of the same backend: http[s]://[USER:PASSWORD@]HOST:9090. Required with remote-write-url."`
+	CAFile   string          `name:"ca-file" placeholder:"FILE" help:"CA bundle for the remote write and query URLs. Defaults to the system's roots."`
 }
 
 // Enabled reports whether a backend is configured.
@@ -22,11 +20,10 @@ func (c Config) Enabled() bool { return c.WriteURL != "" || c.QueryURL != "" }
 
 // Validate returns an error that lists every invalid field. Field names start with prefix.
 func (c Config) Validate(prefix string) error {
-	err := settings.CheckRange(prefix+"write-delay", c.WriteDelay, 10*time.Second, 30*time.Minute)
 	if !c.Enabled() {
-		return err
+		return nil
 	}
-	return errors.Join(err, checkURL(prefix+"write-url", c.WriteURL), checkURL(prefix+"query-url", c.QueryURL))
+	return errors.Join(checkURL(prefix+"write-url", c.WriteURL), checkURL(prefix+"query-url", c.QueryURL))
 }
 
 // checkURL does not quote the value, which may contain a password.

@@ -26,9 +26,12 @@ const (
 	margin = pointdb.IdleLimit + 2*window
 )
 
+// writeDelay is the age at which samples are sent. Data that arrives later is stored only locally.
+const writeDelay = 2 * time.Minute
+
 // Run exports periodically until ctx is canceled. Failures are logged, counted and retried.
 func (s *Storage) Run(ctx context.Context) {
-	for range ctxtime.Ticks(ctx, min(s.delay/2, maxInterval)) {
+	for range ctxtime.Ticks(ctx, maxInterval) {
 		if err := s.Export(ctx); err != nil && ctx.Err() == nil {
 			s.countFailure(ctx, "write")
 			s.opts.Log.Warn("remote write failed and will be retried", "error", err)

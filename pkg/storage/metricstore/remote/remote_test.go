@@ -45,6 +45,7 @@ func newHarness(t *testing.T) *harness {
 		Store: openStore(t), View: func(s metricstore.Source) metricstore.Source { return s },
 	})
 	require.NoError(t, err)
+	h.delay = 0
 	t.Cleanup(func() { require.NoError(t, h.Close()) })
 	return h
 }

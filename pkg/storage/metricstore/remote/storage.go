@@ -55,7 +55,7 @@ type Storage struct {
 // Open opens the state of the export. It does not connect to the backend. cfg must be valid and
 // enabled.
 func Open(cfg Config, o Options) (*Storage, error) {
-	s := &Storage{opts: o, delay: cfg.WriteDelay, checked: map[string]bool{}, sent: map[string]int64{}}
+	s := &Storage{opts: o, delay: writeDelay, checked: map[string]bool{}, sent: map[string]int64{}}
 	var err error
 	if s.client, err = newClient(cfg); err != nil {
 		return nil, fmt.Errorf("configure remote storage: %w", err)

@@ -24,8 +24,8 @@ import (
 
 const inactiveWarning = "this endpoint lists only active streams; query /prometheus/api/v1/query_range for the others"
 
-const truncationWarning = "the range is truncated: this endpoint returns only the latest points of a stream " +
-	"(--anomaly-history-points); query /prometheus/api/v1/query_range for the full history"
+const truncationWarning = "the range is truncated: this endpoint returns only the latest points of a stream; " +
+	"query /prometheus/api/v1/query_range for the full history"
 
 func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
 	var violations rpc.Violations

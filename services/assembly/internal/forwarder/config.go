@@ -17,7 +17,6 @@ import (
 // Config lists the destinations and bounds the backlog.
 type Config struct {
 	URLs       []string // failover endpoints of one destination, in order of priority
-	TokenFile  string   // bearer token for URLs
 	ConfigFile string   // YAML file with further destinations
 	MaxBytes   int64
 }
@@ -31,9 +30,6 @@ func (c *Config) destinations() (all []export.Config, err error) {
 		dest := export.Config{Name: defaultDestination}
 		for i, url := range c.URLs {
 			e := export.Endpoint{URL: url, Priority: i}
-			if c.TokenFile != "" {
-				e.Secrets = map[string]export.Secret{"Authorization": {File: c.TokenFile, Prefix: "Bearer "}}
-			}
 			dest.Endpoints = append(dest.Endpoints, e)
 		}
 		dest.Signal = handoffv1.Signal_SIGNAL_TRACES

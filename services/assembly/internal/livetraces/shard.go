@@ -1,7 +1,6 @@
 package livetraces
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -42,13 +41,8 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
 		s.failed = append(s.failed, model.TraceKey{Tenant: b.Tenant, ID: *key})
 	}
-	if len(limits.ServiceMaxWait) > 0 {
-		for i := g.first; i >= 0; i = parser.next[i] {
-			p.maxWait = max(p.maxWait, limits.ServiceMaxWait[b.Resources[parser.view.Spans[i].Resource].Service.Name])
-		}
-	}
 	p.lastPush = now
-	if due := limits.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted || p.maxWait != before.maxWait {
+	if due := limits.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted {
 		s.schedule(at, due)
 	}
 }
@@ -105,10 +99,9 @@ func (s *shard) closeSlots(due []uint32, now int64, limits *Limits, dst []*Trace
 	return dst
 }
 
-// Limits determines when traces close. The fields correspond to those of assembly.Config.
+// Limits determines when traces close.
 type Limits struct {
 	TraceIdleTimeout, TraceMaxWait time.Duration
-	ServiceMaxWait                 map[string]time.Duration
 	MaxTraceSpans                  int
 	MaxTraceBytes                  int64
 	MaxPendingBytes                int64
@@ -117,7 +110,7 @@ type Limits struct {
 // due returns the time at which a trace closes, in Unix nanoseconds. A replayed trace that is
 // already past its maximum wait gets one idle timeout for its other batches to arrive.
 func (l *Limits) due(t *progress, p pressure) int64 {
-	at := max(t.Opened+int64(cmp.Or(t.maxWait, l.TraceMaxWait)), t.firstPush+int64(l.TraceIdleTimeout))
+	at := max(t.Opened+int64(l.TraceMaxWait), t.firstPush+int64(l.TraceIdleTimeout))
 	switch {
 	case p == pressureFull || int(t.spans) >= l.MaxTraceSpans || t.Bytes >= l.MaxTraceBytes:
 		return 0

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -49,12 +48,10 @@ type progress struct {
 	// firstPush and lastPush are local arrival times, which are later after a replay.
 	Opened, firstPush, lastPush int64
 	Bytes                       int64
-	// maxWait is the longest per-service override that applies, or 0.
-	maxWait time.Duration
-	spans   uint32 // excluding duplicates
-	rooted  bool   // has a span without a parent
-	Failed  bool   // has an error span
-	Linked  bool   // has a span with a link
+	spans                       uint32 // excluding duplicates
+	rooted                      bool   // has a span without a parent
+	Failed                      bool   // has an error span
+	Linked                      bool   // has a span with a link
 }
 
 // observe updates the flags for a new span.

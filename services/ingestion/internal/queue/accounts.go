@@ -114,7 +114,7 @@ func (a *accounts) register(name string) error {
 		return nil
 	}
 	if len(saved.Done) >= a.limit {
-		return fmt.Errorf("%w: ingestion.tenants is %d", ErrTenantLimit, a.limit)
+		return fmt.Errorf("%w: the limit is %d", ErrTenantLimit, a.limit)
 	}
 	saved.Done[name] = 0
 	if err := a.save(saved); err != nil {

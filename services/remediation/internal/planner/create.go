@@ -28,7 +28,7 @@ func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbo
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
 		SilenceOnly: action.Request{Incident: incident, Cause: c}.SilenceOnly(),
 		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
-		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(pl.cfg.ApprovalTimeout)),
+		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(approvalTimeout)),
 	}
 }
 
@@ -141,8 +141,8 @@ func (pl *Planner) checkPending(next *remediationv1.Remediation) error {
 			n++
 		}
 	}
-	if n >= pl.cfg.MaxPending {
-		return fmt.Errorf("the tenant has reached the limit of %d unfinished plans (remediation.max-pending)", pl.cfg.MaxPending)
+	if n >= maxPending {
+		return fmt.Errorf("the tenant has reached the limit of %d unfinished plans", maxPending)
 	}
 	return nil
 }

@@ -31,18 +31,22 @@ const (
 // ErrPrecondition reports that the state, hash or guards of a plan do not allow an operation.
 var ErrPrecondition = errors.New("precondition failed")
 
-// Config configures planning and the guards.
+const (
+	// approvalTimeout is the time after which a plan that has not started expires.
+	approvalTimeout = time.Hour
+	// maxPending limits the unfinished plans per tenant. Plans that only collect evidence are counted
+	// separately.
+	maxPending = 20
+)
+
+// Config configures the guards.
 type Config struct {
-	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which a plan that has not started expires (1m to 7d)."`
-	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans per tenant (1 to 200). Plans that only collect evidence are counted separately."`
 	guard.Limits
 }
 
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	return errors.Join(
-		settings.CheckRange("remediation.approval-timeout", c.ApprovalTimeout, time.Minute, 168*time.Hour),
-		settings.CheckRange("remediation.max-pending", c.MaxPending, 1, 200),
 		settings.CheckRange("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
 		settings.CheckRange("remediation.max-runs-per-hour", c.MaxRunsPerHour, 1, 1000),
 		settings.CheckRange("remediation.min-healthy-share", c.MinHealthyShare, 0, 1),
@@ -78,7 +82,7 @@ type Deps struct {
 type Planner struct {
 	cfg      Config
 	deps     Deps
-	createMu sync.Mutex // makes the check of MaxPending atomic with the creation of a plan
+	createMu sync.Mutex // makes the check of maxPending atomic with the creation of a plan
 }
 
 // New returns a Planner.

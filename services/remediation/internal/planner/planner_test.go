@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -15,13 +16,15 @@ func TestPendingLimit(t *testing.T) {
 	s, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	defer s.Close()
-	pl := New(Config{MaxPending: 1}, Deps{Store: s})
+	pl := New(Config{}, Deps{Store: s})
 	create := func(tenant, id string, v *remediationv1.Verification) error {
 		_, err := pl.create(&remediationv1.Remediation{Tenant: tenant, Id: id, State: plan.Planned, Verification: v}, nil)
 		return err
 	}
 	require.NoError(t, create("acme", "evidence", nil))
-	require.NoError(t, create("acme", "a", &remediationv1.Verification{}))
-	require.ErrorContains(t, create("acme", "b", &remediationv1.Verification{}), "max-pending")
+	for i := range maxPending {
+		require.NoError(t, create("acme", strconv.Itoa(i), &remediationv1.Verification{}))
+	}
+	require.ErrorContains(t, create("acme", "b", &remediationv1.Verification{}), "limit of 20 unfinished plans")
 	require.NoError(t, create("globex", "c", &remediationv1.Verification{}))
 }

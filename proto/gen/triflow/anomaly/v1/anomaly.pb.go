@@ -1939,7 +1939,7 @@ type QuerySeriesRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Name or ID of the service, client or server. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// [start_time, end_time). Defaults to the last anomaly.history-points points.
+	// [start_time, end_time). Defaults to the last 720 points.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2136,7 +2136,7 @@ type MetricStream struct {
 	Temporality Temporality `protobuf:"varint,6,opt,name=temporality,proto3,enum=triflow.anomaly.v1.Temporality" json:"temporality,omitempty"`
 	// Whether a sum is monotonic.
 	Monotonic bool `protobuf:"varint,7,opt,name=monotonic,proto3" json:"monotonic,omitempty"`
-	// The latest anomaly.history-points points in the range, oldest first.
+	// The latest 720 points in the range, oldest first.
 	Points []*MetricPoint `protobuf:"bytes,8,rep,name=points,proto3" json:"points,omitempty"`
 	// Statistics over these points.
 	Stats *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`

@@ -46,7 +46,6 @@ func newPlanFixture(f *fixture, step string) planFixture {
 	in.State, in.Verdict = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, diagnosisv1.Verdict_VERDICT_CONFIRMED
 	in.Causes, f.request.Cause.Confidence = []*diagnosisv1.Cause{f.request.Cause}, 0.95
 	cfg := planner.Config{
-		ApprovalTimeout: time.Hour, MaxPending: 10,
 		Limits: guard.Limits{MaxRunsPerHour: 10, MinHealthyShare: 0.5, MaxEvidenceAge: time.Hour},
 	}
 	return planFixture{f: f, store: s, Planner: planner.New(cfg, planner.Deps{

@@ -908,7 +908,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
   service: string;
 
   /**
-   * [start_time, end_time). Defaults to the last anomaly.history-points points.
+   * [start_time, end_time). Defaults to the last 720 points.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 3;
    */
@@ -1038,7 +1038,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
   monotonic: boolean;
 
   /**
-   * The latest anomaly.history-points points in the range, oldest first.
+   * The latest 720 points in the range, oldest first.
    *
    * @generated from field: repeated triflow.anomaly.v1.MetricPoint points = 8;
    */
