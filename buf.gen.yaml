@@ -1,5 +1,5 @@
 version: v2
-# "make generate" cleans the output directories itself: gateway/openapi also holds a hand-written file.
+# "make generate" cleans the output directories itself.
 clean: false
 inputs:
   - directory: .

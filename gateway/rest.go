@@ -20,7 +20,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/triflow/triflow/gateway/internal/route"
-	"github.com/triflow/triflow/gateway/openapi"
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
@@ -44,7 +43,7 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface, versi
 		}
 	}
 	mux.Handle("/api/", rest)
-	description, err := openapi.Document(version)
+	description, err := openAPIDocument(version)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
+	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/entity"
@@ -75,7 +75,7 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 		if err != nil {
 			return err
 		}
-		return c.Write(out, resp, incidenttext.Diagnosis(resp))
+		return c.Write(out, resp, incidentcmd.FormatDiagnosis(resp))
 	}
 	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
 	if err != nil {
@@ -93,7 +93,7 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client d
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}
-		return c.Write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
+		return c.Write(out, resp.Msg, incidentcmd.FormatDiagnosis(resp.Msg))
 	}
 	incidents, err := offline.Incidents(ctx, client)
 	if err != nil {
@@ -107,9 +107,9 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Inc
 	incidents = slices.DeleteFunc(incidents, func(i *diagnosisv1.Incident) bool {
 		return !slices.ContainsFunc(i.GetServiceIds(), func(id string) bool { return entity.MatchService(c.Service, id) })
 	})
-	sections := []string{incidenttext.List(incidents)}
+	sections := []string{incidentcmd.FormatIncidents(incidents)}
 	for _, i := range incidents {
-		sections = append(sections, incidenttext.Details(i))
+		sections = append(sections, incidentcmd.FormatIncident(i))
 	}
 	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, strings.Join(sections, "\n"))
 }

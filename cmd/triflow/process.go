@@ -19,7 +19,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
@@ -61,7 +60,7 @@ type bus interface {
 type process struct {
 	flags        commonFlags
 	log          *slog.Logger
-	metrics      *telemetry.Metrics
+	metrics      *selfMetrics
 	interceptors *rpc.Interceptors
 	bus          bus
 	redis        *redis.Client  // nil if not configured
@@ -90,7 +89,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	if err := origin.ValidateHosts(s.AllowedHosts); err != nil {
 		return nil, err
 	}
-	p := &process{flags: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
+	p := &process{flags: s, log: newLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
@@ -102,7 +101,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		return nil, err
 	}
 	p.closers = append(p.closers, restoreLimit)
-	if p.metrics, err = telemetry.NewMetrics(service, version); err != nil {
+	if p.metrics, err = newSelfMetrics(service, version); err != nil {
 		return nil, err
 	}
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })

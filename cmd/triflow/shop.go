@@ -14,7 +14,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
 	"github.com/triflow/triflow/demo/shop"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
@@ -28,7 +27,7 @@ type shopCmd struct {
 
 // Run generates telemetry until ctx is canceled.
 func (c *shopCmd) Run(ctx context.Context) error {
-	s, err := shop.New(c.Config, telemetry.NewLogger(os.Stderr, slog.LevelInfo, "text"))
+	s, err := shop.New(c.Config, newLogger(os.Stderr, slog.LevelInfo, "text"))
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,6 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/evidenceapi"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
-	"github.com/triflow/triflow/services/anomaly/internal/promview"
 )
 
 // Deps holds the service's dependencies.
@@ -105,7 +104,7 @@ func storeOptions(cfg Config, deps Deps, view func(metricstore.Source) metricsto
 
 // localView adds the series that are computed at query time.
 func (s *Service) localView(stored metricstore.Source) metricstore.Source {
-	return promview.New(s.spanView(stored), s.monitor)
+	return api.NewPromView(s.spanView(stored), s.monitor)
 }
 
 // view returns all series that PromQL reads.

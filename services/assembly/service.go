@@ -28,7 +28,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
-	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
@@ -69,7 +68,7 @@ type Deps struct {
 		history.SeriesClient
 	}
 	// Updates is notified of stored traces.
-	Updates notify.Client
+	Updates UpdatesClient
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
 	// single replica.
 	Members Members
@@ -94,7 +93,7 @@ type Service struct {
 	metrics *metrics
 
 	store       tracestore.Store
-	notifier    *notify.Store // wraps store
+	notifier    *notifyingStore // wraps store
 	ledger      *checkpoint.Ledger
 	live        *livetraces.Buffer
 	decider     *decision.Decider

@@ -26,7 +26,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
-	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
@@ -69,7 +68,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	}
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
-		cfg: cfg, deps: deps, store: store, notifier: notify.New(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
+		cfg: cfg, deps: deps, store: store, notifier: newNotifyingStore(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
 		flushing:      make(chan struct{}, 1),
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},

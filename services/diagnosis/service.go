@@ -18,7 +18,6 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
-	"github.com/triflow/triflow/services/diagnosis/internal/export"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -85,7 +84,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	}
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
 	apiDeps := api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base}
-	return &Service{store: db, monitor: m, server: api.NewServer(apiDeps), exporter: export.NewServer(inputs, db), diagnoser: diagnoser, alerts: api.NewAlertServer(apiDeps)}, nil
+	return &Service{store: db, monitor: m, server: api.NewServer(apiDeps), exporter: api.NewEvidenceServer(inputs, db), diagnoser: diagnoser, alerts: api.NewAlertServer(apiDeps)}, nil
 }
 
 // APIs returns the gRPC services that Register registers.

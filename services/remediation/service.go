@@ -24,12 +24,9 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action/kube"
 	"github.com/triflow/triflow/services/remediation/internal/action/webhook"
 	"github.com/triflow/triflow/services/remediation/internal/api"
-	"github.com/triflow/triflow/services/remediation/internal/backup"
 	"github.com/triflow/triflow/services/remediation/internal/notify"
 	"github.com/triflow/triflow/services/remediation/internal/planner"
-	"github.com/triflow/triflow/services/remediation/internal/playbooks"
 	"github.com/triflow/triflow/services/remediation/internal/run"
-	"github.com/triflow/triflow/services/remediation/internal/selfcheck"
 	"github.com/triflow/triflow/services/remediation/internal/store"
 	"github.com/triflow/triflow/services/remediation/internal/watch"
 )
@@ -64,7 +61,7 @@ type Service struct {
 	cfg       Config
 	deps      Deps
 	metrics   metrics
-	playbooks *playbooks.Source
+	playbooks *planner.PlaybookSource
 	actions   action.Set
 	webhook   *webhook.Action
 	store     *store.Store
@@ -83,7 +80,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err
 	}
-	if s.playbooks, err = playbooks.Open(cfg.Playbooks, deps.Playbooks, deps.Log); err != nil {
+	if s.playbooks, err = planner.OpenPlaybooks(cfg.Playbooks, deps.Playbooks, deps.Log); err != nil {
 		return nil, err
 	}
 	if err := s.createActions(); err != nil {
@@ -96,7 +93,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
 		Shared: deps.Shared, Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
-		Conditions: selfcheck.New(deps.Ingestion, deps.Diagnosis, s.damage, deps.Now().UTC()).Check,
+		Conditions: notify.NewChecker(deps.Ingestion, deps.Diagnosis, s.damage, deps.Now().UTC()).Check,
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.store.Close())
@@ -148,7 +145,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 		Store: s.store, Planner: s.planner, NoPlanReason: s.watcher.NoPlanReason, PlaybookErr: s.playbooks.Err,
 	})
 	remediationv1.RegisterNotificationServiceServer(r, s.notifier)
-	remediationv1.RegisterBackupServiceServer(r, &backup.Server{
+	remediationv1.RegisterBackupServiceServer(r, &api.BackupServer{
 		Now: s.deps.Now, Store: s.store,
 		Diagnosis: diagnosisv1.NewEvidenceServiceClient(s.deps.Diagnosis), Documents: samplingv1.NewDocumentServiceClient(s.deps.Sampling),
 	})
@@ -167,7 +164,7 @@ func (s *Service) Run(ctx context.Context) error {
 	return errors.Join(s.notifier.Close(), s.store.Close())
 }
 
-func (s *Service) damage() (d selfcheck.Damage) {
+func (s *Service) damage() (d notify.Damage) {
 	if s.deps.CountDamagedStores != nil {
 		d.Stores = s.deps.CountDamagedStores()
 	}

@@ -4,9 +4,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-
-	"github.com/triflow/triflow/pkg/anomaly/iforest"
-	"github.com/triflow/triflow/pkg/anomaly/ocsvm"
 )
 
 const (
@@ -76,17 +73,17 @@ func (s *sampledModel) trainIfDue(b *baseline) {
 }
 
 func (s *sampledModel) fit(rows [][]float64, width int) (func([]float64) float64, error) {
-	kernel := ocsvm.Kernel(ocsvm.Linear)
+	kernel := svmKernel(linearKernel)
 	switch s.method {
 	case IsolationForest:
-		forest, err := iforest.Fit(rows, iforest.Options{Trees: forestTrees, SampleSize: sampleRows}, s.random)
+		forest, err := fitForest(rows, forestOptions{Trees: forestTrees, SampleSize: sampleRows}, s.random)
 		return forest.Score, err
 	case SVMRBF:
-		kernel = ocsvm.RBF(1 / float64(width))
+		kernel = rbfKernel(1 / float64(width))
 	case SVMPolynomial:
-		kernel = ocsvm.Polynomial(1/float64(width), 1, 3)
+		kernel = polynomialKernel(1/float64(width), 1, 3)
 	}
-	model, err := ocsvm.Fit(rows, kernel, svmNu)
+	model, err := fitSVM(rows, kernel, svmNu)
 	return func(row []float64) float64 { return -model.Decision(row) }, err
 }
 

@@ -3,7 +3,6 @@ package rank
 import (
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/causalgraph"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -33,10 +32,10 @@ const shortTimeoutSeconds, timeoutSlowdown = 1, 10
 
 // connect builds the causal graph and searches it backwards from every candidate.
 func (a *analysis) connect() {
-	var edges []causalgraph.Edge
+	var edges []causalEdge
 	add := func(cause, effect *node, p float64) {
 		if p >= minPropagation {
-			edges = append(edges, causalgraph.Edge{Cause: cause.ID, Effect: effect.ID, Strength: p})
+			edges = append(edges, causalEdge{Cause: cause.ID, Effect: effect.ID, Strength: p})
 		}
 	}
 	for _, n := range a.nodes {
@@ -49,7 +48,7 @@ func (a *analysis) connect() {
 			}
 		}
 	}
-	a.graph = causalgraph.New(edges)
+	a.graph = newCausalGraph(edges)
 	a.traced = slices.ContainsFunc(a.candidates, (*node).traced)
 	for _, n := range a.candidates {
 		n.induced = n.inducedCallees()
@@ -198,7 +197,7 @@ func (a *analysis) path(cause *node, affected []*node) []string {
 			continue
 		}
 		causes := a.graph.Causes(n.ID)
-		i := slices.IndexFunc(causes, func(c causalgraph.Cause) bool { return c.Name == cause.ID })
+		i := slices.IndexFunc(causes, func(c graphCause) bool { return c.Name == cause.ID })
 		if i >= 0 && len(causes[i].Path) > len(longest) {
 			longest = causes[i].Path
 		}

@@ -10,7 +10,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/causalgraph"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -34,7 +33,7 @@ type analysis struct {
 	byID  map[string]*node
 	// candidates has the entities with the most evidence, strongest first.
 	candidates []*node
-	graph      *causalgraph.Graph
+	graph      *causalGraph
 	changes    []Change
 	// traced is true if spans or logs show a symptom.
 	traced bool

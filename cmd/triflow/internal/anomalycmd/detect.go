@@ -10,7 +10,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/csvdetect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 )
 
@@ -28,16 +27,16 @@ type Detect struct {
 // Run writes results to standard output and progress to standard error.
 func (c Detect) Run(ctx context.Context, k *kong.Context) error {
 	return cli.ReadFileOrStdin(c.File, func(in io.Reader) error {
-		scanner, err := csvdetect.NewScanner(in, c.Method)
+		scanner, err := newScanner(in, c.Method)
 		if err != nil {
 			return err
 		}
-		outputs := []csvdetect.Output{csvdetect.NewListing(k.Stdout, scanner.Columns())}
+		outputs := []rowOutput{newListingOutput(k.Stdout, scanner.Columns())}
 		if c.Output == "csv" {
-			outputs[0] = csvdetect.NewCSV(k.Stdout)
+			outputs[0] = newCSVOutput(k.Stdout)
 		}
 		if c.Plot != "" {
-			outputs = append(outputs, csvdetect.NewPlot(c.Plot, filepath.Base(c.File), scanner.Columns()))
+			outputs = append(outputs, newPlotOutput(c.Plot, filepath.Base(c.File), scanner.Columns()))
 		}
 		if err := scoreRows(ctx, scanner, outputs, k.Stderr); err != nil {
 			if c.Output == "csv" { // do not end with a partial row
@@ -52,9 +51,9 @@ func (c Detect) Run(ctx context.Context, k *kong.Context) error {
 	})
 }
 
-func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdetect.Output, stderr io.Writer) error {
+func scoreRows(ctx context.Context, scanner *scanner, outputs []rowOutput, stderr io.Writer) error {
 	skipped := 0
-	var latest csvdetect.Row
+	var latest scoredRow
 	for n := 1; ctx.Err() == nil; n++ {
 		row, err := scanner.Next()
 		if errors.Is(err, io.EOF) {
@@ -72,7 +71,7 @@ func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdet
 		} else if skipped++; row.Time.Before(latest.Time) {
 			fmt.Fprintf(stderr, "Line %d: timestamp %s is before %s on line %d. Rows up to that time are not scored.\n",
 				row.Line, row.Timestamp, latest.Timestamp, latest.Line)
-			latest = csvdetect.Row{} // warn once per run of rows
+			latest = scoredRow{} // warn once per run of rows
 		}
 		if n%(detectProgressValues/len(row.Values)) == 0 {
 			fmt.Fprintf(stderr, "Processed %d rows, up to %s.\n", n, row.Timestamp)

@@ -9,7 +9,6 @@ import (
 	"text/tabwriter"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/csvfile"
 	"github.com/triflow/triflow/pkg/anomaly/localize"
 )
 
@@ -21,7 +20,7 @@ type Localize struct {
 // Run prints one row per cause.
 func (c Localize) Run(out io.Writer) error {
 	return cli.ReadFileOrStdin(c.File, func(in io.Reader) error {
-		table, err := csvfile.ReadLeaves(in)
+		table, err := readLeaves(in)
 		if err != nil {
 			return err
 		}

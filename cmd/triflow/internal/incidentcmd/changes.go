@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/pkg/entity"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -48,7 +47,7 @@ func (c listChangesCmd) Run(ctx context.Context, k *kong.Context) error {
 	if len(all.GetChanges()) == 0 {
 		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
 	}
-	return c.Write(k.Stdout, all, incidenttext.Changes(all.GetChanges()))
+	return c.Write(k.Stdout, all, formatChanges(all.GetChanges()))
 }
 
 const (
@@ -123,5 +122,5 @@ func (c reportChangeCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("report change: %w", err)
 	}
-	return c.Write(out, resp.Msg, incidenttext.Changes([]*diagnosisv1.Change{resp.Msg.GetChange()}))
+	return c.Write(out, resp.Msg, formatChanges([]*diagnosisv1.Change{resp.Msg.GetChange()}))
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
-	"github.com/triflow/triflow/cmd/triflow/internal/plantext"
+	"github.com/triflow/triflow/cmd/triflow/internal/remediationcmd"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -57,7 +56,7 @@ func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	if len(all.GetIncidents()) == 0 {
 		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
 	}
-	return c.Write(k.Stdout, all, incidenttext.List(all.GetIncidents()))
+	return c.Write(k.Stdout, all, FormatIncidents(all.GetIncidents()))
 }
 
 // warnUnknownService explains an empty result if no retained telemetry matches the service filter.
@@ -88,7 +87,7 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
-	format := incidenttext.Details
+	format := FormatIncident
 	if c.Output == "markdown" {
 		format = incidentreport.Markdown
 	}
@@ -99,7 +98,7 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	if plans, err := c.ListPlans(ctx, c.ID, remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED); err != nil {
 		cli.Warn(k.Stderr, err.Error())
 	} else {
-		fmt.Fprint(k.Stdout, "\n", plantext.List(plans))
+		fmt.Fprint(k.Stdout, "\n", remediationcmd.FormatPlans(plans))
 	}
 	return nil
 }
@@ -117,7 +116,7 @@ func (a updateArgs) submitFeedback(ctx context.Context, out io.Writer, req *diag
 	if err != nil {
 		return fmt.Errorf("submit feedback: %w", err)
 	}
-	return a.Write(out, resp.Msg, "Cause "+incidenttext.Feedback(resp.Msg.GetIncident().GetFeedback())+".\n")
+	return a.Write(out, resp.Msg, "Cause "+formatFeedback(resp.Msg.GetIncident().GetFeedback())+".\n")
 }
 
 type ackIncidentCmd struct{ updateArgs }
@@ -128,7 +127,7 @@ func (c ackIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("acknowledge incident: %w", err)
 	}
-	return c.Write(out, resp.Msg, cli.Join(" ", "Acknowledged", incidenttext.UserAction(resp.Msg.GetIncident().GetAcknowledgement()))+"\n")
+	return c.Write(out, resp.Msg, cli.Join(" ", "Acknowledged", formatUserAction(resp.Msg.GetIncident().GetAcknowledgement()))+"\n")
 }
 
 type resolveIncidentCmd struct{ updateArgs }
@@ -139,7 +138,7 @@ func (c resolveIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("resolve incident: %w", err)
 	}
-	return c.Write(out, resp.Msg, cli.Join(" ", "Resolved", incidenttext.UserAction(resp.Msg.GetIncident().GetManualResolution()))+"\n")
+	return c.Write(out, resp.Msg, cli.Join(" ", "Resolved", formatUserAction(resp.Msg.GetIncident().GetManualResolution()))+"\n")
 }
 
 type confirmIncidentCmd struct{ updateArgs }
@@ -198,5 +197,5 @@ func (c diagnoseRangeCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("diagnose: %w", err)
 	}
-	return c.Write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
+	return c.Write(out, resp.Msg, FormatDiagnosis(resp.Msg))
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -32,7 +31,7 @@ func (c listMutesCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list mutes: %w", err)
 	}
-	return c.Write(out, resp.Msg, incidenttext.Mutes(resp.Msg.GetMutes()...))
+	return c.Write(out, resp.Msg, formatMutes(resp.Msg.GetMutes()...))
 }
 
 type createMuteCmd struct {
@@ -57,7 +56,7 @@ func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 		return fmt.Errorf("create mute: %w", err)
 	}
 	warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
-	return c.Write(k.Stdout, resp.Msg, incidenttext.Mutes(resp.Msg.GetMute()))
+	return c.Write(k.Stdout, resp.Msg, formatMutes(resp.Msg.GetMute()))
 }
 
 type endMuteCmd struct {

@@ -15,7 +15,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/logfile"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
@@ -49,7 +48,7 @@ func (c Parse) Run(ctx context.Context, k *kong.Context) error {
 			}
 			return ctx.Err()
 		}
-		if err := cli.ReadFileOrStdin(path, func(in io.Reader) error { return logfile.Read(in, add) }); err != nil {
+		if err := cli.ReadFileOrStdin(path, func(in io.Reader) error { return readRecords(in, add) }); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
-	"github.com/triflow/triflow/pkg/trace/occupancy"
 	"github.com/triflow/triflow/pkg/trace/order"
 	"github.com/triflow/triflow/pkg/trace/recording"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -192,12 +191,12 @@ func (p *tracePrinter) sections(t *recording.Trace, o *order.Order) {
 
 // operations prints each operation's latency, concurrency and share of the critical paths.
 func (p *tracePrinter) operations(traces []*recording.Trace) {
-	var intervals []occupancy.Interval[flame.Frame]
+	var intervals []order.Interval[flame.Frame]
 	onPath, total := make(map[flame.Frame]uint64), uint64(0)
 	for _, t := range traces {
 		for i, s := range t.Tree.Spans {
 			if t.Tree.Timed(int32(i)) {
-				intervals = append(intervals, occupancy.Interval[flame.Frame]{Key: t.Frame(int32(i)), Start: s.Start, End: s.End})
+				intervals = append(intervals, order.Interval[flame.Frame]{Key: t.Frame(int32(i)), Start: s.Start, End: s.End})
 			}
 		}
 		for _, s := range critical.Shares(t.Path(), t.Frame) {
@@ -205,8 +204,8 @@ func (p *tracePrinter) operations(traces []*recording.Trace) {
 		}
 		total += t.Tree.End - t.Tree.Start
 	}
-	all := occupancy.Compute(intervals)
-	slices.SortStableFunc(all, func(x, y occupancy.Load[flame.Frame]) int {
+	all := order.ComputeLoad(intervals)
+	slices.SortStableFunc(all, func(x, y order.Load[flame.Frame]) int {
 		return cmp.Or(cmp.Compare(onPath[y.Key], onPath[x.Key]), cmp.Compare(x.Key.String(), y.Key.String()))
 	})
 	p.table("operations", "CRITICAL\tSPANS\tP50\tP90\tP99\tMAX\tRATE/S\tMAX ACTIVE\tAVG ACTIVE\tBUSY\tOPERATION", len(all), func(i int) string {

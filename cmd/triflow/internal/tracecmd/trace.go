@@ -19,8 +19,8 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/align"
-	"github.com/triflow/triflow/pkg/trace/bottleneck"
 	"github.com/triflow/triflow/pkg/trace/contrast"
+	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/recording"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -175,12 +175,12 @@ func (p *tracePrinter) bottlenecks(traces []*recording.Trace) {
 	if float64(len(traces))*fraction < 2 {
 		return
 	}
-	durations := make([]bottleneck.Trace, len(traces))
+	durations := make([]critical.Bottlenecks, len(traces))
 	for i, t := range traces {
-		durations[i] = bottleneck.Trace{Duration: float64(t.Tree.End - t.Tree.Start), Weight: 1}
+		durations[i] = critical.Bottlenecks{Duration: float64(t.Tree.End - t.Tree.Start), Weight: 1}
 	}
-	var totals bottleneck.Aggregator[string]
-	for i, isSlow := range bottleneck.Slowest(durations, fraction) {
+	var totals critical.Aggregator[string]
+	for i, isSlow := range critical.Slowest(durations, fraction) {
 		totals.Add(traces[i].Path(), 1, isSlow, func(span int32) string {
 			if span == tree.None {
 				return "(idle)"

@@ -16,7 +16,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
@@ -77,7 +76,7 @@ func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.SeriesUpdate) (
 }
 
 // readRange replaces the points of g in r with those in the store.
-func (m *Monitor) readRange(ctx context.Context, g *group, r activity.Range) error {
+func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) error {
 	stored, err := m.readWindows(ctx, g.Key, r.From, r.To)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,7 +121,7 @@ func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to i
 }
 
 // admit creates the series for points if it is new, and counts the points that it cannot evaluate.
-func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activity.Range) {
+func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activityRange) {
 	g.Latest = max(g.Latest, points[len(points)-1].At)
 	s := m.derived(g, key)
 	reason, until := reasonSeriesLimit, r.To

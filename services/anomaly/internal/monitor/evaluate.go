@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/triflow/triflow/services/anomaly/internal/activity"
 )
 
 const (
@@ -77,7 +75,7 @@ func (m *Monitor) evaluateGroup(ctx context.Context, g *group, now int64) (done 
 }
 
 // nextRange returns the next windows to read. If there are none, it publishes the results of g.
-func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
+func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for r, ok := g.Windows.Take(g.Ahead); ok; r, ok = g.Windows.Take(g.Ahead) {
@@ -94,7 +92,7 @@ func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
 		m.publishAbsences(g, now)
 	}
 	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0
-	return activity.Range{}, false
+	return activityRange{}, false
 }
 
 // publishWatermarks publishes the watermarks of the tenants that are not behind. A watermark

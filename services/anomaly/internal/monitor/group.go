@@ -6,7 +6,6 @@ import (
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
-	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
@@ -19,7 +18,7 @@ const lateHold = int64(12 * time.Second)
 // groupState is the part of a group that is checkpointed.
 type groupState struct {
 	watermark.Key
-	Windows   activity.Windows
+	Windows   activeWindows
 	Evaluated int64               // last window whose results are published
 	Complete  int64               // complete watermark at that time
 	Latest    int64               // last evaluated window with data

@@ -10,7 +10,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/trace/bottleneck"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -45,13 +44,13 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	durations := make([]bottleneck.Trace, len(found.Traces))
+	durations := make([]critical.Bottlenecks, len(found.Traces))
 	for i, t := range found.Traces {
-		durations[i] = bottleneck.Trace{Duration: float64(t.Duration), Weight: t.Weight}
+		durations[i] = critical.Bottlenecks{Duration: float64(t.Duration), Weight: t.Weight}
 	}
-	slow := bottleneck.Slowest(durations, share)
+	slow := critical.Slowest(durations, share)
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
-	var shares bottleneck.Aggregator[pathGroup]
+	var shares critical.Aggregator[pathGroup]
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		t := found.Traces[i]
 		shares.Add(critical.Find(tv.Tree, tv.Links(t.ID)), t.Weight, slow[i], func(span int32) pathGroup { return pathGroupOf(tv, span) })
@@ -69,7 +68,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 		return nil, toStatus(err)
 	}
 	resp.Traces.More = found.More || !all
-	list := slices.DeleteFunc(shares.List(), func(b bottleneck.Bottleneck[pathGroup]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
+	list := slices.DeleteFunc(shares.List(), func(b critical.Bottleneck[pathGroup]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
 	resp.More = len(list) > maxBottlenecks
 	for _, b := range list[:min(len(list), maxBottlenecks)] {
 		resp.Bottlenecks = append(resp.Bottlenecks, &assemblyv1.Bottleneck{

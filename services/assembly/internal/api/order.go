@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/flame"
-	"github.com/triflow/triflow/pkg/trace/occupancy"
 	"github.com/triflow/triflow/pkg/trace/order"
 	"github.com/triflow/triflow/pkg/trace/tree"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -130,13 +129,13 @@ func findSpan(tv *model.TraceView, field, hex string) (int32, error) {
 
 // operationLoads returns the latency and concurrency of each operation.
 func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
-	intervals := make([]occupancy.Interval[flame.Frame], 0, len(tv.Entries))
+	intervals := make([]order.Interval[flame.Frame], 0, len(tv.Entries))
 	for i, s := range tv.Tree.Spans {
 		if tv.Tree.Timed(int32(i)) {
-			intervals = append(intervals, occupancy.Interval[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
+			intervals = append(intervals, order.Interval[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.Compute(intervals) {
+	for _, l := range order.ComputeLoad(intervals) {
 		all = append(all, &assemblyv1.OperationLoad{
 			Service: entity.ServiceName(l.Key.Service), ServiceId: l.Key.Service,
 			Operation: l.Key.Operation, Spans: uint32(l.Count),
@@ -150,13 +149,13 @@ func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
 // serviceLoads returns the request latency and concurrency of each service.
 func serviceLoads(tv *model.TraceView) (all []*assemblyv1.ServiceLoad) {
 	tv.Workload.Measure(tv.Tree)
-	var intervals []occupancy.Interval[string]
+	var intervals []order.Interval[string]
 	for _, r := range tv.Workload.Requests {
 		if s := &tv.Tree.Spans[r.Root]; tv.Tree.Timed(r.Root) {
-			intervals = append(intervals, occupancy.Interval[string]{Key: tv.ServiceID(r.Root), Start: s.Start, End: s.End})
+			intervals = append(intervals, order.Interval[string]{Key: tv.ServiceID(r.Root), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.ComputeWithin(tv.Tree.Start, tv.Tree.End, intervals) {
+	for _, l := range order.ComputeLoadWithin(tv.Tree.Start, tv.Tree.End, intervals) {
 		all = append(all, &assemblyv1.ServiceLoad{
 			Service: entity.ServiceName(l.Key), ServiceId: l.Key,
 			Requests: uint32(l.Count),

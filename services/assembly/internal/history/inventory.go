@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/entity/entityid"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -190,5 +189,5 @@ func (o observation) container(r entity.Resource) *record {
 }
 
 func entityID(kind assemblyv1.EntityKind, path ...string) string {
-	return entityid.Format(strings.ToLower(strings.TrimPrefix(kind.String(), "ENTITY_KIND_")), path...)
+	return entity.FormatID(strings.ToLower(strings.TrimPrefix(kind.String(), "ENTITY_KIND_")), path...)
 }

@@ -20,7 +20,6 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
-	"github.com/triflow/triflow/services/diagnosis/internal/health"
 	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
@@ -105,7 +104,7 @@ func (m *Monitor) prepare(name string, view store.View) *tenantState {
 	state := m.state(name)
 	if state.redactions != view.Redactions {
 		m.deps.Source.Forget(name)
-		state.redactions, state.health = view.Redactions, health.Report{Services: state.health.Services}
+		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
 	}
 	return state
 }
@@ -132,7 +131,7 @@ func (m *Monitor) assess(name string, state *tenantState, s *evidence.Snapshot, 
 	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
-	assessment := health.Assess(s, model, m.deps.Store.View(name).Known(), now)
+	assessment := assessHealth(s, model, m.deps.Store.View(name).Known(), now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	state.health = assessment

@@ -25,7 +25,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
-	"github.com/triflow/triflow/services/diagnosis/internal/health"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -78,7 +77,7 @@ type Monitor struct {
 // tenantState is written only by Step, except for invalidated.
 type tenantState struct {
 	coverage schedule.Coverage
-	health   health.Report
+	health   HealthReport
 	// written is the wall-clock time of the last poll that found new telemetry.
 	written time.Time
 	// steadySince is when telemetry began to arrive without pauses, and outageReported when its
@@ -300,13 +299,13 @@ func (m *Monitor) IdleTime(tenant string) time.Duration {
 
 // Health returns the latest assessment of a tenant's services, with unknown states if it is outdated.
 // It fails only if telemetry is unavailable and no services are known.
-func (m *Monitor) Health(tenant string) (health.Report, error) {
+func (m *Monitor) Health(tenant string) (HealthReport, error) {
 	redactions := m.deps.Store.View(tenant).Redactions
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch state := m.tenants[tenant]; {
 	case state == nil || len(state.health.Services) == 0:
-		return health.Report{}, m.pollErr
+		return HealthReport{}, m.pollErr
 	case m.pollErr != nil:
 		return state.health.Unknown("The anomaly service is unreachable."), nil
 	case m.deps.Now().After(state.health.Expiry) || state.redactions != redactions:

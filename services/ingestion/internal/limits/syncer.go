@@ -10,13 +10,12 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
-	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
 
 // QuotaSyncer keeps an admission controller at its share of the cluster-wide tenant rate limits.
 type QuotaSyncer struct {
 	controller *admission.Controller
-	quota      *quota.Divider
+	quota      *quotaDivider
 	log        *slog.Logger
 	now        func() time.Time
 	lastSync   time.Time
@@ -27,7 +26,7 @@ type QuotaSyncer struct {
 // NewQuotaSyncer returns a syncer for controller. random seeds the ID of this process.
 func NewQuotaSyncer(controller *admission.Controller, rdb *redis.Client, log *slog.Logger, now func() time.Time, random func() float64) *QuotaSyncer {
 	id := fmt.Sprintf("%x", uint64(random()*(1<<53))) // unique per process start
-	return &QuotaSyncer{controller: controller, quota: quota.New(rdb, id), log: log, now: now, lastSync: now(), processes: 1}
+	return &QuotaSyncer{controller: controller, quota: newQuotaDivider(rdb, id), log: log, now: now, lastSync: now(), processes: 1}
 }
 
 // Run synchronizes periodically until ctx is canceled.
@@ -53,9 +52,9 @@ func (s *QuotaSyncer) sync(ctx context.Context) error {
 	elapsed := max(now.Sub(s.lastSync), admission.SyncInterval).Seconds()
 	s.lastSync = now
 	allowances := s.controller.Claims(now)
-	claims := make([]quota.Claim, len(allowances))
+	claims := make([]quotaClaim, len(allowances))
 	for i, a := range allowances {
-		claims[i] = quota.Claim{Name: a.Tenant + "/" + a.Resource, Rate: a.Rate, Demand: a.TakeDemand() / elapsed}
+		claims[i] = quotaClaim{Name: a.Tenant + "/" + a.Resource, Rate: a.Rate, Demand: a.TakeDemand() / elapsed}
 	}
 	shares, processes, err := s.quota.Divide(ctx, claims)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/services/ingestion/internal/batching"
 )
 
 // maxBatcherBytes limits the payloads that one batcher holds.
@@ -14,7 +13,7 @@ const maxBatcherBytes = 16 << 20
 // batcher groups a route's requests by tenant and time window so that they can be aggregated.
 type batcher struct {
 	route  *Route
-	buffer *batching.Buffer // owned by run
+	buffer *batchBuffer // owned by run
 	now    func() time.Time
 	in     chan handoff.Batch // unbuffered, so a completed push is in the buffer
 	done   chan struct{}      // closed when run returns
@@ -22,7 +21,7 @@ type batcher struct {
 
 func newBatcher(window time.Duration, now func() time.Time, rt *Route) *batcher {
 	return &batcher{
-		route: rt, buffer: batching.New(batching.Limits{Window: window, Bytes: maxBatcherBytes}), now: now,
+		route: rt, buffer: newBatchBuffer(batchLimits{Window: window, Bytes: maxBatcherBytes}), now: now,
 		in: make(chan handoff.Batch), done: make(chan struct{}),
 	}
 }
@@ -46,7 +45,7 @@ func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 	defer close(bt.done)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for mode := batching.Due; ; {
+	for mode := Due; ; {
 		batches, wait := bt.buffer.Next(bt.now(), mode)
 		if batches != nil {
 			if !bt.flush(ctx, batches) {
@@ -62,7 +61,7 @@ func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 			bt.buffer.Add(b, bt.now())
 		case <-timer.C:
 		case <-draining:
-			mode, draining = batching.Drain, nil
+			mode, draining = Drain, nil
 		case <-ctx.Done():
 			return
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
-	"github.com/triflow/triflow/services/logs/internal/parameter"
 )
 
 func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
@@ -45,7 +44,7 @@ func (srv *server) search(ctx context.Context, tenantFilter string, q logstore.Q
 		return logstore.Page{}, toStatus(err)
 	}
 	t.SetTemplates(found.Logs...)
-	parameter.Set(found.Logs...)
+	parameterSet(found.Logs...)
 	return found, nil
 }
 
@@ -153,7 +152,7 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 		return nil, toStatus(err)
 	}
 	t.SetTemplates(log)
-	parameter.Set(log)
+	parameterSet(log)
 	return &logsv1.GetLogResponse{Log: log}, nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/logs/internal/parameter"
 )
 
 func (srv *server) GetTraceLogs(ctx context.Context, in *logsv1.GetTraceLogsRequest) (*logsv1.GetTraceLogsResponse, error) {
@@ -33,6 +32,6 @@ func (srv *server) GetTraceLogs(ctx context.Context, in *logsv1.GetTraceLogsRequ
 		records = append(records, m.GetLog())
 	}
 	t.SetTemplates(records...)
-	parameter.Set(records...)
+	parameterSet(records...)
 	return out, nil
 }

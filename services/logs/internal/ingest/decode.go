@@ -21,7 +21,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/logs/internal/body"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
-	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
 // job is a decoded batch queued for the writer.
@@ -116,7 +115,7 @@ func groupFrames(lines []line) {
 }
 
 func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, received time.Time) line {
-	t := timestamp.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
+	t := logstore.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
 	l := line{Line: drain.Line{Text: miningText(v, r), Time: t.At, Severity: logstore.SeverityRank(v, r)}, resource: resource}
 	switch {
 	case r.Time == 0 && r.Observed == 0:

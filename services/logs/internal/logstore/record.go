@@ -17,7 +17,6 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/body"
-	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
 // Values of LogRecord.quality_flags. Ingestion adds others through otlp.QualityKey.
@@ -29,7 +28,7 @@ const (
 
 // Timestamp returns the time at which a record is indexed, in Unix nanoseconds.
 func Timestamp(r *otlp.LogRecord, received time.Time) int64 {
-	return timestamp.Times{Event: r.Time, Observed: r.Observed}.Resolve(received).At.UnixNano()
+	return Times{Event: r.Time, Observed: r.Observed}.Resolve(received).At.UnixNano()
 }
 
 // APIRecord returns r in API form, without its ID, tenant, template, resource and scope.
@@ -59,7 +58,7 @@ func SetResourceAndScope(log *logsv1.LogRecord, v *otlp.Logs, r *otlp.LogRecord)
 
 // toAPIRecord converts the fields that do not depend on the resource and scope.
 func toAPIRecord(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord {
-	resolved := timestamp.Times{Event: r.GetTimeUnixNano(), Observed: r.GetObservedTimeUnixNano()}.Resolve(received)
+	resolved := Times{Event: r.GetTimeUnixNano(), Observed: r.GetObservedTimeUnixNano()}.Resolve(received)
 	mined := body.Mine(r.GetBody(), r.GetEventName())
 	log := &logsv1.LogRecord{
 		Time:                   timestamppb.New(resolved.At),
@@ -97,7 +96,7 @@ var mining = [...]logsv1.Mining{
 	body.EventName: logsv1.Mining_MINING_EVENT_NAME,
 }
 
-func qualityFlags(r *otlplogsv1.LogRecord, resolved timestamp.Resolved) (flags []string) {
+func qualityFlags(r *otlplogsv1.LogRecord, resolved ResolvedTime) (flags []string) {
 	if resolved.BadEvent {
 		flags = append(flags, implausibleTime)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
-	"github.com/triflow/triflow/services/remediation/internal/traffic"
 )
 
 // draft returns the plan that m describes, before its dry run.
@@ -129,7 +128,7 @@ func (pl *Planner) addTrafficShare(ctx context.Context, p *remediationv1.Remedia
 		if s.BlastRadius == nil {
 			s.BlastRadius = &remediationv1.BlastRadius{}
 		}
-		s.BlastRadius.TrafficShare = traffic.Share(graph, p.GetServiceId(), s.BlastRadius)
+		s.BlastRadius.TrafficShare = trafficShare(graph, p.GetServiceId(), s.BlastRadius)
 	}
 }
 

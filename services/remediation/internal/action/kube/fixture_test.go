@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/triflow/triflow/internal/kubetest"
-	"github.com/triflow/triflow/pkg/entity/entityid"
+	"github.com/triflow/triflow/pkg/entity"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -132,7 +132,7 @@ func (inv inventory) ListEntities(_ context.Context, req *assemblyv1.ListEntitie
 }
 
 func (inv inventory) add(kind string, idPath []string, relations ...*assemblyv1.Relation) *assemblyv1.Relation {
-	id := entityid.Format(kind, idPath...)
+	id := entity.FormatID(kind, idPath...)
 	inv[id] = &assemblyv1.Entity{
 		Id: id, Name: idPath[len(idPath)-1], Relations: relations, FirstSeenTime: timestamppb.Now(), LastSeenTime: timestamppb.Now(),
 		Kind: assemblyv1.EntityKind(assemblyv1.EntityKind_value["ENTITY_KIND_"+strings.ToUpper(kind)]),

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/entity/entityid"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -78,7 +77,7 @@ func (c *cluster) serviceReports(ctx context.Context, r action.Request, before t
 // nodeReports returns the pods on the node at fault.
 func (c *cluster) nodeReports(ctx context.Context, r action.Request) ([]report, error) {
 	inv, err := c.listEntities(ctx, r, lookback, &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_POD})
-	host := entityid.Format("host", r.Cause.GetNode())
+	host := entity.FormatID("host", r.Cause.GetNode())
 	var reports []report
 	for _, id := range slices.Sorted(maps.Keys(inv)) {
 		if slices.ContainsFunc(inv[id].GetRelations(), func(rel *assemblyv1.Relation) bool { return rel.GetEntityId() == host }) {
@@ -89,12 +88,12 @@ func (c *cluster) nodeReports(ctx context.Context, r action.Request) ([]report, 
 }
 
 func workloadReport(e *assemblyv1.Entity) report {
-	p := entityid.Path(e.GetId(), 4)
+	p := entity.IDPath(e.GetId(), 4)
 	return report{cluster: p[0], namespace: p[1], workload: ref{Namespace: p[1], Kind: p[2], Name: p[3]}}
 }
 
 func (inv inventory) podReport(e *assemblyv1.Entity) report {
-	p := entityid.Path(e.GetId(), 3)
+	p := entity.IDPath(e.GetId(), 3)
 	r := report{cluster: p[0], namespace: p[1], pod: p[2], firstSeen: firstSeen(e), lastSeen: lastSeen(e)}
 	if owners := inv.related(e, assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD); len(owners) == 1 {
 		r.workload = workloadReport(owners[0]).workload

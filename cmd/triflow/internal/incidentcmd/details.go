@@ -1,0 +1,126 @@
+package incidentcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// FormatIncident returns the summary of an incident, followed by its reasoning and timeline.
+func FormatIncident(i *diagnosisv1.Incident) string {
+	var first *diagnosisv1.Cause
+	if len(i.GetCauses()) > 0 {
+		first = i.GetCauses()[0]
+	}
+	return cli.Join("\n",
+		cli.Section(i.GetTitle(), summary(i, first)),
+		cli.Section("Why-chain", whyChain(first)),
+		cli.Section("Evidence", evidence(first)),
+		cli.Section("Ranked causes", ranked(i.GetCauses())),
+		cli.Section("Rejected alternatives", rejected(i.GetRejectedCauses())),
+		cli.Section("Timeline", timeline(i.GetTimeline())))
+}
+
+// FormatDiagnosis returns the details of an on-demand diagnosis and of the concurrent faults.
+func FormatDiagnosis(r *diagnosisv1.DiagnoseResponse) string {
+	parts := []string{FormatIncident(r.GetDiagnosis())}
+	for _, i := range r.GetConcurrent() {
+		parts = append(parts, "Concurrent fault: "+FormatIncident(i))
+	}
+	return cli.Join("\n", parts...)
+}
+
+func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
+	t.Field("ID:", i.GetId())
+	t.Field("Start:", cli.FormatTime(i.GetStartTime()))
+	t.Field("Duration:", duration(i))
+	t.Field("Acknowledged:", formatUserAction(i.GetAcknowledgement()))
+	t.Field("Resolved:", formatUserAction(i.GetManualResolution()))
+	if m := i.GetMute(); m != nil {
+		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
+	}
+	t.Field("Severity:", incidentreport.EnumWord(i.GetSeverity()))
+	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
+	t.Field("Impact:", i.GetImpact().GetSummary())
+	if first == nil {
+		t.Field("Cause:", "none identified")
+	} else {
+		t.Field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
+		t.Field("Verdict:", incidentreport.EnumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
+	}
+	if f := i.GetFeedback(); f != nil {
+		t.Field("Feedback:", formatFeedback(f), f.GetComment())
+	}
+	t.Field("Instances:", strings.Join(first.GetInstances(), ", "))
+	t.Field("Version:", first.GetVersion())
+	t.Field("Node:", first.GetNode())
+	t.Field("Error:", first.GetErrorText())
+	if path := first.GetPropagationPath(); len(path) > 1 {
+		t.Field("Propagation:", serviceLabels(path, " -> "))
+	}
+	for _, c := range i.GetChanges() {
+		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
+		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
+	}
+	t.Field("Next steps:", first.GetNextSteps()...)
+	t.Field("Warnings:", i.GetWarnings()...)
+	return t
+}
+
+func serviceLabels(ids []string, separator string) (text string) {
+	for _, id := range ids {
+		text = cli.Join(separator, text, cli.ServiceLabel(id))
+	}
+	return text
+}
+
+func whyChain(c *diagnosisv1.Cause) (t cli.Table) {
+	for n, step := range c.GetWhyChain() {
+		t.Field(fmt.Sprintf("%d.", n+1), step.GetQuestion(), step.GetAnswer())
+		if s := step.GetEvidence().GetStatement(); !strings.Contains(step.GetAnswer(), s) {
+			t.Row("", s)
+		}
+	}
+	return t
+}
+
+func evidence(c *diagnosisv1.Cause) (t cli.Table) {
+	detail := func(label, value string) {
+		if value != "" {
+			t.Row("", label+": "+value)
+		}
+	}
+	for _, e := range c.GetEvidence() {
+		t.Row("-", e.GetStatement())
+		detail("Error", e.GetErrorText())
+		if template := e.GetLogTemplate().GetTemplate(); !strings.Contains(e.GetStatement(), template) {
+			detail("Log template", template)
+		}
+		detail("Trace", e.GetTrace().GetTraceId())
+	}
+	return t
+}
+
+func ranked(causes []*diagnosisv1.Cause) (t cli.Table) {
+	for n, c := range causes {
+		t.Row(fmt.Sprintf("%d.", n+1), causeName(c.GetServiceId(), c.GetFaultType()), confidenceOf(c))
+	}
+	return t
+}
+
+func rejected(causes []*diagnosisv1.RejectedCause) (t cli.Table) {
+	for _, c := range causes {
+		t.Row(causeName(c.GetServiceId(), c.GetFaultType()), c.GetReason())
+	}
+	return t
+}
+
+func timeline(events []*diagnosisv1.TimelineEvent) (t cli.Table) {
+	for _, e := range events {
+		t.Row(cli.FormatTime(e.GetTime()), e.GetDescription())
+	}
+	return t
+}

@@ -1,0 +1,126 @@
+package incidentcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// FormatIncidents returns a table with one row per incident.
+func FormatIncidents(incidents []*diagnosisv1.Incident) string {
+	if len(incidents) == 0 {
+		return "No incidents.\n"
+	}
+	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "CONFIDENCE", "TITLE"}}
+	for _, i := range incidents {
+		confidence, title := "-", i.GetTitle()
+		if causes := i.GetCauses(); len(causes) > 0 {
+			confidence = confidenceOf(causes[0])
+		}
+		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
+			title += "; " + formatFeedback(f)
+		}
+		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), confidence, title)
+	}
+	return t.Format("")
+}
+
+// formatChanges returns a table with one row per change.
+func formatChanges(changes []*diagnosisv1.Change) string {
+	if len(changes) == 0 {
+		return "No changes.\n"
+	}
+	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
+	for _, c := range changes {
+		t.Row(cli.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
+	}
+	return t.Format("")
+}
+
+// formatMutes returns a table with one row per mute.
+func formatMutes(mutes ...*diagnosisv1.Mute) string {
+	if len(mutes) == 0 {
+		return "No active mutes.\n"
+	}
+	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
+	for _, m := range mutes {
+		t.Row(m.GetId(), cmp.Or(m.GetService(), "*"), cmp.Or(m.GetNamespace(), "*"), cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
+	}
+	return t.Format("")
+}
+
+// formatFeedback returns a phrase such as "corrected to cart (cpu) by ann".
+func formatFeedback(f *diagnosisv1.Feedback) string {
+	action := "corrected to "
+	if f.GetConfirmed() {
+		action = "confirmed as "
+	}
+	return cli.SingleLine(cli.Join(" by ", action+causeName(f.GetServiceId(), f.GetFaultType()), f.GetActor()))
+}
+
+// changeDetails returns the description of a change, followed by the details that it does not mention.
+func changeDetails(c *diagnosisv1.Change) string {
+	mentioned := func(s string) bool { return strings.Contains(c.GetDescription(), s) }
+	var versions string
+	if !mentioned(c.GetPreviousVersion()) || !mentioned(c.GetVersion()) {
+		versions = cli.Join(" -> ", c.GetPreviousVersion(), c.GetVersion())
+	}
+	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason(), c.GetUrl()}, mentioned)
+	if c.GetActor() != "" {
+		details = append(details, "reported by "+c.GetActor())
+	}
+	return cli.Join("; ", c.GetDescription(), cli.Join("; ", details...))
+}
+
+func causeName(serviceID, faultType string) string {
+	if faultType == "" || faultType == "unknown" {
+		return cli.ServiceLabel(serviceID)
+	}
+	return cli.ServiceLabel(serviceID) + " (" + faultType + ")"
+}
+
+func confidenceOf(c *diagnosisv1.Cause) string {
+	text := fmt.Sprintf("%.0f%%", 100*c.GetConfidence())
+	if text == "0%" {
+		text = "<1%"
+	}
+	if c.GetTied() {
+		text += " (tied)"
+	}
+	return text
+}
+
+func state(i *diagnosisv1.Incident) string {
+	text := incidentreport.EnumWord(i.GetState())
+	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN && i.GetAcknowledgement() != nil {
+		text = "acknowledged"
+	}
+	if text != "" && !i.GetLive() {
+		text += " (replayed)"
+	}
+	if i.GetMute() != nil {
+		text += " (muted)"
+	}
+	return text
+}
+
+// formatUserAction returns a phrase such as "by ada at 2026-01-02T10:00:00Z", or "" if a is nil.
+func formatUserAction(a *diagnosisv1.UserAction) string {
+	if a == nil {
+		return ""
+	}
+	return cli.SingleLine(cli.Join(": ", "by "+a.GetActor()+" at "+cli.FormatTime(a.GetTime()), a.GetComment()))
+}
+
+func duration(i *diagnosisv1.Incident) string {
+	if i.GetEndTime() == nil {
+		return "ongoing"
+	}
+	return i.GetEndTime().AsTime().Sub(i.GetStartTime().AsTime()).Round(time.Second).String()
+}

@@ -1,0 +1,63 @@
+package incidentcmd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+func tiedIncident(t *testing.T) *diagnosisv1.Incident {
+	t.Helper()
+	var i diagnosisv1.Incident
+	require.NoError(t, protojson.Unmarshal([]byte(`{
+		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
+		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_WARNING", "verdict": "VERDICT_INCONCLUSIVE",
+		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann"},
+		"causes": [
+			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
+			 "errorText": "timeout\n\tat db.js\u001b[2J", "nextSteps": ["Read the logs.", "Roll back."],
+			 "whyChain": [{"question": "Why?", "answer": "Calls fail.", "evidence": {"statement": "Calls fail."}}],
+			 "evidence": [{"statement": "Errors rose.", "trace": {"traceId": "0af7"}}]},
+			{"serviceId": "db", "faultType": "unknown", "confidence": 0.44, "tied": true}]}`), &i))
+	return &i
+}
+
+func TestListShowsTiesAndCorrections(t *testing.T) {
+	require.Equal(t, `ID  START                 DURATION  STATE            SEVERITY  VERDICT       CONFIDENCE  TITLE
+i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  warning   inconclusive  45% (tied)  cart is failing
+`, FormatIncidents([]*diagnosisv1.Incident{tiedIncident(t)}))
+}
+
+func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
+	require.Equal(t, `cart is failing
+  ID:          i1
+  Start:       2026-01-02T10:00:00Z
+  Duration:    ongoing
+  Severity:    warning
+  Cause:       cart (errors)
+  Verdict:     inconclusive, confidence 45% (tied)
+  Feedback:    corrected to db (disk) by ann
+  Error:       timeout at db.js\x1b[2J
+  Next steps:  Read the logs.
+               Roll back.
+
+Why-chain
+  1.  Why?
+      Calls fail.
+
+Evidence
+  -  Errors rose.
+     Trace: 0af7
+
+Ranked causes
+  1.  cart (errors)  45% (tied)
+  2.  db             44% (tied)
+`, FormatIncident(tiedIncident(t)))
+}
+
+func TestChangesShowActor(t *testing.T) {
+	require.Contains(t, formatChanges([]*diagnosisv1.Change{{Service: "cart", Version: "2", Actor: "ci"}}), "2; reported by ci\n")
+}

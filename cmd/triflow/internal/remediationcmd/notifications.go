@@ -1,0 +1,74 @@
+package remediationcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
+)
+
+// Notifications holds the notification commands.
+type Notifications struct {
+	List listReceiversCmd `cmd:"" default:"withargs" help:"List the receivers with their delivery status (default)."`
+	Test testReceiversCmd `cmd:"" help:"Send a test notification to each receiver."`
+}
+
+type flags struct {
+	cli.ClientFlags
+	cli.OutputFlags
+}
+
+func (f flags) service() remediationv1connect.NotificationServiceClient {
+	return remediationv1connect.NewNotificationServiceClient(f.Client(), f.Server)
+}
+
+type listReceiversCmd struct{ flags }
+
+// Run prints the receivers.
+func (c listReceiversCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.service().ListReceivers(ctx, connect.NewRequest(new(remediationv1.ListReceiversRequest)))
+	if err != nil {
+		return fmt.Errorf("list receivers: %w", err)
+	}
+	return c.Write(out, resp.Msg, formatReceivers(resp.Msg.GetReceivers()))
+}
+
+type testReceiversCmd struct{ flags }
+
+// Run prints the result for each receiver and returns an error if any failed.
+func (c testReceiversCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.service().TestReceivers(ctx, connect.NewRequest(new(remediationv1.TestReceiversRequest)))
+	if err != nil {
+		return fmt.Errorf("test receivers: %w", err)
+	}
+	if err := c.Write(out, resp.Msg, formatReceivers(resp.Msg.GetReceivers())); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(resp.Msg.GetReceivers(), func(r *remediationv1.Receiver) bool { return r.GetError() != "" }) {
+		return errors.New("the test notification did not reach every receiver")
+	}
+	return nil
+}
+
+func formatReceivers(receivers []*remediationv1.Receiver) string {
+	if len(receivers) == 0 {
+		return "No receivers are configured.\n"
+	}
+	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS"}}
+	for _, r := range receivers {
+		last, status := "-", "-"
+		if at := r.GetLastSuccessTime(); at != nil {
+			last, status = cli.FormatTime(at), "ok"
+		}
+		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, cmp.Or(r.GetError(), status))
+	}
+	return t.Format("")
+}

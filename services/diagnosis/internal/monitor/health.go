@@ -1,0 +1,146 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// window is the length of the latest data that is assessed. It is the default export interval of
+	// metrics. The start or end of an incident shortens it to no less than minWindow.
+	window, minWindow = time.Minute, 10 * time.Second
+	// missedExports is the number of sampling intervals without data after which a report expires.
+	missedExports = 3
+)
+
+// HealthReport is an assessment of the services of a tenant.
+type HealthReport struct {
+	Services []rank.Health
+	// Time and Expiry are wall-clock times.
+	Time, Expiry time.Time
+	// Partial is true if a store was unavailable.
+	Partial bool
+
+	outdated bool
+}
+
+// assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
+func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known, now time.Time) HealthReport {
+	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
+	for _, k := range known {
+		transition := k.Window.Fault.End
+		if k.Ongoing {
+			transition = k.Window.Fault.Start
+		}
+		if r.Contains(transition) {
+			r.Start = min(transition, r.End.Add(-minWindow))
+		}
+	}
+	hosts := map[string]bool{}
+	for _, e := range s.Entities {
+		hosts[e.ID] = e.Kind == evidence.Host
+	}
+	if !slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing }) {
+		s = withoutDetail(s)
+	}
+	all := rca.Diagnose(s, r, "", model, known...).Health
+	return HealthReport{
+		Services: slices.DeleteFunc(all, func(h rank.Health) bool { return hosts[h.Entity] }),
+		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
+	}
+}
+
+// withoutDetail omits the traces and the series of single operations and instances that are derived
+// from spans. They cost the most to assess, and a fault that only they show opens an incident.
+func withoutDetail(s *evidence.Snapshot) *evidence.Snapshot {
+	summary := *s
+	summary.Traces = nil
+	summary.Series = slices.DeleteFunc(slices.Clone(s.Series), func(s evidence.Series) bool {
+		return s.Source == evidence.Spans && s.Signal != evidence.Items && (s.Operation != "" || s.Instance != "")
+	})
+	return &summary
+}
+
+// shortestInterval returns the least time between the last two points of a series, or 0.
+func shortestInterval(s *evidence.Snapshot) (shortest time.Duration) {
+	for i := range s.Series {
+		if times := s.Series[i].Times; len(times) > 1 {
+			interval := times[len(times)-1].Sub(times[len(times)-2])
+			shortest = min(cmp.Or(shortest, interval), interval)
+		}
+	}
+	return shortest
+}
+
+// Unknown returns the same services in the unknown state.
+func (r HealthReport) Unknown(reason string) HealthReport {
+	r.outdated = true
+	r.Services = slices.Clone(r.Services)
+	for i, h := range r.Services {
+		r.Services[i] = rank.Health{Entity: h.Entity, State: rank.Unknown, Unknown: 1, Reason: reason}
+	}
+	return r
+}
+
+// States returns the states ordered by name and ID. open has the open incidents, latest first.
+func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.ServiceState {
+	states := make([]*diagnosisv1.ServiceState, len(r.Services))
+	for n, h := range r.Services {
+		s := &diagnosisv1.ServiceState{Service: entity.ServiceName(h.Entity), ServiceId: h.Entity, Reason: h.Reason}
+		for _, i := range open {
+			if c := report.FirstCause(i); c.GetServiceId() == h.Entity {
+				// The service can be healthy only if the diagnosis is wrong.
+				h.Degraded += h.Healthy * c.GetConfidence()
+				h.Healthy *= 1 - c.GetConfidence()
+				if !r.outdated { // the incident explains its silence
+					h.Failing += h.Unknown * c.GetConfidence()
+					h.Unknown *= 1 - c.GetConfidence()
+				}
+				s.IncidentId, s.Reason = i.GetId(), cmp.Or(h.Reason, c.GetTitle())
+				break
+			}
+			if s.GetIncidentId() == "" && slices.Contains(i.GetServiceIds(), h.Entity) {
+				s.IncidentId = i.GetId()
+				if i.GetTelemetryLost() {
+					h.Unknown += h.Healthy
+					h.Healthy = 0
+					s.Reason = i.GetTitle()
+				}
+			}
+		}
+		if r.Partial {
+			h.Healthy, h.Unknown = 0, h.Unknown+h.Healthy
+			s.Reason = cmp.Or(s.GetReason(), "Traces or logs are unavailable.")
+		}
+		s.Posterior = &diagnosisv1.StatePosterior{Healthy: h.Healthy, Degraded: h.Degraded, Failing: h.Failing, Unknown: h.Unknown}
+		if s.State = mostProbable(h); s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
+			s.Reason = ""
+		}
+		states[n] = s
+	}
+	slices.SortFunc(states, func(a, b *diagnosisv1.ServiceState) int {
+		return cmp.Or(cmp.Compare(a.GetService(), b.GetService()), cmp.Compare(a.GetServiceId(), b.GetServiceId()))
+	})
+	return states
+}
+
+func mostProbable(h rank.Health) diagnosisv1.HealthState {
+	switch max(h.Healthy, h.Degraded, h.Failing, h.Unknown) {
+	case h.Failing:
+		return diagnosisv1.HealthState_HEALTH_STATE_FAILING
+	case h.Degraded:
+		return diagnosisv1.HealthState_HEALTH_STATE_DEGRADED
+	case h.Healthy:
+		return diagnosisv1.HealthState_HEALTH_STATE_HEALTHY
+	}
+	return diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN
+}

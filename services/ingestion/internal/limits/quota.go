@@ -1,0 +1,103 @@
+package limits
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// claimTTL is the lifetime of a share that is not renewed.
+const claimTTL = 3 * time.Second
+
+const (
+	// timeout applies to each Redis read and write.
+	timeout = 250 * time.Millisecond
+	// maxClaimsPerCall avoids blocking other Redis clients. A claim takes about 20 µs.
+	maxClaimsPerCall = 500
+
+	prefix = "triflow:quota:"
+)
+
+//go:embed divide.lua
+var source string
+
+// quotaClaim requests a share of one rate limit.
+type quotaClaim struct {
+	// Name identifies the limit across processes. It must not be empty.
+	Name string
+	// Rate is the positive global limit and Demand the local request rate, both per second.
+	Rate, Demand float64
+}
+
+// quotaDivider claims shares for one process. It is safe for concurrent use.
+//
+// Each process periodically reports its demand and receives a share, which it enforces locally, so
+// requests never wait for Redis. Shares are max-min fair, and unused capacity is split evenly. A
+// share grows only after other processes have released capacity:
+//
+//	share ≤ rate − Σ other shares
+//
+// The total therefore stays within the rate, except that a new claimant immediately gets up to an
+// equal share, which the others release at their next call. Shares expire after claimTTL.
+type quotaDivider struct {
+	rdb        *redis.Client
+	process    string
+	scriptHash string
+}
+
+// newQuotaDivider returns a quotaDivider. process must be unique. The caller retains ownership of rdb.
+func newQuotaDivider(rdb *redis.Client, process string) *quotaDivider {
+	return &quotaDivider{rdb: rdb.WithTimeout(timeout), process: process, scriptHash: redis.NewScript(source).Hash()}
+}
+
+// Divide returns the share per second for each claim and the number of participating processes,
+// including this one. It fails if Redis does not respond within claimTTL.
+func (d *quotaDivider) Divide(ctx context.Context, claims []quotaClaim) (shares []float64, processes int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, claimTTL)
+	defer cancel()
+	all := append([]quotaClaim{{Rate: 1}}, claims...) // every process claims the unnamed rate, to be counted
+	for part := range slices.Chunk(all, maxClaimsPerCall) {
+		results := make([]*redis.Cmd, len(part))
+		_, err := d.rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
+			p.ScriptLoad(ctx, source) // Redis may have restarted
+			for i, c := range part {
+				results[i] = p.EvalSha(ctx, d.scriptHash, []string{prefix + c.Name}, d.process, c.Rate, c.Demand, claimTTL.Milliseconds())
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, 0, fmt.Errorf("divide %d rates: %w", len(claims), err)
+		}
+		for i, a := range results {
+			share, count, err := parseResult(a)
+			if err != nil {
+				return nil, 0, fmt.Errorf("divide rate %q: %w", part[i].Name, err)
+			}
+			if shares = append(shares, share); len(shares) == 1 {
+				processes = count
+			}
+		}
+	}
+	return shares[1:], processes, nil
+}
+
+func parseResult(result *redis.Cmd) (share float64, processes int, err error) {
+	parts, err := result.Slice()
+	if err != nil {
+		return 0, 0, err
+	}
+	if len(parts) == 2 {
+		text, isText := parts[0].(string)
+		count, isNumber := parts[1].(int64)
+		if share, err := strconv.ParseFloat(text, 64); isText && isNumber && err == nil {
+			return share, int(count), nil
+		}
+	}
+	return 0, 0, errors.New("unexpected script result")
+}

@@ -1,0 +1,88 @@
+package router
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+)
+
+// batchLimits bounds a batchBuffer. Both values must be positive.
+type batchLimits struct {
+	// Window is the maximum time a request is held.
+	Window time.Duration
+	// Bytes is the maximum total payload size.
+	Bytes int
+}
+
+// batchBuffer holds requests until their group is ready. It is not safe for concurrent use.
+//
+// A group is ready when its window, which starts with its first request, has elapsed. If the size
+// limit is exceeded, the oldest groups become ready early. Every request is returned exactly once,
+// in order within its tenant. After Next returns no batches, the buffer is within both limits.
+type batchBuffer struct {
+	limits batchLimits
+	open   []*group // one per tenant, oldest first
+	ready  []*group
+	bytes  int // size of the open groups
+}
+
+type group struct {
+	tenant  string
+	batches []handoff.Batch
+	bytes   int
+	due     time.Time
+}
+
+// newBatchBuffer returns an empty batchBuffer.
+func newBatchBuffer(l batchLimits) *batchBuffer { return &batchBuffer{limits: l} }
+
+// Add takes ownership of b.
+func (buf *batchBuffer) Add(b handoff.Batch, now time.Time) {
+	i := slices.IndexFunc(buf.open, func(o *group) bool { return o.tenant == b.Tenant })
+	if i < 0 {
+		i = len(buf.open)
+		buf.open = append(buf.open, &group{tenant: b.Tenant, due: now.Add(buf.limits.Window)})
+	}
+	o := buf.open[i]
+	o.batches = append(o.batches, b)
+	o.bytes += len(b.Payload)
+	buf.bytes += len(b.Payload)
+	for buf.bytes > buf.limits.Bytes {
+		buf.closeOldest()
+	}
+}
+
+func (buf *batchBuffer) closeOldest() {
+	buf.ready = append(buf.ready, buf.open[0])
+	buf.bytes -= buf.open[0].bytes
+	buf.open = slices.Delete(buf.open, 0, 1)
+}
+
+// batchMode selects the groups that Next returns.
+type batchMode uint8
+
+// Modes of Next.
+const (
+	// Due returns only groups that are ready.
+	Due batchMode = iota
+	// Drain returns all groups.
+	Drain
+)
+
+// Next removes and returns the next group. If none is ready it returns the time until one will be,
+// or 0 if the buffer is empty.
+func (buf *batchBuffer) Next(now time.Time, mode batchMode) (batches []handoff.Batch, wait time.Duration) {
+	if len(buf.ready) == 0 && len(buf.open) > 0 && (mode == Drain || !buf.open[0].due.After(now)) {
+		buf.closeOldest()
+	}
+	switch {
+	case len(buf.ready) > 0:
+		batches = buf.ready[0].batches
+		buf.ready = slices.Delete(buf.ready, 0, 1)
+		return batches, 0
+	case len(buf.open) > 0:
+		return nil, buf.open[0].due.Sub(now)
+	}
+	return nil, 0
+}
