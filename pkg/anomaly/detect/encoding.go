@@ -16,9 +16,6 @@ func (s *Series) AppendBinary(b []byte) ([]byte, error) {
 	return c.data, nil
 }
 
-// MarshalBinary is AppendBinary to a new slice.
-func (s *Series) MarshalBinary() ([]byte, error) { return s.AppendBinary(nil) }
-
 // UnmarshalBinary restores the state of a series of the same kind. On error, s is unchanged.
 func (s *Series) UnmarshalBinary(data []byte) error {
 	if len(data) < 2 || data[0] != encodingVersion || Kind(data[1]) != s.kind {

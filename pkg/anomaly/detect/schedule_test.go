@@ -214,7 +214,7 @@ func TestRestoredSeriesKeepsSchedule(t *testing.T) {
 	s.hold(time.Hour, 0)
 	s.runJob(5, time.Hour, 4*time.Minute)
 	s.hold(2*time.Minute, 1)
-	data, err := s.MarshalBinary()
+	data, err := s.AppendBinary(nil)
 	require.NoError(t, err)
 	restored := New(Gauge, DefaultOptions())
 	require.NoError(t, restored.UnmarshalBinary(data))

@@ -29,7 +29,7 @@ func TestSilenceOfLowRate(t *testing.T) {
 				found = append(found, s.Anomaly())
 			}
 			if window == stop+5 {
-				state, err := s.MarshalBinary()
+				state, err := s.AppendBinary(nil)
 				require.NoError(t, err)
 				require.NoError(t, s.UnmarshalBinary(state))
 			}

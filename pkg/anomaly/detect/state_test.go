@@ -16,7 +16,7 @@ func TestRestoredSeriesGivesSameResults(t *testing.T) {
 			p := s.next(sine(24).plus(float64(i / 400 * 900)))
 			require.Equal(t, s.Add(p), restored.Add(p))
 			if i%7 == 0 {
-				data, err := restored.MarshalBinary()
+				data, err := restored.AppendBinary(nil)
 				require.NoError(t, err)
 				restored = New(k, DefaultOptions())
 				require.NoError(t, restored.UnmarshalBinary(data))
@@ -29,7 +29,7 @@ func TestRestoredSeriesGivesSameResults(t *testing.T) {
 
 func TestMalformedStateIsRejected(t *testing.T) {
 	s := New(Gauge, DefaultOptions())
-	data, err := s.MarshalBinary()
+	data, err := s.AppendBinary(nil)
 	require.NoError(t, err)
 	require.Error(t, New(Rate, DefaultOptions()).UnmarshalBinary(data))
 	for _, bad := range [][]byte{nil, data[:2], data[:len(data)-1], append(data, 0)} {
@@ -40,10 +40,10 @@ func TestMalformedStateIsRejected(t *testing.T) {
 func TestCloneIsIndependent(t *testing.T) {
 	s := newStream(Gauge, 900)
 	s.feed(200, sine(24))
-	want, _ := s.MarshalBinary()
+	want, _ := s.AppendBinary(nil)
 	clone := s.Clone()
 	s.feed(200, stationary)
-	got, _ := clone.MarshalBinary()
+	got, _ := clone.AppendBinary(nil)
 	require.Equal(t, want, got)
 }
 

@@ -3,7 +3,6 @@ package groupby
 
 import (
 	"cmp"
-	"iter"
 	"math"
 	"slices"
 
@@ -51,22 +50,8 @@ func (g *Group) merge(o *Group) {
 // bucketOffset makes bucket numbers positive (1 ns > 2^-30 s), leaving 0 for zero durations.
 const bucketOffset = 30 << exphist.MaxScale
 
-// Durations yields the number and weight of each non-empty duration bucket in ascending order.
-func (g *Group) Durations() iter.Seq2[int, float64] {
-	return func(yield func(int, float64) bool) {
-		if g.durations.Zero > 0 && !yield(0, g.durations.Zero) {
-			return
-		}
-		for i, w := range g.durations.Buckets {
-			if w > 0 && !yield(g.durations.First+i+bucketOffset, w) {
-				return
-			}
-		}
-	}
-}
-
-// AddBucket adds weight to a bucket numbered as in Durations and reports whether the number is
-// valid.
+// AddBucket adds weight to a bucket and reports whether its number is valid. The number is the
+// exponential histogram index plus bucketOffset.
 func (g *Group) AddBucket(bucket int, weight float64) bool {
 	if bucket < 0 || bucket > exphist.Index(math.MaxUint64, exphist.MaxScale)+bucketOffset {
 		return false

@@ -178,8 +178,7 @@ func TestInvalidInput(t *testing.T) {
 
 func TestSyncPolicyTextRoundTrip(t *testing.T) {
 	for _, want := range []SyncPolicy{SyncAlways, SyncInterval, SyncNone} {
-		text, err := want.MarshalText()
-		require.NoError(t, err)
+		text := []byte(want.String())
 		var got SyncPolicy
 		require.NoError(t, got.UnmarshalText(text))
 		require.Equal(t, want, got)

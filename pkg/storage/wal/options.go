@@ -31,9 +31,6 @@ func (s SyncPolicy) String() string {
 	return syncNames[s]
 }
 
-// MarshalText implements encoding.TextMarshaler.
-func (s SyncPolicy) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
-
 // UnmarshalText implements encoding.TextUnmarshaler, for flags.
 func (s *SyncPolicy) UnmarshalText(text []byte) error {
 	i := slices.Index(syncNames[:], string(text))

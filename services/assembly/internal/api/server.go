@@ -32,7 +32,6 @@ type Server struct {
 	querier  *query.Querier
 	history  *history.Reader
 	sampling DecisionReader
-	now      func() time.Time
 }
 
 // DecisionReader looks up sampling decisions to explain why a trace is missing.
@@ -41,8 +40,8 @@ type DecisionReader interface {
 }
 
 // NewServer returns a Server.
-func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader, now func() time.Time) *Server {
-	return &Server{querier: querier, history: stats, sampling: sampling, now: now}
+func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader) *Server {
+	return &Server{querier: querier, history: stats, sampling: sampling}
 }
 
 // decisionTimeout bounds the lookup of a sampling decision.

@@ -81,7 +81,7 @@ type hole struct {
 	batch       uint64 // batch count at creation
 }
 
-// Tracker tracks one stream. Create one with NewTracker.
+// Tracker tracks one stream.
 type Tracker struct {
 	limits  Limits
 	started bool
@@ -92,9 +92,6 @@ type Tracker struct {
 	batches uint64 // plausible batches seen
 	next    uint64 // number that would confirm a jump; 0 if none
 }
-
-// NewTracker returns an empty Tracker.
-func NewTracker(limits Limits) *Tracker { return &Tracker{limits: limits} }
 
 // Observe records a batch of count numbers starting at first. A count of 0 only expires holes.
 func (t *Tracker) Observe(now time.Time, first, count uint64) Findings {

@@ -102,15 +102,6 @@ func (s *State) Len() int { return s.table.len() }
 // Limits returns the current retention limits.
 func (s *State) Limits() Limits { return s.limits }
 
-// Horizon returns the time of the newest evicted decision, or the zero time. Unknown traces that
-// started at or before it are treated as expired.
-func (s *State) Horizon() time.Time {
-	if s.horizon == 0 {
-		return time.Time{}
-	}
-	return time.Unix(0, s.horizon).UTC()
-}
-
 // SizeBytes returns the memory used by the decisions.
 func (s *State) SizeBytes() int { return s.table.sizeBytes() }
 
