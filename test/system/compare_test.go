@@ -63,8 +63,9 @@ func TestCompareTracesGuide(t *testing.T) {
 	require.NoError(t, err)
 	s.gateway.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 60 })
 
-	guide, err := os.ReadFile(root + "/docs/how-to/compare-traces.md")
+	page, err := os.ReadFile(root + "/docs/how-to/analyze-traces.md")
 	require.NoError(t, err)
+	guide := regexp.MustCompile(`(?s)\n## Comparing traces\n.*?\n## `).Find(page)
 	commands := regexp.MustCompile(`(?m)^curl 'http://127.0.0.1:8080(.+)'$`).FindAllStringSubmatch(string(guide), -1)
 	require.Len(t, commands, 6)
 	for i, want := range []string{`"value":"c"`, `"value":"c"`, `"compared"`, `"slowShare"`, `"slowShare"`, `"otherPathTime"`} {

@@ -129,7 +129,7 @@ func TestJaegerAndTempoAPIs(t *testing.T) {
 	require.NoError(t, stream.RecvMsg(new(tracepb.TracesData)))
 	require.ErrorIs(t, stream.RecvMsg(new(tracepb.TracesData)), io.EOF)
 
-	for _, path := range documentedPaths(t, "grafana.md") {
+	for _, path := range documentedPaths(t, "web-ui.md") {
 		code, text := s.getText(path)
 		require.Equal(t, http.StatusOK, code, "%s: %s", path, text)
 	}

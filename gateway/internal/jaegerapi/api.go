@@ -181,6 +181,6 @@ func (a *API) Mount(mux *route.Mux, prefix string) {
 	mux.HandleFunc("POST "+prefix+"/api/transform", transform)
 	a.mountV3(mux, prefix)
 	mux.HandleFunc(prefix+"/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/grafana.md", r.Method, r.URL.Path))
+		writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/web-ui.md#grafana-and-jaeger", r.Method, r.URL.Path))
 	})
 }

@@ -42,7 +42,7 @@ func (a *API) Mount(mux *route.Mux, prefix string) {
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {
-	writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/grafana.md", r.Method, r.URL.Path))
+	writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/web-ui.md#grafana-and-jaeger", r.Method, r.URL.Path))
 }
 
 func echo(w http.ResponseWriter, _ *http.Request) {

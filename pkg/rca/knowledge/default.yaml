@@ -1,4 +1,4 @@
-# The built-in knowledge base. docs/how-to/fault-types.md describes the format.
+# The built-in knowledge base. docs/how-to/knowledge-base.md#adding-a-fault-type describes the format.
 
 symptoms:
   # Symptoms that the callers of a faulty entity also have. Symptoms of calls belong to the callee.

@@ -1,7 +1,7 @@
 // Package semantics determines the meaning of a metric series from a table in YAML.
 //
 // The table lists well-known metrics by exact name. The meaning of any other metric is guessed from
-// the words of its name. docs/how-to/metric-semantics.md describes the format.
+// the words of its name. docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means describes the format.
 package semantics
 
 import (

@@ -1,7 +1,6 @@
 package playbook
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -130,14 +129,12 @@ func TestSchemaAgreesWithGoTypes(t *testing.T) {
 }
 
 func TestDocumentedExamplesAreValid(t *testing.T) {
-	for _, name := range []string{"playbooks", "webhook-actions"} {
-		text, err := os.ReadFile(fmt.Sprintf("../../../docs/how-to/%s.md", name))
+	text, err := os.ReadFile("../../../docs/how-to/playbooks.md")
+	require.NoError(t, err)
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1)
+	require.NotEmpty(t, examples)
+	for _, example := range examples {
+		_, err := parse(example[1])
 		require.NoError(t, err)
-		examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-		require.NotEmpty(t, examples)
-		for _, example := range examples {
-			_, err := parse(example[1])
-			require.NoError(t, err, name)
-		}
 	}
 }

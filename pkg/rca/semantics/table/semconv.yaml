@@ -1,5 +1,5 @@
 # The semantic conventions, with the deprecated names that instrumentations still send.
-# docs/how-to/metric-semantics.md describes the format of these files.
+# docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means describes the format of these files.
 source: https://opentelemetry.io/docs/specs/semconv/
 metrics:
   # Requests. A 4xx response is the mistake of the caller, and a cancellation is no failure.

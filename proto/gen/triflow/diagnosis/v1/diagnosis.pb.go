@@ -4464,7 +4464,7 @@ func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
 	return nil
 }
 
-// MetricMeaning is the interpretation of a metric. docs/how-to/metric-semantics.md explains the values.
+// MetricMeaning is the interpretation of a metric. docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means explains the values.
 type MetricMeaning struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`

@@ -5,7 +5,7 @@
 // source: triflow/gateway/v1/jaeger.proto
 
 // These messages are compatible with jaeger.api_v3.QueryService in protobuf and JSON. The gateway
-// serves them under Jaeger's service name; see docs/how-to/grafana.md.
+// serves them under Jaeger's service name; see docs/how-to/web-ui.md#grafana-and-jaeger.
 
 package gatewayv1
 

@@ -2113,7 +2113,7 @@ export const ListMetricMeaningsResponseSchema: GenMessage<ListMetricMeaningsResp
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 54);
 
 /**
- * MetricMeaning is the interpretation of a metric. docs/how-to/metric-semantics.md explains the values.
+ * MetricMeaning is the interpretation of a metric. docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means explains the values.
  *
  * @generated from message triflow.diagnosis.v1.MetricMeaning
  */

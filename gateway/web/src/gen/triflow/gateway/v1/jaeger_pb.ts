@@ -3,7 +3,7 @@
 /* eslint-disable */
 
 // These messages are compatible with jaeger.api_v3.QueryService in protobuf and JSON. The gateway
-// serves them under Jaeger's service name; see docs/how-to/grafana.md.
+// serves them under Jaeger's service name; see docs/how-to/web-ui.md#grafana-and-jaeger.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
