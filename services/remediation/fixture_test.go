@@ -53,8 +53,9 @@ func withService(t *testing.T, mode string, test func(*testing.T, *fixture)) {
 		f := &fixture{t: t, ctx: tenant.NewContext(t.Context(), "acme"), dir: t.TempDir(), world: &world{cure: restart}}
 		path := filepath.Join(f.dir, "playbooks.yaml")
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, testPlaybooks, mode), 0o600))
-		_, err := kong.Must(&f.cfg).Parse([]string{"--playbooks", path, "--approval-timeout=3m", "--cooldown=2m"})
+		_, err := kong.Must(&f.cfg).Parse([]string{"--playbooks", path, "--cooldown=2m"})
 		require.NoError(t, err)
+		f.cfg.Planner.ApprovalTimeout = 3 * time.Minute
 		f.openIncident("a", "cart")
 		f.start()
 		defer func() { f.stop() }()

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbo
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
 		SilenceOnly: action.Request{Incident: incident, Cause: c}.SilenceOnly(),
 		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
-		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(approvalTimeout)),
+		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(cmp.Or(pl.cfg.ApprovalTimeout, approvalTimeout))),
 	}
 }
 

@@ -42,6 +42,7 @@ const (
 // Config configures the guards.
 type Config struct {
 	guard.Limits
+	ApprovalTimeout time.Duration `kong:"-"` // replaces the default in tests
 }
 
 // Validate returns an error that lists every invalid field.
