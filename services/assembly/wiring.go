@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,10 +26,8 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
-	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
-	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
@@ -60,6 +59,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
 	}
+	cfg.tuning = cmp.Or(cfg.tuning, defaultTuning())
 	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
 	for name, saved := range rec.Faults {
 		if err := faults.Get(name).Restore(saved); err != nil {
@@ -68,7 +68,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	}
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
-		cfg: cfg, deps: deps, store: store, notifier: notify.New(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
+		cfg: cfg, deps: deps, store: store, notifier: newNotifyingStore(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
 		flushing:      make(chan struct{}, 1),
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},
@@ -90,7 +90,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		return nil, fmt.Errorf("load replica name: %w", err)
 	}
 	s.forwarder, err = forwarder.New(
-		forwarder.Config{URLs: cfg.Forward, TokenFile: cfg.ForwardTokenFile, ConfigFile: cfg.ForwardConfigFile, MaxBytes: cfg.ForwardMaxBytes},
+		forwarder.Config{URLs: cfg.Forward, ConfigFile: cfg.ForwardConfigFile, MaxBytes: maxForwardBytes},
 		export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv},
 		filepath.Join(deps.Dir, "forward"), s.metrics.forwardDropped,
 	)
@@ -105,7 +105,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
-	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling, deps.Now)
+	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling)
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
 		return nil, errors.Join(fmt.Errorf("create instruments: %w", err), s.spanMetrics.Close())
@@ -119,7 +119,7 @@ func openSpanMetrics(cfg *Config, deps *Deps, fs vfs.FS) (*spanmetrics.Recorder,
 		journalBytes = min(journalBytes, volume/20)
 	}
 	return spanmetrics.Open(spanmetrics.Config{
-		Limits:          spancount.Limits{Services: cfg.MaxServices, Operations: cfg.MaxOperations, Series: cfg.MaxSpanSeries, Edges: cfg.MaxEdges},
+		Limits:          cfg.tuning.spanMetrics,
 		MaxJournalBytes: journalBytes, MaxOutboxBytes: journalBytes / 4,
 		FS: fs, Dir: filepath.Join(deps.Dir, "spanmetrics"),
 		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log,
@@ -133,11 +133,11 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 		m.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
 	}
 	s.live = livetraces.New(livetraces.Limits{
-		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait, ServiceMaxWait: cfg.ServiceMaxWait,
-		MaxTraceSpans: cfg.MaxTraceSpans, MaxTraceBytes: cfg.MaxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
+		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
+		MaxTraceSpans: cfg.tuning.maxTraceSpans, MaxTraceBytes: cfg.tuning.maxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
 	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption})
 	s.decider = decision.New(decision.Config{
-		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
+		Node: deps.Node, ProvisionalAfter: cfg.tuning.provisionalAfter, Sampling: deps.Sampling, Store: s.store,
 		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures, KeepOpenedBefore: s.keepOpenedBefore,
 	})
 	limits := flush.LocalLimits()
@@ -146,7 +146,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	}
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
-		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans, Limits: limits,
+		OrphanTimeout: cfg.tuning.orphanTimeout, MaxTraceSpans: cfg.tuning.maxTraceSpans, Limits: limits,
 		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,

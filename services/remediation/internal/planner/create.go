@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
-	"github.com/triflow/triflow/services/remediation/internal/traffic"
 )
 
 // draft returns the plan that m describes, before its dry run.
@@ -28,7 +28,7 @@ func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbo
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
 		SilenceOnly: action.Request{Incident: incident, Cause: c}.SilenceOnly(),
 		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
-		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(pl.cfg.ApprovalTimeout)),
+		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(cmp.Or(pl.cfg.ApprovalTimeout, approvalTimeout))),
 	}
 }
 
@@ -129,7 +129,7 @@ func (pl *Planner) addTrafficShare(ctx context.Context, p *remediationv1.Remedia
 		if s.BlastRadius == nil {
 			s.BlastRadius = &remediationv1.BlastRadius{}
 		}
-		s.BlastRadius.TrafficShare = traffic.Share(graph, p.GetServiceId(), s.BlastRadius)
+		s.BlastRadius.TrafficShare = trafficShare(graph, p.GetServiceId(), s.BlastRadius)
 	}
 }
 
@@ -141,8 +141,8 @@ func (pl *Planner) checkPending(next *remediationv1.Remediation) error {
 			n++
 		}
 	}
-	if n >= pl.cfg.MaxPending {
-		return fmt.Errorf("the tenant has reached the limit of %d unfinished plans (remediation.max-pending)", pl.cfg.MaxPending)
+	if n >= maxPending {
+		return fmt.Errorf("the tenant has reached the limit of %d unfinished plans", maxPending)
 	}
 	return nil
 }
