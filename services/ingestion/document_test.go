@@ -95,7 +95,7 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	require.NoError(t, err, "requests are accepted before routes are loaded")
 	require.Empty(t, sink.Got, "nothing is forwarded before routes are loaded")
 
-	l.put("routes", "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: 'item.name == \"secret\"'}}]}]")
+	l.put("routes", "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: ['span.name == \"secret\"']}}]}]")
 	require.Equal(t, 1, (<-sink.Got).Items)
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
 	l.put("routes", "pipelines: 3")

@@ -79,8 +79,8 @@ pipelines:
   - name: repeats
     signal: logs
     stages:
-      - filter: {drop: 'item.body == "debug"'}
-      - route: {when: 'item.body == "secret"', to: [service]}
+      - filter: {drop: ['log.body == "debug"']}
+      - route: {when: ['log.body == "secret"'], to: [service]}
       - route: {to: [service, 'pipeline:archive']}
   - {name: archive, signal: logs, match: 'false', stages: [{aggregate: {window: 1m}}, {route: {to: [archive]}}]}
 `, at)), t.TempDir()
@@ -141,9 +141,9 @@ pipelines:
   - name: tidy
     signal: logs
     stages:
-      - filter: {drop: 'item.body == "debug"'}
-      - route: {when: 'item.body == "copy"', to: [service, archive]}
-      - aggregate: {by: item.body}
+      - filter: {drop: ['log.body == "debug"']}
+      - route: {when: ['log.body == "copy"'], to: [service, archive]}
+      - aggregate: {by: [log.body]}
 `, at))
 	sink := ingesttest.NewSink()
 	close(sink.Open)

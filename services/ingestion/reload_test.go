@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
@@ -171,7 +172,7 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 
 func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	t.Parallel()
-	const good = "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: 'item.name == \"bad\"'}}]}]"
+	const good = "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: ['span.name == \"bad\"']}}]}]"
 	sink := ingesttest.NewSink()
 	close(sink.Open)
 	cfg := mountedRoutes(t, good)
@@ -182,7 +183,7 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	first := r.waitForActive(t, "ingestion.routes", good)
 	require.Equal(t, cfg.Routes, first.GetSource())
 
-	mount(t, cfg.Routes, strings.ReplaceAll(good, "item.name", "item.nam")+"\ndestinations: [{name: a, max_backlog_bytes: -1, endpoints: [{url: 'grpc://a:1'}]}]")
+	mount(t, cfg.Routes, strings.ReplaceAll(good, "span.name", "span.nam")+"\ndestinations: [{name: a, max_backlog_bytes: -1, endpoints: [{url: 'grpc://a:1'}]}]")
 	mount(t, cfg.Limits, "tenants: {acme: {items_per_second: -7}}")
 	invalid := func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" }
 	now := r.waitForSetting(t, "ingestion.routes", invalid)
@@ -244,4 +245,32 @@ func TestBacklogKeepsItsRoutesAcrossRestart(t *testing.T) {
 	require.Equal(t, "before", (<-mirror.got).GetName())
 	require.Equal(t, 1, (<-sink.Got).Items)
 	require.Empty(t, mirror.got)
+}
+
+// The history of an earlier release has a version without pipelines, then one that masks with CEL.
+func TestBacklogOfCELPipelinesIsNotForwardedUnmasked(t *testing.T) {
+	t.Parallel()
+	const old = `pipelines: [{name: p, signal: traces, match: 'item.name != ""', stages: [{mask: {patterns: [secret]}}]}]`
+	dir, sink, documents := t.TempDir(), ingesttest.NewSink(), newDocumentServer()
+	close(sink.Open)
+	cfg := largeWALConfig()
+	cfg.Routes = "document:routes"
+	documents.put("routes", old)
+	hasError := func(text string) func(*ingestionv1.RuntimeConfig) bool {
+		return func(s *ingestionv1.RuntimeConfig) bool { return strings.Contains(s.GetError(), text) }
+	}
+	r := startWith(t, cfg, dir, sink, noop.Meter{}, documents.connect(t))
+	r.waitForSetting(t, "ingestion.routes", hasError("pipelines[0].match: CEL is no longer supported"))
+	_, err := r.Export(t, ingesttest.Request(t, namedSpan("a secret", 1)))
+	require.NoError(t, err)
+	history := fmt.Sprintf(`{"wal_id": %d, "versions": [{"from": 0}, {"from": 1, "enabled": true, "pipelines": %q}]}`, r.queues[0].WAL().ID(), old)
+	r.stop()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "traces.pipelines.json"), []byte(history), 0o600))
+
+	documents.put("routes", "pipelines: []")
+	r = startWith(t, cfg, dir, sink, noop.Meter{}, documents.connect(t))
+	r.waitForSetting(t, "ingestion.routes", hasError("add a mask stage"))
+	require.Empty(t, sink.Got)
+	documents.put("routes", `pipelines: [{name: p, signal: traces, stages: [{mask: {patterns: [secret]}}]}]`)
+	require.Contains(t, string((<-sink.Got).Payload), "a ***")
 }

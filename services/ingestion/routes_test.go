@@ -58,8 +58,8 @@ pipelines:
   - name: copy
     signal: traces
     stages:
-      - filter: {drop: 'item.name == "GET /healthz"'}
-      - route: {when: 'tenant == "acme"', to: [service, mirror]}
+      - filter: {drop: ['span.name == "GET /healthz"']}
+      - route: {when: ['otelcol.client.metadata["tenant"][0] == "acme"'], to: [service, mirror]}
 `
 
 func routesConfig(t *testing.T, text string) Config {
@@ -152,7 +152,7 @@ func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
 func TestInvalidRoutesListAllErrors(t *testing.T) {
 	t.Parallel()
 	for text, wants := range map[string][]string{
-		"destinations: [{name: service, endpoints: [{url: x}], max_backlog_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: 'item.nam == 1'}}]}]": {
+		"destinations: [{name: service, endpoints: [{url: x}], max_backlog_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: ['span.nam == 1']}}]}]": {
 			"destinations[0].name", "destinations[0].max_backlog_bytes must not be negative, got -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",
 		},
 		"colour: 3": {"colour"},

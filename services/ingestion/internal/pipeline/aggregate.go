@@ -1,12 +1,15 @@
 package pipeline
 
 import (
-	"encoding/binary"
+	"fmt"
+	"slices"
 	"time"
 
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
 
 // Limits of an aggregation window.
@@ -15,160 +18,94 @@ const (
 	maxWindow = time.Minute
 )
 
-// finalizer is an operation that updates the remaining items after the stage has seen all of them.
-type finalizer interface {
-	finalize(r *run, kept []entry)
+// aggregate merges the selected items that have the same groupKey into the first of them.
+type aggregate struct {
+	when   condition
+	window time.Duration // 0 aggregates within one request
+	merger operation
 }
 
-// aggregation holds the settings common to log and metric aggregation.
-type aggregation struct {
-	when   *expr.Program // nil selects all items
-	window time.Duration // 0 aggregates within one request
+// groupKey identifies the items that are merged. Fields that do not apply are zero.
+type groupKey struct {
+	parent      string // see parentID
+	content     string // in Go syntax, which sorts the keys of maps
+	start, time pcommon.Timestamp
+}
+
+// group is the first item with a groupKey, and the totals of those merged into it.
+type group struct {
+	item
+	count       int64
+	first, last pcommon.Timestamp // of log records
 }
 
 func (c *compiler) aggregate(s otlp.Signal, cfg *aggregateConfig, f *configErrors) operation {
-	a := aggregation{when: c.condition(s, expr.Items, cfg.When, f.at("when"))}
+	a := &aggregate{when: c.condition(s, cfg.When, f.at("when"))}
 	if cfg.Window != nil {
-		if a.window = *cfg.Window; a.window < minWindow || a.window > maxWindow {
+		a.window = *cfg.Window
+		if a.window < minWindow || a.window > maxWindow {
 			f.at("window").add("%s, want %s to %s", a.window, minWindow, maxWindow)
 		}
 	}
 	switch s {
 	case otlp.SignalMetrics:
-		return c.points(a, cfg, f)
+		a.merger = newPointMerger(cfg, f)
 	case otlp.SignalLogs:
-		return c.records(a, cfg, f)
+		a.merger = c.logMerger(cfg, a.window, f)
+	default:
+		f.add("only metrics and logs can be aggregated")
 	}
-	f.add("only metrics and logs can be aggregated")
-	return &logAggregator{aggregation: a}
+	return a
+}
+
+func (a *aggregate) apply(r *run, e *entry) outcome {
+	if selected, out := a.when.matches(r, e); !selected {
+		return out
+	}
+	if !r.meter.Charge(e.SizeBytes / ottlexpr.BytesPerStep) {
+		return outcomeOverLimit
+	}
+	return a.merger.apply(r, e)
+}
+
+// parentID returns a string that is equal for items with equal resources, scopes and metrics.
+func (r *run) parentID(e *entry) string {
+	key := [2]any{e.Scope, e.Metric}
+	if id, ok := r.parentIDs[key]; ok {
+		return id
+	}
+	scope := e.Scope.Scope()
+	id := fmt.Sprintf("%#v %#v %q", e.Resource.Resource().Attributes().AsRaw(), scope.Attributes().AsRaw(),
+		[]string{e.Resource.SchemaUrl(), e.Scope.SchemaUrl(), scope.Name(), scope.Version()})
+	if m := e.Metric; r.in.Signal == otlp.SignalMetrics {
+		monotonic := m.Type() == pmetric.MetricTypeSum && m.Sum().IsMonotonic()
+		id += fmt.Sprintf("%q %d %d %t %#v", []string{m.Name(), m.Unit(), m.Description()}, m.Type(), temporality(m), monotonic, m.Metadata().AsRaw())
+	}
+	r.parentIDs[key] = id
+	return id
 }
 
 // Window returns how long the caller should batch requests for a destination before calling Run:
 // the longest aggregation window on any path to it, or 0.
 func (s *Set) Window(signal otlp.Signal, destination string) (longest time.Duration) {
-	w := reachability{set: s, to: destination, memo: map[*pipeline]bool{}}
-	for _, p := range s.bySignal[signal] {
-		for i, st := range p.stages {
-			a, ok := st.op.(interface{ windowSize() time.Duration })
-			if ok && a.windowSize() > longest && w.reaches(p.stages[i:]) {
-				longest = a.windowSize()
+	reaches := map[*pipeline]bool{}
+	leadsThere := func(t *target) bool {
+		return reaches[t.pipeline] || t.pipeline == nil && s.destinations[t.destination] == destination
+	}
+	// In reverse topological order, the targets of a route have been visited.
+	for _, p := range slices.Backward(s.pipelines) {
+		reachable := destination == DefaultDestination
+		for _, st := range slices.Backward(p.stages) {
+			switch op := st.op.(type) {
+			case *route:
+				reachable = reachable && op.when != condition{} || slices.ContainsFunc(op.to, leadsThere)
+			case *aggregate:
+				if reachable && p.signal == signal {
+					longest = max(longest, op.window)
+				}
 			}
 		}
+		reaches[p] = reachable
 	}
 	return longest
-}
-
-// reachability determines, with memoization, which pipelines reach a destination.
-type reachability struct {
-	set  *Set
-	to   string
-	memo map[*pipeline]bool
-}
-
-// reaches reports whether an item entering stages can reach the destination. Routes are acyclic.
-func (re *reachability) reaches(stages []*stage) bool {
-	for _, st := range stages {
-		r, ok := st.op.(*route)
-		if !ok {
-			continue
-		}
-		for i := range r.to {
-			if re.target(&r.to[i]) {
-				return true
-			}
-		}
-		if r.when == nil {
-			return false
-		}
-	}
-	return re.to == DefaultDestination
-}
-
-func (re *reachability) target(t *target) bool {
-	if t.pipeline == nil {
-		return re.set.destinations[t.destination] == re.to
-	}
-	reaches, ok := re.memo[t.pipeline]
-	if !ok {
-		reaches = re.reaches(t.pipeline.stages)
-		re.memo[t.pipeline] = reaches
-	}
-	return reaches
-}
-
-func (a *aggregation) windowSize() time.Duration { return a.window }
-
-// selected reports whether an item should be aggregated, and returns its outcome if not.
-func (a *aggregation) selected(r *run, e *entry) (selected bool, otherwise outcome) {
-	if a.when == nil {
-		return true, outcomeKept
-	}
-	r.bind(e)
-	matched, ok := r.evalCondition(a.when)
-	if !ok {
-		return false, outcomeOverLimit
-	}
-	return matched, outcomeKept
-}
-
-// accumulators holds the aggregation state of the current stage.
-type accumulators struct {
-	byKey   map[string]int32 // grouping key to index in points or records
-	points  []pointAccumulator
-	records []logAccumulator
-	key     []byte
-	pairs   [][]byte // retained attributes of the current point
-	// canonical maps each group, by level, to the first identical one. byContent indexes those by
-	// content.
-	canonical [3]map[int32]int32
-	byContent map[string]int32
-}
-
-func newAccumulators() accumulators {
-	return accumulators{byKey: map[string]int32{}, byContent: map[string]int32{}, canonical: [3]map[int32]int32{{}, {}, {}}}
-}
-
-func (a *accumulators) reset() {
-	clear(a.byKey)
-	clear(a.byContent)
-	clear(a.points)
-	clear(a.records)
-	a.points, a.records = a.points[:0], a.records[:0]
-	for level := range a.canonical {
-		clear(a.canonical[level])
-	}
-}
-
-// canonical returns the index of the first group with the same content and ancestors.
-func (r *run) canonical(level int, at int32) int32 {
-	p := &r.acc
-	if first, ok := p.canonical[level][at]; ok {
-		return first
-	}
-	g := &r.batch.Levels[level][at]
-	parent := int32(-1)
-	if level > 0 {
-		parent = r.canonical(level-1, g.Parent)
-	}
-	key := append(make([]byte, 0, 64), byte(level), byte(g.Kind))
-	key = binary.AppendVarint(key, int64(parent))
-	for _, part := range [][]byte{g.Self, g.Rest, g.Data} {
-		key = append(binary.AppendUvarint(key, uint64(len(part))), part...)
-	}
-	first, ok := p.byContent[string(key)]
-	if !ok {
-		first = at
-		p.byContent[string(key)] = at
-	}
-	p.canonical[level][at] = first
-	return first
-}
-
-// keyPrefix starts an item's grouping key with its canonical scope or metric.
-func (r *run) keyPrefix(e *entry) []byte {
-	level := record.Scopes
-	if r.in.Signal == otlp.SignalMetrics {
-		level = record.Metrics
-	}
-	return binary.AppendVarint(r.acc.key[:0], int64(r.canonical(level, e.Group)))
 }

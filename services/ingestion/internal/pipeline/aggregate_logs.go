@@ -1,25 +1,17 @@
 package pipeline
 
 import (
-	"encoding/binary"
-	"strconv"
+	"cmp"
+	"fmt"
 	"time"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
-
-// logAggregator deduplicates log records within a resource, scope and time window. It groups them
-// by an expression, or by severity, event name, body and attributes.
-type logAggregator struct {
-	aggregation
-	by    *expr.Program // nil groups by content
-	count string        // key of the count attribute
-}
 
 // Attribute keys, matching the OpenTelemetry Collector's logdedup processor.
 const (
@@ -28,163 +20,69 @@ const (
 	lastKey  = "last_observed_timestamp"
 )
 
-// Fields of a LogRecord.
-const (
-	logTime       protowire.Number = 1
-	logSeverity   protowire.Number = 2
-	logText       protowire.Number = 3
-	logBody       protowire.Number = 5
-	logAttributes protowire.Number = 6
-	logObserved   protowire.Number = 11
-	logEvent      protowire.Number = 12
-)
+// maxLogCount is the largest count of an earlier aggregation that is trusted.
+const maxLogCount = 1 << 48
 
-func (c *compiler) records(a aggregation, cfg *aggregateConfig, f *configErrors) operation {
-	r := &logAggregator{aggregation: a, count: countKey}
+// logMerger deduplicates log records within a resource, scope and time window.
+type logMerger struct {
+	window time.Duration
+	by     []*ottlexpr.Program // empty groups by severity, event name, body and attributes
+	count  string              // key of the count attribute
+}
+
+func (c *compiler) logMerger(cfg *aggregateConfig, window time.Duration, f *configErrors) *logMerger {
+	l := &logMerger{window: window, count: cmp.Or(cfg.Count, countKey)}
 	if cfg.Keep != nil || cfg.Drop != nil || cfg.Gauge != "" {
 		f.add("keep, drop and gauge apply only to metrics")
 	}
 	if cfg.By != nil {
-		var err error
-		if r.by, err = c.env.Value(otlp.SignalLogs, expr.Items, *cfg.By, nil); err != nil {
-			f.at("by").add("%w", err)
+		for i, text := range parseExpressions(otlp.SignalLogs, cfg.By, f.at("by")) {
+			l.by = append(l.by, c.program(otlp.SignalLogs, ottlexpr.Log, ottlexpr.Source{Value: text}, f.at("by[%d]", i)))
 		}
 	}
-	if cfg.Count != "" {
-		r.count = cfg.Count
+	if len(l.count) > maxKey || !utf8.ValidString(l.count) || l.count == firstKey || l.count == lastKey {
+		f.at("count").add("%q, want 1 to %d bytes of UTF-8 that are not %s or %s", l.count, maxKey, firstKey, lastKey)
 	}
-	if len(r.count) > maxKey || !utf8.ValidString(r.count) || r.count == firstKey || r.count == lastKey {
-		f.at("count").add("%q, want 1 to %d bytes of UTF-8 that are not %s or %s", r.count, maxKey, firstKey, lastKey)
-	}
-	return r
+	return l
 }
 
-// logAccumulator counts the records with one grouping key.
-type logAccumulator struct {
-	index       int // index of the first record among the stage's kept items
-	count       int64
-	first, last uint64 // Unix nanoseconds
-	merged      bool
-}
-
-func (a *logAggregator) apply(r *run, e *entry) outcome {
-	if selected, otherwise := a.selected(r, e); !selected {
-		return otherwise
+func (l *logMerger) apply(r *run, e *entry) outcome {
+	record := e.Data.(plog.LogRecord)
+	at := cmp.Or(record.Timestamp(), record.ObservedTimestamp())
+	key := groupKey{parent: r.parentID(e)}
+	if l.window > 0 {
+		key.time = at / pcommon.Timestamp(l.window)
 	}
-	if !r.charge(int64(len(e.Raw) / bytesPerStep)) {
-		return outcomeOverLimit
+	if len(l.by) == 0 {
+		key.content = fmt.Sprintf("%d %q %q %#v %#v", record.SeverityNumber(), record.SeverityText(), record.EventName(), record.Body().AsRaw(), record.Attributes().AsRaw())
 	}
-	at, count := a.read(e.Raw)
-	key := r.keyPrefix(e)
-	if a.window > 0 {
-		key = binary.LittleEndian.AppendUint64(key, at/uint64(a.window))
+	for _, p := range l.by {
+		value, out := r.evaluate(p, &e.item)
+		switch v := value.(type) {
+		case nil:
+			return out // a record without the value is not aggregated
+		case pcommon.Map:
+			value = v.AsRaw()
+		case pcommon.Slice:
+			value = v.AsRaw()
+		}
+		key.content += fmt.Sprintf("%T %#[1]v,", value)
 	}
-	key, outcome := a.appendKey(r, e, key)
-	r.acc.key = key
-	if outcome != outcomeMerged {
-		return outcome
+	count := int64(1)
+	if v, ok := record.Attributes().Get(l.count); ok && v.Int() > 0 && v.Int() < maxLogCount {
+		count = v.Int()
 	}
-	i, present := r.acc.byKey[string(key)]
-	if !present {
-		r.acc.byKey[string(key)] = int32(len(r.acc.records))
-		r.acc.records = append(r.acc.records, logAccumulator{index: r.keptIndex, count: count, first: at, last: at})
+	g := r.groups[key]
+	if g == nil {
+		r.groups[key] = &group{item: e.item, count: count, first: at, last: at}
 		return outcomeKept
 	}
-	acc := &r.acc.records[i]
-	acc.count, acc.first, acc.last, acc.merged = acc.count+count, min(acc.first, at), max(acc.last, at), true
+	g.count += count
+	g.first = min(g.first, at)
+	g.last = max(g.last, at)
+	attributes := g.Data.Attributes()
+	attributes.PutInt(l.count, g.count)
+	attributes.PutStr(firstKey, g.first.AsTime().Format(time.RFC3339Nano))
+	attributes.PutStr(lastKey, g.last.AsTime().Format(time.RFC3339Nano))
 	return outcomeMerged
-}
-
-// appendKey appends the record's grouping key. It returns outcomeMerged if the record can be
-// aggregated.
-func (a *logAggregator) appendKey(r *run, e *entry, key []byte) ([]byte, outcome) {
-	if a.by == nil {
-		for c := record.NewCursor(e.Raw); c.Next(); {
-			switch c.Num {
-			case logSeverity, logText, logBody, logAttributes, logEvent:
-				key = append(key, c.Raw()...)
-			}
-		}
-		return key, outcomeMerged
-	}
-	r.bind(e)
-	v, steps, err := a.by.Eval(&r.view)
-	var encoded []byte
-	if err == nil {
-		encoded, err = expr.Encode(v)
-	}
-	switch ok := r.chargeEval(steps+int64(len(encoded)/bytesPerStep), err); {
-	case !ok:
-		return key, outcomeOverLimit
-	case err != nil:
-		return key, outcomeKept
-	}
-	return append(key, encoded...), outcomeMerged
-}
-
-// read returns the record's time or observed time, and its count from any earlier aggregation.
-func (a *logAggregator) read(raw []byte) (at uint64, count int64) {
-	observed := uint64(0)
-	count = 1
-	for c := record.NewCursor(raw); c.Next(); {
-		switch {
-		case c.Num == logTime && c.Type == protowire.Fixed64Type:
-			at = c.Bits
-		case c.Num == logObserved && c.Type == protowire.Fixed64Type:
-			observed = c.Bits
-		case c.Is(logAttributes):
-			if name, value := record.Pair(c.Value); string(name) == a.count {
-				count = countOf(value)
-			}
-		}
-	}
-	if at == 0 {
-		at = observed
-	}
-	return at, count
-}
-
-// countOf decodes a count attribute. It returns 1 for an invalid value.
-func countOf(value []byte) int64 {
-	for c := record.NewCursor(value); c.Next(); {
-		if n := int64(c.Bits); c.Num == record.ValueInt && c.Type == protowire.VarintType && n > 0 && n < 1<<48 {
-			return n
-		}
-	}
-	return 1
-}
-
-func (a *logAggregator) finalize(r *run, kept []entry) {
-	for i := range r.acc.records {
-		acc := &r.acc.records[i]
-		if !acc.merged {
-			continue
-		}
-		e := &kept[acc.index]
-		s := record.Splice{Message: e.Raw}
-		for c := record.NewCursor(e.Raw); c.Next(); {
-			if !c.Is(logAttributes) {
-				continue
-			}
-			switch name, _ := record.Pair(c.Value); string(name) {
-			case a.count, firstKey, lastKey:
-				s.Remove(&c.Field)
-			}
-		}
-		out := s.End()
-		n := protowire.AppendVarint(protowire.AppendTag(nil, record.ValueInt, protowire.VarintType), uint64(acc.count))
-		out = record.AppendBytes(out, logAttributes, record.AppendPair(nil, a.count, n))
-		out = appendTime(appendTime(out, firstKey, acc.first), lastKey, acc.last)
-		e.Raw, e.edited = out, true
-	}
-}
-
-// appendTime appends a timestamp attribute in RFC 3339, or in Unix nanoseconds if it overflows an
-// int64.
-func appendTime(dst []byte, key string, ns uint64) []byte {
-	text := strconv.FormatUint(ns, 10)
-	if int64(ns) >= 0 {
-		text = time.Unix(0, int64(ns)).UTC().Format(time.RFC3339Nano)
-	}
-	return record.AppendBytes(dst, logAttributes, record.AppendPair(nil, key, record.AppendBytes(nil, record.ValueString, []byte(text))))
 }

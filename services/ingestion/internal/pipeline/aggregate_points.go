@@ -1,161 +1,155 @@
 package pipeline
 
 import (
-	"bytes"
-	"encoding/binary"
+	"cmp"
+	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/point"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
 
-// pointAggregator removes attributes from data points, then merges the points that have the same
-// metric, attributes and time.
-type pointAggregator struct {
-	aggregation
-	keySet
-	keep  bool // keySet lists the attributes to keep instead of those to remove
-	gauge point.Method
+// pointMerger removes attributes from data points, then merges the points that have the same metric,
+// attributes and time.
+type pointMerger struct {
+	keys  keySet
+	keep  bool   // keys lists the attributes to keep instead of those to remove
+	gauge string // method for gauges
 }
 
-func (c *compiler) points(a aggregation, cfg *aggregateConfig, f *configErrors) operation {
-	p := &pointAggregator{aggregation: a}
+func newPointMerger(cfg *aggregateConfig, f *configErrors) *pointMerger {
+	p := &pointMerger{keep: cfg.Keep != nil, gauge: cmp.Or(cfg.Gauge, "last")}
 	if cfg.By != nil || cfg.Count != "" {
 		f.add("by and count apply only to logs")
 	}
 	switch {
-	case cfg.Keep != nil && cfg.Drop == nil:
-		p.keep, p.keySet = true, newKeySet(cfg.Keep, f.at("keep"))
-	case cfg.Drop != nil && cfg.Keep == nil:
-		p.keySet = newKeySet(cfg.Drop, f.at("drop"))
-	default:
+	case p.keep == (cfg.Drop != nil):
 		f.add("exactly one of keep and drop is required")
+	case p.keep:
+		p.keys = newKeySet(cfg.Keep, f.at("keep"))
+	default:
+		p.keys = newKeySet(cfg.Drop, f.at("drop"))
 	}
-	methods := []string{point.Last: "last", point.Min: "min", point.Max: "max", point.Mean: "mean", point.Sum: "sum"}
-	method := slices.Index(methods, cfg.Gauge)
-	if p.gauge = point.Method(method); cfg.Gauge == "" {
-		p.gauge = point.Last
-	} else if method < 0 {
+	if !slices.Contains([]string{"last", "min", "max", "mean", "sum"}, p.gauge) {
 		f.at("gauge").add("%q, want last, min, max, mean or sum", cfg.Gauge)
 	}
 	return p
 }
 
-// pointAccumulator merges the points with one grouping key.
-type pointAccumulator struct {
-	index     int    // index of the first point among the stage's kept items
-	first     []byte // the first point, unmodified
-	merger    point.Merger
-	mergeable bool // the first point is valid for merging
-	merged    bool // at least one other point was added
+// dataPoint is a data point of any type except a summary.
+type dataPoint interface {
+	Attributes() pcommon.Map
+	StartTimestamp() pcommon.Timestamp
+	SetStartTimestamp(pcommon.Timestamp)
+	Timestamp() pcommon.Timestamp
+	Flags() pmetric.DataPointFlags
+	Exemplars() pmetric.ExemplarSlice
 }
 
-// fieldTemporality is the field number of aggregation_temporality.
-const fieldTemporality protowire.Number = 2
-
-// Temporalities.
-const (
-	delta      = 1
-	cumulative = 2
-)
-
-// temporality returns the aggregation temporality of a metric, or 0 for a gauge.
-func temporality(g *record.Group) (n uint64) {
-	for c := record.NewCursor(g.Data); c.Next(); {
-		if c.Num == fieldTemporality && c.Type == protowire.VarintType {
-			n = c.Bits
-		}
-	}
-	return n
-}
-
-func (p *pointAggregator) apply(r *run, e *entry) outcome {
-	if selected, otherwise := p.selected(r, e); !selected {
-		return otherwise
-	}
-	g := &r.batch.Levels[record.Metrics][e.Group]
-	method, isDelta := p.gauge, false
-	if g.Kind != record.Gauge {
-		t := temporality(g)
-		if method, isDelta = point.Sum, t == delta; t != delta && t != cumulative {
-			return outcomeKept
-		}
-	}
-	if !point.Mergeable(g.Kind) {
+func (p *pointMerger) apply(r *run, e *entry) outcome {
+	point, mergeable := e.Data.(dataPoint)
+	if !mergeable {
 		return outcomeKept
 	}
-	if !r.charge(int64(len(e.Raw) / bytesPerStep)) {
+	key := groupKey{parent: r.parentID(e), time: point.Timestamp()}
+	method := "sum"
+	switch t := temporality(e.Metric); {
+	case e.Metric.Type() == pmetric.MetricTypeGauge:
+		method = p.gauge
+	case t == pmetric.AggregationTemporalityDelta:
+		key.start = point.StartTimestamp()
+	case t != pmetric.AggregationTemporalityCumulative:
+		return outcomeKept
+	}
+	remaining := pcommon.NewMap()
+	point.Attributes().CopyTo(remaining)
+	remaining.RemoveIf(func(name string, _ pcommon.Value) bool { return p.keys.contains(name) != p.keep })
+	key.content = fmt.Sprintf("%#v", remaining.AsRaw())
+	g := r.groups[key]
+	switch {
+	case g == nil:
+		r.groups[key] = &group{item: e.item, count: 1}
+		remaining.MoveTo(point.Attributes())
+		return outcomeKept
+	case !r.meter.Charge(g.SizeBytes / ottlexpr.BytesPerStep):
 		return outcomeOverLimit
+	case !g.addPoint(point, method):
+		return outcomeKept // with all attributes, so that the series remain distinct
 	}
-	raw, changed := p.strip(r, e)
-	key := r.keyPrefix(e)
-	start, time := point.Times(e.Raw)
-	if isDelta {
-		key = binary.LittleEndian.AppendUint64(key, start)
-	}
-	key = r.acc.appendPairs(binary.LittleEndian.AppendUint64(key, time))
-	r.acc.key = key
-	at, present := r.acc.byKey[string(key)]
-	if !present {
-		r.acc.byKey[string(key)] = int32(len(r.acc.points))
-		r.acc.points = append(r.acc.points, pointAccumulator{index: r.keptIndex, first: e.Raw})
-		e.Raw, e.edited = raw, e.edited || changed
-		return outcomeKept
-	}
-	acc := &r.acc.points[at]
-	if !acc.merged && !acc.mergeable {
-		acc.mergeable = acc.merger.Reset(g.Kind, method, acc.first)
-	}
-	if !acc.mergeable || !acc.merger.Add(e.Raw) {
-		return outcomeKept // keep its attributes, so that the series remain distinct
-	}
-	acc.merged = true
 	return outcomeMerged
 }
 
-// strip returns the point without the removed attributes and records the retained ones.
-func (p *pointAggregator) strip(r *run, e *entry) (raw []byte, changed bool) {
-	num := r.batch.Shape(e.Item).Attributes
-	r.acc.pairs = r.acc.pairs[:0]
-	s := record.Splice{Message: e.Raw}
-	for c := record.NewCursor(e.Raw); c.Next(); {
-		if !c.Is(num) {
-			continue
-		}
-		if name, _ := record.Pair(c.Value); p.contains(name) == p.keep {
-			r.acc.pairs = append(r.acc.pairs, c.Value)
-		} else {
-			s.Remove(&c.Field)
-		}
+// addPoint merges src into the group's point. If it returns false, nothing has changed.
+func (g *group) addPoint(src dataPoint, method string) bool {
+	dst := g.Data.(dataPoint)
+	start := min(dst.StartTimestamp(), src.StartTimestamp()) // 0 means unknown and takes precedence
+	ok := true
+	switch dst := dst.(type) {
+	case pmetric.NumberDataPoint:
+		src := src.(pmetric.NumberDataPoint)
+		ok = mergeValue(dst, src, func() bool { return g.addNumber(dst, src, method) })
+	case pmetric.HistogramDataPoint:
+		src := src.(pmetric.HistogramDataPoint)
+		ok = mergeValue(dst, src, func() bool { return addHistogram(dst, src) })
+	case pmetric.ExponentialHistogramDataPoint:
+		src := src.(pmetric.ExponentialHistogramDataPoint)
+		ok = mergeValue(dst, src, func() bool { return addExponential(dst, src) })
 	}
-	return s.Result()
+	if ok {
+		dst.SetStartTimestamp(start)
+		src.Exemplars().MoveAndAppendTo(dst.Exemplars())
+	}
+	return ok
 }
 
-// appendPairs appends the retained attributes to key in canonical order.
-func (a *accumulators) appendPairs(key []byte) []byte {
-	slices.SortFunc(a.pairs, bytes.Compare)
-	for _, kv := range a.pairs {
-		key = append(binary.AppendUvarint(key, uint64(len(kv))), kv...)
+// mergeValue calls add if both points have a value, and otherwise keeps the value that exists.
+func mergeValue[P interface {
+	dataPoint
+	MoveTo(P)
+}](dst, src P, add func() bool) bool {
+	switch {
+	case !hasValue(src):
+	case hasValue(dst):
+		return add()
+	default:
+		attributes := pcommon.NewMap()
+		dst.Attributes().MoveTo(attributes)
+		dst.Exemplars().MoveAndAppendTo(src.Exemplars())
+		src.MoveTo(dst)
+		attributes.MoveTo(dst.Attributes())
 	}
-	return key
+	return true
 }
 
-func (p *pointAggregator) finalize(r *run, kept []entry) {
-	for i := range r.acc.points {
-		acc := &r.acc.points[i]
-		if !acc.merged {
-			continue
-		}
-		e := &kept[acc.index]
-		num := r.batch.Shape(e.Item).Attributes
-		out := make([]byte, 0, len(e.Raw)+16)
-		for c := record.NewCursor(e.Raw); c.Next(); {
-			if c.Is(num) {
-				out = append(out, c.Raw()...)
-			}
-		}
-		e.Raw, e.edited = acc.merger.Append(out), true
+func hasValue(p dataPoint) bool {
+	number, isNumber := p.(pmetric.NumberDataPoint)
+	return !p.Flags().NoRecordedValue() && (!isNumber || number.ValueType() != pmetric.NumberDataPointValueTypeEmpty)
+}
+
+// addNumber combines two values. Integers stay exact unless they overflow or are averaged.
+func (g *group) addNumber(dst, src pmetric.NumberDataPoint, method string) bool {
+	// The accessor of the other value type returns 0.
+	a := dst.DoubleValue() + float64(dst.IntValue())
+	b := src.DoubleValue() + float64(src.IntValue())
+	order := cmp.Or(cmp.Compare(b, a), cmp.Compare(src.IntValue(), dst.IntValue()))
+	srcIsInt := src.ValueType() == pmetric.NumberDataPointValueTypeInt
+	sum := dst.IntValue() + src.IntValue()
+	overflows := (sum > dst.IntValue()) != (src.IntValue() > 0)
+	g.count++
+	switch {
+	case method == "mean":
+		dst.SetDoubleValue((a*float64(g.count-1) + b) / float64(g.count))
+	case method == "sum" && srcIsInt && dst.ValueType() == src.ValueType() && !overflows:
+		dst.SetIntValue(sum)
+	case method == "sum":
+		dst.SetDoubleValue(a + b)
+	case method == "min" && order >= 0, method == "max" && order <= 0:
+	case srcIsInt:
+		dst.SetIntValue(src.IntValue())
+	default:
+		dst.SetDoubleValue(b)
 	}
+	return true
 }

@@ -100,7 +100,7 @@ func TestAggregateSums(t *testing.T) {
 			[]requests{{"a", "/", 2, 9, 5}, {"b", "/", 2, 9, 6}},
 		},
 		"when condition": {
-			`{aggregate: {drop: [pod], when: 'attributes["path"] == "/"'}}`, cumulativeTemporality,
+			`{aggregate: {drop: [pod], when: ['attributes["path"] == "/"']}}`, cumulativeTemporality,
 			[]requests{{"a", "/x", 2, 9, 5}, {"b", "/x", 2, 9, 6}, {"a", "/", 2, 9, 5}, {"b", "/", 2, 9, 6}},
 			[]requests{{"a", "/x", 2, 9, 5}, {"b", "/x", 2, 9, 6}, {"", "/", 2, 9, 11}},
 		},
@@ -162,7 +162,7 @@ func TestAggregateLogs(t *testing.T) {
 			[]*logsv1.LogRecord{logRecord("x", 3, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:03Z")...), logRecord("y", 4), logRecord("x", 2, a)},
 		},
 		"by an expression": {
-			`{aggregate: {by: 'attributes["a"]', when: 'item.severity == 9'}}`,
+			`{aggregate: {by: ['attributes["a"]'], when: ['log.severity_number == 9']}}`,
 			[]*logsv1.LogRecord{logRecord("x", 1, a), logRecord("y", 2, a), logRecord("z", 3, b), logRecord("none", 4), logRecord("none", 5)},
 			[]*logsv1.LogRecord{
 				logRecord("x", 1, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:02Z", a)...), logRecord("z", 3, b), logRecord("none", 4), logRecord("none", 5),
@@ -174,7 +174,7 @@ func TestAggregateLogs(t *testing.T) {
 			[]*logsv1.LogRecord{logRecord("x", 8, times(2, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...), logRecord("x", 10)},
 		},
 		"with existing counts": {
-			`{aggregate: {by: 'item.body'}}`,
+			`{aggregate: {by: [log.body]}}`,
 			[]*logsv1.LogRecord{logRecord("x", 8, pair("log_count", number(40))), logRecord("x", 9, pair("log_count", text("?")))},
 			[]*logsv1.LogRecord{logRecord("x", 8, times(41, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...)},
 		},
@@ -193,12 +193,12 @@ func TestAggregateConfigErrors(t *testing.T) {
 		wants []string
 	}{
 		"traces": {`{}`, []string{`stages[0].aggregate: only metrics and logs can be aggregated`}},
-		"metrics": {`{by: 'item.name', window: 1h, gauge: median, keep: [a], drop: [b]}`, []string{
+		"metrics": {`{by: [metric.name], window: 1h, gauge: median, keep: [a], drop: [b]}`, []string{
 			`aggregate.window: 1h0m0s, want 100ms to 1m0s`, `aggregate: by and count apply only to logs`,
 			`aggregate: exactly one of keep and drop is required`, `aggregate.gauge: "median", want last, min, max, mean or sum`,
 		}},
-		"logs": {`{by: 'item.value', drop: [a], count: last_observed_timestamp}`, []string{
-			`aggregate: keep, drop and gauge apply only to metrics`, `aggregate.by: "item.value": undefined field`,
+		"logs": {`{by: [log.value], drop: [a], count: last_observed_timestamp}`, []string{
+			`aggregate: keep, drop and gauge apply only to metrics`, `aggregate.by[0]: `,
 			`aggregate.count: "last_observed_timestamp", want 1 to 256 bytes`,
 		}},
 	} {
@@ -216,7 +216,7 @@ pipelines:
     signal: logs
     stages:
       - aggregate: {window: 2s}
-      - route: {when: 'item.severity > 16', to: ['pipeline:b', near]}
+      - route: {when: ['log.severity_number > 16'], to: ['pipeline:b', near]}
       - aggregate: {window: 9s}
   - {name: b, signal: logs, match: 'false', stages: [{aggregate: {window: 5s}}, {route: {to: [far]}}, ]}
 `, "near", "far", "none")

@@ -28,9 +28,9 @@ func BenchmarkRun(b *testing.B) {
 	payload := encode(b, message(otlp.SignalTraces, []*commonv1.KeyValue{pair("service.name", text("cart"))}, items...))
 	for name, text := range map[string]string{
 		"none":      "",
-		"filter":    `{filter: {drop: 'attributes["http.status_code"] == 203'}}`,
-		"route":     `{route: {when: 'attributes["http.status_code"] == 203', to: [backend]}}`,
-		"transform": `{transform: {set: {env: '"prod"'}}}`,
+		"filter":    `{filter: {drop: ['span.attributes["http.status_code"] == 203']}}`,
+		"route":     `{route: {when: ['attributes["http.status_code"] == 203'], to: [backend]}}`,
+		"transform": `{transform: {statements: ['set(span.attributes["env"], "prod")']}}`,
 		"maskKeys":  `{mask: {keys: ["*.password", "http.request.header.authorization", "*.secret", "*.attribute.3", "card"]}}`,
 		"mask5":     `{mask: {patterns: ['\b\d{16}\b', '(?i)bearer \S+', '[\w.]+@[\w.]+\.\w+', '\b\d{3}-\d{2}-\d{4}\b', 'AKIA[0-9A-Z]{16}']}}`,
 	} {
@@ -90,7 +90,7 @@ func BenchmarkAggregate(b *testing.B) {
 		"points1":  {otlp.SignalMetrics, `{aggregate: {drop: [pod]}}`, series(1)},
 		"logs10":   {otlp.SignalLogs, `{aggregate: {}}`, lines(10)},
 		"logs1":    {otlp.SignalLogs, `{aggregate: {}}`, lines(1)},
-		"logsBy10": {otlp.SignalLogs, `{aggregate: {by: 'item.body'}}`, lines(10)},
+		"logsBy10": {otlp.SignalLogs, `{aggregate: {by: [log.body]}}`, lines(10)},
 	} {
 		b.Run(name, func(b *testing.B) {
 			set, payload := load(b, stages(c.signal, c.stage)), encode(b, c.message)

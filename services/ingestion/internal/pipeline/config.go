@@ -38,7 +38,7 @@ type fileConfig struct {
 type pipelineConfig struct {
 	Name   string        `yaml:"name"`
 	Signal string        `yaml:"signal"`
-	Match  *string       `yaml:"match"`
+	Match  expressions   `yaml:"match"`
 	Stages []stageConfig `yaml:"stages"`
 	Limits limitsConfig  `yaml:"limits"`
 }
@@ -60,57 +60,43 @@ type stageConfig struct {
 }
 
 type filterConfig struct {
-	On   string  `yaml:"on"`
-	Drop *string `yaml:"drop"`
-	Keep *string `yaml:"keep"`
+	Context   string         `yaml:"context"`
+	Drop      expressions    `yaml:"drop"`
+	Keep      expressions    `yaml:"keep"`
+	ErrorMode string         `yaml:"error_mode"`
+	Unknown   map[string]any `yaml:",inline"`
 }
 
 type maskConfig struct {
 	Keys     []string `yaml:"keys"`
 	Patterns []string `yaml:"patterns"`
 	Action   string   `yaml:"action"`
+	SaltEnv  string   `yaml:"salt_env"`
 }
 
 type transformConfig struct {
-	On   string  `yaml:"on"`
-	When *string `yaml:"when"`
-	// Attribute operations.
-	Rename   map[string]string `yaml:"rename"`
-	Delete   []string          `yaml:"delete"`
-	Keep     []string          `yaml:"keep"`
-	Merge    *string           `yaml:"merge"`
-	Set      map[string]string `yaml:"set"`
-	Hash     *hashConfig       `yaml:"hash"`
-	Truncate *truncateConfig   `yaml:"truncate"`
-	// Assignments to other fields.
-	Fields map[string]string `yaml:"fields"`
-}
-
-type hashConfig struct {
-	Keys    []string `yaml:"keys"`
-	SaltEnv string   `yaml:"salt_env"`
-}
-
-type truncateConfig struct {
-	Bytes int      `yaml:"bytes"`
-	Keys  []string `yaml:"keys"`
+	Context    string         `yaml:"context"`
+	Conditions []string       `yaml:"conditions"`
+	Statements []string       `yaml:"statements"`
+	ErrorMode  string         `yaml:"error_mode"`
+	Unknown    map[string]any `yaml:",inline"`
 }
 
 type aggregateConfig struct {
-	When   *string        `yaml:"when"`
+	When   expressions    `yaml:"when"`
 	Window *time.Duration `yaml:"window"`
 	// Metrics only.
 	Keep  []string `yaml:"keep"`
 	Drop  []string `yaml:"drop"`
 	Gauge string   `yaml:"gauge"`
 	// Logs only.
-	By    *string `yaml:"by"`
-	Count string  `yaml:"count"`
+	By    expressions `yaml:"by"`
+	Count string      `yaml:"count"`
 }
 
 type routeConfig struct {
-	When *string  `yaml:"when"`
-	To   []string `yaml:"to"`
+	When expressions `yaml:"when"`
+	To   []string    `yaml:"to"`
 }
 
 // limits bounds the work per request on the items that a pipeline matches, including work in the
@@ -122,7 +108,7 @@ type limits struct {
 }
 
 func (c limitsConfig) build(f *configErrors) limits {
-	l := limits{hops: 16, steps: 1_000_000, timeout: time.Second}
+	l := limits{hops: 16, steps: 1_000_000, timeout: 10 * time.Second}
 	if c.MaxHops != nil {
 		if *c.MaxHops < 1 || *c.MaxHops > maxPipelines {
 			f.at("max_hops").add("%d, want 1 to %d", *c.MaxHops, maxPipelines)

@@ -1,85 +1,83 @@
 package pipeline
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
 
-// filter drops items, span events or span links by a condition.
+// filter drops the items and span events that match any condition, or that match none.
 type filter struct {
-	location
-	when *expr.Program
-	keep bool
+	items, events []*ottlexpr.Program
+	keep          bool
 }
 
-func (c *compiler) filter(s otlp.Signal, cfg *filterConfig, f *configErrors) operation {
-	allowed := maps.Clone(locations(s))
-	maps.DeleteFunc(allowed, func(_ string, p location) bool { return p.level != noLevel })
-	to, known := allowed[cfg.On]
-	if !known {
-		f.at("on").add("%q, want %s", cfg.On, oneOf(allowed))
+func (c *compiler) filter(s otlp.Signal, cfg *filterConfig, f *configErrors) *filter {
+	rejectUnknown(cfg.Unknown, f)
+	op := &filter{keep: cfg.Keep != nil}
+	conditions, at := cfg.Drop, f.at("drop")
+	if op.keep {
+		conditions, at = cfg.Keep, f.at("keep")
 	}
-	switch {
-	case cfg.Drop != nil && cfg.Keep == nil:
-		return &filter{location: to, when: c.condition(s, to.on, cfg.Drop, f.at("drop"))}
-	case cfg.Keep != nil && cfg.Drop == nil:
-		return &filter{location: to, when: c.condition(s, to.on, cfg.Keep, f.at("keep")), keep: true}
+	if op.keep == (cfg.Drop != nil) {
+		f.add("exactly one of keep and drop is required")
+		return op
 	}
-	f.add("exactly one of keep and drop is required")
-	return &filter{}
+	// Each condition has its own context, as in the Collector's filter processor.
+	for i, text := range parseExpressions(s, conditions, at) {
+		p := c.program(s, cfg.Context, ottlexpr.Source{Conditions: []string{text}, ErrorMode: cfg.ErrorMode}, at.at("[%d]", i))
+		if p != nil && p.Context == ottlexpr.SpanEvent {
+			op.events = append(op.events, p)
+		} else {
+			op.items = append(op.items, p)
+		}
+	}
+	return op
 }
 
 func (f *filter) apply(r *run, e *entry) outcome {
-	r.bind(e)
-	if f.part != 0 {
-		return f.filterNested(r, e)
+	out := f.decide(r, e, f.items)
+	if out != outcomeKept || len(f.events) == 0 {
+		return out
 	}
-	matched, ok := r.evalCondition(f.when)
-	switch {
-	case !ok:
-		return outcomeOverLimit
-	case matched != f.keep:
-		return outcomeDropped
-	}
-	return outcomeKept
+	span := e.Data.(ptrace.Span)
+	span.Events().RemoveIf(func(event ptrace.SpanEvent) bool {
+		e.Event = event
+		eventOutcome := f.decide(r, e, f.events)
+		if eventOutcome == outcomeDropped {
+			span.SetDroppedEventsCount(span.DroppedEventsCount() + 1)
+		} else if eventOutcome != outcomeKept {
+			out = eventOutcome
+		}
+		return eventOutcome == outcomeDropped
+	})
+	return out
 }
 
-// filterNested drops events or links and updates the span's dropped count.
-func (f *filter) filterNested(r *run, e *entry) outcome {
-	shape, dropped := r.batch.Shape(e.Item).Part(f.part), uint64(0)
-	s := record.Splice{Message: e.Raw}
-	for c := record.NewCursor(e.Raw); c.Next(); {
-		if !c.Is(f.part) {
-			continue
+// decide applies the conditions of one level. Without any, it keeps everything.
+func (f *filter) decide(r *run, e *entry, conditions []*ottlexpr.Program) outcome {
+	matched := false
+	for i := 0; i < len(conditions) && !matched; i++ {
+		result, out := r.evaluate(conditions[i], &e.item)
+		if out != outcomeKept {
+			return out
 		}
-		r.view.BindPart(c.Value, shape)
-		matched, ok := r.evalCondition(f.when)
-		if !ok {
-			return outcomeOverLimit
-		}
-		if matched != f.keep {
-			dropped++
-			s.Remove(&c.Field)
-		}
+		matched = result == true
 	}
-	if dropped > 0 {
-		a := messageEditor{}
-		a.update(s.Result())
-		a.addDropped(f.dropped, dropped)
-		e.Raw, e.edited = a.message, true
+	if len(conditions) > 0 && matched != f.keep {
+		return outcomeDropped
 	}
 	return outcomeKept
 }
 
 // route removes items from the pipeline and sends them to every target.
 type route struct {
-	when *expr.Program // nil matches all items
-	to   []target
+	when condition
+	to   []*target
 }
 
 // target is a pipeline, or a destination if pipeline is nil.
@@ -90,16 +88,16 @@ type target struct {
 }
 
 func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) operation {
-	r := &route{when: c.condition(s, expr.Items, cfg.When, f.at("when"))}
+	r := &route{when: c.condition(s, cfg.When, f.at("when"))}
 	if len(cfg.To) == 0 {
 		f.at("to").add("empty, want 1 to %d names", maxEntries)
 	}
 	if !f.at("to").checkLen(len(cfg.To), maxEntries) {
 		return r
 	}
-	r.to = make([]target, len(cfg.To))
 	for i, to := range cfg.To {
 		at := f.at("to[%d]", i)
+		r.to = append(r.to, &target{})
 		if slices.Contains(cfg.To[:i], to) {
 			at.add("%q is listed more than once", to)
 		}
@@ -124,22 +122,14 @@ func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) opera
 }
 
 func (ro *route) apply(r *run, e *entry) outcome {
-	if ro.when != nil {
-		r.bind(e)
-		matched, ok := r.evalCondition(ro.when)
-		if !ok {
-			return outcomeOverLimit
-		}
-		if !matched {
-			return outcomeKept
-		}
+	if matched, out := ro.when.matches(r, e); !matched {
+		return out
 	}
-	if !r.charge(int64(len(ro.to))) {
+	if !r.meter.Charge(len(ro.to)) {
 		return outcomeOverLimit
 	}
-	for i := range ro.to {
-		to := &ro.to[i]
-		to.routed.add(volumeOf(e.Raw))
+	for _, to := range ro.to {
+		to.routed.add(1, e.SizeBytes)
 		if to.pipeline == nil {
 			r.deliver(to.destination, *e)
 		} else {

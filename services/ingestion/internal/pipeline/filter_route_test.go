@@ -23,12 +23,12 @@ func TestFilter(t *testing.T) {
 			stage string
 			want  []string
 		}{
-			{fmt.Sprintf(`filter: {drop: '%s == "b"'}`, nameField(s)), []string{"a", "c"}},
-			{fmt.Sprintf(`filter: {keep: '%s == "b"'}`, nameField(s)), []string{"b"}},
-			{`filter: {keep: 'attributes["x"] == 1'}`, []string{"a"}},
-			{`filter: {drop: 'attributes["x"] == 1'}`, []string{"b", "c"}},
-			{`filter: {drop: 'resource["service.name"] == "cart"'}`, nil},
-			{`filter: {keep: 'tenant == "acme" && scope.name == "lib"'}`, []string{"a", "b", "c"}},
+			{fmt.Sprintf(`filter: {drop: ['%s == "b"']}`, nameField(s)), []string{"a", "c"}},
+			{fmt.Sprintf(`filter: {keep: ['%s == "b"']}`, nameField(s)), []string{"b"}},
+			{fmt.Sprintf(`filter: {keep: ['%s["x"] == 1']}`, attributesField(s)), []string{"a"}},
+			{fmt.Sprintf(`filter: {drop: ['%s["x"] == 1', '%s == "c"']}`, attributesField(s), nameField(s)), []string{"b"}},
+			{`filter: {drop: ['resource.attributes["service.name"] == "cart"']}`, nil},
+			{`filter: {keep: ['otelcol.client.metadata["tenant"][0] == "acme" and scope.name == "lib"']}`, []string{"a", "b", "c"}},
 		} {
 			payload := encode(t, message(s, cart(), item{"a", []*commonv1.KeyValue{pair("x", number(1))}}, item{Name: "b"}, item{Name: "c"}))
 			out := runValid(t, load(t, stages(s, "{"+c.stage+"}")), s, payload)
@@ -44,10 +44,10 @@ func TestRouteToMultipleTargets(t *testing.T) {
 pipelines:
   - name: in
     signal: %[1]s
-    match: %[2]s != "other"
+    match: ['%[2]s != "other"']
     stages:
-      - route: {when: '%[2]s == "a"', to: [backend, service]}
-      - route: {when: '%[2]s == "b"', to: ['pipeline:last', backend]}
+      - route: {when: ['%[2]s == "a"'], to: [backend, service]}
+      - route: {when: ['%[2]s == "b"'], to: ['pipeline:last', backend]}
   - name: last
     signal: %[1]s
     match: "false"
@@ -82,11 +82,11 @@ func TestRejectsMalformedRequest(t *testing.T) {
 func TestOverLimitItemsGoToDefaultDestination(t *testing.T) {
 	s := otlp.SignalTraces
 	payload := encode(t, message(s, nil, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}))
-	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: 'item.name == \"a\"'}}, {route: {to: ['pipeline:q']}}]}\n" +
+	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: ['span.name == \"a\"']}}, {route: {to: ['pipeline:q']}}]}\n" +
 		"- {name: q, signal: traces, match: 'false', stages: [{route: {to: ['pipeline:r']}}]}\n" +
 		"- {name: r, signal: traces, match: 'false', stages: [{filter: {drop: 'true'}}]}"
 	for limit, want := range map[string][]string{
-		"max_steps: 1": {"a", "b", "c"}, "max_steps: 13": {"a", "c"}, "max_hops: 1": {"a"}, "timeout: 1ms": {"a", "b", "c"}, "max_hops: 2": nil,
+		"max_steps: 1": {"a", "b", "c"}, "max_steps: 7": {"a", "c"}, "max_hops: 1": {"a"}, "timeout: 1ms": {"a", "b", "c"}, "max_hops: 2": nil,
 	} {
 		set := load(t, fmt.Sprintf(format, limit))
 		out := &pipeline.Output{}
@@ -105,10 +105,10 @@ func TestKeepAndDropAreComplementary(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		payload := encode(t, anyMessage(s).Draw(t, "request"))
-		condition := rapid.SampledFrom([]string{`attributes["a"] == "ok"`, `size(attributes) > 1`, `resource.exists(k, k == "b")`}).Draw(t, "condition")
-		both := load(t, fmt.Sprintf("pipelines: [{name: p, signal: %s, stages: [{route: {when: 'has(resource.x) || true', to: [b, 'pipeline:q']}}]},"+
-			"{name: q, signal: %[1]s, match: 'false', stages: [{filter: {keep: '%s'}}]}]", s, condition), "b")
-		drop := load(t, stages(s, fmt.Sprintf("{filter: {drop: '%s'}}", condition)))
+		condition := rapid.SampledFrom([]string{attributesField(s) + `["a"] == "ok"`, "Len(" + attributesField(s) + ") > 1", `HasPrefix(resource.attributes["b"], "a")`}).Draw(t, "condition")
+		both := load(t, fmt.Sprintf("pipelines: [{name: p, signal: %s, stages: [{route: {when: ['Len(attributes) >= 0'], to: [b, 'pipeline:q']}}]},"+
+			"{name: q, signal: %[1]s, match: 'false', stages: [{filter: {keep: ['%s']}}]}]", s, condition), "b")
+		drop := load(t, stages(s, fmt.Sprintf("{filter: {drop: ['%s']}}", condition)))
 
 		kept := run(t, both, s, payload)
 		all := itemsOf(t, s, payload)
@@ -119,4 +119,15 @@ func TestKeepAndDropAreComplementary(t *testing.T) {
 		rest := itemsOf(t, s, part(run(t, drop, s, payload), pipeline.DefaultDestination).Payload)
 		require.ElementsMatch(t, all, append(itemsOf(t, s, part(kept, pipeline.DefaultDestination).Payload), rest...))
 	})
+}
+
+func TestUnconditionalRoutesDoNotDecode(t *testing.T) {
+	set := load(t, `pipelines:
+- {name: a, signal: traces, stages: [{route: {to: [service, 'pipeline:b']}}]}
+- {name: b, signal: traces, match: false, stages: [{route: {to: [backend]}}]}
+- {name: c, signal: logs, stages: [{mask: {keys: [x]}}]}`, "backend")
+	in := pipeline.Input{Signal: otlp.SignalTraces, Payload: []byte("not decoded"), Items: 3}
+	out := &pipeline.Output{}
+	require.NoError(t, set.Run(in, out))
+	require.Equal(t, []pipeline.Part{{Destination: "service", Payload: in.Payload, Items: 3}, {Destination: "backend", Payload: in.Payload, Items: 3}}, out.Parts)
 }

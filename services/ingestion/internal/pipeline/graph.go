@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -14,6 +15,15 @@ const (
 	nodeDropped    = "dropped"
 	nodeAggregated = "aggregated"
 )
+
+// counter counts items and their encoded size, excluding resources and scopes. It is safe for
+// concurrent use.
+type counter struct{ items, bytes atomic.Uint64 }
+
+func (c *counter) add(items, bytes int) {
+	c.items.Add(uint64(items))
+	c.bytes.Add(uint64(bytes))
+}
 
 // Graph returns the data flow graph, with cumulative counts since Load. An edge carries the
 // transform and effect of its source stage. Graph is safe to call concurrently with Run, but the
@@ -62,10 +72,10 @@ func (s *stage) label() edgeLabel {
 	switch op := s.op.(type) {
 	case *filter, *mask:
 		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_FILTER, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
-	case *pointAggregator, *logAggregator:
+	case *aggregate:
 		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_AGGREGATE, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
 	case *transform:
-		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_ENRICH, op.effect()}
+		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_ENRICH, op.effect}
 	}
 	return edgeLabel{}
 }
@@ -120,13 +130,11 @@ func (g *graph) stage(s *Set, p *pipeline, i int) {
 	if st.bypassed.items.Load() > 0 {
 		g.edge(id, nodeSink+DefaultDestination, &st.bypassed, edgeLabel{}) // these items bypassed the stage
 	}
-	if r, ok := st.op.(*route); ok {
-		for j := range r.to {
-			to := nodeSink + s.destinations[r.to[j].destination]
-			if next := r.to[j].pipeline; next != nil {
-				to = next.node(0)
-			}
-			g.edge(id, to, &r.to[j].routed, m)
+	for _, target := range st.targets() {
+		to := nodeSink + s.destinations[target.destination]
+		if target.pipeline != nil {
+			to = target.pipeline.node(0)
 		}
+		g.edge(id, to, &target.routed, m)
 	}
 }

@@ -15,11 +15,11 @@ func TestGraphCountsItemsPerEdge(t *testing.T) {
 pipelines:
   - name: in
     signal: traces
-    match: item.name != "other"
+    match: ['span.name != "other"']
     stages:
-      - filter: {drop: 'item.name == "a"'}
-      - transform: {set: {x: '1'}}
-      - route: {when: 'item.name == "b"', to: [backend, 'pipeline:last']}
+      - filter: {drop: ['span.name == "a"']}
+      - transform: {statements: ['set(span.attributes["x"], 1)']}
+      - route: {when: ['span.name == "b"'], to: [backend, 'pipeline:last']}
   - {name: last, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}]}
 `, "backend")
 	runValid(t, set, s, encode(t, message(s, nil, item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}, item{Name: "d"})))

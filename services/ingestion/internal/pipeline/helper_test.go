@@ -20,6 +20,8 @@ import (
 
 var signals = []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics}
 
+var traceID = []byte("0123456789abcdef")
+
 func text(s string) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: s}}
 }
@@ -46,7 +48,7 @@ func message(s otlp.Signal, attrs []*commonv1.KeyValue, items ...item) proto.Mes
 	case otlp.SignalTraces:
 		group := &tracev1.ScopeSpans{Scope: scope}
 		for i, it := range items {
-			group.Spans = append(group.Spans, &tracev1.Span{TraceId: make([]byte, 16), Name: it.Name, StartTimeUnixNano: uint64(i + 1), Attributes: it.Attributes})
+			group.Spans = append(group.Spans, &tracev1.Span{TraceId: traceID, SpanId: traceID[:8], Name: it.Name, StartTimeUnixNano: uint64(i + 1), Attributes: it.Attributes})
 		}
 		return &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{Resource: r, ScopeSpans: []*tracev1.ScopeSpans{group}}}}
 	case otlp.SignalLogs:
@@ -75,10 +77,24 @@ func encode(t require.TestingT, m proto.Message) []byte {
 	return b
 }
 
+// decode omits unknown fields and empty messages, which pdata removes and adds.
 func decode(t require.TestingT, s otlp.Signal, b []byte) proto.Message {
 	m := empty(s)
-	require.NoError(t, proto.Unmarshal(b, m))
+	require.NoError(t, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, m))
+	each(m.ProtoReflect(), func(m protoreflect.Message) {
+		m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+			if fd.Message() != nil && !fd.IsList() && fd.ContainingOneof() == nil && proto.Size(v.Message().Interface()) == 0 {
+				m.Clear(fd)
+			}
+			return true
+		})
+	})
 	return m
+}
+
+// requireRequest checks that a part contains want.
+func requireRequest(t require.TestingT, s otlp.Signal, want proto.Message, got pipeline.Part, message ...any) {
+	require.Equal(t, fmt.Sprint(decode(t, s, encode(t, want))), fmt.Sprint(decode(t, s, got.Payload)), message...)
 }
 
 // each calls f for m and all its descendants.
@@ -171,12 +187,14 @@ func names(t require.TestingT, s otlp.Signal, payload []byte) (names []string) {
 	return names
 }
 
-// nameField returns the CEL expression for item.Name.
+// nameField returns the OTTL path of item.Name.
 func nameField(s otlp.Signal) string {
-	if s == otlp.SignalLogs {
-		return "item.event_name"
-	}
-	return "item.name"
+	return [...]string{"span.name", "log.event_name", "metric.name"}[s]
+}
+
+// attributesField returns the OTTL path of item.Attributes.
+func attributesField(s otlp.Signal) string {
+	return [...]string{"span", "log", "datapoint"}[s] + ".attributes"
 }
 
 // anyMessage generates requests with arbitrary messages, values and unknown fields.
@@ -194,7 +212,7 @@ var words = []string{"", "a", "b", "password", "user.password", "x.b", "card", "
 func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
 	if rapid.IntRange(0, 3).Draw(t, "unknown") == 0 {
-		m.SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 1000, protowire.BytesType), "new"))
+		m.SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 999, protowire.BytesType), "new"))
 	}
 	for i := range fields.Len() {
 		fd := fields.Get(i)
@@ -223,6 +241,10 @@ func scalar(t *rapid.T, m protoreflect.Message, fd protoreflect.FieldDescriptor)
 	case protoreflect.StringKind:
 		m.Set(fd, protoreflect.ValueOfString(rapid.SampledFrom(words).Draw(t, "text")))
 	case protoreflect.BytesKind:
+		if size := map[protoreflect.Name]int{"trace_id": 16, "span_id": 8, "parent_span_id": 8}[fd.Name()]; size > 0 {
+			m.Set(fd, protoreflect.ValueOfBytes(traceID[:size]))
+			return
+		}
 		m.Set(fd, protoreflect.ValueOfBytes([]byte(rapid.SampledFrom(words).Draw(t, "bytes"))))
 	case protoreflect.Int64Kind:
 		m.Set(fd, protoreflect.ValueOfInt64(rapid.SampledFrom([]int64{0, 7, 4111111111111111}).Draw(t, "int")))

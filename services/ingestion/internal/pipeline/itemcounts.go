@@ -12,7 +12,7 @@ type ItemCounts struct {
 	Aggregated uint64
 	// Filtered counts items removed by a filter.
 	Filtered uint64
-	// Dropped counts items that exceeded a limit before a mask or hash.
+	// Dropped counts items removed for the Reason OverLimit.
 	Dropped uint64
 	// RoutedElsewhere counts items sent only to other destinations.
 	RoutedElsewhere uint64
@@ -48,7 +48,8 @@ func (r *run) drop(e *entry, reason Reason) {
 	r.out.Dropped[reason]++
 	f := &r.results[e.index]
 	if !f.dropped || f.reason < reason {
-		f.dropped, f.reason = true, reason
+		f.dropped = true
+		f.reason = reason
 	}
 }
 

@@ -17,29 +17,29 @@ import (
 func anyPipelines(t *rapid.T, s otlp.Signal) string {
 	var b strings.Builder
 	b.WriteString("pipelines:\n")
-	conditions := []string{fmt.Sprintf(`%s == "a"`, nameField(s)), `"a" in attributes`, `size(attributes) > 1`, `attributes["password"] == "a"`, "true"}
+	conditions := []string{fmt.Sprintf(`%s == "a"`, nameField(s)), attributesField(s) + `["a"] != nil`, "Len(" + attributesField(s) + ") > 1", `HasPrefix(resource.attributes["password"], "a")`, "true"}
 	n := rapid.IntRange(1, 4).Draw(t, "pipelines")
 	for i := range n {
 		when := func() string { return rapid.SampledFrom(conditions).Draw(t, "condition") }
-		fmt.Fprintf(&b, "- name: p%d\n  signal: %s\n  match: '%s'\n  limits: {max_steps: %d}\n  stages:\n", i, s, when(), rapid.SampledFrom([]int{5, 100, 1e6}).Draw(t, "steps"))
+		fmt.Fprintf(&b, "- name: p%d\n  signal: %s\n  match: ['%s']\n  limits: {max_steps: %d}\n  stages:\n", i, s, when(), rapid.SampledFrom([]int{5, 100, 1e6}).Draw(t, "steps"))
 		for range rapid.IntRange(1, 4).Draw(t, "stages") {
 			switch kind := rapid.IntRange(0, 4).Draw(t, "kind"); {
 			case kind == 0:
-				fmt.Fprintf(&b, "  - filter: {drop: '%s'}\n", when())
+				fmt.Fprintf(&b, "  - filter: {drop: ['%s']}\n", when())
 			case kind == 1:
 				b.WriteString("  - mask: {keys: [password]}\n")
 			case kind == 2:
-				b.WriteString("  - transform: {set: {x: '1'}}\n")
+				b.WriteString("  - transform: {statements: ['set(" + attributesField(s) + `["x"], Len(resource.attributes["a"]))'], error_mode: ` + rapid.SampledFrom([]string{"ignore", "propagate"}).Draw(t, "mode") + "}\n")
 			case kind == 3 && s == otlp.SignalMetrics:
 				b.WriteString("  - aggregate: {keep: [a]}\n")
 			case kind == 3 && s == otlp.SignalLogs:
-				fmt.Fprintf(&b, "  - aggregate: {by: '%s'}\n", when())
+				fmt.Fprintf(&b, "  - aggregate: {when: ['%s'], by: [log.event_name]}\n", when())
 			default:
 				to := []string{"backend", "other", "service"}
 				if i < n-1 {
 					to = append(to, fmt.Sprintf("pipeline:p%d", rapid.IntRange(i+1, n-1).Draw(t, "next")))
 				}
-				fmt.Fprintf(&b, "  - route: {when: '%s', to: ['%s']}\n", when(),
+				fmt.Fprintf(&b, "  - route: {when: ['%s'], to: ['%s']}\n", when(),
 					strings.Join(rapid.SliceOfNDistinct(rapid.SampledFrom(to), 1, len(to), rapid.ID[string]).Draw(t, "to"), "', '"))
 			}
 		}

@@ -5,10 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
 )
 
 // Set is a compiled pipeline configuration. It is safe for concurrent use.
@@ -19,13 +17,14 @@ type Set struct {
 	destinations []string       // DefaultDestination first
 	// Per signal: all items, and the items that matched no pipeline.
 	received, unmatched [3]counter
-	runs                sync.Pool // of *run
+	// decodes is set for the signals that have a stage or condition that reads items.
+	decodes [3]bool
 }
 
 type pipeline struct {
 	name   string
 	signal otlp.Signal
-	match  *expr.Program // nil matches all items
+	match  condition
 	stages []*stage
 	limits limits
 	index  int32 // in Set.pipelines
@@ -37,14 +36,17 @@ type pipeline struct {
 type stage struct {
 	kind string
 	op   operation
-	// redactionAhead is set if this stage, or one reachable from it, masks or hashes.
+	// edits is set if the operation modifies items.
+	edits bool
+	// redactionAhead is set if this stage, or one reachable from it, is a mask.
 	redactionAhead bool
-	// Counts of items that entered, continued, were dropped by a filter or limit, were aggregated,
+	// Counts of items that continued, were dropped by a filter or limit, were aggregated,
 	// and bypassed the stage because of a limit.
-	in, next, dropped, aggregated, bypassed counter
+	next, dropped, aggregated, bypassed counter
 }
 
-// operation applies a stage to one item. It may modify e and must charge its work to r.
+// operation applies a stage to one item. It must charge its work to r.meter, and may modify e only
+// if the stage edits.
 type operation interface {
 	apply(r *run, e *entry) outcome
 }
@@ -58,12 +60,12 @@ const (
 	outcomeMerged // aggregated into another item
 	outcomeRouted // left the pipeline
 	outcomeOverLimit
+	outcomeFailed // an error with error_mode propagate
 )
 
 // compiler turns a configuration into a Set.
 type compiler struct {
 	lookup func(name string) (value string, ok bool)
-	env    *expr.Env
 	set    *Set
 	byName map[string]*pipeline
 }
@@ -79,11 +81,7 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	if err != nil {
 		return nil, err
 	}
-	env, err := expr.NewEnv()
-	if err != nil {
-		return nil, err
-	}
-	c := &compiler{lookup: lookup, env: env, set: &Set{destinations: []string{DefaultDestination}}, byName: map[string]*pipeline{}}
+	c := &compiler{lookup: lookup, set: &Set{destinations: []string{DefaultDestination}}, byName: map[string]*pipeline{}}
 	for _, d := range destinations {
 		if !slices.Contains(c.set.destinations, d) {
 			c.set.destinations = append(c.set.destinations, d)
@@ -102,7 +100,6 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	if len(all) > 0 {
 		return nil, errors.Join(all...)
 	}
-	c.set.runs.New = func() any { return newRun(c.set) }
 	return c.set, nil
 }
 
@@ -133,7 +130,7 @@ func (c *compiler) declare(file *fileConfig, f *configErrors) []*pipeline {
 }
 
 func (c *compiler) pipeline(p *pipeline, cfg *pipelineConfig, f *configErrors) {
-	p.match = c.condition(p.signal, expr.Items, cfg.Match, f.at("match"))
+	p.match = c.condition(p.signal, cfg.Match, f.at("match"))
 	p.limits = cfg.Limits.build(f.at("limits"))
 	if len(cfg.Stages) == 0 {
 		f.at("stages").add("must have 1 to %d stages", maxStages)
@@ -144,7 +141,7 @@ func (c *compiler) pipeline(p *pipeline, cfg *pipelineConfig, f *configErrors) {
 	for i := range cfg.Stages {
 		at := f.at("stages[%d]", i)
 		s := c.stage(p.signal, &cfg.Stages[i], at)
-		if to, ok := s.op.(*route); ok && to.when == nil && i < len(cfg.Stages)-1 {
+		if to := cfg.Stages[i].Route; to != nil && to.When == nil && i < len(cfg.Stages)-1 {
 			at.at("route.when").add("required unless the route is the last stage")
 		}
 		p.stages = append(p.stages, s)
@@ -154,16 +151,17 @@ func (c *compiler) pipeline(p *pipeline, cfg *pipelineConfig, f *configErrors) {
 func (c *compiler) stage(s otlp.Signal, cfg *stageConfig, f *configErrors) *stage {
 	var built []*stage
 	if cfg.Filter != nil {
-		built = append(built, &stage{kind: "filter", op: c.filter(s, cfg.Filter, f.at("filter"))})
+		op := c.filter(s, cfg.Filter, f.at("filter"))
+		built = append(built, &stage{kind: "filter", op: op, edits: len(op.events) > 0})
 	}
 	if cfg.Mask != nil {
-		built = append(built, &stage{kind: "mask", op: c.mask(cfg.Mask, f.at("mask"))})
+		built = append(built, &stage{kind: "mask", op: c.mask(cfg.Mask, f.at("mask")), edits: true})
 	}
 	if cfg.Transform != nil {
-		built = append(built, &stage{kind: "transform", op: c.transform(s, cfg.Transform, f.at("transform"))})
+		built = append(built, &stage{kind: "transform", op: c.transform(s, cfg.Transform, f.at("transform")), edits: true})
 	}
 	if cfg.Aggregate != nil {
-		built = append(built, &stage{kind: "aggregate", op: c.aggregate(s, cfg.Aggregate, f.at("aggregate"))})
+		built = append(built, &stage{kind: "aggregate", op: c.aggregate(s, cfg.Aggregate, f.at("aggregate")), edits: true})
 	}
 	if cfg.Route != nil {
 		built = append(built, &stage{kind: "route", op: c.route(s, cfg.Route, f.at("route"))})
@@ -172,19 +170,8 @@ func (c *compiler) stage(s otlp.Signal, cfg *stageConfig, f *configErrors) *stag
 		f.add("%d operations, want one of filter, mask, transform, aggregate and route", len(built))
 		return &stage{}
 	}
+	c.set.decodes[s] = c.set.decodes[s] || built[0].edits
 	return built[0]
-}
-
-// condition compiles an optional condition. It returns nil if text is nil.
-func (c *compiler) condition(s otlp.Signal, on expr.Target, text *string, f *configErrors) *expr.Program {
-	if text == nil {
-		return nil
-	}
-	p, err := c.env.Condition(s, on, *text)
-	if err != nil {
-		f.add("%w", err)
-	}
-	return p
 }
 
 // sortPipelines sorts the pipelines topologically, rejects cycles and sets redactionAhead.
@@ -210,13 +197,17 @@ func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 		state[p] = open
 		masked := false
 		for _, s := range slices.Backward(p.stages) {
-			for _, next := range s.pipelines() {
+			for _, to := range s.targets() {
+				next := to.pipeline
+				if next == nil {
+					continue
+				}
 				if !visit(next) {
 					return false
 				}
 				masked = masked || len(next.stages) > 0 && next.stages[0].redactionAhead
 			}
-			masked = masked || s.redacts()
+			masked = masked || s.kind == "mask"
 			s.redactionAhead = masked
 		}
 		state[p] = done
@@ -234,20 +225,10 @@ func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 	}
 }
 
-// redacts reports whether the stage masks or hashes values.
-func (s *stage) redacts() bool {
-	t, ok := s.op.(*transform)
-	return s.kind == "mask" || ok && t.hasher != nil
-}
-
-// pipelines returns the pipelines that the stage routes to.
-func (s *stage) pipelines() (to []*pipeline) {
+// targets returns the targets of a route, or nil for any other stage.
+func (s *stage) targets() []*target {
 	if r, ok := s.op.(*route); ok {
-		for i := range r.to {
-			if r.to[i].pipeline != nil {
-				to = append(to, r.to[i].pipeline)
-			}
-		}
+		return r.to
 	}
-	return to
+	return nil
 }

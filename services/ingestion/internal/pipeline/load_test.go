@@ -13,23 +13,23 @@ func TestLoadReportsAllErrors(t *testing.T) {
 pipelines:
   - name: Bad Name
     signal: trace
-    stages: [{filter: {drop: 'item.name == "x"', keep: 'true'}}]
+    stages: [{filter: {drop: ['span.name == "x"'], keep: 'true'}}]
   - name: a
     signal: logs
-    match: item.nam == "x"
+    match: ['log.nam == "x"']
     stages:
       - route: {to: [nowhere, 'pipeline:none', 'pipeline:m', service, service]}
-      - filter: {drop: 'item.body'}
+      - filter: {drop: ['log.body']}
       - {}
     limits: {max_hops: 0, max_steps: -1, timeout: 1h}
   - {name: a, signal: metrics}
-  - {name: m, signal: metrics, stages: [{filter: {keep: 'item.value > 1.0'}}]}
+  - {name: m, signal: metrics, stages: [{filter: {keep: ['datapoint.value_double > 1.0']}}]}
 `), []string{"backend"}, lookup)
 	for _, want := range []string{
 		`pipelines[0].signal: "trace", want traces, logs or metrics`,
 		`pipelines[0].name: "Bad Name", want 1 to 64 characters from a-z, 0-9 and -`,
 		`pipelines[0].stages[0].filter: exactly one of keep and drop is required`,
-		`pipelines[1].match: "item.nam == \"x\"": undefined field 'nam'`,
+		`pipelines[1].match: unable to parse OTTL condition "log.nam == \"x\""`,
 		`pipelines[1].stages[0].route.to[0]: "nowhere", want pipeline:name or one of service, backend`,
 		`pipelines[1].stages[0].route.to[1]: unknown pipeline "none"`,
 		`pipelines[1].stages[0].route.to[2]: pipeline "m" processes metrics, not logs`,
@@ -64,8 +64,32 @@ func TestLoadRejectsCycle(t *testing.T) {
 pipelines:
   - {name: start, signal: traces, stages: [{route: {to: ['pipeline:a']}}]}
   - {name: a, signal: traces, stages: [{route: {to: ['pipeline:b']}}]}
-  - {name: b, signal: traces, stages: [{route: {when: 'tenant == "x"', to: [service, 'pipeline:c']}}]}
+  - {name: b, signal: traces, stages: [{route: {when: ['otelcol.client.metadata["tenant"][0] == "x"'], to: [service, 'pipeline:c']}}]}
   - {name: c, signal: traces, stages: [{route: {to: ['pipeline:a']}}]}
 `), nil, lookup)
 	require.ErrorContains(t, err, "pipelines: routing cycle a -> b -> c -> a")
+}
+
+func TestOldSyntaxIsRejected(t *testing.T) {
+	// This is valid CEL and valid OTTL, but only OTTL is true without the attribute.
+	const cel = `'scope.attributes["a"] != "b"'`
+	_, err := pipeline.Load([]byte(`
+pipelines:
+  - name: a
+    signal: logs
+    match: `+cel+`
+    stages:
+      - filter: {drop: `+cel+`, on: events}
+      - route: {when: `+cel+`, to: [service]}
+      - aggregate: {when: `+cel+`, by: scope.name}
+      - transform: {when: `+cel+`, set: {a: '1'}, hash: {keys: [a]}, typo: 1}
+`), nil, lookup)
+	for _, want := range []string{
+		`pipelines[0].match: CEL is no longer supported; write a list of OTTL expressions, such as ['log.attributes[`,
+		"stages[0].filter.drop: CEL", "stages[0].filter.on: no longer supported; write context:", "stages[1].route.when: CEL",
+		"stages[2].aggregate.when: CEL", "stages[2].aggregate.by: CEL", "stages[3].transform.when: no longer supported; write conditions:",
+		"transform.set: no longer supported; write statements:", "transform.hash: no longer supported; write mask:", "transform.typo: unknown field",
+	} {
+		require.ErrorContains(t, err, want)
+	}
 }

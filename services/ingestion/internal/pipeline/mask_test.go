@@ -1,6 +1,9 @@
 package pipeline_test
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"regexp"
 	"strings"
@@ -76,7 +79,7 @@ func TestMaskKeysAndPatterns(t *testing.T) {
 				}
 				in := message(s, pairs(c.in), item{"n", pairs(c.in)}, item{"m", pairs(nil)})
 				out := part(runValid(t, set, s, encode(t, in)), pipeline.DefaultDestination)
-				require.True(t, proto.Equal(message(s, pairs(want), item{"n", pairs(want)}, item{"m", pairs(nil)}), decode(t, s, out.Payload)), "%s %s %s", c.name, action, s)
+				requireRequest(t, s, message(s, pairs(want), item{"n", pairs(want)}, item{"m", pairs(nil)}), out, "%s %s %s", c.name, action, s)
 			}
 		}
 	}
@@ -88,7 +91,7 @@ func TestMaskNestedFieldsAndFreeText(t *testing.T) {
 		&tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
 			Scope: &commonv1.InstrumentationScope{Attributes: secret},
 			Spans: []*tracev1.Span{{
-				TraceId: make([]byte, 16), Name: "pay " + card + " now", Status: &tracev1.Status{Message: "bad " + card},
+				TraceId: traceID, SpanId: traceID[:8], Name: "pay " + card + " now", Status: &tracev1.Status{Message: "bad " + card},
 				Events: []*tracev1.Span_Event{{Name: card, Attributes: secret}}, Links: []*tracev1.Span_Link{{Attributes: secret}},
 			}},
 		}}}}},
@@ -157,7 +160,7 @@ func TestMaskPreservesUnmatchedData(t *testing.T) {
 		require.Equal(t, itemsOf(t, s, payload), itemsOf(t, s, out.Payload))
 		if out.Items > 0 {
 			prune(t, in.ProtoReflect())
-			require.True(t, proto.Equal(in, decode(t, s, out.Payload)))
+			requireRequest(t, s, in, out)
 		}
 	})
 }
@@ -195,9 +198,9 @@ func prune(t require.TestingT, m protoreflect.Message) {
 func TestStepLimitBeforeMaskDropsItems(t *testing.T) {
 	s := otlp.SignalTraces
 	payload := encode(t, message(s, nil, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}))
-	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: 'true'}}, {route: {when: 'item.name != \"a\"', to: ['pipeline:q']}}]}\n" +
+	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: 'true'}}, {route: {when: ['span.name != \"a\"'], to: ['pipeline:q']}}]}\n" +
 		"- {name: q, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}, {filter: {keep: 'true'}}]}"
-	for limit, want := range map[string][]string{"max_steps: 1": nil, "max_steps: 13": nil, "max_steps: 21": {"a"}, "max_steps: 100": {"a", "b", "c"}} {
+	for limit, want := range map[string][]string{"max_steps: 1": nil, "max_steps: 10": nil, "max_steps: 15": {"a"}, "max_steps: 100": {"a", "b", "c"}} {
 		out := runValid(t, load(t, fmt.Sprintf(format, limit)), s, payload)
 		require.Equal(t, want, names(t, s, part(out, pipeline.DefaultDestination).Payload), limit)
 		require.Equal(t, 3-len(want), out.Dropped[pipeline.OverLimit]+out.Overrun, limit)
@@ -219,15 +222,28 @@ func TestMaskRedactsEntireTextIfStillMatching(t *testing.T) {
 	require.Equal(t, []string{"a *** b", "***"}, names(t, s, part(out, pipeline.DefaultDestination).Payload))
 }
 
-func TestMaskDropsMalformedItem(t *testing.T) {
+func TestMaskForwardsNothingOfMalformedRequest(t *testing.T) {
 	s := otlp.SignalTraces
-	in := message(s, nil, item{"a", []*commonv1.KeyValue{pair("x", text("y"))}})
-	payload := encode(t, in)
+	payload := encode(t, message(s, nil, item{"a", []*commonv1.KeyValue{pair("x", text("y"))}}))
 	payload[len(payload)-2] = 99 // the length of the text
 	out := &pipeline.Output{}
-	require.NoError(t, load(t, stages(s, maskStage("redact"))).Run(pipeline.Input{Signal: s, Payload: payload, Items: 1}, out))
+	require.Error(t, load(t, stages(s, maskStage("redact"))).Run(pipeline.Input{Signal: s, Payload: payload, Items: 1}, out))
 	require.Empty(t, out.Parts)
-	require.Equal(t, 1, out.Dropped[pipeline.OverLimit])
+}
+
+func TestMaskHashesEachValueOnce(t *testing.T) {
+	hash := func(value string) *commonv1.AnyValue {
+		mac := hmac.New(sha256.New, []byte(salt))
+		mac.Write([]byte(value))
+		return text(hex.EncodeToString(mac.Sum(nil)))
+	}
+	in := []*commonv1.KeyValue{pair("user", list(number(7), kvlist(pair("name", text("ann"))))), pair("x", text(card)), pair("y", text("ann"))}
+	want := []*commonv1.KeyValue{pair("user", list(hash("7"), kvlist(pair("name", hash("ann"))))), pair("x", hash(card)), in[2]}
+	for _, s := range signals {
+		set := load(t, stages(s, `{mask: {keys: [user], patterns: ['\d{16}'], action: hash, salt_env: SALT}}`))
+		out := runValid(t, set, s, encode(t, message(s, in, item{"a", in}, item{"b", in})))
+		requireRequest(t, s, message(s, want, item{"a", want}, item{"b", want}), part(out, pipeline.DefaultDestination))
+	}
 }
 
 func TestMaskRemovesEmptyResource(t *testing.T) {
@@ -241,10 +257,10 @@ func TestMaskRemovesEmptyResource(t *testing.T) {
 }
 
 func TestMaskConfigErrors(t *testing.T) {
-	_, err := pipeline.Load([]byte(stages(otlp.SignalLogs, `{mask: {keys: [""], patterns: ["(", "x*", "[*]"], action: shred}}, {mask: {}}`)), nil, lookup)
+	_, err := pipeline.Load([]byte(stages(otlp.SignalLogs, `{mask: {keys: [""], patterns: ["(", "x*", "[*]"], action: shred}}, {mask: {}}, {mask: {keys: [a], action: hash, salt_env: PATH}}`)), nil, lookup)
 	for _, want := range []string{
 		"pipelines[0].stages[0].mask.keys[0]: 0 bytes, want 1 to 256", "pipelines[0].stages[0].mask.patterns[0]: error parsing regexp",
-		"mask.patterns[1]: matches", "mask.patterns[2]: matches", `mask.action: "shred", want redact or drop`, "stages[1].mask: keys or patterns is required",
+		"mask.patterns[1]: matches", "mask.patterns[2]: matches", `mask.action: "shred", want redact, drop or hash`, "stages[2].mask.salt_env: 0 bytes", "stages[1].mask: keys or patterns is required",
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -1,6 +1,12 @@
 package pipeline
 
-import "slices"
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/otlp"
+)
 
 // Reason is the cause of an item's removal.
 type Reason uint8
@@ -8,18 +14,14 @@ type Reason uint8
 const (
 	// Filtered means that a filter dropped the item.
 	Filtered Reason = iota
-	// OverLimit means that the item exceeded a limit before a mask or hash.
+	// OverLimit means that the item exceeded a limit before a mask, failed with error_mode
+	// propagate, or was made invalid by a statement.
 	OverLimit
 	// Aggregated means that the item was merged into another.
 	Aggregated
 
 	numReasons
 )
-
-// String returns the name used in metrics.
-func (r Reason) String() string {
-	return [...]string{"pipeline_filter", "pipeline_budget", "pipeline_aggregate"}[r]
-}
 
 // Output is the result of Run. The zero value is ready to use, and it may be reused.
 type Output struct {
@@ -32,7 +34,7 @@ type Output struct {
 	Dropped [numReasons]int
 	// Overrun counts items that exceeded a limit and went directly to DefaultDestination.
 	Overrun int
-	// Failed counts failed expression evaluations, such as reads of a missing attribute.
+	// Failed counts the conditions and statements that returned an error.
 	Failed int
 }
 
@@ -45,27 +47,66 @@ type Part struct {
 }
 
 // finish encodes the request for each destination.
-func (r *run) finish() {
+func (r *run) finish() (err error) {
 	for d, entries := range r.outbox {
 		if len(entries) == 0 || r.in.To != "" && r.in.To != r.set.destinations[d] {
 			continue
 		}
 		slices.SortStableFunc(entries, func(a, b entry) int { return int(a.index) - int(b.index) })
-		part := Part{Destination: r.set.destinations[d], Payload: r.in.Payload, Items: len(entries)}
+		payload := r.in.Payload
 		if !r.untouched(entries) {
-			r.items = r.items[:0]
-			for i := range entries {
-				r.items = append(r.items, entries[i].Item)
-			}
-			part.Payload = r.batch.Append(make([]byte, 0, r.batch.Size(r.items)), r.items)
+			payload, err = r.encode(entries)
 		}
-		r.out.Parts = append(r.out.Parts, part)
+		if errors.Is(err, errInvalid) {
+			r.outbox[d] = slices.DeleteFunc(entries, r.dropIfInvalid)
+			payload, err = r.encode(r.outbox[d])
+		}
+		if err != nil {
+			return fmt.Errorf("encode output: %w", err)
+		}
+		if n := len(r.outbox[d]); n > 0 {
+			r.out.Parts = append(r.out.Parts, Part{Destination: r.set.destinations[d], Payload: payload, Items: n})
+		}
 	}
+	return nil
+}
+
+var errInvalid = errors.New("a statement produced invalid OTLP")
+
+// encode returns a request that contains entries. Statements can write anything, so their output is
+// validated and repaired like a received request.
+func (r *run) encode(entries []entry) ([]byte, error) {
+	if !r.set.decodes[r.in.Signal] { // unconditional routes copied items or exceeded a limit
+		items, err := decodeItems(r.in.Signal, r.in.Payload)
+		if err != nil {
+			return nil, err
+		}
+		for i := range entries {
+			entries[i].item = items[entries[i].index]
+		}
+	}
+	payload, err := encodeItems(r.in.Signal, entries)
+	if err != nil || !r.transformed {
+		return payload, err
+	}
+	var request otlp.Request
+	if request.Scan(r.in.Signal, payload, nil) != nil || request.Rejected > 0 {
+		return nil, errInvalid
+	}
+	return request.Sanitized(), nil
+}
+
+func (r *run) dropIfInvalid(e entry) bool {
+	_, err := r.encode([]entry{e})
+	if err != nil {
+		r.drop(&e, OverLimit)
+	}
+	return err != nil
 }
 
 // untouched reports whether entries equals the original request.
 func (r *run) untouched(entries []entry) bool {
-	if len(entries) != len(r.batch.Items) {
+	if len(entries) != len(r.results) {
 		return false
 	}
 	for i := range entries {

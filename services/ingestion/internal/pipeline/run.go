@@ -1,13 +1,16 @@
 package pipeline
 
 import (
-	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
+
+// copiedBytesPerStep is the size of a copy that costs one step.
+const copiedBytesPerStep = 1 << 10
 
 // Input is a request to process.
 type Input struct {
@@ -27,191 +30,204 @@ type Input struct {
 	Elapsed func() time.Duration
 }
 
-// entry is an item being processed.
+// entry is an item being processed. Entries on different routes share their data, so a stage that
+// edits works on copies.
 type entry struct {
-	record.Item
+	item
 	index  int32 // index in the request
 	first  int32 // index of the pipeline that matched it, whose limits apply
 	hops   int32
 	edited bool
 }
 
-// budget is the remaining allowance for the items that one pipeline matched.
-type budget struct {
-	steps   int64
-	timeout time.Duration
-	calls   uint8
-}
-
-// run holds the reusable state of one call to Run.
+// run holds the state of one call to Run.
 type run struct {
-	set       *Set
-	batch     record.Batch
-	view      expr.Record
-	in        Input
-	out       *Output
-	budgets   []budget  // by pipeline
-	inbox     [][]entry // by pipeline
-	outbox    [][]entry // by destination
-	budget    *budget   // of the current item
-	items     []record.Item
-	results   []itemResult // by index in the request
-	acc       accumulators
-	keptIndex int                // index that the current item gets if the stage keeps it
-	moved     [3]map[int32]int32 // by level: old to new index of the groups edited in this stage
-	path      []byte             // scratch buffer for maskWalker
-}
+	set     *Set
+	in      Input
+	out     *Output
+	meters  []*ottlexpr.Meter // by pipeline, for the items that it matched
+	meter   *ottlexpr.Meter   // of the current item
+	inbox   [][]entry         // by pipeline
+	outbox  [][]entry         // by destination
+	results []itemResult      // by index in the request
+	// transformed is set once a statement may have run.
+	transformed bool
 
-func newRun(s *Set) *run {
-	n := len(s.pipelines)
-	return &run{set: s, budgets: make([]budget, n), inbox: make([][]entry, n), outbox: make([][]entry, len(s.destinations)), acc: newAccumulators()}
+	// State of the current stage.
+	visited   map[any]outcome // see once
+	groups    map[groupKey]*group
+	parentIDs map[[2]any]string
 }
 
 // Run processes a request and stores the result in out. It does not block, and the pipelines'
 // limits bound its running time. If the signal has no pipelines, the payload goes to
-// DefaultDestination unparsed; otherwise a request without items produces no output. An error wraps
-// record.ErrMalformed and leaves out empty.
-func (s *Set) Run(in Input, out *Output) error {
+// DefaultDestination; otherwise a request without items produces no output. After an error, such as
+// for a request that cannot be decoded, out is empty.
+func (s *Set) Run(in Input, out *Output) (err error) {
 	*out = Output{Parts: out.Parts[:0], Counts: out.Counts[:0]}
 	if len(s.bySignal[in.Signal]) == 0 {
-		all := volume{in.Items, len(in.Payload)}
-		s.received[in.Signal].add(all)
-		s.unmatched[in.Signal].add(all)
+		s.received[in.Signal].add(in.Items, len(in.Payload))
+		s.unmatched[in.Signal].add(in.Items, len(in.Payload))
 		out.passThrough(&in)
 		return nil
 	}
-	r := s.runs.Get().(*run)
-	defer s.runs.Put(r)
-	if err := r.batch.Parse(in.Signal, in.Payload); err != nil {
-		return err
-	}
-	r.reset(in, out)
-	var all volume
-	for i := range r.batch.Items {
-		all.add(r.batch.Items[i].Raw)
-	}
-	s.received[in.Signal].add(all)
-	r.match()
-	for _, p := range s.pipelines {
-		if len(r.inbox[p.index]) > 0 {
-			r.runPipeline(p, r.inbox[p.index])
+	defer func() {
+		// The request is in the WAL, so a crash would repeat at every start.
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic: %v", cause)
 		}
+		if err != nil {
+			*out = Output{}
+		}
+	}()
+	var items []item
+	if !s.decodes[in.Signal] {
+		items = slices.Repeat([]item{{SizeBytes: len(in.Payload) / max(1, in.Items)}}, in.Items)
+	} else if items, err = decodeItems(in.Signal, in.Payload); err != nil {
+		return fmt.Errorf("decode %s: %w", in.Signal, err)
 	}
-	r.finish()
+	r := s.newRun(in, out, len(items))
+	for i, it := range items {
+		s.received[in.Signal].add(1, it.SizeBytes)
+		r.assign(&entry{item: it, index: int32(i)})
+	}
+	for _, p := range s.pipelines {
+		entries := r.inbox[p.index]
+		for _, st := range p.stages {
+			entries = r.stage(st, entries)
+		}
+		r.outbox[0] = append(r.outbox[0], entries...)
+	}
+	for _, m := range r.meters {
+		out.Failed += m.Failed
+	}
+	err = r.finish()
 	r.countItems()
-	return nil
+	return err
 }
 
-func (r *run) reset(in Input, out *Output) {
-	r.in, r.out = in, out
-	r.results = append(r.results[:0], make([]itemResult, len(r.batch.Items))...)
-	n := max(1, len(in.Requests))
-	for i, p := range r.set.pipelines {
-		r.budgets[i] = budget{steps: p.limits.steps * int64(n), timeout: p.limits.timeout * time.Duration(n)}
-		r.inbox[i] = r.inbox[i][:0]
+func (s *Set) newRun(in Input, out *Output, items int) *run {
+	r := &run{
+		set: s, in: in, out: out, results: make([]itemResult, items),
+		inbox: make([][]entry, len(s.pipelines)), outbox: make([][]entry, len(s.destinations)),
+		visited: map[any]outcome{}, groups: map[groupKey]*group{}, parentIDs: map[[2]any]string{},
 	}
-	for i := range r.outbox {
-		r.outbox[i] = r.outbox[i][:0]
+	requests := max(1, len(in.Requests))
+	for _, p := range s.pipelines {
+		expired := func() bool { return r.in.Elapsed != nil && r.in.Elapsed() > p.limits.timeout*time.Duration(requests) }
+		r.meters = append(r.meters, ottlexpr.NewMeter(p.limits.steps*int64(requests), expired, in.Tenant))
 	}
+	return r
 }
 
-// match assigns each item to the first matching pipeline.
-func (r *run) match() {
-	for i, it := range r.batch.Items {
-		e := entry{Item: it, index: int32(i)}
-		r.bind(&e)
-		r.assign(&e)
-	}
-}
-
+// assign queues an item for the first pipeline that matches it.
 func (r *run) assign(e *entry) {
 	skipped := false // a pipeline had no budget left to evaluate its match
 	for _, p := range r.set.bySignal[r.in.Signal] {
-		r.budget = &r.budgets[p.index]
-		matched, ok := true, r.charge(1)
-		if ok && p.match != nil {
-			matched, ok = r.evalCondition(p.match)
+		r.meter = r.meters[p.index]
+		matched, out := false, outcomeOverLimit
+		if r.meter.Charge(1) {
+			matched, out = p.match.matches(r, e)
 		}
 		switch {
-		case !ok && p.stages[0].redactionAhead:
-			p.matched.add(volumeOf(e.Raw))
-			p.stages[0].in.add(volumeOf(e.Raw))
-			p.stages[0].dropped.add(volumeOf(e.Raw))
-			r.drop(e, OverLimit)
-			return
-		case !ok:
-			skipped = true
 		case matched:
 			e.first = p.index
-			p.matched.add(volumeOf(e.Raw))
+			p.matched.add(1, e.SizeBytes)
 			r.inbox[p.index] = append(r.inbox[p.index], *e)
 			return
+		case out == outcomeKept:
+		case p.stages[0].redactionAhead:
+			p.matched.add(1, e.SizeBytes)
+			r.overLimit(p.stages[0], e)
+			return
+		default:
+			skipped = true
 		}
 	}
 	if skipped {
 		r.out.Overrun++
 	}
-	r.set.unmatched[r.in.Signal].add(volumeOf(e.Raw))
+	r.set.unmatched[r.in.Signal].add(1, e.SizeBytes)
 	r.deliver(0, *e)
 }
 
-// runPipeline applies the stages of p to items.
-func (r *run) runPipeline(p *pipeline, items []entry) {
-	for _, s := range p.stages {
-		items = r.stage(s, items)
+// stage applies s to entries and returns the kept ones, reusing the slice.
+func (r *run) stage(s *stage, entries []entry) []entry {
+	clear(r.visited)
+	clear(r.groups)
+	clear(r.parentIDs)
+	working := entries
+	if s.edits {
+		working = r.copyEntries(entries)
 	}
-	for i := range items {
-		r.deliver(0, items[i])
-	}
-}
-
-// stage applies s to items and returns the kept ones, reusing the slice.
-func (r *run) stage(s *stage, items []entry) []entry {
-	for level := range r.moved {
-		clear(r.moved[level])
-	}
-	r.acc.reset()
-	var in, next, dropped, aggregated, bypassed volume
-	kept := items[:0]
-	for i := range items {
-		e := items[i]
-		size := volumeOf(e.Raw)
-		in.add(e.Raw)
-		r.budget, r.keptIndex = &r.budgets[e.first], len(kept)
-		result := outcomeOverLimit
-		if r.charge(1) {
-			result = s.op.apply(r, &e)
+	kept := entries[:0]
+	for i := range entries {
+		original := &entries[i]
+		r.meter = r.meters[original.first]
+		out := outcomeOverLimit
+		if r.meter.Charge(1) {
+			out = s.op.apply(r, &working[i])
 		}
-		switch {
-		case result == outcomeKept:
-			kept = append(kept, e)
-		case result == outcomeDropped:
-			r.drop(&e, Filtered)
-			dropped.plus(size)
-		case result == outcomeMerged:
-			r.drop(&e, Aggregated)
-			aggregated.plus(size)
-		case result == outcomeOverLimit && s.redactionAhead:
-			r.drop(&e, OverLimit)
-			dropped.plus(size)
-		case result == outcomeOverLimit:
-			r.out.Overrun++
-			bypassed.plus(size)
-			r.deliver(0, items[i])
+		switch out {
+		case outcomeKept:
+			kept = append(kept, working[i])
+		case outcomeDropped:
+			r.drop(original, Filtered)
+			s.dropped.add(1, original.SizeBytes)
+		case outcomeFailed:
+			r.drop(original, OverLimit)
+			s.dropped.add(1, original.SizeBytes)
+		case outcomeMerged:
+			r.drop(original, Aggregated)
+			s.aggregated.add(1, original.SizeBytes)
+		case outcomeOverLimit:
+			r.overLimit(s, original)
 		}
-	}
-	if c, ok := s.op.(finalizer); ok {
-		c.finalize(r, kept)
 	}
 	for i := range kept {
-		next.add(kept[i].Raw)
+		if s.edits {
+			kept[i].SizeBytes = encodedSize(kept[i].Data)
+		}
+		s.next.add(1, kept[i].SizeBytes)
 	}
-	s.in.add(in)
-	s.next.add(next)
-	s.dropped.add(dropped)
-	s.aggregated.add(aggregated)
-	s.bypassed.add(bypassed)
 	return kept
+}
+
+// copyEntries returns deep copies. It skips the entries whose meter is exhausted, to which no
+// operation is applied.
+func (r *run) copyEntries(entries []entry) []entry {
+	b := newBuilder()
+	copies := slices.Clone(entries)
+	for i, e := range entries {
+		if r.meters[e.first].Charge(e.SizeBytes / copiedBytesPerStep) {
+			copies[i].item = b.add(e.item)
+			copies[i].edited = true
+		}
+	}
+	return copies
+}
+
+// once calls edit for the first item of the stage that has the given resource, scope or metric, and
+// returns the same outcome for the others.
+func (r *run) once(parent any, edit func() outcome) outcome {
+	out, done := r.visited[parent]
+	if !done {
+		out = edit()
+		r.visited[parent] = out
+	}
+	return out
+}
+
+// overLimit ends the route of an item that cannot pass through s.
+func (r *run) overLimit(s *stage, e *entry) {
+	if s.redactionAhead {
+		r.drop(e, OverLimit)
+		s.dropped.add(1, e.SizeBytes)
+		return
+	}
+	r.out.Overrun++
+	s.bypassed.add(1, e.SizeBytes)
+	r.deliver(0, *e)
 }
 
 // deliver queues an item for a destination.
@@ -222,51 +238,9 @@ func (r *run) deliver(destination int, e entry) {
 // enter queues an item for another pipeline, subject to the hop limit.
 func (r *run) enter(p *pipeline, e entry) {
 	e.hops++
-	if e.hops <= r.set.pipelines[e.first].limits.hops {
-		r.inbox[p.index] = append(r.inbox[p.index], e)
+	if e.hops > r.set.pipelines[e.first].limits.hops {
+		r.overLimit(p.stages[0], &e)
 		return
 	}
-	first := p.stages[0]
-	first.in.add(volumeOf(e.Raw))
-	if first.redactionAhead {
-		r.drop(&e, OverLimit)
-		first.dropped.add(volumeOf(e.Raw))
-		return
-	}
-	r.out.Overrun++
-	first.bypassed.add(volumeOf(e.Raw))
-	r.deliver(0, e)
-}
-
-// charge deducts steps from the current item's budget. It returns false if a limit is reached.
-func (r *run) charge(steps int64) bool {
-	b := r.budget
-	// Reading the clock costs more than most steps, so do it every 64th call.
-	if b.calls++; b.calls&63 == 1 && r.in.Elapsed != nil && r.in.Elapsed() > b.timeout {
-		b.steps = 0
-	}
-	if b.steps < steps {
-		b.steps = 0
-		return false
-	}
-	b.steps -= steps
-	return true
-}
-
-// bind makes e the subject of expressions.
-func (r *run) bind(e *entry) { r.view.Bind(&r.batch, e.Item, r.in.Tenant) }
-
-// evalCondition evaluates p for the bound item. ok is false if a pipeline limit or the expression
-// cost limit was reached.
-func (r *run) evalCondition(p *expr.Program) (matched, ok bool) {
-	matched, steps, err := p.EvalBool(&r.view)
-	return matched, r.chargeEval(steps, err)
-}
-
-// chargeEval charges an evaluation and counts it if it failed.
-func (r *run) chargeEval(steps int64, err error) (ok bool) {
-	if err != nil {
-		r.out.Failed++
-	}
-	return r.charge(steps) && !errors.Is(err, expr.ErrCost)
+	r.inbox[p.index] = append(r.inbox[p.index], e)
 }

@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -101,18 +102,28 @@ func TestEachRouteTargetCostsAStep(t *testing.T) {
 	}
 }
 
-func TestExpressionCostLimit(t *testing.T) {
-	s := otlp.SignalMetrics
-	it := item{Name: "a"}
-	for i := range 200 {
-		it.Attributes = append(it.Attributes, pair(fmt.Sprint(i), number(1)))
+func TestStatementsCannotGrowWithoutBound(t *testing.T) {
+	s := otlp.SignalLogs
+	payload := encode(t, logsData(logRecord(strings.Repeat("a", 1000), 1)))
+	for _, statements := range []string{
+		strings.Repeat(`'set(log.body, Concat([log.body, log.body], ""))',`, 60),
+		`'set(log.cache["a"], log.body)',` + strings.Repeat(`'set(log.cache["a"], [log.cache["a"], log.cache["a"]])',`, 60),
+		strings.Repeat(`'replace_pattern(log.body, "a", "aaaaaaaaaa")',`, 20),
+	} {
+		const format = "pipelines: [{name: p, signal: logs, limits: {max_steps: 5000}, stages: [{transform: {statements: [%s]}}%s]}]"
+		out := runValid(t, load(t, fmt.Sprintf(format, statements, "")), s, payload)
+		require.Equal(t, payload, part(out, pipeline.DefaultDestination).Payload, "partial changes must be discarded")
+		require.Equal(t, 1, out.Overrun)
+		out = runValid(t, load(t, fmt.Sprintf(format, statements, ", {mask: {keys: [x], action: hash, salt_env: SALT}}")), s, payload)
+		require.Empty(t, out.Parts)
+		require.Equal(t, 1, out.Dropped[pipeline.OverLimit])
 	}
-	payload := encode(t, message(s, nil, it, item{Name: "b"}))
-	filter := `{filter: {drop: 'attributes.all(a, attributes.all(b, a != "x"))'}}`
-	out := runValid(t, load(t, stages(s, filter)), s, payload)
-	require.Equal(t, []string{"a"}, names(t, s, part(out, pipeline.DefaultDestination).Payload))
-	require.Equal(t, 1, out.Overrun)
-	out = runValid(t, load(t, stages(s, filter+", {mask: {keys: [x]}}")), s, payload)
+}
+
+func TestPanicIsAnError(t *testing.T) {
+	s := otlp.SignalLogs
+	in := pipeline.Input{Signal: s, Payload: encode(t, logsData(logRecord("a", 1))), Items: 1, Elapsed: func() time.Duration { panic("defect") }}
+	out := &pipeline.Output{}
+	require.ErrorContains(t, load(t, stages(s, "{mask: {keys: [x]}}")).Run(in, out), "defect")
 	require.Empty(t, out.Parts)
-	require.Equal(t, 1, out.Dropped[pipeline.OverLimit])
 }

@@ -149,6 +149,24 @@ func (cfg *config) compile(signal otlp.Signal) (*pipelineVersion, error) {
 	return e, nil
 }
 
+// masks reports whether a pipeline of the signal masks or hashes, also in syntax that no longer
+// compiles. It returns true if the pipelines cannot be read.
+func (cfg *config) masks(signal otlp.Signal) bool {
+	var file struct {
+		Pipelines []struct {
+			Signal string
+			Stages []map[string]map[string]any
+		}
+	}
+	masks := yaml.Unmarshal(cfg.pipelinesYAML, &file) != nil
+	for _, p := range file.Pipelines {
+		for _, stage := range p.Stages {
+			masks = masks || p.Signal == signal.String() && (stage["mask"] != nil || stage["transform"]["hash"] != nil)
+		}
+	}
+	return masks
+}
+
 // destinationsFor returns the external destinations that a signal can be routed to.
 func (cfg *config) destinationsFor(signal otlp.Signal) []destination {
 	if !cfg.hasPipelines[signal] {

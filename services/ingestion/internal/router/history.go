@@ -32,10 +32,19 @@ type versionHistory struct {
 	file  string // empty disables persistence
 	walID uint64 // WAL that the positions refer to
 	log   *slog.Logger
+	// lost describes the restored versions that no longer compile and still have WAL records. The
+	// next version replaces them. It is guarded by the Router's mutex.
+	lost *lostVersions
 
 	mu       sync.Mutex         // guards the fields below
 	reached  uint64             // highest position looked up
 	versions []*pipelineVersion // ordered by position; not empty once routes are loaded
+}
+
+// lostVersions is a suffix of the history.
+type lostVersions struct {
+	from  uint64
+	masks bool
 }
 
 // historyFile is the on-disk form of a versionHistory.
@@ -51,8 +60,9 @@ type savedVersion struct {
 	Enabled      bool     `json:"enabled"`   // whether this signal has a pipeline
 }
 
-// restore loads the persisted history, which applies to WAL positions up to last.
-func (h *versionHistory) restore(last uint64, signal otlp.Signal, lookup lookupFunc) {
+// restore loads the persisted history, which applies to WAL positions up to last. All
+// destinations have passed released.
+func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, lookup lookupFunc) {
 	text, err := os.ReadFile(h.file)
 	if errors.Is(err, os.ErrNotExist) {
 		return
@@ -64,19 +74,29 @@ func (h *versionHistory) restore(last uint64, signal otlp.Signal, lookup lookupF
 	if err == nil && file.WALID != h.walID {
 		return // the WAL was replaced
 	}
-	for _, saved := range file.Versions {
+	for i, saved := range file.Versions {
+		end := last
+		if i+1 < len(file.Versions) {
+			end = file.Versions[i+1].From - 1
+		}
 		r := &config{pipelinesYAML: []byte(saved.Pipelines), names: saved.Destinations, lookup: lookup}
 		r.hasPipelines[signal] = saved.Enabled
 		e, compileErr := r.compile(signal)
-		if compileErr != nil {
-			err = errors.Join(err, compileErr)
-			continue
+		if compileErr != nil && end > released && h.lost == nil {
+			err = compileErr
+			h.lost = &lostVersions{from: saved.From}
 		}
-		e.from, h.reached = saved.From, last
-		h.versions = append(h.versions, e)
+		switch {
+		case h.lost != nil:
+			h.lost.masks = h.lost.masks || r.masks(signal)
+		case compileErr == nil:
+			e.from = saved.From
+			h.reached = last
+			h.versions = append(h.versions, e)
+		}
 	}
 	if err != nil {
-		h.log.Warn("failed to restore pipeline history; existing WAL records may use other pipelines", "signal", signal.String(), "error", err)
+		h.log.Warn("failed to restore pipeline history; existing WAL records use the current pipelines", "signal", signal.String(), "error", err)
 	}
 }
 
@@ -132,7 +152,11 @@ func (h *versionHistory) sets() map[string]*pipeline.Set {
 func (h *versionHistory) add(e *pipelineVersion, released uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.versions) > 0 {
+	switch {
+	case h.lost != nil:
+		e.from = h.lost.from
+		h.lost = nil
+	case len(h.versions) > 0:
 		e.from = h.reached + 1
 	}
 	h.versions = append(h.versions, e)

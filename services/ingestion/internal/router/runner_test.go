@@ -127,12 +127,12 @@ const simulationPipelines = `
 pipelines:
   - name: a
     signal: logs
-    match: 'item.body != "z" || %[1]v'
+    match: ['log.body != "z" or %[1]v']
     limits: {max_steps: %[2]d}
     stages:
-      - filter: {drop: 'item.body == "x" && %[3]v'}
+      - filter: {drop: ['log.body == "x" and %[3]v']}
       - aggregate: {when: '%[4]v'}
-      - route: {when: 'item.body == "y"', to: [service, mirror, 'pipeline:b']}
+      - route: {when: ['log.body == "y"'], to: [service, mirror, 'pipeline:b']}
       - mask: {patterns: ['\d+']}
       - route: {when: '%[5]v', to: [mirror]}
   - {name: b, signal: logs, match: 'false', stages: [{route: {to: [%[6]s]}}]}

@@ -44,7 +44,7 @@ func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Con
 		sent:    tenant.NewMap(func() *sentCounts { return new(sentCounts) }),
 		history: versionHistory{file: filepath.Join(opts.Dir, signal.String()+".pipelines.json"), walID: log.ID(), log: opts.Log},
 	}
-	st.history.restore(log.Stats().Position, signal, opts.LookupEnv)
+	st.history.restore(st.minCheckpoint(), log.Stats().Position, signal, opts.LookupEnv)
 	st.ledger = newLedger(log, func() wal.CheckpointStats { return log.Checkpoints()[0] })
 	st.ledger.onRelease = func(last time.Time) { opts.Senders.RecordDelivery(queue.ProtoSignal(signal), opts.Now().Sub(last)) }
 	st.dispatched.Store(st.ledger.doneAtStart)

@@ -53,7 +53,11 @@ func (r *Router) apply(cfg *config) (err error) {
 
 // prepare creates the pipelines, routes and checkpoints that cfg adds to the stream.
 func (u *update) prepare(cfg *config) (err error) {
-	if u.version = u.history.newest(); u.version == nil || !u.version.config.samePipelines(cfg) {
+	lost := u.history.lost
+	if lost != nil && lost.masks && !cfg.masks(u.Signal) {
+		return fmt.Errorf("the WAL has unmasked data whose pipelines can no longer be loaded; add a mask stage, or delete %s to forward it unmasked", u.history.file)
+	}
+	if u.version = u.history.newest(); u.version == nil || lost != nil || !u.version.config.samePipelines(cfg) {
 		if u.version, err = cfg.compile(u.Signal); err != nil {
 			return err
 		}
