@@ -290,3 +290,39 @@ func TestReaderReceivesNoSecretsOrClusterDocuments(t *testing.T) {
 	_, err = v.documents.DiffDocument(ctx, &samplingv1.DiffDocumentRequest{Name: "agent.a"})
 	require.Equal(t, codes.PermissionDenied, status.Code(err))
 }
+
+func TestStoredCELPolicyLosesNothing(t *testing.T) {
+	const old = `{"policies": [{"name": "old", "expression": {"cel": "trace.span_count > 100"}}]}`
+	dir := t.TempDir()
+	v := startSingle(t, dir, nil)
+	update(t, v.documents, "notes", "", "one")
+	_, err := v.documents.UpdateDocument(t.Context(), &samplingv1.UpdateDocumentRequest{Name: document.Shadow, Content: old})
+	require.ErrorContains(t, err, "replace expression with ottl_condition")
+	// Bypass validation to store the document as an earlier release did.
+	stored := v.node.Primary().Tenant(tenant.Default)
+	_, err = stored.PutDocument(document.Policies, stored.Document(document.Policies).GetEtag(), old)
+	require.NoError(t, err)
+	v.stop()
+
+	v = startSingle(t, dir, nil)
+	require.Eventually(t, func() bool { return len(v.node.Primary().Tenant(tenant.Default).Policies().GetErrors()) > 0 }, testTimeout, testTick)
+	decided, err := v.client.Decide(t.Context(), facts(1, 1))
+	require.NoError(t, err)
+	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, decided.GetDecisions()[0].GetVerdict())
+	require.Contains(t, decided.GetDecisions()[0].GetReason(), "contains CEL")
+	current, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
+	require.NoError(t, err)
+	set := current.GetPolicySet()
+	require.Regexp(t, `policies\[0\].expression.cel: CEL is no longer supported`, set.GetErrors())
+	versions, err := v.documents.ListDocumentVersions(t.Context(), &samplingv1.ListDocumentVersionsRequest{Name: document.Policies})
+	require.NoError(t, err)
+	require.Len(t, versions.GetVersions(), 2)
+	notes, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: "notes"})
+	require.NoError(t, err)
+	require.Equal(t, "one", notes.GetDocument().GetContent())
+
+	set.Policies = fsm.DefaultPolicies().GetPolicies()
+	updated, err := v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: set.GetEtag()})
+	require.NoError(t, err)
+	require.Empty(t, updated.GetPolicySet().GetErrors())
+}

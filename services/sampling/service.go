@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -45,6 +46,7 @@ type Deps struct {
 
 // Service is one voter of the sampling cluster. Its RPCs and Ready are safe for concurrent use.
 type Service struct {
+	log      *slog.Logger
 	node     *cluster.Node
 	adaptive *adaptive.Tenants
 	remote   *remote.Server
@@ -79,7 +81,7 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if err := observeDecisions(deps.Meter, node); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	s := &Service{node: node}
+	s := &Service{log: deps.Log, node: node}
 	store := func(tenant string) adaptive.Store { return node.Primary().Tenant(tenant) }
 	if s.adaptive, err = adaptive.NewTenants(store, deps.Meter, deps.Log, deps.Now); err != nil {
 		return nil, errors.Join(err, node.Close())
@@ -117,8 +119,30 @@ func (s *Service) Run(ctx context.Context) error {
 	var agentsErr error
 	wg.Go(func() { s.adaptive.Run(ctx) })
 	wg.Go(func() { s.remote.Run(ctx) })
+	wg.Go(func() { s.logPolicyErrors(ctx) })
 	wg.Go(func() { agentsErr = s.agents.Run(ctx) })
 	err := s.node.Run(ctx)
 	wg.Wait()
 	return errors.Join(err, agentsErr, s.api.Close())
+}
+
+// logPolicyErrors logs the errors of each tenant's stored policies when they change.
+func (s *Service) logPolicyErrors(ctx context.Context) {
+	state := s.node.Primary().FSM
+	logged := map[string]string{}
+	for {
+		changed := state.DocumentsChanged()
+		for _, tenant := range state.DocumentOwners() {
+			text := strings.Join(state.Rules(tenant).Proto.GetErrors(), "\n")
+			if text != "" && text != logged[tenant] {
+				s.log.Error("stored sampling policies are invalid", "tenant", tenant, "error", text)
+			}
+			logged[tenant] = text
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

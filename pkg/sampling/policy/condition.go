@@ -34,9 +34,9 @@ const (
 
 // compiler compiles rules to predicates and collects validation errors.
 type compiler struct {
-	errs  []FieldError
-	env   *celEnv // created on first use
-	depth int
+	errs   []FieldError
+	sawCEL bool // in the current policy
+	depth  int
 }
 
 func (c *compiler) errorf(path, format string, args ...any) {
@@ -74,7 +74,10 @@ func (c *compiler) rule(path string, m proto.Message, sc scope) predicate {
 	case *samplingv1.ConditionList:
 		return c.list(path, name, r, sc)
 	case *samplingv1.ExpressionRule:
-		return c.expression(path+".cel", r.GetCel(), sc)
+		c.sawCEL = true
+		c.errorf(path+".cel", `CEL is no longer supported; replace expression with ottl_condition: {span: ['span.attributes["key"] == "value"']}`)
+	case *samplingv1.OttlConditionRule:
+		return c.ottlCondition(path, r, sc)
 	}
 	return func(*Trace, int) bool { return true } // always and probabilistic
 }

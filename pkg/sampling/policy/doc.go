@@ -2,7 +2,7 @@
 //
 // [Compile] turns a PolicySet into a [Set], and [Set.Evaluate] returns an [Outcome] for each
 // [Trace]. Evaluation uses the trace summary where possible and reads span fields only on demand.
-// It allocates only for CEL expressions and new budget keys.
+// It decodes spans only for OTTL conditions, and otherwise allocates only for new budget keys.
 //
 // Invariants:
 //   - The threshold of a trace is the minimum over the matching policies, but at least its incoming

@@ -57,9 +57,12 @@ func (v *verdict) offer(policy int, t threshold.Threshold) {
 // Evaluate decides a batch of traces at time now. The result is valid until m is used again.
 func (s *Set) Evaluate(m *State, now time.Time, traces []Trace) []Outcome {
 	m.use(s)
-	m.claims, m.verdicts, m.outcomes = m.claims[:0], m.verdicts[:0], m.outcomes[:0]
+	m.claims = m.claims[:0]
+	m.verdicts = m.verdicts[:0]
+	m.outcomes = m.outcomes[:0]
 	for i := range traces {
 		m.verdicts = append(m.verdicts, s.match(m, now, traces, i))
+		traces[i].decoded = nil
 	}
 	if len(m.claims) > 0 {
 		for b := range s.budgets {
@@ -97,7 +100,11 @@ func (st *State) use(s *Set) {
 // match returns the best policy without a budget for trace i, and records claims for matching
 // policies with a budget.
 func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
-	t, best, matched, taken, before := &traces[i], verdict{policy: none}, false, uint32(0), len(m.claims)
+	t := &traces[i]
+	best := verdict{policy: none}
+	before := len(m.claims)
+	var matched bool
+	var taken uint32 // bit set of the budgets that t has a claim on
 	for n := range s.policies {
 		p := &s.policies[n]
 		switch {

@@ -242,7 +242,8 @@ func TestEvaluateFacts(t *testing.T) {
 		true: {
 			errors("e"), cartOnly, attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver"}}),
 			attribute(&samplingv1.AttributeRule{Key: "code", Min: &lowest, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE}),
-			expression(`trace.span_count == 9 && root.service == "shop" && root.duration == duration("2s") && trace.critical_path == duration("3s")`),
+			latency(&samplingv1.LatencyRule{Min: seconds(3), Measure: samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH}),
+			ottl(`resource.attributes["service.name"] == "shop" and span.end_time - span.start_time == Duration("2s")`),
 			{Name: "s", Rule: &samplingv1.Policy_Span{Span: &samplingv1.SpanRule{Service: "shop", Operation: "POST /order"}}},
 		},
 		false: {

@@ -161,8 +161,8 @@ func attribute(r *samplingv1.AttributeRule) *samplingv1.Policy {
 	return &samplingv1.Policy{Name: "tagged", Rule: &samplingv1.Policy_Attribute{Attribute: r}}
 }
 
-func expression(text string) *samplingv1.Policy {
-	return &samplingv1.Policy{Name: "cel", Rule: &samplingv1.Policy_Expression{Expression: &samplingv1.ExpressionRule{Cel: text}}}
+func ottl(spanConditions ...string) *samplingv1.Policy {
+	return &samplingv1.Policy{Name: "ottl", Rule: &samplingv1.Policy_OttlCondition{OttlCondition: &samplingv1.OttlConditionRule{Span: spanConditions}}}
 }
 
 func seconds(s float64) *durationpb.Duration {

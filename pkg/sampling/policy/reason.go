@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -90,8 +91,8 @@ func describe(m proto.Message) string {
 		return "with a span of " + truncate(strings.TrimSpace(r.GetService()+" "+r.GetOperation()), maxValueLen)
 	case *samplingv1.RootRule:
 		return "with a root"
-	case *samplingv1.ExpressionRule:
-		return "for which " + truncate(r.GetCel(), maxRuleLen)
+	case *samplingv1.OttlConditionRule:
+		return "for which " + truncate(strings.Join(slices.Concat(r.GetSpan(), r.GetSpanevent()), " or "), maxRuleLen)
 	case *samplingv1.ConditionList:
 		parts := make([]string, len(r.GetConditions()))
 		for i, c := range r.GetConditions() {

@@ -1,6 +1,7 @@
 package policy_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/sampling/policy"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -168,56 +170,59 @@ func TestRules(t *testing.T) {
 	}
 }
 
-func TestExpressions(t *testing.T) {
+// keeps reports whether the policies, a YAML list, keep the trace.
+func keeps(t *testing.T, policies string, tr policy.Trace) bool {
+	set, err := policy.Read([]byte("policies: [" + policies + "]"))
+	require.NoError(t, err)
+	return evaluate(compile(t, set), tr).Keep
+}
+
+func TestOTTLConditions(t *testing.T) {
+	const failing = `'HasPrefix(attributes["missing"], "x")'`
 	tr := trace(t, order...)
-	for text, want := range map[string]bool{
-		`trace.duration == duration("10s") && trace.root_duration == duration("2s")`:                                 true,
-		`trace.critical_path < duration("3s") && trace.span_count == 3 && trace.has_root`:                            true,
-		`trace.status == "error" && root.status == "unset" && root.kind == "server"`:                                 true,
-		`trace.services == ["shop", "payment", "mail"]`:                                                              true,
-		`"mail" in trace.services && !("cart" in trace.services)`:                                                    true,
-		`root.name == "POST /order" && root.service == "shop" && root.is_root && root.flags == 259`:                  true,
-		`root.trace_state.contains("rojo=1")`:                                                                        true,
-		`root.attributes["http.response.status_code"] >= 500`:                                                        true,
-		`root.attributes["http.response.status_code"] == 500.0`:                                                      true,
-		`root.resource["region"].startsWith("north")`:                                                                true,
-		`root.attributes["nothing"] != "x"`:                                                                          false, // evaluation error
-		`"nothing" in root.attributes`:                                                                               false,
-		`has(root.attributes.tier) && !has(root.attributes.nothing)`:                                                 true,
-		`spans.exists(s, s.service == "payment" && s.status_message == "because" && s.attributes["final"])`:          true,
-		`spans.exists(s, s.attributes["card"] == "visa")`:                                                            true,
-		`spans.exists(s, s.attributes["hops"][1] == 1 && size(s.attributes) == 6)`:                                   true,
-		`spans.exists(s, s.events.exists(e, e.name == "exception" && e.attributes["exception.type"] == "Declined"))`: true,
-		`spans.all(s, s.duration < duration("3s"))`:                                                                  true,
-		`spans.filter(s, s.kind == "consumer").size() == 2`:                                                          false,
-		`spans.map(s, s.attributes).exists(a, a.exists(k, k == "card"))`:                                             true,
-		`spans[0] == root && spans[1] != root`:                                                                       true,
-		`root.name.matches("^POST")`:                                                                                 true,
-		`root.name.matches(root.service + "(((a{100}){100}){100})")`:                                                 false, // too large
+	for rule, want := range map[string]bool{
+		`ottl_condition: {span: ['IsRootSpan() and span.kind == SPAN_KIND_SERVER and attributes["tier"] == "gold"']}`:     true,
+		`ottl_condition: {span: ['resource.attributes["region"] == "north-1" and scope.attributes["library"] == "net"']}`: true,
+		`ottl_condition: {span: ['name == "charge" and attributes["tier"] == "gold"']}`:                                   false,
+		`ottl_condition: {spanevent: ['spanevent.attributes["exception.type"] == "Declined" and span.name == "charge"']}`: true,
+		`ottl_condition: {spanevent: ['span.name == "send"']}`:                                                            false,
+		`all_of: {scope: span, conditions: [{status: {codes: [error]}}, {ottl_condition: {span: ['name == "charge"']}}]}`: true,
+		`all_of: {scope: root, conditions: [{ottl_condition: {span: ['name == "charge"']}}]}`:                             false,
+		`ottl_condition: {span: [` + failing + `, 'name == "send"']}`:                                                     true,
+		`ottl_condition: {span: [` + failing + `, 'name == "send"'], error_mode: propagate}`:                              false,
+		`none_of: {conditions: [{ottl_condition: {span: [` + failing + `]}}]}`:                                            true,
+		`none_of: {conditions: [{ottl_condition: {span: [` + failing + `], error_mode: propagate}}]}`:                     false,
 	} {
-		t.Run(text, func(t *testing.T) {
-			require.Equal(t, want, evaluate(compile(t, setOf(expression(text))), tr).Keep)
-		})
+		require.Equal(t, want, keeps(t, "{name: a, "+rule+"}", tr), rule)
 	}
+	require.True(t, keeps(t, `{name: a, ottl_condition: {span: [`+failing+`], error_mode: propagate}},
+		{name: b, ottl_condition: {span: ['name == "send"']}}`, tr), "an error affects only its policy")
 }
 
-func TestSpanScopedExpression(t *testing.T) {
-	tr := trace(t, order...)
-	cel := func(text string) *samplingv1.Condition {
-		return &samplingv1.Condition{Rule: &samplingv1.Condition_Expression{Expression: &samplingv1.ExpressionRule{Cel: text}}}
-	}
-	require.True(t, evaluate(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_SPAN, failed(), cel(`span.service == "payment"`)))), tr).Keep)
-	require.False(t, evaluate(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_ROOT, cel(`span.service == "payment"`)))), tr).Keep)
+func TestOTTLLimitKeepsTrace(t *testing.T) {
+	const rule = `ottl_condition: {span: ['IsMatch(name, "a.{900}b")']}`
+	large := trace(t, span{name: strings.Repeat("n", 10_000)}, span{name: strings.Repeat("n", 10_000), parent: 1})
+	costly := "{name: a, " + strings.Replace(rule, "['", `['IsMatch(name, "c.{900}d") or `, 1)
+	require.False(t, keeps(t, costly+"}", trace(t, order...)))
+	require.True(t, keeps(t, costly+"}", large))
+	require.True(t, keeps(t, costly+", drop: true}, {name: b, always: {}}", large))
 }
 
-func TestExpressionCostLimit(t *testing.T) {
-	s := compile(t, setOf(expression(`spans.all(a, spans.all(b, spans.all(c, a.name + b.name + c.name != "")))`)))
-	require.True(t, evaluate(s, trace(t, order...)).Keep)
-	many := make([]span, 100)
-	for i := range many {
-		many[i] = span{name: "n", parent: i}
+func TestStoredCELDropsNoTraces(t *testing.T) {
+	const cel = `expression: {cel: "trace.span_count > 100"}`
+	for _, text := range []string{
+		`policies: [{name: old, ` + cel + `, ratio: 0.000001}]`,
+		`{policies: [{name: old, none_of: {conditions: [{` + cel + `}]}, budget: b}], budgets: [{name: b, ratio: 0.000001}]}`,
+		`policies: [{name: old, ` + cel + `, drop: true}, {name: rest, always: {}}]`,
+	} {
+		m, err := policy.Read([]byte(text))
+		require.NoError(t, err)
+		set, errs := policy.Compile(m)
+		require.Len(t, errs, 1)
+		o := evaluate(set, trace(t, order...))
+		require.True(t, o.Keep, text)
+		require.Zero(t, o.Threshold, text)
 	}
-	require.False(t, evaluate(s, trace(t, many...)).Keep)
 }
 
 func TestRootRulesWithoutRoot(t *testing.T) {
@@ -226,7 +231,7 @@ func TestRootRulesWithoutRoot(t *testing.T) {
 		{Name: "r", Rule: &samplingv1.Policy_Root{Root: &samplingv1.RootRule{}}},
 		latency(&samplingv1.LatencyRule{Min: seconds(0.1)}),
 		allOf(samplingv1.Scope_SCOPE_ROOT, hasValue("a")),
-		expression(`root.name == "a" || root.name != "a"`),
+		ottl("IsRootSpan()"),
 	} {
 		require.False(t, evaluate(compile(t, setOf(p)), tr).Keep, p)
 	}

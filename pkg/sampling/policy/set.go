@@ -54,7 +54,8 @@ func Validate(m *samplingv1.PolicySet) []FieldError {
 }
 
 // Compile compiles a set and returns the same errors as Validate. Invalid and unknown policies
-// match nothing, so that a set written by a newer version remains usable.
+// match nothing, so that a set written by a newer version remains usable. A policy that contains
+// CEL keeps all traces instead, unless it is a drop policy.
 func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	s, c := &Set{thresholds: map[keyName]threshold.Threshold{}}, &compiler{}
 	own := &samplingv1.PolicySet{Policies: slices.DeleteFunc(slices.Clone(m.GetPolicies()), IsBoost), Budgets: m.GetBudgets()}
@@ -73,9 +74,14 @@ func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	names := map[string]int{}
 	for i, p := range m.GetPolicies() {
 		before := len(c.errs)
+		c.sawCEL = false
 		compiled := c.policy(fmt.Sprintf("policies[%d]", i), p, s.budgets)
 		c.unique(names, "policies", i, p.GetName())
-		if len(c.errs) == before {
+		usable := len(c.errs) == before
+		if c.sawCEL {
+			compiled, usable = withoutCEL(compiled)
+		}
+		if usable {
 			s.policies = append(s.policies, compiled)
 		}
 	}
@@ -204,7 +210,7 @@ func (p *policy) applies(t *Trace, now time.Time) bool {
 	if p.service != "" && !hasService(t.Spans, p.service) {
 		return false
 	}
-	return p.matches(t, none)
+	return p.selects(t)
 }
 
 func hasService(spans Spans, name string) bool {
@@ -222,7 +228,7 @@ func isService(spans Spans, i int, filter string) bool {
 }
 
 // AttributeKeys returns the sorted, distinct attribute keys that the policies use, excluding those
-// in CEL expressions.
+// in OTTL conditions.
 func AttributeKeys(m *samplingv1.PolicySet) []string {
 	var keys []string
 	var collect func(m proto.Message)

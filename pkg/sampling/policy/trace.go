@@ -30,6 +30,8 @@ type Trace struct {
 	Bytes int
 	// Spans is accessed only when a policy needs it.
 	Spans Spans
+
+	decoded *decodedTrace // nil until an OTTL condition is evaluated
 }
 
 // Spans provides indexed access to the spans of a trace.

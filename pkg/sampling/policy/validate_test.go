@@ -49,10 +49,8 @@ func TestValidationErrors(t *testing.T) {
 		`{"policies": [{"name": "a", "anyOf": {"scope": 9, "conditions": [{"root": {}}]}}]}`: "policies[0].any_of.scope: 9, want TRACE, SPAN or ROOT",
 		`{"policies": [{"name": "a", "anyOf": {"conditions": [` + deep + `]}}]}`: "policies[0].any_of.conditions[0]" +
 			strings.Repeat(".all_of.conditions[0]", 7) + ".all_of: nested deeper than 8",
-		`{"policies": [{"name": "a", "expression": {}}]}`:                                                                            "policies[0].expression.cel: 0 bytes, want 1 to 4096",
-		`{"policies": [{"name": "a", "expression": {"cel": "trace.latency > 1"}}]}`:                                                  `policies[0].expression.cel: "trace.latency > 1": undefined field 'latency'`,
-		`{"policies": [{"name": "a", "expression": {"cel": "trace.span_count"}}]}`:                                                   `policies[0].expression.cel: "trace.span_count": type int, want bool`,
-		`{"policies": [{"name": "a", "expression": {"cel": "span.is_root"}}]}`:                                                       `policies[0].expression.cel: "span.is_root": undeclared reference to 'span' (did you mean 'spans'?)`,
+		`{"policies": [{"name": "a", "ottlCondition": {}}]}`:                                                                         "policies[0].ottl_condition: 0 span and spanevent conditions, want 1 to 50",
+		`{"policies": [{"name": "a", "expression": {"cel": "true"}}]}`:                                                               `policies[0].expression.cel: CEL is no longer supported; replace expression with ottl_condition: {span: ['span.attributes["key"] == "value"']}`,
 		`{"policies": [{"name": "a"}]}`:                                                                                              "policies[0]: rule is missing or unknown",
 		`{"policies": [{"name": "a", "always": {}, "budget": "b"}]}`:                                                                 `policies[0].budget: unknown budget "b"`,
 		`{"policies": [{"name": "a", "always": {}, "weight": 1}]}`:                                                                   "policies[0].weight: 1, must be positive and requires a budget",
@@ -100,7 +98,7 @@ func TestCompileSkipsInvalidPolicies(t *testing.T) {
 }
 
 func FuzzCompile(f *testing.F) {
-	for _, p := range []*samplingv1.Policy{always("a"), errors("b"), expression("root.is_root"), allOf(2, hasValue("k", "v"), minLatency(1))} {
+	for _, p := range []*samplingv1.Policy{always("a"), errors("b"), ottl("IsRootSpan()"), allOf(2, hasValue("k", "v"), minLatency(1))} {
 		b, err := proto.Marshal(setOf(p))
 		require.NoError(f, err)
 		f.Add(b)

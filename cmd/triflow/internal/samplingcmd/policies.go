@@ -18,16 +18,15 @@ import (
 )
 
 type Policies struct {
-	Import importPoliciesCmd `cmd:"" help:"Convert an OpenTelemetry Collector or Refinery sampling configuration to policies."`
+	Import importPoliciesCmd `cmd:"" help:"Convert an OpenTelemetry Collector tail sampling configuration to policies."`
 	Check  checkPoliciesCmd  `cmd:"" help:"Validate a policy file."`
 	Apply  applyPoliciesCmd  `cmd:"" help:"Apply policies to a running server."`
 	Try    tryPoliciesCmd    `cmd:"" help:"Evaluate policies on recorded traces, optionally against a baseline."`
 }
 
 type importPoliciesCmd struct {
-	From        string `enum:"collector,refinery" required:"" help:"Source format: ${enum}."`
 	Approximate bool   `help:"Accept settings that have only an approximate equivalent. Unsupported settings still fail."`
-	File        string `arg:"" type:"existingfile" help:"Collector configuration with a tail_sampling processor, or Refinery rules file."`
+	File        string `arg:"" type:"existingfile" help:"Collector configuration with a tail_sampling processor."`
 }
 
 // Run prints the policies as YAML, preceded by a conversion report in comments. It prints nothing
@@ -37,11 +36,7 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("import policies: %w", err)
 	}
-	translate := importer.Collector
-	if c.From == "refinery" {
-		translate = importer.Refinery
-	}
-	set, report, err := translate(b)
+	set, report, err := importer.Collector(b)
 	if err == nil && !c.Approximate {
 		if err = report.Err(importer.Approximated); err != nil {
 			err = fmt.Errorf("%w\nuse --approximate to accept these differences", err)

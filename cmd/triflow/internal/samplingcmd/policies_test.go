@@ -29,7 +29,7 @@ func TestSamplingGuideCommands(t *testing.T) {
 		require.Zero(t, code, "%s: %s", m[1], stderr)
 		outputs[m[1]] = stdout
 	}
-	require.Len(t, outputs, 5)
+	require.Len(t, outputs, 4)
 	require.Equal(t, "4 policies, no errors\n", outputs["policies check policies.yaml"])
 	require.Equal(t, `VERDICT  POLICY  TRACES  SPANS  ESTIMATED  EXAMPLE
 keep     errors  1       1      1          5b8efff798038103d269b633813fc60c
@@ -40,12 +40,10 @@ kept: 1 of 2 traces, 1 spans
 drop  (none)      keep  rest        1       1      7bba9f33312b3dbb8b2c2c62bb7abe2d
 kept: 2 of 2 traces, 2 spans; baseline: 1 traces, 1 spans
 `, outputs["policies try --baseline errors-only.yaml policies.yaml traces.json"])
-	for _, from := range []string{"collector collector.yaml", "refinery rules.yaml"} {
-		set, err := policy.Read([]byte(outputs["policies import --from "+from]))
-		require.NoError(t, err)
-		require.NotEmpty(t, set.GetPolicies())
-		require.Empty(t, policy.Validate(set))
-	}
+	set, err := policy.Read([]byte(outputs["policies import collector.yaml"]))
+	require.NoError(t, err)
+	require.NotEmpty(t, set.GetPolicies())
+	require.Empty(t, policy.Validate(set))
 }
 
 func TestSamplingGuidePoliciesAreValid(t *testing.T) {
@@ -77,7 +75,7 @@ func TestInvalidPolicyErrors(t *testing.T) {
 	_, _, stderr = triflow("policies", "check", path)
 	require.Contains(t, stderr, `unknown field "nam"`)
 	require.NoError(t, os.WriteFile(path, []byte("a: 1"), 0o600))
-	code, _, stderr = triflow("policies", "import", "--from", "collector", path)
+	code, _, stderr = triflow("policies", "import", path)
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, path)
 }
@@ -85,11 +83,11 @@ func TestInvalidPolicyErrors(t *testing.T) {
 func TestImportRequiresConsentToApproximate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "collector.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{name: volume, type: bytes_limiting, bytes_limiting: {bytes_per_second: 9}}]"), 0o600))
-	code, stdout, stderr := triflow("policies", "import", "--from", "collector", path)
+	code, stdout, stderr := triflow("policies", "import", path)
 	require.Equal(t, cli.ExitFailed, code)
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, `("volume"): approximated`)
-	code, stdout, _ = triflow("policies", "import", "--approximate", "--from", "collector", path)
+	code, stdout, _ = triflow("policies", "import", "--approximate", path)
 	require.Zero(t, code)
 	require.Contains(t, stdout, "bytes_per_second: 9")
 }

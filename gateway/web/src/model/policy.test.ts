@@ -29,7 +29,8 @@ test.each<[string, Rule]>([
   ["traces with a server span in cart", { case: "span", value: { service: "cart", kind: 2 } }],
   ["traces with trace flags 01", { case: "traceFlags", value: { flags: 1 } }],
   ["traces with release = canary in tracestate", { case: "traceState", value: { key: "release", values: ["canary"] } }],
-  ["traces matching trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
+  ["traces matching unsupported CEL trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
+  ["traces matching a or b", { case: "ottlCondition", value: { span: ["a"], spanevent: ["b"] } }],
   [
     "traces with a root span and (not with 1 to 3 spans), in the same span",
     {

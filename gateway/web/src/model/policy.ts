@@ -63,7 +63,9 @@ function describeRule(rule: Policy["rule"] | Condition["rule"]): string {
     case "noneOf":
       return `not ${describeConditions(rule.value, " and not ")}`;
     case "expression":
-      return `matching ${rule.value.cel}`;
+      return `matching unsupported CEL ${rule.value.cel}`;
+    case "ottlCondition":
+      return `matching ${[...rule.value.span, ...rule.value.spanevent].join(" or ")}`;
     default:
       return "matching an unknown rule type";
   }

@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { RelativeTime, Section } from "../components/page";
 import { Empty } from "../components/states";
-import { Confidence } from "../components/status";
+import { Confidence, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import type { Document } from "../gen/triflow/sampling/v1/document_pb";
 import type { Policy, PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -25,6 +25,19 @@ export function ActivePolicies({
 }) {
   return (
     <>
+      {set.errors.length > 0 && (
+        <div class="error-alert" role="alert">
+          <StatusIcon tone="bad" />
+          <div class="error-text">
+            <p>
+              <strong>Invalid policies.</strong> A policy with CEL keeps all traces, or drops none, until you edit it.
+            </p>
+            {set.errors.map((error) => (
+              <p key={error}>{error}</p>
+            ))}
+          </div>
+        </div>
+      )}
       <Section
         title="Active policies"
         flush

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -122,8 +123,10 @@ func collectorCondition(kind string, s setting) (*samplingv1.Condition, error) {
 	case "trace_flags":
 		return &samplingv1.Condition{Rule: &samplingv1.Condition_TraceFlags{TraceFlags: &samplingv1.TraceFlagsRule{Flags: 1}}}, nil
 	case "ottl_condition":
-		s.get("error_mode").text() // the supported conditions cannot fail
-		return ottl(s.get("span").texts(), s.get("spanevent").texts())
+		rule := &samplingv1.OttlConditionRule{
+			Span: s.get("span").texts(), Spanevent: s.get("spanevent").texts(), ErrorMode: strings.ToLower(s.get("error_mode").text()),
+		}
+		return &samplingv1.Condition{Rule: &samplingv1.Condition_OttlCondition{OttlCondition: rule}}, nil
 	}
 	return nil, fmt.Errorf("policy type %q is unknown or not allowed here", kind)
 }
@@ -140,10 +143,10 @@ func collectorAttribute(kind string, s setting) (_ *samplingv1.Condition, err er
 	case "numeric_attribute":
 		rule.ReadAs = samplingv1.AttributeType_ATTRIBUTE_TYPE_INT
 		if lower := s.get("min_value").integer(); lower != 0 {
-			rule.Min = floatPtr(lower)
+			rule.Min = &lower
 		}
 		if upper := s.get("max_value").integer(); upper != 0 {
-			rule.Max = floatPtr(upper)
+			rule.Max = &upper
 		}
 		if rule.Min == nil && rule.Max == nil {
 			err = errors.New("min_value or max_value must be non-zero")

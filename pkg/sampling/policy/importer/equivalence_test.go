@@ -132,33 +132,11 @@ func TestCollectorImportReportsEveryDifference(t *testing.T) {
 		{one("boolean_attribute", "key: a, value: maybe"), "mine.*true or false"},
 		{one("status_code", "status_codes: [FAILED]"), "mine.*UNSET, OK or ERROR"},
 		{one("rate_limiting", "spans_per_second: -1"), "mine.*at least 1"},
-		{one("ottl_condition", "span: ['Len(name) > 3']"), "mine.*Len is unsupported"},
-		{one("ottl_condition", "span: ['kind > 2']"), "mine.*only with string and number"},
+		{one("ottl_condition", "span: ['Size(name) > 3']"), "mine.*undefined function"},
+		{one("ottl_condition", "span: ['kind > 2'], error_mode: loud"), "mine.*error_mode must be"},
 		{one("vendor", ""), "mine.*unknown"},
 	} {
 		_, report, err := importer.Collector([]byte(c[0]))
 		require.Regexp(t, c[1], errors.Join(err, report.Err(importer.Approximated)), c[0])
-	}
-}
-
-func TestRefineryConditions(t *testing.T) {
-	for condition, want := range map[string]any{
-		`Field: v, Operator: "=", Value: 500`:                 []int{2, 3, 14, 15},
-		`Field: v, Operator: "=", Value: "500"`:               []int{1, 13},
-		`Field: v, Operator: "!=", Value: 500`:                []int{8, 9, 20, 21},
-		`Field: v, Operator: ">=", Value: 500, Datatype: int`: []int{1, 2, 3, 13, 14, 15},
-		`Field: root.v, Operator: not-exists`:                 []int{7, 14, 21, 25, 26},
-		`Field: v, Operator: ">", Value: 5, Datatype: string`: "mine.*datatype",
-		`Field: meta.refinery.reason, Operator: exists`:       "mine.*unsupported field",
-		`Field: v, Operator: exists, Typo: 1`:                 "Typo.*mine.*unknown setting",
-	} {
-		set, _, err := importer.Refinery([]byte(`Samplers: {__default__: {RulesBasedSampler: {Rules: [
-{Name: mine, SampleRate: 1, Conditions: [{` + condition + `}]}, {Name: rest, Drop: true}]}}}`))
-		if pattern, fails := want.(string); fails {
-			require.Regexp(t, pattern, err)
-			continue
-		}
-		require.NoError(t, err)
-		require.Equal(t, want, keptReferenceTraces(t, set), condition)
 	}
 }

@@ -28,11 +28,11 @@ const (
 
 // ReportEntry describes how one setting was imported.
 type ReportEntry struct {
-	// Line is the 1-based line in the input, or 0 if unknown, as for TOML.
+	// Line is the 1-based line in the input, or 0 for an absent setting.
 	Line int
 	// Path locates the setting.
 	Path string
-	// Policy names the outermost enclosing policy or rule, if any.
+	// Policy names the outermost enclosing policy, if any.
 	Policy string
 	Status Status
 	// Text is an optional explanation.
@@ -142,9 +142,8 @@ func (bu *builder) finish(roots ...setting) (*samplingv1.PolicySet, Report, erro
 }
 
 // name returns a valid, unique policy or budget name.
-func (bu *builder) name(parts ...string) string {
-	text := strings.ToLower(strings.Join(parts, "/"))
-	name := strings.Join(strings.FieldsFunc(text, func(r rune) bool {
+func (bu *builder) name(text string) string {
+	name := strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("_./", r)
 	}), "-")
 	if name == "" {

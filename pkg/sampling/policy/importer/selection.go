@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -100,13 +98,6 @@ func allOf(conditions []*samplingv1.Condition) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_AllOf{AllOf: &samplingv1.ConditionList{Conditions: conditions}}}
 }
 
-func anyOf(conditions ...*samplingv1.Condition) *samplingv1.Condition {
-	if len(conditions) == 1 {
-		return conditions[0]
-	}
-	return &samplingv1.Condition{Rule: &samplingv1.Condition_AnyOf{AnyOf: &samplingv1.ConditionList{Conditions: conditions}}}
-}
-
 func not(c *samplingv1.Condition) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_NoneOf{NoneOf: &samplingv1.ConditionList{Conditions: []*samplingv1.Condition{c}}}}
 }
@@ -123,9 +114,3 @@ func attribute(r *samplingv1.AttributeRule) *samplingv1.Condition {
 func status(codes ...samplingv1.StatusCode) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_Status{Status: &samplingv1.StatusRule{Codes: codes}}}
 }
-
-func expression(cel string) *samplingv1.Condition {
-	return &samplingv1.Condition{Rule: &samplingv1.Condition_Expression{Expression: &samplingv1.ExpressionRule{Cel: cel}}}
-}
-
-func floatPtr(f float64) *float64 { return proto.Float64(f) }

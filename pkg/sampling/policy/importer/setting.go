@@ -76,19 +76,14 @@ func (s setting) each(f func(key string, child setting)) {
 	}
 }
 
-// get returns the entry for the first of names that is present, ignoring case.
-func (s setting) get(names ...string) setting {
-	var found setting
-	for _, name := range names {
-		s.each(func(key string, child setting) {
-			if strings.EqualFold(key, name) && !found.exists() {
-				found = child
-			}
-		})
-	}
-	if !found.exists() {
-		return setting{path: strings.TrimPrefix(s.path+"."+names[0], "."), policy: s.policy, read: s.read}
-	}
+// get returns the entry with the given key, ignoring case.
+func (s setting) get(name string) setting {
+	found := setting{path: strings.TrimPrefix(s.path+"."+name, "."), policy: s.policy, read: s.read}
+	s.each(func(key string, child setting) {
+		if strings.EqualFold(key, name) && !found.exists() {
+			found = child
+		}
+	})
 	return found
 }
 

@@ -84,7 +84,13 @@ func validatePolicySet(violations rpc.Violations, set *samplingv1.PolicySet) err
 
 func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 	m = proto.CloneOf(m)
-	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Shadow = 0, "", nil, nil, nil, nil
+	m.Epoch = 0
+	m.Etag = ""
+	m.UpdateTime = nil
+	m.AttributeKeys = nil
+	m.Thresholds = nil
+	m.Shadow = nil
+	m.Errors = nil
 	m.Policies = slices.DeleteFunc(m.Policies, policy.IsBoost)
 	return m
 }

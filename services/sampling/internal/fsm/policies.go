@@ -31,7 +31,13 @@ func newRules(d *document.State) Rules {
 	m.Policies = append(m.Policies, policy.Unexpired(boosts, m.GetUpdateTime().AsTime())...)
 	m.Shadow = readSet(d, document.Shadow)
 	m.Thresholds = readSet(d, document.Thresholds).GetThresholds()
-	set, _ := policy.Compile(m) // validated before commit; unknown policies match nothing
+	set, errs := policy.Compile(m) // another version may have validated the documents
+	for _, f := range errs {
+		m.Errors = append(m.Errors, f.Path+": "+f.Text)
+	}
+	for _, f := range policy.Validate(m.GetShadow()) {
+		m.Errors = append(m.Errors, "shadow."+f.Path+": "+f.Text)
+	}
 	return Rules{Proto: m, Compiled: set, Epoch: m.GetEpoch()}
 }
 

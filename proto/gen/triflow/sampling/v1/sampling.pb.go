@@ -1464,7 +1464,9 @@ type PolicySet struct {
 	// Current thresholds of the policies with a budget. Output only.
 	Thresholds []*KeyThreshold `protobuf:"bytes,8,rep,name=thresholds,proto3" json:"thresholds,omitempty"`
 	// The shadow policy set, if any. Output only.
-	Shadow        *PolicySet `protobuf:"bytes,9,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	Shadow *PolicySet `protobuf:"bytes,9,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	// Problems of a set that another version stored, each with the path of its field. Output only.
+	Errors        []string `protobuf:"bytes,10,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1558,6 +1560,13 @@ func (x *PolicySet) GetThresholds() []*KeyThreshold {
 func (x *PolicySet) GetShadow() *PolicySet {
 	if x != nil {
 		return x.Shadow
+	}
+	return nil
+}
+
+func (x *PolicySet) GetErrors() []string {
+	if x != nil {
+		return x.Errors
 	}
 	return nil
 }
@@ -1790,6 +1799,7 @@ type Policy struct {
 	//	*Policy_AnyOf
 	//	*Policy_NoneOf
 	//	*Policy_Expression
+	//	*Policy_OttlCondition
 	Rule isPolicy_Rule `protobuf_oneof:"rule"`
 	// Limits the policy to traces with a span of this service (name or ID). Empty matches all.
 	Service string `protobuf:"bytes,7,opt,name=service,proto3" json:"service,omitempty"`
@@ -1989,6 +1999,15 @@ func (x *Policy) GetExpression() *ExpressionRule {
 	return nil
 }
 
+func (x *Policy) GetOttlCondition() *OttlConditionRule {
+	if x != nil {
+		if x, ok := x.Rule.(*Policy_OttlCondition); ok {
+			return x.OttlCondition
+		}
+	}
+	return nil
+}
+
 func (x *Policy) GetService() string {
 	if x != nil {
 		return x.Service
@@ -2135,8 +2154,13 @@ type Policy_NoneOf struct {
 }
 
 type Policy_Expression struct {
-	// Traces for which an expression is true.
+	// No longer accepted; use ottl_condition.
 	Expression *ExpressionRule `protobuf:"bytes,17,opt,name=expression,proto3,oneof"`
+}
+
+type Policy_OttlCondition struct {
+	// Traces with a span or span event for which an OTTL condition is true.
+	OttlCondition *OttlConditionRule `protobuf:"bytes,18,opt,name=ottl_condition,json=ottlCondition,proto3,oneof"`
 }
 
 func (*Policy_Always) isPolicy_Rule() {}
@@ -2166,6 +2190,8 @@ func (*Policy_AnyOf) isPolicy_Rule() {}
 func (*Policy_NoneOf) isPolicy_Rule() {}
 
 func (*Policy_Expression) isPolicy_Rule() {}
+
+func (*Policy_OttlCondition) isPolicy_Rule() {}
 
 type isPolicy_Share interface {
 	isPolicy_Share()
@@ -2267,6 +2293,7 @@ type Condition struct {
 	//	*Condition_AnyOf
 	//	*Condition_NoneOf
 	//	*Condition_Expression
+	//	*Condition_OttlCondition
 	Rule          isCondition_Rule `protobuf_oneof:"rule"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2417,6 +2444,15 @@ func (x *Condition) GetExpression() *ExpressionRule {
 	return nil
 }
 
+func (x *Condition) GetOttlCondition() *OttlConditionRule {
+	if x != nil {
+		if x, ok := x.Rule.(*Condition_OttlCondition); ok {
+			return x.OttlCondition
+		}
+	}
+	return nil
+}
+
 type isCondition_Rule interface {
 	isCondition_Rule()
 }
@@ -2477,8 +2513,13 @@ type Condition_NoneOf struct {
 }
 
 type Condition_Expression struct {
-	// An expression is true.
+	// No longer accepted; use ottl_condition.
 	Expression *ExpressionRule `protobuf:"bytes,17,opt,name=expression,proto3,oneof"`
+}
+
+type Condition_OttlCondition struct {
+	// An OTTL condition is true for a span or span event.
+	OttlCondition *OttlConditionRule `protobuf:"bytes,18,opt,name=ottl_condition,json=ottlCondition,proto3,oneof"`
 }
 
 func (*Condition_Status) isCondition_Rule() {}
@@ -2504,6 +2545,8 @@ func (*Condition_AnyOf) isCondition_Rule() {}
 func (*Condition_NoneOf) isCondition_Rule() {}
 
 func (*Condition_Expression) isCondition_Rule() {}
+
+func (*Condition_OttlCondition) isCondition_Rule() {}
 
 // AlwaysRule keeps every trace.
 type AlwaysRule struct {
@@ -3064,10 +3107,11 @@ func (*RootRule) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{29}
 }
 
-// ExpressionRule keeps traces for which a CEL expression is true.
+// ExpressionRule is rejected in updates. A stored policy that contains one keeps all traces, or drops
+// none if it is a drop policy, and is listed in PolicySet.errors.
 type ExpressionRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 4096 bytes. See docs/how-to/tail-sampling.md for the available variables.
+	// The former CEL expression.
 	Cel           string `protobuf:"bytes,1,opt,name=cel,proto3" json:"cel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3110,6 +3154,72 @@ func (x *ExpressionRule) GetCel() string {
 	return ""
 }
 
+// OttlConditionRule is the ottl_condition policy of the OpenTelemetry Collector. It matches if any of
+// its 1 to 50 conditions, of at most 4096 bytes each, is true.
+type OttlConditionRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Conditions in the span context.
+	Span []string `protobuf:"bytes,1,rep,name=span,proto3" json:"span,omitempty"`
+	// Conditions in the spanevent context.
+	Spanevent []string `protobuf:"bytes,2,rep,name=spanevent,proto3" json:"spanevent,omitempty"`
+	// With "ignore" (the default) or "silent", a condition that fails is false. With "propagate", the
+	// entire policy does not match.
+	ErrorMode     string `protobuf:"bytes,3,opt,name=error_mode,json=errorMode,proto3" json:"error_mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OttlConditionRule) Reset() {
+	*x = OttlConditionRule{}
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OttlConditionRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OttlConditionRule) ProtoMessage() {}
+
+func (x *OttlConditionRule) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OttlConditionRule.ProtoReflect.Descriptor instead.
+func (*OttlConditionRule) Descriptor() ([]byte, []int) {
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *OttlConditionRule) GetSpan() []string {
+	if x != nil {
+		return x.Span
+	}
+	return nil
+}
+
+func (x *OttlConditionRule) GetSpanevent() []string {
+	if x != nil {
+		return x.Spanevent
+	}
+	return nil
+}
+
+func (x *OttlConditionRule) GetErrorMode() string {
+	if x != nil {
+		return x.ErrorMode
+	}
+	return ""
+}
+
 // GetPolicySetRequest has no fields.
 type GetPolicySetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3119,7 +3229,7 @@ type GetPolicySetRequest struct {
 
 func (x *GetPolicySetRequest) Reset() {
 	*x = GetPolicySetRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[31]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3131,7 +3241,7 @@ func (x *GetPolicySetRequest) String() string {
 func (*GetPolicySetRequest) ProtoMessage() {}
 
 func (x *GetPolicySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[31]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3144,7 +3254,7 @@ func (x *GetPolicySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicySetRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicySetRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{31}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{32}
 }
 
 // GetPolicySetResponse contains the active policy set.
@@ -3157,7 +3267,7 @@ type GetPolicySetResponse struct {
 
 func (x *GetPolicySetResponse) Reset() {
 	*x = GetPolicySetResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[32]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3279,7 @@ func (x *GetPolicySetResponse) String() string {
 func (*GetPolicySetResponse) ProtoMessage() {}
 
 func (x *GetPolicySetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[32]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3292,7 @@ func (x *GetPolicySetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicySetResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicySetResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{32}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetPolicySetResponse) GetPolicySet() *PolicySet {
@@ -3208,7 +3318,7 @@ type UpdatePolicySetRequest struct {
 
 func (x *UpdatePolicySetRequest) Reset() {
 	*x = UpdatePolicySetRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[33]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3330,7 @@ func (x *UpdatePolicySetRequest) String() string {
 func (*UpdatePolicySetRequest) ProtoMessage() {}
 
 func (x *UpdatePolicySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[33]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3343,7 @@ func (x *UpdatePolicySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePolicySetRequest.ProtoReflect.Descriptor instead.
 func (*UpdatePolicySetRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{33}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdatePolicySetRequest) GetPolicySet() *PolicySet {
@@ -3274,7 +3384,7 @@ type UpdatePolicySetResponse struct {
 
 func (x *UpdatePolicySetResponse) Reset() {
 	*x = UpdatePolicySetResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[34]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3286,7 +3396,7 @@ func (x *UpdatePolicySetResponse) String() string {
 func (*UpdatePolicySetResponse) ProtoMessage() {}
 
 func (x *UpdatePolicySetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[34]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3409,7 @@ func (x *UpdatePolicySetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePolicySetResponse.ProtoReflect.Descriptor instead.
 func (*UpdatePolicySetResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{34}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpdatePolicySetResponse) GetPolicySet() *PolicySet {
@@ -3323,7 +3433,7 @@ type UpdateShadowRequest struct {
 
 func (x *UpdateShadowRequest) Reset() {
 	*x = UpdateShadowRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3335,7 +3445,7 @@ func (x *UpdateShadowRequest) String() string {
 func (*UpdateShadowRequest) ProtoMessage() {}
 
 func (x *UpdateShadowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3348,7 +3458,7 @@ func (x *UpdateShadowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateShadowRequest.ProtoReflect.Descriptor instead.
 func (*UpdateShadowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{35}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UpdateShadowRequest) GetPolicySet() *PolicySet {
@@ -3381,7 +3491,7 @@ type UpdateShadowResponse struct {
 
 func (x *UpdateShadowResponse) Reset() {
 	*x = UpdateShadowResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3503,7 @@ func (x *UpdateShadowResponse) String() string {
 func (*UpdateShadowResponse) ProtoMessage() {}
 
 func (x *UpdateShadowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3516,7 @@ func (x *UpdateShadowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateShadowResponse.ProtoReflect.Descriptor instead.
 func (*UpdateShadowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{36}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{37}
 }
 
 // GetShadowRequest has no fields.
@@ -3418,7 +3528,7 @@ type GetShadowRequest struct {
 
 func (x *GetShadowRequest) Reset() {
 	*x = GetShadowRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3540,7 @@ func (x *GetShadowRequest) String() string {
 func (*GetShadowRequest) ProtoMessage() {}
 
 func (x *GetShadowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3553,7 @@ func (x *GetShadowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetShadowRequest.ProtoReflect.Descriptor instead.
 func (*GetShadowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{37}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{38}
 }
 
 // GetShadowResponse compares shadow and active decisions since shadow evaluation started.
@@ -3460,7 +3570,7 @@ type GetShadowResponse struct {
 
 func (x *GetShadowResponse) Reset() {
 	*x = GetShadowResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3472,7 +3582,7 @@ func (x *GetShadowResponse) String() string {
 func (*GetShadowResponse) ProtoMessage() {}
 
 func (x *GetShadowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3485,7 +3595,7 @@ func (x *GetShadowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetShadowResponse.ProtoReflect.Descriptor instead.
 func (*GetShadowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{38}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetShadowResponse) GetPolicySet() *PolicySet {
@@ -3528,7 +3638,7 @@ type ShadowCount struct {
 
 func (x *ShadowCount) Reset() {
 	*x = ShadowCount{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3540,7 +3650,7 @@ func (x *ShadowCount) String() string {
 func (*ShadowCount) ProtoMessage() {}
 
 func (x *ShadowCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3553,7 +3663,7 @@ func (x *ShadowCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShadowCount.ProtoReflect.Descriptor instead.
 func (*ShadowCount) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{39}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ShadowCount) GetVerdict() Verdict {
@@ -3630,7 +3740,7 @@ type ReportTrafficRequest struct {
 
 func (x *ReportTrafficRequest) Reset() {
 	*x = ReportTrafficRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[40]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3642,7 +3752,7 @@ func (x *ReportTrafficRequest) String() string {
 func (*ReportTrafficRequest) ProtoMessage() {}
 
 func (x *ReportTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[40]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3655,7 +3765,7 @@ func (x *ReportTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTrafficRequest.ProtoReflect.Descriptor instead.
 func (*ReportTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{40}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportTrafficRequest) GetNode() string {
@@ -3731,7 +3841,7 @@ type KeyTraffic struct {
 
 func (x *KeyTraffic) Reset() {
 	*x = KeyTraffic{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[41]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3853,7 @@ func (x *KeyTraffic) String() string {
 func (*KeyTraffic) ProtoMessage() {}
 
 func (x *KeyTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[41]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3866,7 @@ func (x *KeyTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTraffic.ProtoReflect.Descriptor instead.
 func (*KeyTraffic) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{41}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyTraffic) GetPolicy() string {
@@ -3811,7 +3921,7 @@ type RootTraffic struct {
 
 func (x *RootTraffic) Reset() {
 	*x = RootTraffic{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[42]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3933,7 @@ func (x *RootTraffic) String() string {
 func (*RootTraffic) ProtoMessage() {}
 
 func (x *RootTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[42]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3946,7 @@ func (x *RootTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootTraffic.ProtoReflect.Descriptor instead.
 func (*RootTraffic) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{42}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RootTraffic) GetService() string {
@@ -3880,7 +3990,7 @@ type ReportTrafficResponse struct {
 
 func (x *ReportTrafficResponse) Reset() {
 	*x = ReportTrafficResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[43]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4002,7 @@ func (x *ReportTrafficResponse) String() string {
 func (*ReportTrafficResponse) ProtoMessage() {}
 
 func (x *ReportTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[43]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4015,7 @@ func (x *ReportTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTrafficResponse.ProtoReflect.Descriptor instead.
 func (*ReportTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{43}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReportTrafficResponse) GetEpoch() uint64 {
@@ -3933,7 +4043,7 @@ type UpdateVotersRequest struct {
 
 func (x *UpdateVotersRequest) Reset() {
 	*x = UpdateVotersRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[44]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4055,7 @@ func (x *UpdateVotersRequest) String() string {
 func (*UpdateVotersRequest) ProtoMessage() {}
 
 func (x *UpdateVotersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[44]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4068,7 @@ func (x *UpdateVotersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateVotersRequest.ProtoReflect.Descriptor instead.
 func (*UpdateVotersRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{44}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UpdateVotersRequest) GetVoters() []*Voter {
@@ -3978,7 +4088,7 @@ type UpdateVotersResponse struct {
 
 func (x *UpdateVotersResponse) Reset() {
 	*x = UpdateVotersResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[45]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3990,7 +4100,7 @@ func (x *UpdateVotersResponse) String() string {
 func (*UpdateVotersResponse) ProtoMessage() {}
 
 func (x *UpdateVotersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[45]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4003,7 +4113,7 @@ func (x *UpdateVotersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateVotersResponse.ProtoReflect.Descriptor instead.
 func (*UpdateVotersResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{45}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UpdateVotersResponse) GetVoters() []*Voter {
@@ -4022,7 +4132,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[46]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4034,7 +4144,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[46]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4047,7 +4157,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{46}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{47}
 }
 
 // GetClusterResponse describes the cluster.
@@ -4073,7 +4183,7 @@ type GetClusterResponse struct {
 
 func (x *GetClusterResponse) Reset() {
 	*x = GetClusterResponse{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[47]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4085,7 +4195,7 @@ func (x *GetClusterResponse) String() string {
 func (*GetClusterResponse) ProtoMessage() {}
 
 func (x *GetClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[47]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4098,7 +4208,7 @@ func (x *GetClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterResponse.ProtoReflect.Descriptor instead.
 func (*GetClusterResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{47}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetClusterResponse) GetNodeId() string {
@@ -4168,7 +4278,7 @@ type RaftGroup struct {
 
 func (x *RaftGroup) Reset() {
 	*x = RaftGroup{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4290,7 @@ func (x *RaftGroup) String() string {
 func (*RaftGroup) ProtoMessage() {}
 
 func (x *RaftGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4303,7 @@ func (x *RaftGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftGroup.ProtoReflect.Descriptor instead.
 func (*RaftGroup) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{48}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RaftGroup) GetNumber() uint32 {
@@ -4252,7 +4362,7 @@ type Voter struct {
 
 func (x *Voter) Reset() {
 	*x = Voter{}
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[49]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4374,7 @@ func (x *Voter) String() string {
 func (*Voter) ProtoMessage() {}
 
 func (x *Voter) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[49]
+	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4387,7 @@ func (x *Voter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voter.ProtoReflect.Descriptor instead.
 func (*Voter) Descriptor() ([]byte, []int) {
-	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{49}
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Voter) GetNodeId() string {
@@ -4379,7 +4489,7 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x12GetDecisionRequest\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\"P\n" +
 	"\x13GetDecisionResponse\x129\n" +
-	"\bdecision\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DecisionR\bdecision\"\xb4\x03\n" +
+	"\bdecision\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DecisionR\bdecision\"\xcc\x03\n" +
 	"\tPolicySet\x127\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x1b.triflow.sampling.v1.PolicyR\bpolicies\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4392,7 +4502,9 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
 	"thresholds\x18\b \x03(\v2!.triflow.sampling.v1.KeyThresholdR\n" +
 	"thresholds\x126\n" +
-	"\x06shadow\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x06shadow\"\xf5\x01\n" +
+	"\x06shadow\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x06shadow\x12\x16\n" +
+	"\x06errors\x18\n" +
+	" \x03(\tR\x06errors\"\xf5\x01\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x11traces_per_second\x18\x02 \x01(\x01H\x00R\x0ftracesPerSecond\x12*\n" +
@@ -4404,7 +4516,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\fKeyThreshold\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1c\n" +
-	"\tthreshold\x18\x03 \x01(\tR\tthreshold\"\xcc\t\n" +
+	"\tthreshold\x18\x03 \x01(\tR\tthreshold\"\x9d\n" +
+	"\n" +
 	"\x06Policy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\x06always\x18\x02 \x01(\v2\x1f.triflow.sampling.v1.AlwaysRuleH\x00R\x06always\x12N\n" +
@@ -4426,7 +4539,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\anone_of\x18\x10 \x01(\v2\".triflow.sampling.v1.ConditionListH\x00R\x06noneOf\x12E\n" +
 	"\n" +
 	"expression\x18\x11 \x01(\v2#.triflow.sampling.v1.ExpressionRuleH\x00R\n" +
-	"expression\x12\x18\n" +
+	"expression\x12O\n" +
+	"\x0eottl_condition\x18\x12 \x01(\v2&.triflow.sampling.v1.OttlConditionRuleH\x00R\rottlCondition\x12\x18\n" +
 	"\aservice\x18\a \x01(\tR\aservice\x12;\n" +
 	"\vexpire_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12\x16\n" +
@@ -4444,7 +4558,7 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
 	"conditions\x18\x01 \x03(\v2\x1e.triflow.sampling.v1.ConditionR\n" +
 	"conditions\x120\n" +
-	"\x05scope\x18\x02 \x01(\x0e2\x1a.triflow.sampling.v1.ScopeR\x05scope\"\x8f\x06\n" +
+	"\x05scope\x18\x02 \x01(\x0e2\x1a.triflow.sampling.v1.ScopeR\x05scope\"\xe0\x06\n" +
 	"\tCondition\x129\n" +
 	"\x06status\x18\x04 \x01(\v2\x1f.triflow.sampling.v1.StatusRuleH\x00R\x06status\x12<\n" +
 	"\alatency\x18\x05 \x01(\v2 .triflow.sampling.v1.LatencyRuleH\x00R\alatency\x12B\n" +
@@ -4463,7 +4577,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\anone_of\x18\x10 \x01(\v2\".triflow.sampling.v1.ConditionListH\x00R\x06noneOf\x12E\n" +
 	"\n" +
 	"expression\x18\x11 \x01(\v2#.triflow.sampling.v1.ExpressionRuleH\x00R\n" +
-	"expressionB\x06\n" +
+	"expression\x12O\n" +
+	"\x0eottl_condition\x18\x12 \x01(\v2&.triflow.sampling.v1.OttlConditionRuleH\x00R\rottlConditionB\x06\n" +
 	"\x04rule\"\f\n" +
 	"\n" +
 	"AlwaysRule\")\n" +
@@ -4502,7 +4617,12 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
 	"\bRootRule\"\"\n" +
 	"\x0eExpressionRule\x12\x10\n" +
-	"\x03cel\x18\x01 \x01(\tR\x03cel\"\x15\n" +
+	"\x03cel\x18\x01 \x01(\tR\x03cel\"d\n" +
+	"\x11OttlConditionRule\x12\x12\n" +
+	"\x04span\x18\x01 \x03(\tR\x04span\x12\x1c\n" +
+	"\tspanevent\x18\x02 \x03(\tR\tspanevent\x12\x1d\n" +
+	"\n" +
+	"error_mode\x18\x03 \x01(\tR\terrorMode\"\x15\n" +
 	"\x13GetPolicySetRequest\"U\n" +
 	"\x14GetPolicySetResponse\x12=\n" +
 	"\n" +
@@ -4660,7 +4780,7 @@ func file_triflow_sampling_v1_sampling_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_sampling_v1_sampling_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_triflow_sampling_v1_sampling_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_triflow_sampling_v1_sampling_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(Verdict)(0),                      // 0: triflow.sampling.v1.Verdict
 	(StatusCode)(0),                   // 1: triflow.sampling.v1.StatusCode
@@ -4701,36 +4821,37 @@ var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(*SpanRule)(nil),                  // 36: triflow.sampling.v1.SpanRule
 	(*RootRule)(nil),                  // 37: triflow.sampling.v1.RootRule
 	(*ExpressionRule)(nil),            // 38: triflow.sampling.v1.ExpressionRule
-	(*GetPolicySetRequest)(nil),       // 39: triflow.sampling.v1.GetPolicySetRequest
-	(*GetPolicySetResponse)(nil),      // 40: triflow.sampling.v1.GetPolicySetResponse
-	(*UpdatePolicySetRequest)(nil),    // 41: triflow.sampling.v1.UpdatePolicySetRequest
-	(*UpdatePolicySetResponse)(nil),   // 42: triflow.sampling.v1.UpdatePolicySetResponse
-	(*UpdateShadowRequest)(nil),       // 43: triflow.sampling.v1.UpdateShadowRequest
-	(*UpdateShadowResponse)(nil),      // 44: triflow.sampling.v1.UpdateShadowResponse
-	(*GetShadowRequest)(nil),          // 45: triflow.sampling.v1.GetShadowRequest
-	(*GetShadowResponse)(nil),         // 46: triflow.sampling.v1.GetShadowResponse
-	(*ShadowCount)(nil),               // 47: triflow.sampling.v1.ShadowCount
-	(*ReportTrafficRequest)(nil),      // 48: triflow.sampling.v1.ReportTrafficRequest
-	(*KeyTraffic)(nil),                // 49: triflow.sampling.v1.KeyTraffic
-	(*RootTraffic)(nil),               // 50: triflow.sampling.v1.RootTraffic
-	(*ReportTrafficResponse)(nil),     // 51: triflow.sampling.v1.ReportTrafficResponse
-	(*UpdateVotersRequest)(nil),       // 52: triflow.sampling.v1.UpdateVotersRequest
-	(*UpdateVotersResponse)(nil),      // 53: triflow.sampling.v1.UpdateVotersResponse
-	(*GetClusterRequest)(nil),         // 54: triflow.sampling.v1.GetClusterRequest
-	(*GetClusterResponse)(nil),        // 55: triflow.sampling.v1.GetClusterResponse
-	(*RaftGroup)(nil),                 // 56: triflow.sampling.v1.RaftGroup
-	(*Voter)(nil),                     // 57: triflow.sampling.v1.Voter
-	(*durationpb.Duration)(nil),       // 58: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 59: google.protobuf.Timestamp
+	(*OttlConditionRule)(nil),         // 39: triflow.sampling.v1.OttlConditionRule
+	(*GetPolicySetRequest)(nil),       // 40: triflow.sampling.v1.GetPolicySetRequest
+	(*GetPolicySetResponse)(nil),      // 41: triflow.sampling.v1.GetPolicySetResponse
+	(*UpdatePolicySetRequest)(nil),    // 42: triflow.sampling.v1.UpdatePolicySetRequest
+	(*UpdatePolicySetResponse)(nil),   // 43: triflow.sampling.v1.UpdatePolicySetResponse
+	(*UpdateShadowRequest)(nil),       // 44: triflow.sampling.v1.UpdateShadowRequest
+	(*UpdateShadowResponse)(nil),      // 45: triflow.sampling.v1.UpdateShadowResponse
+	(*GetShadowRequest)(nil),          // 46: triflow.sampling.v1.GetShadowRequest
+	(*GetShadowResponse)(nil),         // 47: triflow.sampling.v1.GetShadowResponse
+	(*ShadowCount)(nil),               // 48: triflow.sampling.v1.ShadowCount
+	(*ReportTrafficRequest)(nil),      // 49: triflow.sampling.v1.ReportTrafficRequest
+	(*KeyTraffic)(nil),                // 50: triflow.sampling.v1.KeyTraffic
+	(*RootTraffic)(nil),               // 51: triflow.sampling.v1.RootTraffic
+	(*ReportTrafficResponse)(nil),     // 52: triflow.sampling.v1.ReportTrafficResponse
+	(*UpdateVotersRequest)(nil),       // 53: triflow.sampling.v1.UpdateVotersRequest
+	(*UpdateVotersResponse)(nil),      // 54: triflow.sampling.v1.UpdateVotersResponse
+	(*GetClusterRequest)(nil),         // 55: triflow.sampling.v1.GetClusterRequest
+	(*GetClusterResponse)(nil),        // 56: triflow.sampling.v1.GetClusterResponse
+	(*RaftGroup)(nil),                 // 57: triflow.sampling.v1.RaftGroup
+	(*Voter)(nil),                     // 58: triflow.sampling.v1.Voter
+	(*durationpb.Duration)(nil),       // 59: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 60: google.protobuf.Timestamp
 }
 var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
-	58, // 0: triflow.sampling.v1.TraceFacts.root_duration:type_name -> google.protobuf.Duration
-	58, // 1: triflow.sampling.v1.TraceFacts.range_duration:type_name -> google.protobuf.Duration
+	59, // 0: triflow.sampling.v1.TraceFacts.root_duration:type_name -> google.protobuf.Duration
+	59, // 1: triflow.sampling.v1.TraceFacts.range_duration:type_name -> google.protobuf.Duration
 	1,  // 2: triflow.sampling.v1.TraceFacts.status:type_name -> triflow.sampling.v1.StatusCode
 	9,  // 3: triflow.sampling.v1.TraceFacts.attributes:type_name -> triflow.sampling.v1.AttributeFact
-	58, // 4: triflow.sampling.v1.TraceFacts.critical_path_duration:type_name -> google.protobuf.Duration
+	59, // 4: triflow.sampling.v1.TraceFacts.critical_path_duration:type_name -> google.protobuf.Duration
 	0,  // 5: triflow.sampling.v1.Decision.verdict:type_name -> triflow.sampling.v1.Verdict
-	59, // 6: triflow.sampling.v1.Decision.decide_time:type_name -> google.protobuf.Timestamp
+	60, // 6: triflow.sampling.v1.Decision.decide_time:type_name -> google.protobuf.Timestamp
 	2,  // 7: triflow.sampling.v1.Decision.completeness:type_name -> triflow.sampling.v1.Completeness
 	12, // 8: triflow.sampling.v1.Proposals.outcomes:type_name -> triflow.sampling.v1.Outcome
 	3,  // 9: triflow.sampling.v1.Proposals.kind:type_name -> triflow.sampling.v1.ProposalKind
@@ -4745,11 +4866,11 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	10, // 18: triflow.sampling.v1.BatchGetDecisionsResponse.decisions:type_name -> triflow.sampling.v1.Decision
 	10, // 19: triflow.sampling.v1.GetDecisionResponse.decision:type_name -> triflow.sampling.v1.Decision
 	25, // 20: triflow.sampling.v1.PolicySet.policies:type_name -> triflow.sampling.v1.Policy
-	59, // 21: triflow.sampling.v1.PolicySet.update_time:type_name -> google.protobuf.Timestamp
+	60, // 21: triflow.sampling.v1.PolicySet.update_time:type_name -> google.protobuf.Timestamp
 	23, // 22: triflow.sampling.v1.PolicySet.budgets:type_name -> triflow.sampling.v1.Budget
 	24, // 23: triflow.sampling.v1.PolicySet.thresholds:type_name -> triflow.sampling.v1.KeyThreshold
 	22, // 24: triflow.sampling.v1.PolicySet.shadow:type_name -> triflow.sampling.v1.PolicySet
-	58, // 25: triflow.sampling.v1.Budget.burst:type_name -> google.protobuf.Duration
+	59, // 25: triflow.sampling.v1.Budget.burst:type_name -> google.protobuf.Duration
 	28, // 26: triflow.sampling.v1.Policy.always:type_name -> triflow.sampling.v1.AlwaysRule
 	29, // 27: triflow.sampling.v1.Policy.probabilistic:type_name -> triflow.sampling.v1.ProbabilisticRule
 	30, // 28: triflow.sampling.v1.Policy.status:type_name -> triflow.sampling.v1.StatusRule
@@ -4764,71 +4885,73 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	26, // 37: triflow.sampling.v1.Policy.any_of:type_name -> triflow.sampling.v1.ConditionList
 	26, // 38: triflow.sampling.v1.Policy.none_of:type_name -> triflow.sampling.v1.ConditionList
 	38, // 39: triflow.sampling.v1.Policy.expression:type_name -> triflow.sampling.v1.ExpressionRule
-	59, // 40: triflow.sampling.v1.Policy.expire_time:type_name -> google.protobuf.Timestamp
-	27, // 41: triflow.sampling.v1.ConditionList.conditions:type_name -> triflow.sampling.v1.Condition
-	4,  // 42: triflow.sampling.v1.ConditionList.scope:type_name -> triflow.sampling.v1.Scope
-	30, // 43: triflow.sampling.v1.Condition.status:type_name -> triflow.sampling.v1.StatusRule
-	31, // 44: triflow.sampling.v1.Condition.latency:type_name -> triflow.sampling.v1.LatencyRule
-	32, // 45: triflow.sampling.v1.Condition.attribute:type_name -> triflow.sampling.v1.AttributeRule
-	33, // 46: triflow.sampling.v1.Condition.span_count:type_name -> triflow.sampling.v1.SpanCountRule
-	34, // 47: triflow.sampling.v1.Condition.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
-	35, // 48: triflow.sampling.v1.Condition.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
-	36, // 49: triflow.sampling.v1.Condition.span:type_name -> triflow.sampling.v1.SpanRule
-	37, // 50: triflow.sampling.v1.Condition.root:type_name -> triflow.sampling.v1.RootRule
-	26, // 51: triflow.sampling.v1.Condition.all_of:type_name -> triflow.sampling.v1.ConditionList
-	26, // 52: triflow.sampling.v1.Condition.any_of:type_name -> triflow.sampling.v1.ConditionList
-	26, // 53: triflow.sampling.v1.Condition.none_of:type_name -> triflow.sampling.v1.ConditionList
-	38, // 54: triflow.sampling.v1.Condition.expression:type_name -> triflow.sampling.v1.ExpressionRule
-	1,  // 55: triflow.sampling.v1.StatusRule.codes:type_name -> triflow.sampling.v1.StatusCode
-	5,  // 56: triflow.sampling.v1.LatencyRule.measure:type_name -> triflow.sampling.v1.LatencyMeasure
-	58, // 57: triflow.sampling.v1.LatencyRule.min:type_name -> google.protobuf.Duration
-	58, // 58: triflow.sampling.v1.LatencyRule.max:type_name -> google.protobuf.Duration
-	6,  // 59: triflow.sampling.v1.AttributeRule.source:type_name -> triflow.sampling.v1.AttributeSource
-	7,  // 60: triflow.sampling.v1.AttributeRule.read_as:type_name -> triflow.sampling.v1.AttributeType
-	22, // 61: triflow.sampling.v1.GetPolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	22, // 62: triflow.sampling.v1.UpdatePolicySetRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	22, // 63: triflow.sampling.v1.UpdatePolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	22, // 64: triflow.sampling.v1.UpdateShadowRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	22, // 65: triflow.sampling.v1.GetShadowResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	59, // 66: triflow.sampling.v1.GetShadowResponse.start_time:type_name -> google.protobuf.Timestamp
-	47, // 67: triflow.sampling.v1.GetShadowResponse.counts:type_name -> triflow.sampling.v1.ShadowCount
-	0,  // 68: triflow.sampling.v1.ShadowCount.verdict:type_name -> triflow.sampling.v1.Verdict
-	0,  // 69: triflow.sampling.v1.ShadowCount.shadow_verdict:type_name -> triflow.sampling.v1.Verdict
-	58, // 70: triflow.sampling.v1.ReportTrafficRequest.period:type_name -> google.protobuf.Duration
-	49, // 71: triflow.sampling.v1.ReportTrafficRequest.keys:type_name -> triflow.sampling.v1.KeyTraffic
-	50, // 72: triflow.sampling.v1.ReportTrafficRequest.roots:type_name -> triflow.sampling.v1.RootTraffic
-	47, // 73: triflow.sampling.v1.ReportTrafficRequest.shadow:type_name -> triflow.sampling.v1.ShadowCount
-	57, // 74: triflow.sampling.v1.UpdateVotersRequest.voters:type_name -> triflow.sampling.v1.Voter
-	57, // 75: triflow.sampling.v1.UpdateVotersResponse.voters:type_name -> triflow.sampling.v1.Voter
-	57, // 76: triflow.sampling.v1.GetClusterResponse.voters:type_name -> triflow.sampling.v1.Voter
-	56, // 77: triflow.sampling.v1.GetClusterResponse.raft_groups:type_name -> triflow.sampling.v1.RaftGroup
-	14, // 78: triflow.sampling.v1.SamplingService.Decide:input_type -> triflow.sampling.v1.DecideRequest
-	18, // 79: triflow.sampling.v1.SamplingService.BatchGetDecisions:input_type -> triflow.sampling.v1.BatchGetDecisionsRequest
-	20, // 80: triflow.sampling.v1.SamplingService.GetDecision:input_type -> triflow.sampling.v1.GetDecisionRequest
-	16, // 81: triflow.sampling.v1.SamplingService.WatchDecisions:input_type -> triflow.sampling.v1.WatchDecisionsRequest
-	48, // 82: triflow.sampling.v1.SamplingService.ReportTraffic:input_type -> triflow.sampling.v1.ReportTrafficRequest
-	39, // 83: triflow.sampling.v1.SamplingService.GetPolicySet:input_type -> triflow.sampling.v1.GetPolicySetRequest
-	41, // 84: triflow.sampling.v1.SamplingService.UpdatePolicySet:input_type -> triflow.sampling.v1.UpdatePolicySetRequest
-	43, // 85: triflow.sampling.v1.SamplingService.UpdateShadow:input_type -> triflow.sampling.v1.UpdateShadowRequest
-	45, // 86: triflow.sampling.v1.SamplingService.GetShadow:input_type -> triflow.sampling.v1.GetShadowRequest
-	52, // 87: triflow.sampling.v1.SamplingService.UpdateVoters:input_type -> triflow.sampling.v1.UpdateVotersRequest
-	54, // 88: triflow.sampling.v1.SamplingService.GetCluster:input_type -> triflow.sampling.v1.GetClusterRequest
-	15, // 89: triflow.sampling.v1.SamplingService.Decide:output_type -> triflow.sampling.v1.DecideResponse
-	19, // 90: triflow.sampling.v1.SamplingService.BatchGetDecisions:output_type -> triflow.sampling.v1.BatchGetDecisionsResponse
-	21, // 91: triflow.sampling.v1.SamplingService.GetDecision:output_type -> triflow.sampling.v1.GetDecisionResponse
-	17, // 92: triflow.sampling.v1.SamplingService.WatchDecisions:output_type -> triflow.sampling.v1.WatchDecisionsResponse
-	51, // 93: triflow.sampling.v1.SamplingService.ReportTraffic:output_type -> triflow.sampling.v1.ReportTrafficResponse
-	40, // 94: triflow.sampling.v1.SamplingService.GetPolicySet:output_type -> triflow.sampling.v1.GetPolicySetResponse
-	42, // 95: triflow.sampling.v1.SamplingService.UpdatePolicySet:output_type -> triflow.sampling.v1.UpdatePolicySetResponse
-	44, // 96: triflow.sampling.v1.SamplingService.UpdateShadow:output_type -> triflow.sampling.v1.UpdateShadowResponse
-	46, // 97: triflow.sampling.v1.SamplingService.GetShadow:output_type -> triflow.sampling.v1.GetShadowResponse
-	53, // 98: triflow.sampling.v1.SamplingService.UpdateVoters:output_type -> triflow.sampling.v1.UpdateVotersResponse
-	55, // 99: triflow.sampling.v1.SamplingService.GetCluster:output_type -> triflow.sampling.v1.GetClusterResponse
-	89, // [89:100] is the sub-list for method output_type
-	78, // [78:89] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	39, // 40: triflow.sampling.v1.Policy.ottl_condition:type_name -> triflow.sampling.v1.OttlConditionRule
+	60, // 41: triflow.sampling.v1.Policy.expire_time:type_name -> google.protobuf.Timestamp
+	27, // 42: triflow.sampling.v1.ConditionList.conditions:type_name -> triflow.sampling.v1.Condition
+	4,  // 43: triflow.sampling.v1.ConditionList.scope:type_name -> triflow.sampling.v1.Scope
+	30, // 44: triflow.sampling.v1.Condition.status:type_name -> triflow.sampling.v1.StatusRule
+	31, // 45: triflow.sampling.v1.Condition.latency:type_name -> triflow.sampling.v1.LatencyRule
+	32, // 46: triflow.sampling.v1.Condition.attribute:type_name -> triflow.sampling.v1.AttributeRule
+	33, // 47: triflow.sampling.v1.Condition.span_count:type_name -> triflow.sampling.v1.SpanCountRule
+	34, // 48: triflow.sampling.v1.Condition.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
+	35, // 49: triflow.sampling.v1.Condition.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
+	36, // 50: triflow.sampling.v1.Condition.span:type_name -> triflow.sampling.v1.SpanRule
+	37, // 51: triflow.sampling.v1.Condition.root:type_name -> triflow.sampling.v1.RootRule
+	26, // 52: triflow.sampling.v1.Condition.all_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 53: triflow.sampling.v1.Condition.any_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 54: triflow.sampling.v1.Condition.none_of:type_name -> triflow.sampling.v1.ConditionList
+	38, // 55: triflow.sampling.v1.Condition.expression:type_name -> triflow.sampling.v1.ExpressionRule
+	39, // 56: triflow.sampling.v1.Condition.ottl_condition:type_name -> triflow.sampling.v1.OttlConditionRule
+	1,  // 57: triflow.sampling.v1.StatusRule.codes:type_name -> triflow.sampling.v1.StatusCode
+	5,  // 58: triflow.sampling.v1.LatencyRule.measure:type_name -> triflow.sampling.v1.LatencyMeasure
+	59, // 59: triflow.sampling.v1.LatencyRule.min:type_name -> google.protobuf.Duration
+	59, // 60: triflow.sampling.v1.LatencyRule.max:type_name -> google.protobuf.Duration
+	6,  // 61: triflow.sampling.v1.AttributeRule.source:type_name -> triflow.sampling.v1.AttributeSource
+	7,  // 62: triflow.sampling.v1.AttributeRule.read_as:type_name -> triflow.sampling.v1.AttributeType
+	22, // 63: triflow.sampling.v1.GetPolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 64: triflow.sampling.v1.UpdatePolicySetRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 65: triflow.sampling.v1.UpdatePolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 66: triflow.sampling.v1.UpdateShadowRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 67: triflow.sampling.v1.GetShadowResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	60, // 68: triflow.sampling.v1.GetShadowResponse.start_time:type_name -> google.protobuf.Timestamp
+	48, // 69: triflow.sampling.v1.GetShadowResponse.counts:type_name -> triflow.sampling.v1.ShadowCount
+	0,  // 70: triflow.sampling.v1.ShadowCount.verdict:type_name -> triflow.sampling.v1.Verdict
+	0,  // 71: triflow.sampling.v1.ShadowCount.shadow_verdict:type_name -> triflow.sampling.v1.Verdict
+	59, // 72: triflow.sampling.v1.ReportTrafficRequest.period:type_name -> google.protobuf.Duration
+	50, // 73: triflow.sampling.v1.ReportTrafficRequest.keys:type_name -> triflow.sampling.v1.KeyTraffic
+	51, // 74: triflow.sampling.v1.ReportTrafficRequest.roots:type_name -> triflow.sampling.v1.RootTraffic
+	48, // 75: triflow.sampling.v1.ReportTrafficRequest.shadow:type_name -> triflow.sampling.v1.ShadowCount
+	58, // 76: triflow.sampling.v1.UpdateVotersRequest.voters:type_name -> triflow.sampling.v1.Voter
+	58, // 77: triflow.sampling.v1.UpdateVotersResponse.voters:type_name -> triflow.sampling.v1.Voter
+	58, // 78: triflow.sampling.v1.GetClusterResponse.voters:type_name -> triflow.sampling.v1.Voter
+	57, // 79: triflow.sampling.v1.GetClusterResponse.raft_groups:type_name -> triflow.sampling.v1.RaftGroup
+	14, // 80: triflow.sampling.v1.SamplingService.Decide:input_type -> triflow.sampling.v1.DecideRequest
+	18, // 81: triflow.sampling.v1.SamplingService.BatchGetDecisions:input_type -> triflow.sampling.v1.BatchGetDecisionsRequest
+	20, // 82: triflow.sampling.v1.SamplingService.GetDecision:input_type -> triflow.sampling.v1.GetDecisionRequest
+	16, // 83: triflow.sampling.v1.SamplingService.WatchDecisions:input_type -> triflow.sampling.v1.WatchDecisionsRequest
+	49, // 84: triflow.sampling.v1.SamplingService.ReportTraffic:input_type -> triflow.sampling.v1.ReportTrafficRequest
+	40, // 85: triflow.sampling.v1.SamplingService.GetPolicySet:input_type -> triflow.sampling.v1.GetPolicySetRequest
+	42, // 86: triflow.sampling.v1.SamplingService.UpdatePolicySet:input_type -> triflow.sampling.v1.UpdatePolicySetRequest
+	44, // 87: triflow.sampling.v1.SamplingService.UpdateShadow:input_type -> triflow.sampling.v1.UpdateShadowRequest
+	46, // 88: triflow.sampling.v1.SamplingService.GetShadow:input_type -> triflow.sampling.v1.GetShadowRequest
+	53, // 89: triflow.sampling.v1.SamplingService.UpdateVoters:input_type -> triflow.sampling.v1.UpdateVotersRequest
+	55, // 90: triflow.sampling.v1.SamplingService.GetCluster:input_type -> triflow.sampling.v1.GetClusterRequest
+	15, // 91: triflow.sampling.v1.SamplingService.Decide:output_type -> triflow.sampling.v1.DecideResponse
+	19, // 92: triflow.sampling.v1.SamplingService.BatchGetDecisions:output_type -> triflow.sampling.v1.BatchGetDecisionsResponse
+	21, // 93: triflow.sampling.v1.SamplingService.GetDecision:output_type -> triflow.sampling.v1.GetDecisionResponse
+	17, // 94: triflow.sampling.v1.SamplingService.WatchDecisions:output_type -> triflow.sampling.v1.WatchDecisionsResponse
+	52, // 95: triflow.sampling.v1.SamplingService.ReportTraffic:output_type -> triflow.sampling.v1.ReportTrafficResponse
+	41, // 96: triflow.sampling.v1.SamplingService.GetPolicySet:output_type -> triflow.sampling.v1.GetPolicySetResponse
+	43, // 97: triflow.sampling.v1.SamplingService.UpdatePolicySet:output_type -> triflow.sampling.v1.UpdatePolicySetResponse
+	45, // 98: triflow.sampling.v1.SamplingService.UpdateShadow:output_type -> triflow.sampling.v1.UpdateShadowResponse
+	47, // 99: triflow.sampling.v1.SamplingService.GetShadow:output_type -> triflow.sampling.v1.GetShadowResponse
+	54, // 100: triflow.sampling.v1.SamplingService.UpdateVoters:output_type -> triflow.sampling.v1.UpdateVotersResponse
+	56, // 101: triflow.sampling.v1.SamplingService.GetCluster:output_type -> triflow.sampling.v1.GetClusterResponse
+	91, // [91:102] is the sub-list for method output_type
+	80, // [80:91] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_triflow_sampling_v1_sampling_proto_init() }
@@ -4857,6 +4980,7 @@ func file_triflow_sampling_v1_sampling_proto_init() {
 		(*Policy_AnyOf)(nil),
 		(*Policy_NoneOf)(nil),
 		(*Policy_Expression)(nil),
+		(*Policy_OttlCondition)(nil),
 		(*Policy_Ratio)(nil),
 		(*Policy_Budget)(nil),
 		(*Policy_Drop)(nil),
@@ -4874,6 +4998,7 @@ func file_triflow_sampling_v1_sampling_proto_init() {
 		(*Condition_AnyOf)(nil),
 		(*Condition_NoneOf)(nil),
 		(*Condition_Expression)(nil),
+		(*Condition_OttlCondition)(nil),
 	}
 	file_triflow_sampling_v1_sampling_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
@@ -4882,7 +5007,7 @@ func file_triflow_sampling_v1_sampling_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_sampling_v1_sampling_proto_rawDesc), len(file_triflow_sampling_v1_sampling_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
