@@ -4,7 +4,7 @@ playbooks:
   - name: shop-rollback
     description: Roll back a faulty version in the demo shop.
     match: {fault_types: [bad_deploy], min_confidence: 0.5}
-    when: cause.service_id.endsWith(",namespace=shop,environment=demo")
+    when: HasSuffix(cause.service_id, ",namespace=shop,environment=demo")
     verify: {stable_for: 15s, timeout: 2m}
     steps:
       - webhook:
@@ -16,7 +16,7 @@ playbooks:
   - name: shop-restart
     description: Restart a failing service of the demo shop.
     match: {fault_types: [errors], min_confidence: 0.5}
-    when: cause.service_id.endsWith(",namespace=shop,environment=demo")
+    when: HasSuffix(cause.service_id, ",namespace=shop,environment=demo")
     verify: {stable_for: 15s, timeout: 2m}
     steps:
       - webhook:
@@ -27,7 +27,7 @@ playbooks:
   - name: shop-scale
     description: Add replicas to a slow service of the demo shop.
     match: {fault_types: [cpu, overload, slow_code], min_confidence: 0.5}
-    when: cause.service_id.endsWith(",namespace=shop,environment=demo")
+    when: HasSuffix(cause.service_id, ",namespace=shop,environment=demo")
     verify: {stable_for: 15s, timeout: 45s}
     steps:
       - webhook:

@@ -37,6 +37,6 @@ playbooks:
   - name: boost-root-cause-sampling
     description: Keep every trace of the suspected service for ten minutes.
     match: {min_confidence: 0.3}
-    when: '!(cause.mechanism in ["overload", "retry_storm"])'
+    when: cause.mechanism != "overload" and cause.mechanism != "retry_storm"
     steps:
       - sampling_boost: {}

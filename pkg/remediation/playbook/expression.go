@@ -1,109 +1,81 @@
 package playbook
 
 import (
-	"errors"
 	"fmt"
-	"reflect"
+	"regexp"
 	"slices"
-	"sync"
+	"time"
 
-	"cel.dev/cel-go/cel"
-	"cel.dev/cel-go/common/ast"
-	"cel.dev/cel-go/common/operators"
-	"cel.dev/cel-go/common/types"
-	"cel.dev/cel-go/ext"
-
+	"github.com/triflow/triflow/pkg/ottlexpr"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
-// maxCost limits the CEL cost of one evaluation. A comparison costs about 1.
-const maxCost = 100_000
+// maxSteps limits one evaluation. A comparison costs about 1.
+const maxSteps = 100_000
 
-var environment = sync.OnceValues(func() (*cel.Env, error) {
-	cause, incident := reflect.TypeFor[causeFacts](), reflect.TypeFor[incidentFacts]()
-	return cel.NewEnv(
-		ext.NativeTypes(cause, incident, ext.ParseStructTags(true)),
-		cel.Variable("cause", cel.ObjectType(cause.String())),
-		cel.Variable("incident", cel.ObjectType(incident.String())),
-		cel.Variable("tenant", cel.StringType),
-		cel.CrossTypeNumericComparisons(true),
-		cel.ASTValidators(cel.ValidateRegexLiterals(), cel.ValidateDurationLiterals(), cel.ValidateTimestampLiterals()),
-		ext.Strings(),
-	)
-})
-
-// expression is a compiled CEL expression.
+// expression is a compiled OTTL condition or value.
 type expression struct {
 	source  string
-	checked *cel.Ast
-	program cel.Program
+	program *ottlexpr.Program
 }
 
-func compileExpression(env *cel.Env, source string) (expression, error) {
-	checked, issues := env.Compile(source)
-	if issues.Err() != nil {
-		return expression{}, errors.New(issues.Errors()[0].Message)
+// compileExpression compiles src, whose text is source. It also returns the result for empty facts,
+// or nil if there is none.
+func compileExpression(source string, src ottlexpr.Source) (expression, any, error) {
+	src.ErrorMode = "propagate"
+	src.Variables = facts{}.variables()
+	program, err := ottlexpr.Compile(src, ottlexpr.Variables)
+	if err != nil {
+		return expression{}, nil, fmt.Errorf(`%w; write OTTL instead of CEL, such as HasPrefix(cause.service, "a")`, err)
 	}
-	program, err := env.Program(checked, cel.CostLimit(maxCost))
-	return expression{source, checked, program}, err
+	e := expression{source, program}
+	example, _ := e.run(facts{}) // an index may be out of bounds
+	return e, example, nil
+}
+
+func (e expression) run(f facts) (any, error) {
+	return e.program.Run(ottlexpr.NewMeter(maxSteps, nil, f.tenant), &ottlexpr.Item{Variables: f.variables()})
 }
 
 // evaluate returns the value as a string.
 func (e expression) evaluate(f facts) (string, error) {
-	v, _, err := e.program.Eval(map[string]any{"tenant": f.tenant, "cause": f.cause, "incident": f.incident})
+	value, err := e.run(f)
 	if err != nil {
 		return "", err
 	}
-	s, ok := v.ConvertToType(types.StringType).(types.String)
-	if !ok {
-		return "", fmt.Errorf("cannot convert %s to a string", v.Type().TypeName())
-	}
-	return string(s), nil
+	return formatValue(value)
 }
 
-// compileCondition compiles a boolean expression. It rejects comparisons with misspelled fault
-// types and verdicts, whose result would be constant.
-func compileCondition(env *cel.Env, source string, customFaultTypes []string) (expression, error) {
-	e, err := compileExpression(env, source)
+func formatValue(value any) (string, error) {
+	switch v := value.(type) {
+	case string, int64, float64, bool:
+		return fmt.Sprint(v), nil
+	case time.Time:
+		return v.Format(time.RFC3339Nano), nil
+	}
+	return "", fmt.Errorf("must be a string or number, got %T", value)
+}
+
+// enumComparison matches a comparison of a field with a string, in either order.
+var enumComparison = regexp.MustCompile(`\.(\w+)\s*[!=]=\s*"([^"]*)"|"([^"]*)"\s*[!=]=\s*\w+\.(\w+)`)
+
+// compileCondition compiles a condition. It rejects comparisons with misspelled fault types and
+// verdicts, whose result would be constant.
+func compileCondition(source string, customFaultTypes []string) (expression, error) {
+	e, _, err := compileExpression(source, ottlexpr.Source{Conditions: []string{source}})
 	if err != nil {
 		return e, err
-	}
-	if t := e.checked.OutputType(); !t.IsExactType(cel.BoolType) {
-		return e, fmt.Errorf("must be a bool, got %s", t)
 	}
 	faultTypes := slices.Clone(customFaultTypes)
 	for _, f := range knowledge.Default().Faults {
 		faultTypes = append(faultTypes, string(f.Kind))
 	}
 	enums := map[string][]string{"fault_type": faultTypes, "mechanism": faultTypes, "verdict": {"inconclusive", "likely", "confirmed"}}
-	for _, node := range ast.MatchDescendants(ast.NavigateAST(e.checked.NativeRep()), ast.KindMatcher(ast.SelectKind)) {
-		field := node.AsSelect().FieldName()
-		for _, value := range comparedStrings(node) {
-			if allowed, ok := enums[field]; ok && !slices.Contains(allowed, value) {
-				return e, fmt.Errorf("%s must be one of %v, got %q", field, allowed, value)
-			}
+	for _, m := range enumComparison.FindAllStringSubmatch(source, -1) {
+		field, value := m[1]+m[4], m[2]+m[3]
+		if allowed, ok := enums[field]; ok && !slices.Contains(allowed, value) {
+			return e, fmt.Errorf("%s must be one of %v, got %q", field, allowed, value)
 		}
 	}
 	return e, nil
-}
-
-// comparedStrings returns the string literals that node is compared with for equality.
-func comparedStrings(node ast.NavigableExpr) (values []string) {
-	parent, ok := node.Parent()
-	if !ok || parent.Kind() != ast.CallKind ||
-		!slices.Contains([]string{operators.Equals, operators.NotEquals, operators.In}, parent.AsCall().FunctionName()) {
-		return nil
-	}
-	for _, arg := range parent.AsCall().Args() {
-		operands := []ast.Expr{arg}
-		if arg.Kind() == ast.ListKind {
-			operands = arg.AsList().Elements()
-		}
-		for _, operand := range operands {
-			if s, ok := operand.AsLiteral().(types.String); ok {
-				values = append(values, string(s))
-			}
-		}
-	}
-	return values
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"cel.dev/cel-go/cel"
-
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -48,13 +46,9 @@ type entry struct {
 // replaces a built-in or default one of the same name, or adjusts it if it has no steps field.
 // The error has one line for each problem, which starts with "file:line: ".
 func Parse(files []File, builtIn ...File) (*Set, error) {
-	env, err := environment()
-	if err != nil {
-		return nil, fmt.Errorf("create CEL environment: %w", err)
-	}
 	set := &Set{}
 	for _, files := range [][]File{{{Name: "built-in", Text: defaultYAML}}, builtIn, files} {
-		l := layer{env: env, base: set.playbooks, sources: map[string]string{}}
+		l := layer{base: set.playbooks, sources: map[string]string{}}
 		var errs []error
 		for _, f := range files {
 			d := parseDocument(f)
@@ -73,7 +67,6 @@ func Parse(files []File, builtIn ...File) (*Set, error) {
 
 // layer compiles playbooks that take precedence over those of base.
 type layer struct {
-	env         *cel.Env
 	rules, base []*rule
 	sources     map[string]string // by name
 }
@@ -136,7 +129,7 @@ func (l *layer) configure(at location, e entry, r *rule) {
 		r.Mode = remediationv1.Mode(remediationv1.Mode_value["MODE_"+strings.ToUpper(e.Mode)])
 	}
 	if e.When != "" {
-		condition, err := compileCondition(l.env, e.When, r.selector.CustomFaultTypes)
+		condition, err := compileCondition(e.When, r.selector.CustomFaultTypes)
 		at.to("when").report(err)
 		r.when = append(r.when, condition)
 	}
@@ -167,7 +160,7 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 	for name, value := range parameters {
 		if data, ok := value.(map[string]any); ok {
 			for key, value := range data {
-				t, err := compileTemplate(l.env, fmt.Sprint(value))
+				t, err := compileTemplate(fmt.Sprint(value))
 				at.to(name, key).report(err)
 				s.parameters[DataPrefix+key] = t
 			}
@@ -180,7 +173,7 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 		case name == "for":
 			parseDuration(at.to(name), fmt.Sprint(value), time.Minute, 24*time.Hour)
 		}
-		t, err := compile(l.env, fmt.Sprint(value))
+		t, err := compile(fmt.Sprint(value))
 		at.to(name).report(err)
 		s.parameters[name] = t
 	}

@@ -93,7 +93,7 @@ func (s *Set) Match(tenant string, incident *diagnosisv1.Incident, cause *diagno
 
 // Explain is like Match but returns a result for every playbook, including disabled ones.
 func (s *Set) Explain(tenant string, incident *diagnosisv1.Incident, cause *diagnosisv1.Cause) []Match {
-	f := newFacts(tenant, incident, cause)
+	f := facts{tenant, cause, incident}
 	var skip string
 	if cause == nil {
 		skip = "the incident has no cause"

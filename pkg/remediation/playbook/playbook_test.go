@@ -1,6 +1,7 @@
 package playbook
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -105,8 +106,8 @@ func TestErrorOrEmptyStepsStopMatching(t *testing.T) {
 	c.Instances = make([]string, 1000)
 	for fields, want := range map[string]string{
 		`steps: []`: ErrSuppressed.Error(),
-		`steps: [{restart: {}}], when: 'cause.instances[1000] == ""'`:                                         "out of bounds",
-		`steps: [{restart: {}}], when: 'cause.instances.all(i, cause.service in cause.instances || i == "")'`: "cost limit",
+		`steps: [{restart: {}}], when: 'cause.instances[1000] == ""'`:                                                      "out of bounds",
+		`steps: [{restart: {}}], when: 'IsMatch(Concat(cause.instances, "` + strings.Repeat("-", 1000) + `"), "a.{99}b")'`: "limit exceeded",
 	} {
 		matches := mustParse(t, "{name: a, "+fields+"}").Match("acme", nil, c)
 		require.Len(t, matches, 1)
@@ -126,5 +127,21 @@ func TestTelemetryCannotRedirectURL(t *testing.T) {
 			continue
 		}
 		require.Equal(t, map[string]string{"url": "https://h/" + escaped + "/restart?s=" + escaped, "data.s": service}, m.Steps[0].GetParameters())
+	}
+}
+
+func TestListsInConditions(t *testing.T) {
+	c := cause(knowledge.BadDeploy)
+	c.Instances = []string{"a", "b"}
+	for condition, want := range map[string]bool{
+		`cause.instances == ["a", "b"]`: true,
+		`cause.instances == []`:         false,
+		`incident.services == []`:       true,
+		`incident.services != []`:       false,
+		`ContainsValue(cause.instances, "b") and cause.instances[0] == "a" and Len(cause.instances) == 2`: true,
+	} {
+		m := mustParse(t, "{name: a, steps: [{restart: {}}], when: '"+condition+"'}").Explain("acme", nil, c)[0]
+		require.NoError(t, m.Err)
+		require.Equal(t, want, m.Matched, condition)
 	}
 }

@@ -5,53 +5,40 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// facts holds the variables of expressions.
+// facts holds the input of selectors and expressions.
 type facts struct {
 	tenant   string
-	cause    causeFacts
-	incident incidentFacts
+	cause    *diagnosisv1.Cause
+	incident *diagnosisv1.Incident
 }
 
-type causeFacts struct {
-	Service     string   `cel:"service"`
-	ServiceID   string   `cel:"service_id"`
-	FaultType   string   `cel:"fault_type"`
-	Mechanism   string   `cel:"mechanism"`
-	Confidence  float64  `cel:"confidence"`
-	Tied        bool     `cel:"tied"`
-	Explanation string   `cel:"explanation"`
-	ErrorText   string   `cel:"error_text"`
-	Version     string   `cel:"version"`
-	Instances   []string `cel:"instances"`
-	Node        string   `cel:"node"`
-}
+func (f facts) serviceID() string { return cmp.Or(f.cause.GetServiceId(), f.cause.GetService()) }
 
-type incidentFacts struct {
-	ID       string    `cel:"id"`
-	Title    string    `cel:"title"`
-	Verdict  string    `cel:"verdict"`
-	Services []string  `cel:"services"`
-	Start    time.Time `cel:"start"`
-}
-
-func newFacts(tenant string, in *diagnosisv1.Incident, c *diagnosisv1.Cause) facts {
-	return facts{
-		tenant: tenant,
-		cause: causeFacts{
-			Service: c.GetService(), ServiceID: cmp.Or(c.GetServiceId(), c.GetService()), FaultType: c.GetFaultType(), Mechanism: mechanism(c),
-			Confidence: c.GetConfidence(), Tied: c.GetTied(), Explanation: c.GetExplanation(), ErrorText: c.GetErrorText(),
-			Version: c.GetVersion(), Instances: c.GetInstances(), Node: c.GetNode(),
-		},
-		incident: incidentFacts{
-			ID: in.GetId(), Title: in.GetTitle(), Services: in.GetServices(), Start: in.GetStartTime().AsTime(),
-			Verdict: strings.ToLower(strings.TrimPrefix(in.GetVerdict().String(), "VERDICT_")),
-		},
+// variables returns the values of the paths in expressions.
+func (f facts) variables() map[string]any {
+	return map[string]any{
+		"tenant":            f.tenant,
+		"cause.service":     f.cause.GetService(),
+		"cause.service_id":  f.serviceID(),
+		"cause.fault_type":  f.cause.GetFaultType(),
+		"cause.mechanism":   mechanism(f.cause),
+		"cause.confidence":  f.cause.GetConfidence(),
+		"cause.tied":        f.cause.GetTied(),
+		"cause.explanation": f.cause.GetExplanation(),
+		"cause.error_text":  f.cause.GetErrorText(),
+		"cause.version":     f.cause.GetVersion(),
+		"cause.instances":   f.cause.GetInstances(),
+		"cause.node":        f.cause.GetNode(),
+		"incident.id":       f.incident.GetId(),
+		"incident.title":    f.incident.GetTitle(),
+		"incident.services": f.incident.GetServices(),
+		"incident.start":    f.incident.GetStartTime().AsTime(),
+		"incident.verdict":  strings.ToLower(strings.TrimPrefix(f.incident.GetVerdict().String(), "VERDICT_")),
 	}
 }
 
@@ -94,15 +81,15 @@ func (s selector) evaluate(f facts) (met, unmet []string) {
 		}
 	}
 	oneOf("tenant", s.Tenants, f.tenant)
-	oneOf("fault type", slices.Concat(s.FaultTypes, s.CustomFaultTypes), f.cause.FaultType)
-	oneOf("mechanism", s.Mechanisms, f.cause.Mechanism)
-	oneOf("service", s.Services, f.cause.ServiceID, f.cause.Service)
-	if c := f.cause.Confidence; c < s.MinConfidence {
+	oneOf("fault type", slices.Concat(s.FaultTypes, s.CustomFaultTypes), f.cause.GetFaultType())
+	oneOf("mechanism", s.Mechanisms, mechanism(f.cause))
+	oneOf("service", s.Services, f.serviceID(), f.cause.GetService())
+	if c := f.cause.GetConfidence(); c < s.MinConfidence {
 		unmet = append(unmet, fmt.Sprintf("confidence %.3g is below %g", c, s.MinConfidence))
 	} else if s.MinConfidence > 0 {
 		met = append(met, fmt.Sprintf("confidence %.3g is at least %g", c, s.MinConfidence))
 	}
-	if f.cause.Tied && !s.Ties {
+	if f.cause.GetTied() && !s.Ties {
 		unmet = append(unmet, "the cause is tied with another")
 	}
 	return met, unmet

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cel.dev/cel-go/cel"
-	"cel.dev/cel-go/common/types"
+	"github.com/triflow/triflow/pkg/ottlexpr"
 )
 
 // maxValueBytes limits an expanded template.
@@ -23,7 +22,7 @@ type template struct {
 }
 
 // compileTemplate compiles text. Each placeholder ends at the first "}".
-func compileTemplate(env *cel.Env, text string) (template, error) {
+func compileTemplate(text string) (template, error) {
 	var t template
 	for {
 		literal, rest, found := strings.Cut(text, "${")
@@ -32,17 +31,18 @@ func compileTemplate(env *cel.Env, text string) (template, error) {
 			return t, nil
 		}
 		source, after, closed := strings.Cut(rest, "}")
+		if closed && source == "" {
+			return t, errors.New("${} must contain an expression")
+		}
 		if !closed {
 			return t, errors.New("${ has no closing }")
 		}
-		e, err := compileExpression(env, source)
+		e, example, err := compileExpression(source, ottlexpr.Source{Value: source})
 		if err != nil {
 			return t, err
 		}
-		switch result := e.checked.OutputType(); result.Kind() {
-		case types.StringKind, types.IntKind, types.UintKind, types.DoubleKind, types.BoolKind, types.TimestampKind:
-		default:
-			return t, fmt.Errorf("${%s} must be a string or number, got %s", source, result)
+		if _, err := formatValue(example); example != nil && err != nil {
+			return t, fmt.Errorf("${%s} %w", source, err)
 		}
 		t.expressions, text = append(t.expressions, e), after
 	}
@@ -50,8 +50,8 @@ func compileTemplate(env *cel.Env, text string) (template, error) {
 
 // compileURL compiles a URL whose placeholders, as the schema requires, follow the host. Errors do
 // not quote the URL, which may contain a secret.
-func compileURL(env *cel.Env, text string) (template, error) {
-	t, err := compileTemplate(env, text)
+func compileURL(text string) (template, error) {
+	t, err := compileTemplate(text)
 	if err != nil {
 		return t, err
 	}
