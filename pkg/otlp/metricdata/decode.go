@@ -1,6 +1,7 @@
 package metricdata
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
@@ -20,8 +21,11 @@ func (r *Request) Decode(payload []byte) error {
 		}
 	}
 	if d.status != wire.OK {
+		d.err = errors.New(d.status.String())
+	}
+	if d.err != nil {
 		r.reset()
-		return fmt.Errorf("decode metrics: %s", d.status)
+		return fmt.Errorf("decode metrics: %w", d.err)
 	}
 	return nil
 }
@@ -31,7 +35,9 @@ func (r *Request) reset() { *r = Request{r.Resources[:0], r.scopes[:0], r.metric
 // decoder has one method per message. Fields with an unknown number or wire type are ignored.
 type decoder struct {
 	*Request
-	status wire.Status
+	status       wire.Status
+	distribution []byte // encoded fields of the current point's Distribution
+	err          error
 }
 
 func fields(message []byte) wire.Cursor { return wire.Cursor{Buf: message, End: len(message)} }

@@ -29,11 +29,17 @@ func onlyPoint(t *testing.T, payload []byte) Point {
 
 func TestPackedAndUnpackedDistributions(t *testing.T) {
 	const common = `":{"dataPoints":[{"startTimeUnixNano":1,"timeUnixNano":2,"flags":1,"attributes":[{"key":"k"}],"count":3,`
-	for metric, want := range map[string]Distribution{
-		`"histogram` + common + `"sum":0,"explicitBounds":[0.5],"bucketCounts":[1,2]`: {Count: 3, HasSum: true, Bounds: []float64{0.5}, Counts: []uint64{1, 2}},
-		`"summary` + common + `"quantileValues":[{"quantile":0.5,"value":7}]`:         {Count: 3, HasSum: true, Quantiles: []Quantile{{0.5, 7}}},
-		`"exponentialHistogram` + common + `"scale":-2,"zeroCount":4,"zeroThreshold":0.1,"positive":{"offset":-5,"bucketCounts":[300,0]},"negative":{"offset":1}`: {
-			Count: 3, Scale: -2, ZeroCount: 4, ZeroThreshold: 0.1, Positive: Buckets{-5, []uint64{300, 0}}, Negative: Buckets{Offset: 1},
+	for metric, want := range map[string]proto.Message{
+		`"histogram` + common + `"sum":0,"explicitBounds":[0.5],"bucketCounts":[1,2]`: &metricsv1.HistogramDataPoint{
+			Count: 3, Sum: new(0.0), ExplicitBounds: []float64{0.5}, BucketCounts: []uint64{1, 2},
+		},
+		`"summary` + common + `"quantileValues":[{"quantile":0.5,"value":7}]`: &metricsv1.SummaryDataPoint{
+			Count: 3, QuantileValues: []*metricsv1.SummaryDataPoint_ValueAtQuantile{{Quantile: 0.5, Value: 7}},
+		},
+		`"exponentialHistogram` + common + `"scale":-2,"zeroCount":4,"zeroThreshold":0.1,"positive":{"offset":-5,"bucketCounts":[300,0]},"negative":{"offset":1}`: &metricsv1.ExponentialHistogramDataPoint{
+			Count: 3, Scale: -2, ZeroCount: 4, ZeroThreshold: 0.1,
+			Positive: &metricsv1.ExponentialHistogramDataPoint_Buckets{Offset: -5, BucketCounts: []uint64{300, 0}},
+			Negative: &metricsv1.ExponentialHistogramDataPoint_Buckets{Offset: 1},
 		},
 	} {
 		unpacked, message := encode(t, metric+"}]}"), new(metricsv1.MetricsData)
@@ -42,7 +48,8 @@ func TestPackedAndUnpackedDistributions(t *testing.T) {
 		require.NoError(t, err)
 		for _, payload := range [][]byte{unpacked, packed} {
 			p := onlyPoint(t, payload)
-			require.Equal(t, Point{Attributes: p.Attributes, Hash: p.Attributes.Hash(), NumAttributes: 1, NoRecordedValue: true, Start: 1, Time: 2, Distribution: &want}, p)
+			require.Equal(t, Point{Attributes: p.Attributes, Hash: p.Attributes.Hash(), NumAttributes: 1, NoRecordedValue: true, Start: 1, Time: 2, Distribution: p.Distribution}, p)
+			require.True(t, proto.Equal(want, p.Distribution), p.Distribution)
 		}
 	}
 }

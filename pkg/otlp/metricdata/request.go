@@ -8,6 +8,8 @@ package metricdata
 import (
 	"math"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
@@ -75,10 +77,11 @@ type Point struct {
 	Hash            uint64 // sum of otlp.HashKeyValue over Attributes
 	NumAttributes   int32
 	NoRecordedValue bool
-	Start, Time     uint64        // Unix ns
-	Number          Number        // gauges and sums
-	Distribution    *Distribution // other kinds; may be retained
+	Start, Time     uint64 // Unix ns
+	Number          Number // gauges and sums
 	Exemplars       []Exemplar
+	// Distribution is the OTLP message of a histogram or summary point, without the fields above.
+	Distribution proto.Message
 }
 
 // Number is an optional integer or double.
@@ -94,34 +97,6 @@ func (n Number) Float() float64 {
 	}
 	return math.Float64frombits(n.Bits)
 }
-
-// Distribution is the value of a histogram or summary.
-type Distribution struct {
-	Count  uint64
-	Sum    float64
-	HasSum bool // always set for summaries
-
-	// Explicit histograms.
-	Bounds []float64
-	Counts []uint64
-
-	// Exponential histograms.
-	Scale              int32
-	ZeroCount          uint64
-	ZeroThreshold      float64
-	Positive, Negative Buckets
-
-	Quantiles []Quantile // summaries
-}
-
-// Buckets are consecutive buckets of an exponential histogram.
-type Buckets struct {
-	Offset int32
-	Counts []uint64
-}
-
-// Quantile is one quantile of a summary.
-type Quantile struct{ Quantile, Value float64 }
 
 // Exemplar is an example measurement. Its IDs are zero unless they had the correct length.
 type Exemplar struct {

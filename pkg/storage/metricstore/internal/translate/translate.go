@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
@@ -101,13 +102,13 @@ func temporality(m *metricdata.Metric) Temporality {
 // read loads a point of the current metric.
 func (p *Point) read(d *metricdata.Point) {
 	p.data, p.Values, p.bounds, p.Invalid = d, p.Values[:0], p.bounds[:0], false
-	switch p.metric.Kind {
-	case otlp.MetricHistogram:
-		p.readHistogram(d.Distribution)
-	case otlp.MetricExponential:
-		p.readExponential(d.Distribution)
-	case otlp.MetricSummary:
-		p.readSummary(d.Distribution)
+	switch distribution := d.Distribution.(type) {
+	case *metricsv1.HistogramDataPoint:
+		p.readHistogram(distribution)
+	case *metricsv1.ExponentialHistogramDataPoint:
+		p.readExponential(distribution)
+	case *metricsv1.SummaryDataPoint:
+		p.readSummary(distribution)
 	default:
 		p.addFloat(d.Number.Float())
 		p.Invalid = !d.Number.IsSet

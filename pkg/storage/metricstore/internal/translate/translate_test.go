@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
@@ -82,7 +82,7 @@ func TestMatchesPrometheus(t *testing.T) {
 }
 
 func TestDownscaleWithEmptyBuckets(t *testing.T) {
-	b := metricdata.Buckets{Offset: 1, Counts: []uint64{0, 1, 0, 0, 0, 2, 3}}
+	b := &metricsv1.ExponentialHistogramDataPoint_Buckets{Offset: 1, BucketCounts: []uint64{0, 1, 0, 0, 0, 2, 3}}
 	spans, counts := new(Point).nativeBuckets(b, 1)
 	require.Equal(t, []histogram.Span{{Offset: 1, Length: 4}}, spans)
 	require.Equal(t, []float64{0, 1, 0, 5}, counts)

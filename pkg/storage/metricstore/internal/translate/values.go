@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"go.opentelemetry.io/collector/pdata/pcommon"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
@@ -19,16 +20,16 @@ const zeroThreshold = 1e-128
 func (p *Point) addFloat(f float64) { p.Values = append(p.Values, pointdb.Value{F: f}) }
 
 // readHistogram produces the cumulative buckets, the count and, if present, the sum.
-func (p *Point) readHistogram(d *metricdata.Distribution) {
+func (p *Point) readHistogram(d *metricsv1.HistogramDataPoint) {
 	var below uint64
-	for i := range min(len(d.Bounds), len(d.Counts)) {
-		below += d.Counts[i]
-		p.addBucket(d.Bounds[i], below)
+	for i := range min(len(d.GetExplicitBounds()), len(d.GetBucketCounts())) {
+		below += d.GetBucketCounts()[i]
+		p.addBucket(d.GetExplicitBounds()[i], below)
 	}
-	p.addBucket(math.Inf(1), d.Count)
-	p.addFloat(float64(d.Count))
-	if d.HasSum {
-		p.addFloat(d.Sum)
+	p.addBucket(math.Inf(1), d.GetCount())
+	p.addFloat(float64(d.GetCount()))
+	if d.Sum != nil {
+		p.addFloat(d.GetSum())
 	}
 	p.Invalid = !slices.IsSorted(p.bounds) || math.IsNaN(p.bounds[0])
 }
@@ -43,43 +44,43 @@ func (p *Point) addBucket(bound float64, count uint64) {
 }
 
 // readSummary produces the quantiles, the count and the sum.
-func (p *Point) readSummary(d *metricdata.Distribution) {
-	for _, q := range d.Quantiles {
-		p.bounds = append(p.bounds, q.Quantile)
-		p.addFloat(q.Value)
+func (p *Point) readSummary(d *metricsv1.SummaryDataPoint) {
+	for _, q := range d.GetQuantileValues() {
+		p.bounds = append(p.bounds, q.GetQuantile())
+		p.addFloat(q.GetValue())
 	}
-	p.addFloat(float64(d.Count))
-	p.addFloat(d.Sum)
+	p.addFloat(float64(d.GetCount()))
+	p.addFloat(d.GetSum())
 }
 
-func (p *Point) readExponential(d *metricdata.Distribution) {
+func (p *Point) readExponential(d *metricsv1.ExponentialHistogramDataPoint) {
 	h := &histogram.FloatHistogram{
-		Schema: min(max(d.Scale, histogram.ExponentialSchemaMin), histogram.ExponentialSchemaMax),
-		Count:  float64(d.Count), Sum: d.Sum, ZeroCount: float64(d.ZeroCount), ZeroThreshold: zeroThreshold,
+		Schema: min(max(d.GetScale(), histogram.ExponentialSchemaMin), histogram.ExponentialSchemaMax),
+		Count:  float64(d.GetCount()), Sum: d.GetSum(), ZeroCount: float64(d.GetZeroCount()), ZeroThreshold: zeroThreshold,
 	}
-	if p.Invalid = d.Scale < h.Schema; !p.Invalid {
-		h.PositiveSpans, h.PositiveBuckets = p.nativeBuckets(d.Positive, d.Scale-h.Schema)
-		h.NegativeSpans, h.NegativeBuckets = p.nativeBuckets(d.Negative, d.Scale-h.Schema)
+	if p.Invalid = d.GetScale() < h.Schema; !p.Invalid {
+		h.PositiveSpans, h.PositiveBuckets = p.nativeBuckets(d.GetPositive(), d.GetScale()-h.Schema)
+		h.NegativeSpans, h.NegativeBuckets = p.nativeBuckets(d.GetNegative(), d.GetScale()-h.Schema)
 	}
 	p.Values = append(p.Values, pointdb.Value{H: h.Compact(2)})
 }
 
 // nativeBuckets converts buckets and reduces their scale by shift. Prometheus's bucket indexes are
 // one higher than OTLP's.
-func (p *Point) nativeBuckets(b metricdata.Buckets, shift int32) ([]histogram.Span, []float64) {
+func (p *Point) nativeBuckets(b *metricsv1.ExponentialHistogramDataPoint_Buckets, shift int32) ([]histogram.Span, []float64) {
 	const maxIndex = 1075 << histogram.ExponentialSchemaMax // covers the range of float64
-	n := len(b.Counts)
+	n := len(b.GetBucketCounts())
 	if n == 0 {
 		return nil, nil
 	}
-	index := func(i int) int64 { return (int64(b.Offset)+int64(i))>>shift + 1 }
+	index := func(i int) int64 { return (int64(b.GetOffset())+int64(i))>>shift + 1 }
 	first, last := index(0), index(n-1)
 	if first < -maxIndex || last > maxIndex {
 		p.Invalid = true
 		return nil, nil
 	}
 	counts := make([]float64, last-first+1)
-	for i, c := range b.Counts {
+	for i, c := range b.GetBucketCounts() {
 		counts[index(i)-first] += float64(c)
 	}
 	return []histogram.Span{{Offset: int32(first), Length: uint32(len(counts))}}, counts
