@@ -9,7 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
@@ -136,24 +135,18 @@ func (w *sampleWriter) firstSample(ls labels.Labels, mint, maxt int64) (p pointd
 		matchers = append(matchers, &labels.Matcher{Type: labels.MatchEqual, Name: l.Name, Value: l.Value})
 	})
 	set := q.Select(context.Background(), false, nil, matchers...)
-	for !found && set.Next() {
+	for set.Next() {
 		if !labels.Equal(set.At().Labels(), ls) {
 			continue // the series has additional labels
 		}
 		it := set.At().Iterator(nil)
-		switch it.Seek(mint) {
-		case chunkenc.ValNone:
-			w.check(it.Err())
-			continue
-		case chunkenc.ValFloat:
-			p.Time, p.F = it.At()
-		default:
-			p.Time, p.H = it.AtFloatHistogram(nil)
+		for first := range pointdb.Samples(it, mint-1, maxt) {
+			return first, true
 		}
-		found = p.Time <= maxt
+		w.check(it.Err())
 	}
 	w.check(set.Err())
-	return p, found
+	return p, false
 }
 
 // commitSamples commits the TSDB, or rolls it back if the transaction has failed.

@@ -235,8 +235,12 @@ func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, er
 	r.points = r.points[:0]
 	for part, series := range stored.series {
 		first := len(r.points)
-		if err := r.appendSamples(series.samples, from); err != nil {
-			return nil, err
+		if series.samples != nil {
+			r.iterator = series.samples.Iterator(r.iterator)
+			r.points = slices.AppendSeq(r.points, pointdb.Samples(r.iterator, from, r.End))
+			if err := r.iterator.Err(); err != nil {
+				return nil, err
+			}
 		}
 		if series.rows != nil {
 			r.appendRows(*series.rows, from)
@@ -246,24 +250,6 @@ func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, er
 	}
 	r.joined = restore.Join(r.joined[:0], parts, stored.isDelta())
 	return r.joined, nil
-}
-
-func (r *streamReader) appendSamples(s storage.Series, from int64) error {
-	if s == nil {
-		return nil
-	}
-	r.iterator = s.Iterator(r.iterator)
-	for typ := r.iterator.Seek(from + 1); typ != chunkenc.ValNone && r.iterator.AtT() <= r.End; typ = r.iterator.Next() {
-		var p pointdb.Point
-		if typ == chunkenc.ValFloat {
-			p.Time, p.F = r.iterator.At()
-		} else {
-			p.Time, p.H = r.iterator.AtFloatHistogram(nil)
-		}
-		p.Start = p.Time
-		r.points = append(r.points, p)
-	}
-	return r.iterator.Err()
 }
 
 func (r *streamReader) appendRows(s pointdb.Series, from int64) {

@@ -97,7 +97,7 @@ func (w *rangeWriter) addAll(ctx context.Context, q storage.Querier) error {
 }
 
 // read returns the samples to export, and records the last value of a running total.
-func (w *rangeWriter) read(s storage.Series) ([]sample, error) {
+func (w *rangeWriter) read(s storage.Series) ([]pointdb.Point, error) {
 	if !pointdb.IsTotal(s) {
 		return readSamples(s, w.start, w.end)
 	}
@@ -111,13 +111,13 @@ func (w *rangeWriter) read(s storage.Series) ([]sample, error) {
 		return nil, err
 	}
 	// Without a zero, the backend may not detect the reset and omits the first increase.
-	if first := samples[0]; !found && first.Count() != 0 && first.at > w.start+1 {
-		samples = slices.Insert(samples, 0, sample{w.start + 1, first.Zero()})
+	if first := samples[0]; !found && first.Count() != 0 && first.Time > w.start+1 {
+		samples = slices.Insert(samples, 0, pointdb.Point{Time: w.start + 1, Value: first.Zero()})
 	}
 	return samples, w.batch.Set(key, encodeTotal(w.now, samples[len(samples)-1].Value), nil)
 }
 
-func (w *rangeWriter) add(ctx context.Context, ls labels.Labels, samples []sample) error {
+func (w *rangeWriter) add(ctx context.Context, ls labels.Labels, samples []pointdb.Point) error {
 	if len(samples) == 0 {
 		return nil
 	}
@@ -125,10 +125,10 @@ func (w *rangeWriter) add(ctx context.Context, ls labels.Labels, samples []sampl
 	histograms := floats
 	for _, p := range samples {
 		if p.H == nil {
-			floats.Samples = append(floats.Samples, prompb.Sample{Timestamp: p.at, Value: p.F})
+			floats.Samples = append(floats.Samples, prompb.Sample{Timestamp: p.Time, Value: p.F})
 		} else {
 			p.H.Count = max(p.H.Count, emptyCount)
-			histograms.Histograms = append(histograms.Histograms, prompb.FromFloatHistogram(p.at, p.H))
+			histograms.Histograms = append(histograms.Histograms, prompb.FromFloatHistogram(p.Time, p.H))
 		}
 	}
 	return errors.Join(w.append(&w.floats, floats), w.append(&w.histograms, histograms))

@@ -8,39 +8,24 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
-
-// sample is a float or a native histogram at a time in Unix milliseconds.
-type sample struct {
-	at int64
-	pointdb.Value
-}
 
 // emptyCount is sent as the count of an empty histogram. Prometheus 2.42 stores one with a count of
 // zero as an integer histogram, and range selectors then return another series' sample in its place.
 const emptyCount = 1e-300
 
 // readSamples returns the samples of s in (after, until].
-func readSamples(s storage.Series, after, until int64) (all []sample, err error) {
+func readSamples(s storage.Series, after, until int64) ([]pointdb.Point, error) {
 	it := s.Iterator(nil)
-	for typ := it.Seek(after + 1); typ != chunkenc.ValNone && it.AtT() <= until; typ = it.Next() {
-		var p sample
-		if typ == chunkenc.ValFloat {
-			p.at, p.F = it.At()
-		} else {
-			p.at, p.H = it.AtFloatHistogram(new(histogram.FloatHistogram))
-		}
-		all = append(all, p)
-	}
+	all := slices.Collect(pointdb.Samples(it, after, until))
 	return all, it.Err()
 }
 
 // continueTotal returns the samples of a running total in (after, until], shifted as if its value
 // at after were from. s must have been selected from pointdb.MaxTotalInterval before after.
-func continueTotal(s storage.Series, after, until int64, from pointdb.Value) ([]sample, error) {
+func continueTotal(s storage.Series, after, until int64, from pointdb.Value) ([]pointdb.Point, error) {
 	all, err := readSamples(s, after-pointdb.MaxTotalInterval, until)
 	n := countUntil(all, after)
 	if err != nil || n == len(all) {
@@ -69,14 +54,14 @@ func idleTotal(s storage.Series, at int64) (pointdb.Value, error) {
 }
 
 // countUntil returns the number of samples at or before a time.
-func countUntil(all []sample, at int64) int {
-	n, _ := slices.BinarySearchFunc(all, at+1, func(p sample, t int64) int { return cmp.Compare(p.at, t) })
+func countUntil(all []pointdb.Point, at int64) int {
+	n, _ := slices.BinarySearchFunc(all, at+1, func(p pointdb.Point, t int64) int { return cmp.Compare(p.Time, t) })
 	return n
 }
 
 // shift replaces each value v with (v - from) + to. In this order, rounding cannot take a value that
 // is at least from below to, which PromQL would treat as a counter reset.
-func shift(all []sample, from, to pointdb.Value) {
+func shift(all []pointdb.Point, from, to pointdb.Value) {
 	for i := range all {
 		p := &all[i]
 		if p.H == nil {
@@ -92,22 +77,22 @@ func shift(all []sample, from, to pointdb.Value) {
 }
 
 // parseSamples converts a series of the query API. Of samples with equal times, it keeps one.
-func parseSamples(s *model.SampleStream) []sample {
-	all := make([]sample, 0, len(s.Values)+len(s.Histograms))
+func parseSamples(s *model.SampleStream) []pointdb.Point {
+	all := make([]pointdb.Point, 0, len(s.Values)+len(s.Histograms))
 	for _, p := range s.Values {
-		all = append(all, sample{int64(p.Timestamp), pointdb.Value{F: float64(p.Value)}})
+		all = append(all, pointdb.Point{Time: int64(p.Timestamp), Value: pointdb.Value{F: float64(p.Value)}})
 	}
 	for _, p := range s.Histograms {
-		all = append(all, sample{int64(p.Timestamp), pointdb.Value{H: parseHistogram(p.Histogram)}})
+		all = append(all, pointdb.Point{Time: int64(p.Timestamp), Value: pointdb.Value{H: parseHistogram(p.Histogram)}})
 	}
 	unifyZeroThreshold(all)
-	slices.SortStableFunc(all, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
-	return slices.CompactFunc(all, func(a, b sample) bool { return a.at == b.at })
+	slices.SortStableFunc(all, func(a, b pointdb.Point) int { return cmp.Compare(a.Time, b.Time) })
+	return slices.CompactFunc(all, func(a, b pointdb.Point) bool { return a.Time == b.Time })
 }
 
 // unifyZeroThreshold gives all histograms the same zero bucket. The query API omits its width if it is
 // empty, and PromQL treats a narrower one as a counter reset.
-func unifyZeroThreshold(all []sample) {
+func unifyZeroThreshold(all []pointdb.Point) {
 	var threshold float64
 	for _, p := range all {
 		if p.H != nil {

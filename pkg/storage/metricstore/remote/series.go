@@ -14,7 +14,7 @@ import (
 // series is a series of the backend in [start, end], extended by the local series of the same labels.
 type series struct {
 	labels     labels.Labels
-	remote     []sample
+	remote     []pointdb.Point
 	local      storage.Series // may be nil
 	start, end int64
 }
@@ -29,9 +29,9 @@ func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 	var out promql.Series
 	for _, p := range samples {
 		if p.H == nil {
-			out.Floats = append(out.Floats, promql.FPoint{T: p.at, F: p.F})
+			out.Floats = append(out.Floats, promql.FPoint{T: p.Time, F: p.F})
 		} else {
-			out.Histograms = append(out.Histograms, promql.HPoint{T: p.at, H: p.H})
+			out.Histograms = append(out.Histograms, promql.HPoint{T: p.Time, H: p.H})
 		}
 	}
 	return promql.NewStorageSeries(out).Iterator(nil)
@@ -39,27 +39,27 @@ func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 
 // join adds the local samples before and after the remote ones. It shifts those of a running total,
 // so that the transitions neither add an increase nor look like a counter reset.
-func (s *series) join() ([]sample, error) {
+func (s *series) join() ([]pointdb.Point, error) {
 	if s.local == nil || len(s.remote) == 0 {
 		return s.remote, nil
 	}
 	first, last := s.remote[0], s.remote[len(s.remote)-1]
-	head, err := readSamples(s.local, s.start-1, first.at)
+	head, err := readSamples(s.local, s.start-1, first.Time)
 	if err != nil {
 		return nil, err
 	}
-	var tail []sample
+	var tail []pointdb.Point
 	if pointdb.IsTotal(s.local) {
 		if len(head) > 0 && first.Count() != 0 {
 			var base pointdb.Value
 			base.Add(head[len(head)-1].Value)
 			shift(head, base, first.Value)
 		}
-		tail, err = continueTotal(s.local, last.at, s.end, last.Value)
+		tail, err = continueTotal(s.local, last.Time, s.end, last.Value)
 	} else {
-		tail, err = readSamples(s.local, last.at, s.end)
+		tail, err = readSamples(s.local, last.Time, s.end)
 	}
-	head = head[:countUntil(head, first.at-1)]
+	head = head[:countUntil(head, first.Time-1)]
 	all := slices.Concat(head, s.remote, tail)
 	unifyZeroThreshold(all)
 	return all, err

@@ -43,14 +43,11 @@ func (s *series) IsTotal() bool { return s.form != formOne && !s.form.isLoad() }
 
 // InitialTotal implements pointdb.Totaler. It returns the first sample, which for increments after a
 // gap repeats the earlier total.
-func (s *series) InitialTotal() (total pointdb.Value) {
-	switch it := s.Iterator(nil); it.Next() {
-	case chunkenc.ValFloat:
-		_, total.F = it.At()
-	case chunkenc.ValFloatHistogram:
-		_, total.H = it.AtFloatHistogram(nil)
+func (s *series) InitialTotal() pointdb.Value {
+	for first := range pointdb.Samples(s.Iterator(nil), math.MinInt64, math.MaxInt64) {
+		return first.Value
 	}
-	return total
+	return pointdb.Value{}
 }
 
 const exhausted = math.MaxInt64

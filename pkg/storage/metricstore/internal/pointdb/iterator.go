@@ -1,6 +1,7 @@
 package pointdb
 
 import (
+	"iter"
 	"math"
 	"time"
 
@@ -177,4 +178,22 @@ func (it *iterator) AtFloatHistogram(h *histogram.FloatHistogram) (int64, *histo
 		h.CounterResetHint = histogram.NotCounterReset
 	}
 	return it.at, h
+}
+
+// Samples yields the samples of it in (after, until] as points, which may be retained. The caller
+// must check it.Err.
+func Samples(it chunkenc.Iterator, after, until int64) iter.Seq[Point] {
+	return func(yield func(Point) bool) {
+		for typ := it.Seek(after + 1); typ != chunkenc.ValNone && it.AtT() <= until; typ = it.Next() {
+			p := Point{Start: it.AtT()}
+			if typ == chunkenc.ValFloat {
+				p.Time, p.F = it.At()
+			} else {
+				p.Time, p.H = it.AtFloatHistogram(new(histogram.FloatHistogram))
+			}
+			if !yield(p) {
+				return
+			}
+		}
+	}
 }
