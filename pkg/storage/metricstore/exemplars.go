@@ -2,7 +2,6 @@ package metricstore
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -34,16 +33,13 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 		return nil, err
 	}
 	defer s.store.calls.Done()
-	it, err := s.store.kv.NewIter(&pebble.IterOptions{LowerBound: exemplarKey(s.tenant, 0), UpperBound: exemplarKey(s.tenant, maxExemplars)})
-	if err != nil {
-		return nil, err
-	}
 	var found []exemplar.QueryResult
-	for it.First(); it.Valid(); it.Next() {
-		r := codec.Reader{Buf: it.Value()}
+	bounds := &pebble.IterOptions{LowerBound: exemplarKey(s.tenant, 0), UpperBound: exemplarKey(s.tenant, maxExemplars)}
+	err := pointdb.Scan(s.store.kv, bounds, func(_, value []byte) error {
+		r := codec.Reader{Buf: value}
 		at := r.Varint()
 		if at < start || at > end {
-			continue
+			return nil
 		}
 		series := labelcodec.Read(&r)
 		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return pointdb.Matches(series, m) }) {
@@ -51,10 +47,11 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}
 		if r.Failed {
-			return nil, errors.Join(pointdb.ErrCorrupt, it.Close())
+			return pointdb.ErrCorrupt
 		}
-	}
-	return MergeExemplars(found), it.Close()
+		return nil
+	})
+	return MergeExemplars(found), err
 }
 
 // MergeExemplars returns one result per series, sorted by labels, whose exemplars are sorted by time

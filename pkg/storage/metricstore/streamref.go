@@ -80,17 +80,13 @@ func (r *StreamRef) Scope() string { return r.labels.Get(translate.ScopeNameLabe
 
 // AppendEncoded appends the argument of Store.DecodeStreamRef to b.
 func (r *StreamRef) AppendEncoded(b []byte) []byte {
-	var delta byte
-	if r.Delta {
-		delta = 1
-	}
-	return labelcodec.Append(append(b, delta), r.labels)
+	return labelcodec.Append(codec.AppendBool(b, r.Delta), r.labels)
 }
 
 // DecodeStreamRef returns a stream of the context's tenant, or nil if its metric is no longer stored.
 func (s *Store) DecodeStreamRef(ctx context.Context, encoded []byte) *StreamRef {
 	r := codec.Reader{Buf: encoded}
-	delta := r.Byte() == 1
+	delta := r.Bool()
 	ls := labelcodec.Read(&r)
 	t := s.tenant(tenant.FromContext(ctx))
 	if t == nil || r.Failed {

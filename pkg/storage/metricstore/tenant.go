@@ -115,34 +115,22 @@ func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 }
 
 func (s *Store) loadTenants() error {
-	it, err := s.kv.NewIter(&pebble.IterOptions{LowerBound: []byte{keyTenant}, UpperBound: []byte{keyTenant + 1}})
-	if err != nil {
-		return err
-	}
-	for it.First(); it.Valid(); it.Next() {
-		key, state := codec.Reader{Buf: it.Key()[1:]}, codec.Reader{Buf: it.Value()}
-		t, err := s.openTenant(string(key.Bytes()))
-		if err == nil {
-			err = errors.Join(s.loadDescriptors(t), s.loadUpdates(t))
-		}
+	bounds := &pebble.IterOptions{LowerBound: []byte{keyTenant}, UpperBound: []byte{keyTenant + 1}}
+	return pointdb.Scan(s.kv, bounds, func(key, value []byte) error {
+		name, state := codec.Reader{Buf: key[1:]}, codec.Reader{Buf: value}
+		t, err := s.openTenant(string(name.Bytes()))
 		if err != nil {
-			return errors.Join(err, it.Close())
+			return err
 		}
 		t.lastWrite, t.exemplars = state.Varint(), state.Uvarint()
-	}
-	return it.Close()
+		return errors.Join(s.loadDescriptors(t), s.loadUpdates(t))
+	})
 }
 
 // scanKeys visits the keys that consist of prefix and a UTF-8 suffix.
 func (s *Store) scanKeys(prefix []byte, visit func(suffix, value []byte) error) error {
-	it, err := s.kv.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: append(prefix, 0xff)})
-	if err != nil {
-		return err
-	}
-	for it.First(); it.Valid() && err == nil; it.Next() {
-		err = visit(it.Key()[len(prefix):], it.Value())
-	}
-	return errors.Join(err, it.Close())
+	bounds := &pebble.IterOptions{LowerBound: prefix, UpperBound: append(prefix, 0xff)}
+	return pointdb.Scan(s.kv, bounds, func(key, value []byte) error { return visit(key[len(prefix):], value) })
 }
 
 // deleteKeys deletes the keys that scanKeys visits.

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -24,7 +25,7 @@ func (s *Storage) sendPending(ctx context.Context) error {
 	name := tenant.FromContext(ctx)
 	var dropped int64
 	var cause error
-	err := s.state.scan(keyRange(keyRequest, name), func(key, body []byte) error {
+	err := pointdb.Scan(s.state.DB, keyRange(keyRequest, name), func(key, body []byte) error {
 		series, err := decodeRequest(body)
 		if err != nil {
 			return err

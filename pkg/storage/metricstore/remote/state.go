@@ -86,16 +86,13 @@ func (db *stateDB) get(key []byte, decode func(*codec.Reader)) error {
 }
 
 func (db *stateDB) checkpoint(tenant string) (c checkpoint, err error) {
-	err = db.get(key(keyCheckpoint, tenant), func(r *codec.Reader) { c = checkpoint{r.Varint(), r.Byte() == 1} })
+	err = db.get(key(keyCheckpoint, tenant), func(r *codec.Reader) { c = checkpoint{r.Varint(), r.Bool()} })
 	return c, err
 }
 
 // commit durably applies batch together with a checkpoint.
 func (db *stateDB) commit(batch *pebble.Batch, tenant string, c checkpoint) error {
-	value := append(binary.AppendVarint(nil, c.until), 0)
-	if c.takeover {
-		value[len(value)-1] = 1
-	}
+	value := codec.AppendBool(binary.AppendVarint(nil, c.until), c.takeover)
 	if err := batch.Set(key(keyCheckpoint, tenant), value, nil); err != nil {
 		return err
 	}
@@ -115,22 +112,10 @@ func encodeTotal(now int64, v pointdb.Value) []byte { return v.Append(binary.App
 
 // expireTotals deletes the totals last exported before cutoff. They would restart at zero.
 func (db *stateDB) expireTotals(cutoff int64) error {
-	return db.scan(&pebble.IterOptions{LowerBound: []byte{keyTotal}, UpperBound: []byte{keyTotal + 1}}, func(key, value []byte) error {
+	return pointdb.Scan(db.DB, &pebble.IterOptions{LowerBound: []byte{keyTotal}, UpperBound: []byte{keyTotal + 1}}, func(key, value []byte) error {
 		if exported, _ := binary.Varint(value); exported < cutoff {
 			return db.Delete(key, pebble.NoSync)
 		}
 		return nil
 	})
-}
-
-// scan visits keys in order until visit fails.
-func (db *stateDB) scan(bounds *pebble.IterOptions, visit func(key, value []byte) error) error {
-	it, err := db.NewIter(bounds)
-	if err != nil {
-		return err
-	}
-	for it.First(); it.Valid() && err == nil; it.Next() {
-		err = visit(it.Key(), it.Value())
-	}
-	return errors.Join(err, it.Close())
 }

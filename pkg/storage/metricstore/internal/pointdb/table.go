@@ -205,3 +205,15 @@ func (t *Table) unindex(p partition) {
 		}
 	}
 }
+
+// Scan visits the keys of db within bounds in order, until visit fails.
+func Scan(db *pebble.DB, bounds *pebble.IterOptions, visit func(key, value []byte) error) error {
+	it, err := db.NewIter(bounds)
+	if err != nil {
+		return err
+	}
+	for it.First(); it.Valid() && err == nil; it.Next() {
+		err = visit(it.Key(), it.Value())
+	}
+	return errors.Join(err, it.Close())
+}
