@@ -59,10 +59,6 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 
 // WriteIncrements is like AddIncrements, but does not wait until the request is durable.
 func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.calls.Done()
 	err := s.update(ctx, delivery{keySequence, in.GetSource(), in.GetSequence()}, func(x *transaction) {
 		if x.tenant != nil {
 			x.rows = x.tenant.derived.Begin(x.batch)

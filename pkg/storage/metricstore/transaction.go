@@ -43,9 +43,8 @@ type transaction struct {
 	store     *Store
 	tenant    *tenantStore // nil if the tenant exceeds maxTenants
 	batch     *pebble.Batch
-	rows      *pointdb.Txn         // nil if there are none
-	otherRows []*pointdb.Txn       // of other tables, committed with rows
-	lastOwner unique.Handle[owner] // of the last admitted stream
+	rows      *pointdb.Txn   // nil if there are none
+	otherRows []*pointdb.Txn // of other tables, committed with rows
 	ledger    Ledger
 	updates   UpdateLogs // nil if unchanged
 	revision  uint64     // of updates
@@ -55,6 +54,10 @@ type transaction struct {
 
 // update runs apply in a transaction, unless d has already been applied. It does not sync.
 func (s *Store) update(ctx context.Context, d delivery, apply func(*transaction)) (err error) {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.calls.Done()
 	if err := diskspace.CheckWritable(s.opts.Dir); err != nil {
 		return err
 	}
@@ -133,10 +136,7 @@ func (x *transaction) admit(id uint64, c class, service, metric string, n int) *
 	if !x.store.limits.acquire(o, n) {
 		return nil
 	}
-	if x.lastOwner == (unique.Handle[owner]{}) || x.lastOwner.Value() != o {
-		x.lastOwner = unique.Make(o)
-	}
-	st := &stream{owner: x.lastOwner, series: make([]streamSeries, n), lastWrite: x.now}
+	st := &stream{owner: unique.Make(o), series: make([]streamSeries, n), lastWrite: x.now}
 	x.tenant.streams.Add(id, st)
 	return st
 }

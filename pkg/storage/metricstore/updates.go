@@ -27,10 +27,6 @@ func (s *Store) Updates() (logs map[string]UpdateLogs, revision uint64) {
 
 // RecordUpdate records a write to another store, so that readers need only one revision.
 func (s *Store) RecordUpdate(ctx context.Context, source evidencev1.Source, ranges []updates.Range) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.calls.Done()
 	return s.update(ctx, delivery{}, func(x *transaction) { x.recordUpdate(source, ranges) })
 }
 

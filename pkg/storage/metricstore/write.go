@@ -33,10 +33,6 @@ type Batch struct {
 // Write stores a batch and counts its points by outcome. They are visible on return and durable
 // after AfterSync. On error the caller should retry the batch.
 func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.calls.Done()
 	counts := Counts{}
 	if b.Written != nil {
 		*b.Written = Written{Points: b.Written.Points[:0]}
