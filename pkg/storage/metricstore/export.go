@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -22,7 +24,7 @@ func (s *Store) Tenants() (names []string) {
 // increments that count them by resource.
 func (s *Store) NextWindow(ctx context.Context, after int64) (int64, error) {
 	next := int64(math.MaxInt64)
-	err := s.ViewDerived(ctx, nil, func(all []DerivedSeries) error {
+	err := s.ViewDerived(ctx, [][]*labels.Matcher{{}}, func(all []DerivedSeries) error {
 		for _, series := range all {
 			for p := range series.reader.Points(series.Series, after, min(next, pointdb.MaxTime), 1) {
 				next = p.Time

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,7 +22,6 @@ import (
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
-	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
@@ -173,55 +171,44 @@ type IncrementQuery struct {
 // ReadIncrements returns the exact increases of the series written by AddIncrements, sorted by
 // labels. It omits series and intervals without an increase, and may fail with ErrTooManyValues.
 func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*anomalyv1.IncrementSeries, err error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.calls.Done()
-	t := s.tenant(tenant.FromContext(ctx))
-	if t == nil {
-		return nil, nil
-	}
-	r, err := t.derived.NewReader()
-	if err != nil {
-		return nil, fmt.Errorf("read increments: %w", err)
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	values := 0
-	for _, series := range t.derived.Select(q.Matchers...) {
-		increments := sumIntervals(r, series, q)
-		for _, increment := range increments {
-			values += 1 + len(increment.GetDistribution().GetBucketCounts())
+	err = s.ViewDerived(ctx, q.Matchers, func(all []DerivedSeries) error {
+		values := 0
+		for _, series := range all {
+			increments := series.sumIntervals(q)
+			for _, increment := range increments {
+				values += 1 + len(increment.GetDistribution().GetBucketCounts())
+			}
+			switch {
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case values > maxReadValues:
+				return ErrTooManyValues
+			case len(increments) > 0:
+				found = append(found, series.describe(q, increments))
+			}
 		}
-		switch {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case values > maxReadValues:
-			return nil, ErrTooManyValues
-		case len(increments) > 0:
-			out := describeSeries(r, series, q)
-			out.Increments = increments
-			found = append(found, out)
-		}
-	}
-	return found, nil
+		return nil
+	})
+	return found, err
 }
 
-func describeSeries(r *pointdb.Reader, s pointdb.Series, q IncrementQuery) *anomalyv1.IncrementSeries {
-	out := &anomalyv1.IncrementSeries{Name: s.Labels.Get(model.MetricNameLabel), Labels: s.Labels.Map()}
+func (s DerivedSeries) describe(q IncrementQuery, increments []*anomalyv1.Increment) *anomalyv1.IncrementSeries {
+	out := &anomalyv1.IncrementSeries{Name: s.Labels.Get(model.MetricNameLabel), Labels: s.Labels.Map(), Increments: increments}
 	delete(out.Labels, model.MetricNameLabel)
 	if q.Step == 0 {
-		for first := range r.Points(s, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
-			out.FirstTime, out.UpdateTime, out.UpdateInterval = first.Time, s.Writes.Last, s.Writes.Interval()
+		out.UpdateTime, out.UpdateInterval = s.Writes.Last, s.Writes.Interval()
+		for first := range s.reader.Points(s.Series, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
+			out.FirstTime = first.Time
 			break
 		}
 	}
 	return out
 }
 
-func sumIntervals(r *pointdb.Reader, s pointdb.Series, q IncrementQuery) (sums []*anomalyv1.Increment) {
+func (s DerivedSeries) sumIntervals(q IncrementQuery) (sums []*anomalyv1.Increment) {
 	var sum pointdb.Point
 	step := q.Step.Milliseconds()
-	for p := range r.Points(s, q.Start.UnixMilli(), q.End.UnixMilli(), step) {
+	for p := range s.reader.Points(s.Series, q.Start.UnixMilli(), q.End.UnixMilli(), step) {
 		if step > 0 {
 			if p.Time = pointdb.IntervalEnd(p.Time, step); p.Time != sum.Time && sum.Count() > 0 {
 				sums, sum = append(sums, toIncrement(sum)), pointdb.Point{}

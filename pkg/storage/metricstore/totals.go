@@ -6,15 +6,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/tenant"
 )
-
-// Total is an increment without its buckets. Time is the end of its window in Unix milliseconds.
-type Total struct {
-	Time       int64
-	Count, Sum float64
-}
 
 // DerivedSeries is a series written by AddIncrements. Its methods take ranges (start, end] in Unix
 // milliseconds and are not safe for concurrent use.
@@ -23,9 +18,9 @@ type DerivedSeries struct {
 	reader *pointdb.Reader
 }
 
-// ViewDerived calls view with the series that match, sorted by labels. They are valid during the
-// call. It is cheaper than ReadIncrements for callers that need no buckets.
-func (s *Store) ViewDerived(ctx context.Context, matchers []*labels.Matcher, view func([]DerivedSeries) error) error {
+// ViewDerived calls view with the series that match any of the sets, sorted by labels. They are valid
+// during the call. It is cheaper than ReadIncrements for callers that need no buckets.
+func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view func([]DerivedSeries) error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -39,7 +34,7 @@ func (s *Store) ViewDerived(ctx context.Context, matchers []*labels.Matcher, vie
 		return err
 	}
 	var found []DerivedSeries
-	for _, series := range t.derived.Select(matchers) {
+	for _, series := range t.derived.Select(sets...) {
 		found = append(found, DerivedSeries{series, r})
 	}
 	return errors.Join(view(found), r.Close())
@@ -59,14 +54,14 @@ func (s DerivedSeries) Last(start, end int64) int64 {
 	return last
 }
 
-// AppendTotals appends the increments in the range to dst, in time order.
-func (s DerivedSeries) AppendTotals(dst []Total, start, end int64) []Total {
+// AddTo adds the increments in the range to windows, without their buckets.
+func (s DerivedSeries) AddTo(windows *spanseries.Windows, start, end int64) {
+	class := spanseries.Classify(s.Labels.Get)
 	for p := range s.reader.Points(s.Series, start, end, 1) {
-		total := Total{Time: p.Time, Count: p.Count()}
+		var seconds float64
 		if p.H != nil {
-			total.Sum = p.H.Sum
+			seconds = p.H.Sum
 		}
-		dst = append(dst, total)
+		windows.Ensure(p.Time).AddSum(class, p.Count(), seconds)
 	}
-	return dst
 }

@@ -21,7 +21,7 @@ const maxFamilyPoints = 4_000_000
 
 // family describes how stored series are summed into evidence series.
 type family struct {
-	matchers []*labels.Matcher
+	matchers [][]*labels.Matcher
 	// subject returns the subject of a stored series, or false to skip it.
 	subject func(labels.Labels) (subject, bool)
 	// The signals of the event rate, the ratio of failures and the mean duration. Each may be empty.
@@ -99,7 +99,10 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 	}
 	points := 0
 	for key, group := range groups {
-		windows := sum(group, start, r.end)
+		var windows spanseries.Windows
+		for _, s := range group {
+			s.AddTo(&windows, start, r.end)
+		}
 		if points += len(windows); points > maxFamilyPoints {
 			return metricstore.ErrTooManyValues
 		}
@@ -108,19 +111,6 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 		}
 	}
 	return ctx.Err()
-}
-
-// sum adds up the series of one subject in (start, end].
-func sum(group []metricstore.DerivedSeries, start, end int64) (windows spanseries.Windows) {
-	var totals []metricstore.Total
-	for _, s := range group {
-		class := spanseries.Classify(s.Labels.Get)
-		totals = s.AppendTotals(totals[:0], start, end)
-		for _, t := range totals {
-			windows.Ensure(t.Time).AddSum(class, t.Count, t.Sum)
-		}
-	}
-	return windows
 }
 
 func (f *family) series(key subject, windows spanseries.Windows) (out []*evidencev1.Series) {

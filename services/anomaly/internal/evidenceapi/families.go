@@ -45,7 +45,7 @@ func (r *reader) readSpans(ctx context.Context) error {
 // services they are background work.
 func spanFamilies(hasKinds map[string]bool) []family {
 	type subjectFunc = func(labels.Labels) (subject, bool)
-	included := func(name string) []*labels.Matcher { return selector(name, spanseries.Excluded, "") }
+	included := func(name string) [][]*labels.Matcher { return selector(name, spanseries.Excluded, "") }
 	requests := func(name string, by subjectFunc, detail string) family {
 		return family{included(name), by, evidence.Requests, evidence.Errors, evidence.Latency, detail}
 	}

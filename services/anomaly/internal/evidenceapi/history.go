@@ -2,7 +2,6 @@ package evidenceapi
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
@@ -23,15 +23,15 @@ const (
 )
 
 // selector returns equality matchers for a metric name and alternating label names and values.
-func selector(name string, pairs ...string) []*labels.Matcher {
+func selector(name string, pairs ...string) [][]*labels.Matcher {
 	matchers := []*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}
 	for pair := range slices.Chunk(pairs, 2) {
 		matchers = append(matchers, &labels.Matcher{Name: pair[0], Value: pair[1]})
 	}
-	return matchers
+	return [][]*labels.Matcher{matchers}
 }
 
-func itemsSelector(signal entity.Signal) []*labels.Matcher {
+func itemsSelector(signal entity.Signal) [][]*labels.Matcher {
 	return selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
 }
 
@@ -48,17 +48,13 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	if !r.history {
 		return r.start, nil
 	}
-	windows := map[int64]bool{}
+	var windows spanseries.Windows
 	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
-		var totals []metricstore.Total
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
 			end = lastWindow(items, end)
 			start := end - historyLength.Milliseconds()
 			for _, s := range items {
-				totals = s.AppendTotals(totals[:0], start, end)
-				for _, t := range totals {
-					windows[t.Time] = true
-				}
+				s.AddTo(&windows, start, end)
 			}
 			end = start
 		}
@@ -67,5 +63,5 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	if len(windows) == 0 {
 		return r.start, err
 	}
-	return slices.Sorted(maps.Keys(windows))[max(0, len(windows)-historyWindows)] - 1, err
+	return windows[max(0, len(windows)-historyWindows)].Time - 1, err
 }
