@@ -42,7 +42,7 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 			return nil
 		}
 		series := labelcodec.Read(&r)
-		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return pointdb.Matches(series, m) }) {
+		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return labels.Selector(m).Matches(series) }) {
 			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
 			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
@@ -58,6 +59,15 @@ type Selection struct {
 // ParseSelectors parses series selectors such as up{job="cart"}.
 func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) {
 	return s.parser.ParseMetricSelectors(selectors)
+}
+
+// Selector returns one set of equality matchers for a metric name and alternating label names and values.
+func Selector(name string, pairs ...string) [][]*labels.Matcher {
+	matchers := []*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}
+	for pair := range slices.Chunk(pairs, 2) {
+		matchers = append(matchers, &labels.Matcher{Name: pair[0], Value: pair[1]})
+	}
+	return [][]*labels.Matcher{matchers}
 }
 
 // Series returns the distinct label sets of the selected series.

@@ -1,7 +1,6 @@
 package metricstore
 
 import (
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
@@ -19,7 +18,7 @@ func (x *transaction) relabel(relabels []*anomalyv1.Relabel) {
 		return
 	}
 	for _, in := range relabels {
-		for _, from := range x.tenant.derived.Select(relabelMatchers(in)) {
+		for _, from := range x.tenant.derived.Select(Selector(in.GetName(), in.GetLabel(), in.GetFrom())...) {
 			to := labels.NewBuilder(from.Labels).Set(in.GetLabel(), in.GetTo()).Labels()
 			for p := range r.Points(from, -1, pointdb.MaxTime, 1) {
 				if p.H == nil {
@@ -30,12 +29,4 @@ func (x *transaction) relabel(relabels []*anomalyv1.Relabel) {
 		}
 	}
 	x.check(r.Close())
-}
-
-// relabelMatchers selects the series whose increments r moves.
-func relabelMatchers(r *anomalyv1.Relabel) []*labels.Matcher {
-	return []*labels.Matcher{
-		labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, r.GetName()),
-		labels.MustNewMatcher(labels.MatchEqual, r.GetLabel(), r.GetFrom()),
-	}
 }

@@ -190,7 +190,7 @@ func (q *querier) selectLabels(ctx context.Context, matchers []*labels.Matcher, 
 // differ in how they interpret matchers.
 func selected(ctx context.Context, set model.LabelSet, matchers []*labels.Matcher) (labels.Labels, bool) {
 	ls, ok := localLabels(ctx, set)
-	return ls, ok && pointdb.Matches(ls, matchers)
+	return ls, ok && labels.Selector(matchers).Matches(ls)
 }
 
 // LabelNames implements storage.Querier. The result may exceed the limit of hints.

@@ -23,13 +23,13 @@ func itemsFamily(signal entity.Signal) family {
 
 func (r *reader) readLogs(ctx context.Context) error {
 	return r.readDerived(ctx, entity.Logs, family{
-		matchers: selector("triflow_log_records_total"), subject: byTemplate, rate: evidence.LogRecords, detail: "log templates",
+		matchers: metricstore.Selector("triflow_log_records_total"), subject: byTemplate, rate: evidence.LogRecords, detail: "log templates",
 	})
 }
 
 func (r *reader) readSpans(ctx context.Context) error {
 	hasKinds := map[string]bool{}
-	err := r.store.ViewDerived(ctx, selector(spanseries.InstanceRequests, spanseries.Excluded, ""), func(stored []metricstore.DerivedSeries) error {
+	err := r.store.ViewDerived(ctx, metricstore.Selector(spanseries.InstanceRequests, spanseries.Excluded, ""), func(stored []metricstore.DerivedSeries) error {
 		for _, s := range stored {
 			hasKinds[s.Labels.Get(spanseries.Service)] = true
 		}
@@ -45,7 +45,7 @@ func (r *reader) readSpans(ctx context.Context) error {
 // services they are background work.
 func spanFamilies(hasKinds map[string]bool) []family {
 	type subjectFunc = func(labels.Labels) (subject, bool)
-	included := func(name string) [][]*labels.Matcher { return selector(name, spanseries.Excluded, "") }
+	included := func(name string) [][]*labels.Matcher { return metricstore.Selector(name, spanseries.Excluded, "") }
 	requests := func(name string, by subjectFunc, detail string) family {
 		return family{included(name), by, evidence.Requests, evidence.Errors, evidence.Latency, detail}
 	}

@@ -2,10 +2,8 @@ package evidenceapi
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -22,17 +20,8 @@ const (
 	maxHistoryReads = 8
 )
 
-// selector returns equality matchers for a metric name and alternating label names and values.
-func selector(name string, pairs ...string) [][]*labels.Matcher {
-	matchers := []*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}
-	for pair := range slices.Chunk(pairs, 2) {
-		matchers = append(matchers, &labels.Matcher{Name: pair[0], Value: pair[1]})
-	}
-	return [][]*labels.Matcher{matchers}
-}
-
 func itemsSelector(signal entity.Signal) [][]*labels.Matcher {
-	return selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
+	return metricstore.Selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
 }
 
 // lastWindow returns the end of the last window up to end in which a series increased, or 0.

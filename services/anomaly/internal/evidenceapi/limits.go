@@ -64,7 +64,7 @@ func (r *reader) findFocus(ctx context.Context) (focus, error) {
 	addAnomalous(true)
 	f.affected = len(f.services)
 	if err == nil && f.affected > 0 {
-		err = r.store.ViewDerived(ctx, selector(spanseries.EdgeClient), func(edges []metricstore.DerivedSeries) error {
+		err = r.store.ViewDerived(ctx, metricstore.Selector(spanseries.EdgeClient), func(edges []metricstore.DerivedSeries) error {
 			f.addNeighbors(edges)
 			return nil
 		})

@@ -115,7 +115,7 @@ func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
 	t.mu.RLock()
 	for _, matchers := range sets {
 		for _, e := range t.candidates(matchers) {
-			if Matches(e.Labels, matchers) {
+			if labels.Selector(matchers).Matches(e.Labels) {
 				found = append(found, e.Series)
 			}
 		}
@@ -137,11 +137,6 @@ func (t *Table) candidates(matchers []*labels.Matcher) []*entry {
 		}
 	}
 	return shortest
-}
-
-// Matches reports whether ls satisfies all matchers.
-func Matches(ls labels.Labels, matchers []*labels.Matcher) bool {
-	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(ls.Get(m.Name)) })
 }
 
 // Size measures a table on disk and its index in memory.
