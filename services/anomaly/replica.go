@@ -132,7 +132,7 @@ func (r *Replica) open(ctx context.Context, a *Active) (err error) {
 
 // Register registers the APIs with r.
 func (a *Active) Register(r grpc.ServiceRegistrar) {
-	a.service.register(r, a.leader.Series(a.service.seriesServer()), a.leader.Evidence(a.service.evidenceServer()))
+	a.service.Register(r)
 	handoffv1.RegisterHandoffServiceServer(r, a.streams)
 }
 

@@ -54,6 +54,13 @@ const (
 	maxExportHold = time.Hour
 )
 
+// ingester applies all writes: directly in a single instance, and through the log in a replica.
+type ingester interface {
+	handoff.Consumer
+	AddIncrements(context.Context, *anomalyv1.AddIncrementsRequest) error
+	RecordStoredTraces(context.Context, *evidencev1.ReportStoredTracesRequest) error
+}
+
 // Service is the anomaly service. It is safe for concurrent use.
 type Service struct {
 	deps      Deps
@@ -61,7 +68,7 @@ type Service struct {
 	store     *metricstore.Store
 	anomalies *anomalystore.Store
 	monitor   *monitor.Monitor
-	ingester  handoff.Consumer
+	ingester  ingester
 	spanView  func(metricstore.Source) metricstore.Source
 	remote    *remote.Storage // nil if not configured
 	closers   []func() error  // in opening order
@@ -167,21 +174,9 @@ func (s *Service) notify(tenant, id string) {
 
 // Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	s.register(r, s.seriesServer(), s.evidenceServer())
-}
-
-func (s *Service) seriesServer() anomalyv1.SeriesServiceServer {
-	return api.NewSeries(s.store, s.monitor, s.deps.Now)
-}
-
-func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
-	return evidenceapi.New(s.store, s.monitor, s.anomalies)
-}
-
-func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
 	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs))
-	anomalyv1.RegisterSeriesServiceServer(r, series)
-	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
+	anomalyv1.RegisterSeriesServiceServer(r, api.NewSeries(s.store, s.monitor, s.ingester.AddIncrements, s.deps.Now))
+	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.monitor, s.anomalies, s.ingester.RecordStoredTraces))
 }
 
 // Push implements handoff.Consumer for metrics. After Run returns, it returns ErrStopped.

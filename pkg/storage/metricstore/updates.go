@@ -25,9 +25,13 @@ func (s *Store) Updates() (logs map[string]UpdateLogs, revision uint64) {
 	return logs, s.revision
 }
 
-// RecordUpdate records a write to another store, so that readers need only one revision.
-func (s *Store) RecordUpdate(ctx context.Context, source evidencev1.Source, ranges []updates.Range) error {
-	return s.update(ctx, delivery{}, func(x *transaction) { x.recordUpdate(source, ranges) })
+// RecordStoredTraces records a write to the trace store, so that readers need only one revision.
+func (s *Store) RecordStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) error {
+	var ranges []updates.Range
+	for _, r := range in.GetRanges() {
+		ranges = append(ranges, updates.Range{Start: r.GetStart(), End: r.GetEnd()})
+	}
+	return s.update(ctx, delivery{}, func(x *transaction) { x.recordUpdate(evidencev1.Source_SOURCE_STORED_TRACES, ranges) })
 }
 
 func (x *transaction) recordUpdate(source evidencev1.Source, ranges []updates.Range) {

@@ -19,17 +19,21 @@ import (
 
 const maxSelectors = 100
 
+// AddFunc applies increments durably. Its errors are temporary.
+type AddFunc func(context.Context, *anomalyv1.AddIncrementsRequest) error
+
 type seriesServer struct {
 	anomalyv1.UnimplementedSeriesServiceServer
 	store   *metricstore.Store
 	monitor *monitor.Monitor
+	add     AddFunc
 	now     func() time.Time
 }
 
-// NewSeries returns a SeriesService whose increments m evaluates. It is safe for concurrent use, and
-// returns UNAVAILABLE after the store is closed.
-func NewSeries(store *metricstore.Store, m *monitor.Monitor, now func() time.Time) anomalyv1.SeriesServiceServer {
-	return &seriesServer{store: store, monitor: m, now: now}
+// NewSeries returns a SeriesService that reads from store and writes with add. It is safe for
+// concurrent use, and returns UNAVAILABLE after the store is closed.
+func NewSeries(store *metricstore.Store, m *monitor.Monitor, add AddFunc, now func() time.Time) anomalyv1.SeriesServiceServer {
+	return &seriesServer{store: store, monitor: m, add: add, now: now}
 }
 
 func (s *seriesServer) QueryPrometheus(ctx context.Context, in *anomalyv1.QueryPrometheusRequest) (*anomalyv1.QueryPrometheusResponse, error) {
@@ -40,12 +44,8 @@ func (s *seriesServer) AddIncrements(ctx context.Context, in *anomalyv1.AddIncre
 	if in.GetSource() == "" {
 		return nil, rpc.InvalidArgument("source", "must not be empty")
 	}
-	if err := s.store.AddIncrements(ctx, in); err != nil {
+	if err := s.add(ctx, in); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	s.monitor.NotifyMerges(tenant.FromContext(ctx), in.GetRelabels())
-	if err := s.monitor.NotifyIncrements(tenant.FromContext(ctx), in.GetSeries()); err != nil {
-		return nil, toStatus(err)
 	}
 	return &anomalyv1.AddIncrementsResponse{}, nil
 }

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -22,16 +21,20 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
+// RecordFunc records a report of stored traces.
+type RecordFunc func(context.Context, *evidencev1.ReportStoredTracesRequest) error
+
 type server struct {
 	evidencev1.UnimplementedSeriesEvidenceServiceServer
 	store     *metricstore.Store
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
+	record    RecordFunc
 }
 
 // New returns a SeriesEvidenceService.
-func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store) evidencev1.SeriesEvidenceServiceServer {
-	return &server{store: store, monitor: m, anomalies: anomalies}
+func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, record RecordFunc) evidencev1.SeriesEvidenceServiceServer {
+	return &server{store: store, monitor: m, anomalies: anomalies, record: record}
 }
 
 // reader holds the state of one call to ReadSeries.
@@ -100,11 +103,7 @@ func (srv *server) ListUpdates(ctx context.Context, in *evidencev1.ListUpdatesRe
 }
 
 func (srv *server) ReportStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) (*evidencev1.ReportStoredTracesResponse, error) {
-	var ranges []updates.Range
-	for _, r := range in.GetRanges() {
-		ranges = append(ranges, updates.Range{Start: r.GetStart(), End: r.GetEnd()})
-	}
-	if err := srv.store.RecordUpdate(ctx, evidencev1.Source_SOURCE_STORED_TRACES, ranges); err != nil {
+	if err := srv.record(ctx, in); err != nil {
 		return nil, toStatus(err)
 	}
 	return &evidencev1.ReportStoredTracesResponse{}, nil

@@ -1,4 +1,4 @@
-// Package ingest passes batches of OTLP metrics to the metric store and then to anomaly detection.
+// Package ingest passes OTLP metrics and increments to the metric store and then to anomaly detection.
 package ingest
 
 import (
@@ -14,6 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
@@ -68,7 +70,7 @@ func (w *Writer) Write(ctx context.Context, b handoff.Batch, m *monitor.Monitor)
 	return nil
 }
 
-// Ingester is a handoff.Consumer of metrics. It is safe for concurrent use.
+// Ingester applies the writes of a single instance. It is safe for concurrent use.
 type Ingester struct {
 	Writer    *Writer
 	Monitor   *monitor.Monitor
@@ -85,4 +87,20 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	}
 	in.Writer.Store.AfterSync(b.Done)
 	return nil
+}
+
+// AddIncrements stores a request and the schedule of its evaluation durably, and is idempotent.
+func (in *Ingester) AddIncrements(ctx context.Context, request *anomalyv1.AddIncrementsRequest) error {
+	if err := in.Writer.Store.AddIncrements(ctx, request); err != nil {
+		return err
+	}
+	if in.Monitor.StageIncrements(tenant.FromContext(ctx), request) {
+		return in.Monitor.Save()
+	}
+	return nil
+}
+
+// RecordStoredTraces passes a report to the metric store.
+func (in *Ingester) RecordStoredTraces(ctx context.Context, report *evidencev1.ReportStoredTracesRequest) error {
+	return in.Writer.Store.RecordStoredTraces(ctx, report)
 }

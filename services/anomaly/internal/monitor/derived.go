@@ -29,26 +29,14 @@ const (
 	derivedCheckpointPoints, maxDerivedPoints = 64, 4096
 )
 
-// NotifyIncrements schedules the evaluation of increments that have been stored. The schedule
-// survives a restart.
-func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) error {
-	if m.markWindows(tenant, stored) {
-		return m.Save()
-	}
-	return nil
-}
-
-// StageIncrements is like NotifyIncrements, but the schedule is not durable until Save.
-func (m *Monitor) StageIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) {
-	m.markWindows(tenant, stored)
-}
-
-// markWindows reports whether any window is outside the blocks that a restart would read.
-func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.SeriesUpdate) (added bool) {
+// StageIncrements schedules the evaluation of a request that has been stored. It reports whether
+// a window is outside the blocks that a restart would read, in which case the schedule needs a Save.
+func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequest) (added bool) {
 	now := m.now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range stored {
+	m.stageMerges(tenant, in.GetRelabels())
+	for _, s := range in.GetSeries() {
 		ls := labelcodec.Read(&codec.Reader{Buf: s.GetLabels()})
 		signal, service, ok := derive.Owner(ls)
 		if !ok || len(s.GetIncrements()) == 0 {

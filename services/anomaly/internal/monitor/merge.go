@@ -19,11 +19,9 @@ const (
 	mergeSnapshotDelay = int64(30 * time.Second)
 )
 
-// NotifyMerges schedules the update of log template series whose increments the store has moved.
+// stageMerges schedules the update of log template series whose increments the store has moved.
 // Otherwise the merged template would appear to vanish, and the one that replaced it to burst.
-func (m *Monitor) NotifyMerges(tenant string, moved []*anomalyv1.Relabel) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (m *Monitor) stageMerges(tenant string, moved []*anomalyv1.Relabel) {
 	for _, r := range moved {
 		if m.merges[tenant] == nil {
 			m.merges[tenant] = map[string]string{}

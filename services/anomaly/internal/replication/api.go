@@ -3,12 +3,9 @@ package replication
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -31,56 +28,29 @@ func (l *Leader) accepting() error {
 	return nil
 }
 
-type seriesServer struct {
-	anomalyv1.SeriesServiceServer
-	leader *Leader
-}
-
-// Series returns a SeriesService that reads from next and writes to the log.
-func (l *Leader) Series(next anomalyv1.SeriesServiceServer) anomalyv1.SeriesServiceServer {
-	return seriesServer{next, l}
-}
-
-func (s seriesServer) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) (*anomalyv1.AddIncrementsResponse, error) {
-	if in.GetSource() == "" {
-		return nil, rpc.InvalidArgument("source", "must not be empty")
+// AddIncrements returns when a request has been written to the log and applied.
+func (l *Leader) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
+	if err := l.accepting(); err != nil {
+		return err
 	}
 	applied := make(chan struct{})
-	err := s.leader.accepting()
-	if err == nil {
-		err = s.leader.enqueue(ctx, kindIncrements, tenant.FromContext(ctx), in, func() { close(applied) })
+	if err := l.enqueue(ctx, kindIncrements, tenant.FromContext(ctx), in, func() { close(applied) }); err != nil {
+		return err
 	}
-	if err == nil {
-		select {
-		case <-applied:
-			return &anomalyv1.AddIncrementsResponse{}, nil
-		case <-s.leader.stopped:
-			err = errStopped
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
+	select {
+	case <-applied:
+		return nil
+	case <-l.stopped:
+		return errStopped
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	return nil, status.Error(codes.Unavailable, err.Error())
 }
 
-type evidenceServer struct {
-	evidencev1.SeriesEvidenceServiceServer
-	leader *Leader
-}
-
-// Evidence returns a SeriesEvidenceService that reads from next and writes to the log.
-func (l *Leader) Evidence(next evidencev1.SeriesEvidenceServiceServer) evidencev1.SeriesEvidenceServiceServer {
-	return evidenceServer{next, l}
-}
-
-// ReportStoredTraces does not wait for the log, just as a single instance does not wait for its disk.
-func (s evidenceServer) ReportStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) (*evidencev1.ReportStoredTracesResponse, error) {
-	err := s.leader.accepting()
-	if err == nil {
-		err = s.leader.enqueue(ctx, kindStoredTraces, tenant.FromContext(ctx), in, func() {})
+// RecordStoredTraces does not wait for the log, just as a single instance does not wait for its disk.
+func (l *Leader) RecordStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) error {
+	if err := l.accepting(); err != nil {
+		return err
 	}
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	return &evidencev1.ReportStoredTracesResponse{}, nil
+	return l.enqueue(ctx, kindStoredTraces, tenant.FromContext(ctx), in, func() {})
 }

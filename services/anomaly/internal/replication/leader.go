@@ -119,7 +119,7 @@ func (l *Leader) Recover(ctx context.Context, m *monitor.Monitor) error {
 	err := l.opts.Shared.Replay(ctx, sharedlog.ParsePosition(m.LogPosition()), l.log.Position(), func(e sharedlog.Entry) error {
 		return forEachRecord(e, func(tenant string, request proto.Message) error {
 			if in, ok := request.(*anomalyv1.AddIncrementsRequest); ok {
-				stageIncrements(m, tenant, in)
+				m.StageIncrements(tenant, in)
 			}
 			return nil
 		})

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -76,15 +75,11 @@ func apply(ctx context.Context, e sharedlog.Entry, w *ingest.Writer, m *monitor.
 		case *anomalyv1.AddIncrementsRequest:
 			err := w.Store.WriteIncrements(ctx, in)
 			if err == nil && m != nil {
-				stageIncrements(m, name, in)
+				m.StageIncrements(name, in)
 			}
 			return err
 		case *evidencev1.ReportStoredTracesRequest:
-			var ranges []updates.Range
-			for _, r := range in.GetRanges() {
-				ranges = append(ranges, updates.Range{Start: r.GetStart(), End: r.GetEnd()})
-			}
-			return w.Store.RecordUpdate(ctx, evidencev1.Source_SOURCE_STORED_TRACES, ranges)
+			return w.Store.RecordStoredTraces(ctx, in)
 		}
 		return nil
 	})
@@ -95,9 +90,4 @@ func apply(ctx context.Context, e sharedlog.Entry, w *ingest.Writer, m *monitor.
 		m.SetLogPosition(e.Position.Bytes())
 	}
 	return w.Store.SetLogPosition(e.Position.Bytes())
-}
-
-func stageIncrements(m *monitor.Monitor, tenant string, in *anomalyv1.AddIncrementsRequest) {
-	m.NotifyMerges(tenant, in.GetRelabels())
-	m.StageIncrements(tenant, in.GetSeries())
 }
