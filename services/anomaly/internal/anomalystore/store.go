@@ -11,7 +11,7 @@ import (
 )
 
 // ErrClosed is returned after Close.
-var ErrClosed = errors.New("anomaly store is closed")
+var ErrClosed = table.ErrClosed
 
 // ErrNotFound is returned for an unknown ID.
 var ErrNotFound = table.ErrNotFound
@@ -45,9 +45,8 @@ type Store struct {
 	onChange     func(tenant, id string)
 	flushMu      sync.Mutex // keeps writes in order
 
-	tableMu sync.RWMutex // read-locked to use the tables; locked to close them
-	table   *table.Table[*anomalyv1.Anomaly]
-	charts  *table.Table[*anomalyv1.GetAnomalyResponse] // only points; separate so that List does not read them
+	table  *table.Table[*anomalyv1.Anomaly]
+	charts *table.Table[*anomalyv1.GetAnomalyResponse] // only points; separate so that List does not read them
 
 	mu     sync.Mutex         // guards staged
 	staged map[string]changes // by tenant
@@ -112,7 +111,7 @@ func (s *Store) write() (written map[string]changes, err error) {
 	written, s.staged = s.staged, map[string]changes{}
 	s.mu.Unlock()
 	for tenant, rows := range written {
-		if failure := s.use(func() error { return s.commit(tenant, rows) }); failure != nil {
+		if failure := s.commit(tenant, rows); failure != nil {
 			err = failure
 			delete(written, tenant)
 			s.mu.Lock()
@@ -152,41 +151,29 @@ func (s *Store) commit(tenant string, staged changes) error {
 
 // Get returns an anomaly and its chart, which may be empty. Errors: ErrNotFound and ErrClosed.
 func (s *Store) Get(tenant, id string) (*anomalyv1.GetAnomalyResponse, error) {
-	out := &anomalyv1.GetAnomalyResponse{}
-	err := s.use(func() error {
-		chart, err := s.charts.Get(tenant, id)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return err
-		}
-		out.Points = chart.GetPoints()
-		out.Anomaly, err = s.table.Get(tenant, id)
-		return err
-	})
-	return out, err
+	chart, err := s.charts.Get(tenant, id)
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return nil, err
+	}
+	a, err := s.table.Get(tenant, id)
+	return &anomalyv1.GetAnomalyResponse{Anomaly: a, Points: chart.GetPoints()}, err
 }
 
 // List is like table.Table.List. It does not include staged changes.
 func (s *Store) List(tenant, before string, limit int, keep func(*anomalyv1.Anomaly) bool) (rows []*anomalyv1.Anomaly, next string, err error) {
-	err = s.use(func() (err error) {
-		rows, next, err = s.table.List(tenant, before, limit, keep)
-		return err
-	})
-	return rows, next, err
+	return s.table.List(tenant, before, limit, keep)
 }
 
 // Load returns the last checkpoint, or nil, and the anomalies without an end by tenant.
 func (s *Store) Load() (checkpoint []byte, open map[string][]*anomalyv1.Anomaly, err error) {
 	open = map[string][]*anomalyv1.Anomaly{}
-	err = s.use(func() (err error) {
-		for _, tenant := range s.table.Tenants() {
-			open[tenant], _, err = s.table.List(tenant, "", s.limit, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil })
-			if err != nil {
-				return err
-			}
+	for _, tenant := range s.table.Tenants() {
+		open[tenant], _, err = s.table.List(tenant, "", s.limit, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil })
+		if err != nil {
+			return nil, nil, err
 		}
-		checkpoint, err = s.table.Checkpoint(allTenants)
-		return err
-	})
+	}
+	checkpoint, err = s.table.Checkpoint(allTenants)
 	return checkpoint, open, err
 }
 
@@ -195,23 +182,10 @@ func (s *Store) SaveCheckpoint(checkpoint []byte) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	return s.use(func() error { return s.table.Commit(allTenants, nil, checkpoint) })
+	return s.table.Commit(allTenants, nil, checkpoint)
 }
 
 // Close discards staged changes and closes the store. It must be called once.
 func (s *Store) Close() error {
-	s.tableMu.Lock()
-	defer s.tableMu.Unlock()
-	t := s.table
-	s.table = nil
-	return errors.Join(t.Close(), s.charts.Close())
-}
-
-func (s *Store) use(do func() error) error {
-	s.tableMu.RLock()
-	defer s.tableMu.RUnlock()
-	if s.table == nil {
-		return ErrClosed
-	}
-	return do()
+	return errors.Join(s.table.Close(), s.charts.Close())
 }

@@ -14,8 +14,11 @@ func TestFailedWriteIsRetriedBeforeNotifying(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	s.Stage("acme", "1", &anomalyv1.Anomaly{Id: "1"})
+	closed, err := Open(t.TempDir(), nil, 10, nil)
+	require.NoError(t, err)
+	require.NoError(t, closed.Close())
 	table := s.table
-	s.table = nil
+	s.table = closed.table
 	require.Error(t, s.Flush())
 	require.Empty(t, notified)
 
