@@ -30,28 +30,16 @@ const (
 	errNoAttributes unavailableError = "no attribute has more than one value"
 )
 
-// Store reads span metrics and OTLP metrics.
-type Store interface {
-	ReadPoints(ctx context.Context, ref *metricstore.StreamRef, start, end int64) ([]metricstore.Point, error)
-	ReadLatestPoints(ctx context.Context, ref *metricstore.StreamRef, start, end int64, n int) ([]metricstore.Point, error)
-	ReadIncrements(context.Context, metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
-}
-
-// Streams lists the OTLP metric streams of a tenant.
-type Streams interface {
-	Streams(tenant string) []monitor.ActiveStream
-}
-
 // Localizer is safe for concurrent use. It serves two calls at a time, and further calls wait.
 type Localizer struct {
-	store   Store
-	streams Streams
+	store   *metricstore.Store
+	monitor *monitor.Monitor
 	slots   chan struct{}
 }
 
 // New returns a Localizer that reads from the given sources.
-func New(store Store, streams Streams) *Localizer {
-	return &Localizer{store, streams, make(chan struct{}, maxConcurrent)}
+func New(store *metricstore.Store, m *monitor.Monitor) *Localizer {
+	return &Localizer{store, m, make(chan struct{}, maxConcurrent)}
 }
 
 // measure is a quantity and its alternative divisions into groups.

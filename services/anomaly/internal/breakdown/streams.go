@@ -54,7 +54,7 @@ func (l *Localizer) readStreams(ctx context.Context, a *anomalyv1.Anomaly, serie
 
 // selectSeries returns the named series of a service in a deterministic order.
 func (l *Localizer) selectSeries(ctx context.Context, serviceID, name string) (found []otlpseries.Series) {
-	for _, stream := range l.streams.Streams(tenant.FromContext(ctx)) {
+	for _, stream := range l.monitor.Streams(tenant.FromContext(ctx)) {
 		if !strings.HasPrefix(name, stream.Name) || stream.Resource.Value().ServiceID != serviceID {
 			continue
 		}

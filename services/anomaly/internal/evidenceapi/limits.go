@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
 // These limits make the cost of a snapshot depend on the extent of a fault instead of that of a tenant.
@@ -133,13 +134,14 @@ func (r *reader) limitDetail(ctx context.Context, f *family, groups map[subject]
 // streamQuery selects all streams of a small tenant, and otherwise those of the focus.
 func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, error) {
 	q := metricstore.StreamQuery{Start: r.start, End: r.end, Limit: maxStreams}
-	if !r.hasManyStreams(ctx) {
+	active := r.monitor.Streams(tenant.FromContext(ctx))
+	if len(active) <= maxStreams {
 		return q, nil
 	}
 	focus, err := r.focus()
 	q.Matchers = [][]*labels.Matcher{}
 	q.Limit = maxOtherStreams
-	for _, s := range r.monitor.Streams(tenant.FromContext(ctx)) {
+	for _, s := range active {
 		if slices.Contains(focus.services[:focus.near], s.Resource.Value().ServiceID) {
 			q.Limit++
 		}
@@ -149,7 +151,7 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
 		selected = append(selected, a.GetId())
 	}
-	q.Matchers = append(q.Matchers, r.resourceMatchers(ctx, focus.services)...)
+	q.Matchers = append(q.Matchers, resourceMatchers(active, focus.services)...)
 	// A bad state need not have an anomaly, so its metrics are read for all services.
 	for _, d := range r.store.Descriptors(ctx) {
 		if semantics.Default().Resolve(semantics.Series{Name: d.Name}).Class == semantics.Status {
@@ -168,17 +170,10 @@ func (r *reader) anomalyMatchers(ctx context.Context, a *anomalyv1.Anomaly) [][]
 	return r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), names, a.GetSeries().GetLabels())
 }
 
-func (r *reader) hasManyStreams(ctx context.Context) bool {
-	return len(r.monitor.Streams(tenant.FromContext(ctx))) > maxStreams
-}
-
 // resourceMatchers selects the resources of the services, in the order of the services.
-func (r *reader) resourceMatchers(ctx context.Context, services []string) [][]*labels.Matcher {
-	if len(services) == 0 {
-		return nil
-	}
+func resourceMatchers(active []monitor.ActiveStream, services []string) [][]*labels.Matcher {
 	byService, seen := make([][][]*labels.Matcher, len(services)), map[uint64]bool{}
-	for _, s := range r.monitor.Streams(tenant.FromContext(ctx)) {
+	for _, s := range active {
 		i := slices.Index(services, s.Resource.Value().ServiceID)
 		if i < 0 {
 			continue

@@ -36,11 +36,11 @@ func kindOf(name string, a detect.Anomaly) anomalyv1.AnomalyKind {
 
 func (s *series) message(a track.Anomaly) *anomalyv1.Anomaly {
 	key, _ := s.origin.identify()
-	labels, entities, unit := s.origin.describe()
+	d := s.origin.Describe()
 	out := &anomalyv1.Anomaly{
-		Id: s.anomalyID(a.Start), Series: &anomalyv1.Series{Name: key.Name, Labels: labels},
-		Service: entity.ServiceName(key.Service), ServiceId: key.Service, Entities: entities,
-		Kind: kindOf(key.Name, a.Anomaly), Unit: unit, Description: description(key.Name, unit, a.Anomaly),
+		Id: s.anomalyID(a.Start), Series: &anomalyv1.Series{Name: key.Name, Labels: d.Labels},
+		Service: entity.ServiceName(key.Service), ServiceId: key.Service, Entities: d.Entities,
+		Kind: kindOf(key.Name, a.Anomaly), Unit: d.Unit, Description: description(key.Name, d.Unit, a.Anomaly),
 		Direction: anomalyv1.Direction_DIRECTION_DOWN,
 		Score:     a.Score, Value: a.Value, Expected: a.Expected, Scale: a.Scale, Confidence: a.Confidence,
 		StartTime: timestamp(a.Start), DetectTime: timestamp(a.Detect()), LastTime: timestamp(a.Last),

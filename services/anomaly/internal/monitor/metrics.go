@@ -19,7 +19,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
-	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
 // StageMetrics evaluates the points that a batch added to the metric store. Call it after each write,
@@ -258,10 +257,6 @@ func (m *Monitor) applyTimeouts(g *group) {
 		m.advance(g, s, g.marks.Lead)
 		m.publish(g, s)
 	}
-}
-
-func metricsOf(tenant, service string) watermark.Key {
-	return watermark.Key{Tenant: tenant, Signal: metrics, Service: service}
 }
 
 // ActiveStream is an OTLP stream whose series are evaluated.

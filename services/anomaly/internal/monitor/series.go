@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/joint"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 )
 
@@ -23,7 +24,7 @@ type series struct {
 type origin interface {
 	// identify returns the key of a derived series, or the name, service and stream ID of a metric.
 	identify() (key derive.Key, stream uint64)
-	describe() (labels map[string]string, entities *anomalyv1.Entities, unit string)
+	Describe() joint.Description
 }
 
 func (s *series) anomalyID(start int64) string {
@@ -50,6 +51,7 @@ type derivedSeries struct {
 
 func (s *derivedSeries) identify() (derive.Key, uint64) { return s.key, 0 }
 
-func (s *derivedSeries) describe() (map[string]string, *anomalyv1.Entities, string) {
-	return s.key.Labels(), &anomalyv1.Entities{ServiceId: s.key.Service}, s.key.Unit()
+// Describe implements origin.
+func (s *derivedSeries) Describe() joint.Description {
+	return joint.Description{Labels: s.key.Labels(), Entities: &anomalyv1.Entities{ServiceId: s.key.Service}, Unit: s.key.Unit()}
 }

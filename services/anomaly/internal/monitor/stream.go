@@ -14,12 +14,12 @@ import (
 	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
 	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
 const (
@@ -136,14 +136,10 @@ func (s *streamSeries) identify() (derive.Key, uint64) {
 	return derive.Key{Name: s.Name(), Service: s.owner.group.Service}, s.Stream.ID
 }
 
-func (s *streamSeries) describe() (map[string]string, *anomalyv1.Entities, string) {
-	return otlpseries.Labels(s.Stream), otlpseries.Entities(s.Stream), s.Unit()
-}
-
 // ID implements joint.Series.
 func (s *streamSeries) ID() uint64 { return s.Stream.ID + uint64(s.Measure) }
 
-// Describe implements joint.Series.
+// Describe implements origin and joint.Series.
 func (s *streamSeries) Describe() joint.Description {
 	return joint.Description{
 		Labels: otlpseries.Labels(s.Stream), ResourceLabels: otlpseries.ResourceLabels(s.Stream),
@@ -159,7 +155,7 @@ func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, 
 		}
 	}
 	all, resource := otlpseries.Of(ref), ref.Resource.Value()
-	key := metricsOf(tenant, resource.ServiceID)
+	key := watermark.Key{Tenant: tenant, Signal: metrics, Service: resource.ServiceID}
 	switch {
 	case len(ref.Name) > maxNameBytes:
 		return nil, reasonNameTooLong

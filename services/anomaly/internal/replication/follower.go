@@ -18,7 +18,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/sharedlog"
@@ -196,6 +195,3 @@ func (f *Follower) restore(ctx context.Context) error {
 	}
 	return err
 }
-
-// checkWritable fails while the disk is full.
-func (f *Follower) checkWritable() error { return diskspace.CheckWritable(f.opts.Store.Dir) }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -208,7 +209,7 @@ func (l *Leader) retry(ctx context.Context, operation string, attempt func() err
 
 // enqueue adds a request to the next entry. It waits while the queue is full.
 func (l *Leader) enqueue(ctx context.Context, kind byte, tenant string, request proto.Message, done func()) error {
-	if err := l.follower.checkWritable(); err != nil {
+	if err := diskspace.CheckWritable(l.opts.Store.Dir); err != nil {
 		return err
 	}
 	data, err := encodeRecord(kind, tenant, request)
