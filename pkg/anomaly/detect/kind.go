@@ -1,9 +1,6 @@
 package detect
 
-import (
-	"math"
-	"strings"
-)
+import "math"
 
 // Kind selects the noise model of a series.
 type Kind uint8
@@ -17,21 +14,6 @@ const (
 	Fanout               // events per observation
 	Untyped              // a gauge or a cumulative counter, inferred from the values
 )
-
-// KindOf infers the kind from a series name.
-func KindOf(name string) Kind {
-	switch {
-	case name == "edge.fanout":
-		return Fanout
-	case strings.HasSuffix(name, ".ratio"):
-		return Ratio
-	case strings.HasSuffix(name, ".rate"):
-		return Rate
-	case strings.HasSuffix(name, ".p90"), strings.HasSuffix(name, ".duration.mean"):
-		return Duration
-	}
-	return Gauge
-}
 
 // hasNoiseModel reports whether the unit and the sampling noise of the kind are known.
 func (k Kind) hasNoiseModel() bool { return k != Gauge && k != Untyped }

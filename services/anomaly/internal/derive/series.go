@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
 )
@@ -35,22 +36,23 @@ type definition struct {
 	input   string
 	measure spanseries.Measure // nil for EdgeFanout
 	unit    string             // UCUM
+	kind    detect.Kind
 }
 
 var definitions = map[string]definition{
-	ServiceRate:     {spanseries.InstanceRequests, spanseries.Rate, "{request}/s"},
-	ServiceErrors:   {spanseries.InstanceRequests, spanseries.ErrorRatio, "1"},
-	ServiceLatency:  {spanseries.InstanceRequests, spanseries.P90, "s"},
-	ServiceSelfTime: {spanseries.SelfTime, spanseries.P90, "s"},
-	ServiceOwnError: {spanseries.SelfTime, spanseries.ErrorRatio, "1"},
-	ServiceRoot:     {spanseries.SelfTime, spanseries.RootRatio, "1"},
-	EdgeRate:        {spanseries.EdgeClient, spanseries.Rate, "{request}/s"},
-	EdgeErrors:      {spanseries.EdgeClient, spanseries.ErrorRatio, "1"},
-	EdgeLatency:     {spanseries.EdgeClient, spanseries.P90, "s"},
-	EdgeTransit:     {spanseries.EdgeTransit, spanseries.P90, "s"},
-	EdgeConnect:     {spanseries.EdgeConnect, spanseries.P90, "s"},
-	EdgeFanout:      {spanseries.EdgeClient, nil, "{call}/{request}"},
-	LogRate:         {logRecords, spanseries.Rate, "{record}/s"},
+	ServiceRate:     {spanseries.InstanceRequests, spanseries.Rate, "{request}/s", detect.Rate},
+	ServiceErrors:   {spanseries.InstanceRequests, spanseries.ErrorRatio, "1", detect.Ratio},
+	ServiceLatency:  {spanseries.InstanceRequests, spanseries.P90, "s", detect.Duration},
+	ServiceSelfTime: {spanseries.SelfTime, spanseries.P90, "s", detect.Duration},
+	ServiceOwnError: {spanseries.SelfTime, spanseries.ErrorRatio, "1", detect.Ratio},
+	ServiceRoot:     {spanseries.SelfTime, spanseries.RootRatio, "1", detect.Ratio},
+	EdgeRate:        {spanseries.EdgeClient, spanseries.Rate, "{request}/s", detect.Rate},
+	EdgeErrors:      {spanseries.EdgeClient, spanseries.ErrorRatio, "1", detect.Ratio},
+	EdgeLatency:     {spanseries.EdgeClient, spanseries.P90, "s", detect.Duration},
+	EdgeTransit:     {spanseries.EdgeTransit, spanseries.P90, "s", detect.Duration},
+	EdgeConnect:     {spanseries.EdgeConnect, spanseries.P90, "s", detect.Duration},
+	EdgeFanout:      {spanseries.EdgeClient, nil, "{call}/{request}", detect.Fanout},
+	LogRate:         {logRecords, spanseries.Rate, "{record}/s", detect.Rate},
 }
 
 // Names returns all series names, sorted.
@@ -99,6 +101,9 @@ func (k Key) ZeroFill() time.Duration {
 
 // Unit returns the UCUM unit of the values.
 func (k Key) Unit() string { return definitions[k.Name].unit }
+
+// Kind returns the noise model of the values.
+func (k Key) Kind() detect.Kind { return definitions[k.Name].kind }
 
 // Labels returns the public labels.
 func (k Key) Labels() map[string]string {

@@ -137,7 +137,7 @@ func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
 }
 
 func (m *Monitor) derivedConfig(g *group, key derive.Key) *track.Config {
-	cfg := m.trackConfig(detect.KindOf(key.Name))
+	cfg := m.trackConfig(key.Kind())
 	cfg.CheckpointPoints, cfg.MaxPoints, cfg.ZeroFill = derivedCheckpointPoints, maxDerivedPoints, key.ZeroFill()
 	cfg.Options.Silence = key.Name == derive.LogRate
 	if key.Name == derive.ServiceRate {
