@@ -1,27 +1,20 @@
 package detect
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
-// medianAndMAD returns the median of sorted values and their median absolute deviation. The
-// deviations form two sorted runs, so it merges rather than sorts them.
+// medianAndMAD returns the median of sorted values and their median absolute deviation.
 func medianAndMAD(sorted []float64) (median, mad float64) {
 	n := len(sorted)
 	median = (sorted[(n-1)/2] + sorted[n/2]) / 2
-	left, right, previous := n/2-1, n/2, 0.0
-	for range n/2 + 1 {
-		previous = mad
-		if right == n || left >= 0 && median-sorted[left] <= sorted[right]-median {
-			mad = median - sorted[left]
-			left--
-		} else {
-			mad = sorted[right] - median
-			right++
-		}
+	deviations := make([]float64, 0, warmUpPoints)
+	for _, v := range sorted {
+		deviations = append(deviations, math.Abs(v-median))
 	}
-	if n%2 == 0 {
-		mad = (mad + previous) / 2
-	}
-	return median, mad
+	slices.Sort(deviations)
+	return median, (deviations[(n-1)/2] + deviations[n/2]) / 2
 }
 
 // closerToZero returns the value closer to zero, or zero if the signs differ or either is NaN.

@@ -106,33 +106,24 @@ func smoothInterval(usual, gap float64) float64 {
 
 // Clone returns an independent copy.
 func (s *Series) Clone() *Series {
-	c := new(Series)
-	c.CopyFrom(s)
-	return c
-}
-
-// CopyFrom makes s an independent copy of src.
-func (s *Series) CopyFrom(src *Series) {
-	*s = *src
-	if src.excess != nil {
-		x := *src.excess
-		s.excess = &x
+	c := *s
+	if s.excess != nil {
+		c.excess = new(*s.excess)
 	}
-	if src.silence != nil {
-		s.silence = new(*src.silence)
+	if s.silence != nil {
+		c.silence = new(*s.silence)
 	}
-	if src.forecaster.first != nil {
-		s.forecaster.first = new(*src.forecaster.first)
+	if s.forecaster.first != nil {
+		c.forecaster.first = new(*s.forecaster.first)
 	}
-	if src.forecaster.profiles == nil {
-		return
+	if s.forecaster.profiles != nil {
+		c.forecaster.profiles = new(*s.forecaster.profiles)
+		for i := range c.forecaster.profiles {
+			p := &c.forecaster.profiles[i]
+			p.means, p.spreads = slices.Clone(p.means), slices.Clone(p.spreads)
+		}
 	}
-	profiles := *src.forecaster.profiles
-	for i := range profiles {
-		p := &profiles[i]
-		p.means, p.spreads = slices.Clone(p.means), slices.Clone(p.spreads)
-	}
-	s.forecaster.profiles = &profiles
+	return &c
 }
 
 // Seed starts an empty series from the baseline of a peer of the same kind, so that its first point

@@ -43,7 +43,8 @@ func (e *entity) assign(id columnID) int {
 	case e.assigned < len(e.ids):
 		i = slices.Index(e.ids, columnID{})
 	case len(e.ids) < maxColumns:
-		e.ids, e.columns = extended(e.ids), extended(e.columns)
+		e.ids = append(e.ids, columnID{})
+		e.columns = append(e.columns, column{})
 	case e.countName(id.Name)+1 < e.mostPerName:
 		i, _ = e.mostFrequentName()
 		e.release(i)
@@ -55,14 +56,6 @@ func (e *entity) assign(id columnID) int {
 		_, e.mostPerName = e.mostFrequentName()
 	}
 	return i
-}
-
-// extended appends a zero element. Unlike append, it does not double the capacity.
-func extended[T any](s []T) []T {
-	if len(s) == cap(s) {
-		s = append(make([]T, 0, min(len(s)+8, maxColumns)), s...)
-	}
-	return s[:len(s)+1]
 }
 
 func (e *entity) countName(name uint64) (n int) {
@@ -77,9 +70,6 @@ func (e *entity) countName(name uint64) (n int) {
 // mostFrequentName returns the last column of the name with the most columns, and their number.
 func (e *entity) mostFrequentName() (last, count int) {
 	for i, id := range e.ids {
-		if i+1 < len(e.ids) && e.ids[i+1].Name == id.Name {
-			continue
-		}
 		if n := e.countName(id.Name); n >= count {
 			last, count = i, n
 		}
