@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 const (
@@ -87,4 +89,22 @@ func (s *search) attributes(c *candidate) map[string]string {
 		out[s.table.Attributes[a]] = s.leaves[c.leaves[0]].Values[a]
 	}
 	return out
+}
+
+// Breakdown returns r as an API message. attributes are those of the Table.
+func (r Result) Breakdown(attributes []string) *anomalyv1.Breakdown {
+	outcomes := [...]anomalyv1.LocalizationOutcome{
+		Inconclusive: anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE,
+		Localized:    anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED,
+		Uniform:      anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM,
+	}
+	b := &anomalyv1.Breakdown{Attributes: slices.Sorted(slices.Values(attributes)), Outcome: outcomes[r.Outcome], Value: r.Actual, Expected: r.Expected}
+	for _, c := range r.Causes {
+		cause := &anomalyv1.LocalizedCause{Attributes: c.Attributes, Value: c.Actual, Expected: c.Expected, Share: c.Share, Confidence: c.Confidence}
+		for _, tie := range c.Ties {
+			cause.Ties = append(cause.Ties, &anomalyv1.AttributeCombination{Attributes: tie})
+		}
+		b.Causes = append(b.Causes, cause)
+	}
+	return b
 }

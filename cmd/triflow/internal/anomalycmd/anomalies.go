@@ -14,7 +14,6 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/pkg/anomaly/localize"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/anomaly/v1/anomalyv1connect"
 )
@@ -100,26 +99,11 @@ func printBreakdowns(out io.Writer, l *anomalyv1.LocalizeAnomalyResponse) error 
 	format := func(v float64) string { return cli.FormatMeasurement(l.GetMeasure(), l.GetUnit(), v) }
 	for _, b := range l.GetBreakdowns() {
 		fmt.Fprintf(out, "\nLocalization: %s by %s\n", l.GetMeasure(), strings.Join(b.GetAttributes(), ", "))
-		if err := printLocalization(out, breakdownResult(b), format); err != nil {
+		if err := printLocalization(out, b, format); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func breakdownResult(b *anomalyv1.Breakdown) localize.Result {
-	r := localize.Result{Actual: b.GetValue(), Expected: b.GetExpected()}
-	if b.GetOutcome() == anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM {
-		r.Outcome = localize.Uniform
-	}
-	for _, c := range b.GetCauses() {
-		cause := localize.Cause{Attributes: c.GetAttributes(), Actual: c.GetValue(), Expected: c.GetExpected(), Share: c.GetShare(), Confidence: c.GetConfidence()}
-		for _, tie := range c.GetTies() {
-			cause.Ties = append(cause.Ties, tie.GetAttributes())
-		}
-		r.Outcome, r.Causes = localize.Localized, append(r.Causes, cause)
-	}
-	return r
 }
 
 func anomalyKind(a *anomalyv1.Anomaly) string {

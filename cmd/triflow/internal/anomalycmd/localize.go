@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/anomaly/localize"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // Localize finds the attribute combinations that account for a change.
@@ -28,25 +29,26 @@ func (c Localize) Run(out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return printLocalization(out, result, func(v float64) string { return fmt.Sprintf("%.6g", v) })
+		return printLocalization(out, result.Breakdown(table.Attributes), func(v float64) string { return fmt.Sprintf("%.6g", v) })
 	})
 }
 
-func printLocalization(out io.Writer, r localize.Result, format func(float64) string) error {
+func printLocalization(out io.Writer, b *anomalyv1.Breakdown, format func(float64) string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "Overall: %s, expected %s.\n", format(r.Actual), format(r.Expected))
-	switch r.Outcome {
-	case localize.Inconclusive:
+	fmt.Fprintf(w, "Overall: %s, expected %s.\n", format(b.GetValue()), format(b.GetExpected()))
+	switch b.GetOutcome() {
+	case anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE:
 		fmt.Fprintln(w, "Inconclusive: no attribute combination accounts for the change with enough evidence.")
-	case localize.Uniform:
+	case anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM:
 		fmt.Fprintln(w, "The change affects all attribute combinations similarly.")
-	case localize.Localized:
+	case anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED:
 		fmt.Fprintln(w, "ACTUAL\tEXPECTED\tSHARE\tCONFIDENCE\tATTRIBUTES")
 	}
-	for _, c := range r.Causes {
-		fmt.Fprintf(w, "%s\t%s\t%.0f%%\t%.0f%%\t%s\n", format(c.Actual), format(c.Expected), 100*c.Share, 100*c.Confidence, formatCombination(c.Attributes))
-		for _, tie := range c.Ties {
-			fmt.Fprintf(w, "\t\t\t\ttied with %s\n", formatCombination(tie))
+	for _, c := range b.GetCauses() {
+		fmt.Fprintf(w, "%s\t%s\t%.0f%%\t%.0f%%\t%s\n",
+			format(c.GetValue()), format(c.GetExpected()), 100*c.GetShare(), 100*c.GetConfidence(), formatCombination(c.GetAttributes()))
+		for _, tie := range c.GetTies() {
+			fmt.Fprintf(w, "\t\t\t\ttied with %s\n", formatCombination(tie.GetAttributes()))
 		}
 	}
 	return w.Flush()

@@ -101,7 +101,7 @@ func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, e
 			r.Outcome, r.Causes = localize.Inconclusive, nil
 		}
 		out = slices.DeleteFunc(out, func(b *anomalyv1.Breakdown) bool { return isSubset(b.GetAttributes(), attributes) })
-		out = append(out, toProto(attributes, r))
+		out = append(out, r.Breakdown(attributes))
 	}
 	if len(out) == 0 {
 		return nil, errNoAttributes
@@ -112,21 +112,4 @@ func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, e
 
 func isSubset(part, whole []string) bool {
 	return !slices.ContainsFunc(part, func(s string) bool { return !slices.Contains(whole, s) })
-}
-
-func toProto(attributes []string, r localize.Result) *anomalyv1.Breakdown {
-	outcomes := [...]anomalyv1.LocalizationOutcome{
-		localize.Inconclusive: anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE,
-		localize.Localized:    anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED,
-		localize.Uniform:      anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM,
-	}
-	b := &anomalyv1.Breakdown{Attributes: slices.Sorted(slices.Values(attributes)), Outcome: outcomes[r.Outcome], Value: r.Actual, Expected: r.Expected}
-	for _, c := range r.Causes {
-		cause := &anomalyv1.LocalizedCause{Attributes: c.Attributes, Value: c.Actual, Expected: c.Expected, Share: c.Share, Confidence: c.Confidence}
-		for _, tie := range c.Ties {
-			cause.Ties = append(cause.Ties, &anomalyv1.AttributeCombination{Attributes: tie})
-		}
-		b.Causes = append(b.Causes, cause)
-	}
-	return b
 }
