@@ -76,10 +76,14 @@ func (s *Series) addUntyped(p Point, gap float64) Result {
 	rate, peak := float64(rateOf(increase, gap)), a.Score
 	r := s.process(&observation{at: p.At, value: rate, y: rate})
 	if r.Scored {
-		r.Expected, r.Lower, r.Upper = previous+r.Expected*gap, previous+r.Lower*gap, previous+r.Upper*gap
+		r.Expected = previous + r.Expected*gap
+		r.Lower = previous + r.Lower*gap
+		r.Upper = previous + r.Upper*gap
 	}
 	if r.Change == Opened || a.Score != peak {
-		a.Value, a.Expected, a.Scale = p.Value, r.Expected, a.Scale*gap
+		a.Value = p.Value
+		a.Expected = r.Expected
+		a.Scale = a.Scale * gap
 	}
 	return r
 }
@@ -87,7 +91,8 @@ func (s *Series) addUntyped(p Point, gap float64) Result {
 // restartBaseline discards the baseline. A counter starts from its latest rates, so that scoring
 // continues without a warm-up.
 func (s *Series) restartBaseline(at int64) {
-	if s.baseline = (baseline{}); !s.counter.active {
+	s.baseline = (baseline{})
+	if !s.counter.active {
 		return
 	}
 	for i, rate := range s.counter.rates {

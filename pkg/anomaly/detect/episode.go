@@ -56,7 +56,8 @@ func (s *Series) updateAnomaly(v *verdict, ev *evidence) Change {
 // trackOnset remembers when the current run of suspect points began, tolerating one normal point.
 func (e *episode) trackOnset(v *verdict) {
 	if math.Abs(v.z) >= suspectScore || v.opens {
-		if e.normal = 0; e.onset == 0 {
+		e.normal = 0
+		if e.onset == 0 {
 			e.onset = v.at
 		}
 	} else if e.normal++; e.normal > 1 {
@@ -101,7 +102,10 @@ func (s *Series) extend(v *verdict) {
 		a.Pattern = LevelShift
 	}
 	if v.score > a.Score || a.Score == 0 {
-		a.Score, a.Value, a.Expected, a.Scale = max(v.score, Threshold), v.value, v.expected, v.spread
+		a.Score = max(v.score, Threshold)
+		a.Value = v.value
+		a.Expected = v.expected
+		a.Scale = v.spread
 	}
 	a.Confidence = max(a.Confidence, confidence(v.combined, int(min(s.forecaster.points, 240)), max(1, day/s.step)))
 }

@@ -162,7 +162,9 @@ func (s *Series) shrink(o *observation, y, expected float64) float64 {
 // advance updates the clocks and the resolution and returns the seconds since the last observation.
 func (s *Series) advance(o *observation) (gap float64) {
 	if s.forecaster.points == 0 {
-		s.origin, s.repeats.previous, s.step = o.y, o.value, 1
+		s.origin = o.y
+		s.repeats.previous = o.value
+		s.step = 1
 	} else if s.seeded < seedPoints {
 		gap = seconds(s.observedAt, o.at)
 		if s.age == 0 {

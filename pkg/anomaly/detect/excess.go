@@ -56,8 +56,12 @@ func (s *Series) scoreExcess(v *verdict, o *observation) {
 		return
 	}
 	x.opened, s.episode.onset = true, x.start
-	if v.opens, v.pattern = true, LevelShift; z > v.z {
-		v.z, v.score, v.combined = z, z*s.sensitivity, z*s.sensitivity
+	v.opens = true
+	v.pattern = LevelShift
+	if z > v.z {
+		v.z = z
+		v.score = z * s.sensitivity
+		v.combined = z * s.sensitivity
 		v.value, v.expected = float64(x.events/x.trials), float64(x.baseRatio)
 	}
 }

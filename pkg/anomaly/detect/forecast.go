@@ -64,7 +64,9 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 	}
 	p.widening = 1
 	if f.profiles == nil {
-		p.byModel[cyclic], p.byModel[daily], p.byModel[weekly] = math.NaN(), math.NaN(), math.NaN()
+		p.byModel[cyclic] = math.NaN()
+		p.byModel[daily] = math.NaN()
+		p.byModel[weekly] = math.NaN()
 		p.expected = p.byModel[f.best]
 		return
 	}

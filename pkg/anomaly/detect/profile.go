@@ -79,7 +79,9 @@ func (p *profile) commit(scale float64) {
 		return
 	}
 	change, absolute := float64(p.sum)/float64(p.points), float64(p.absolute)/float64(p.points)
-	p.points, p.sum, p.absolute = 0, 0, 0
+	p.points = 0
+	p.sum = 0
+	p.absolute = 0
 	periods := float64(p.visits / int32(len(p.means)))
 	p.visits = min(p.visits+1, 1<<20)
 	switch mean := &p.means[p.bin]; {

@@ -28,7 +28,9 @@ func (r *repeats) add(value float64) {
 		r.length = min(r.length, 0.6*r.limit())
 	}
 	r.longest = max(r.longest*(1-1e-4), r.length)
-	r.previous, r.resolution, r.length = value, min(r.resolution, change), 0
+	r.previous = value
+	r.resolution = min(r.resolution, change)
+	r.length = 0
 	r.changes++
 }
 

@@ -22,7 +22,9 @@ func (s *Series) scoreWithModel(v *verdict, ev *evidence, o *observation) {
 	// Bursts that are usual for the series do not open an anomaly, and small sustained changes do.
 	v.opens = v.opens && max(ev.strengths[zScore], ev.strengths[run], ev.strengths[shortEWMA]) >= 0.8
 	if drift := min(ev.strengths[longEWMA], math.Abs(s.statistics.long)/2, v.score/2); drift >= 1 && !v.opens {
-		v.opens, v.pattern, v.combined = true, Drift, Threshold*drift
+		v.opens = true
+		v.pattern = Drift
+		v.combined = Threshold * drift
 		v.score = max(v.score, v.combined)
 	}
 }

@@ -134,7 +134,10 @@ func (s *Series) Seed(peer *Series) {
 		return
 	}
 	s.baseline = peer.Clone().baseline
-	s.seeded, s.recent, s.smoothed, s.repeats.length = seedPoints, recentScores{}, 0, 0
+	s.seeded = seedPoints
+	s.recent = recentScores{}
+	s.smoothed = 0
+	s.repeats.length = 0
 	s.statistics.clearAverages()
 	// The peer's history counts as short, so that the series soon learns its own noise.
 	const weight = 2 * warmUpPoints

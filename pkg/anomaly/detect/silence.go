@@ -59,7 +59,11 @@ func (s *Series) scoreSilence(v *verdict) {
 	if score < max(Threshold, v.score) {
 		return
 	}
-	v.opens, v.pattern, v.expected = true, LevelShift, float64(q.value/q.mean)
-	v.z, v.score, v.combined = -score/s.sensitivity, score, score
+	v.opens = true
+	v.pattern = LevelShift
+	v.expected = float64(q.value / q.mean)
+	v.z = -score / s.sensitivity
+	v.score = score
+	v.combined = score
 	s.episode.onset = q.start
 }

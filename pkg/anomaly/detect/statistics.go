@@ -151,7 +151,10 @@ func (s *statistics) learn(y, step, falseAlarmsPerDay float64) bool {
 
 // clearAverages removes an anomaly that has ended from the averages.
 func (s *statistics) clearAverages() {
-	s.short, s.long, s.rough, s.errors = 0, 0, s.usualRough, [3]float32{}
+	s.short = 0
+	s.long = 0
+	s.rough = s.usualRough
+	s.errors = [3]float32{}
 }
 
 // restart discards the statistics that depend on the forecasting model or the schedule.

@@ -59,7 +59,8 @@ func (s *search) describe(c *candidate) Cause {
 		denominator += o.ActualDenominator
 		inside += math.Abs(o.Actual - o.forecast)
 	}
-	if cause.Share = inside / overall; s.table.Ratio {
+	cause.Share = inside / overall
+	if s.table.Ratio {
 		cause.Actual, cause.Expected = quotient(cause.Actual, denominator), quotient(cause.Expected, denominator)
 	}
 	return cause

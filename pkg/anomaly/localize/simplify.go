@@ -62,7 +62,8 @@ func (s *search) restChanged(parent *candidate, p partition) bool {
 	var inside, outside Leaf
 	for _, i := range parent.leaves {
 		l := s.leaves[i].Leaf
-		if l.Expected = s.leaves[i].forecast; p.covered[i] {
+		l.Expected = s.leaves[i].forecast
+		if p.covered[i] {
 			inside.Add(l)
 		} else {
 			outside.Add(l)

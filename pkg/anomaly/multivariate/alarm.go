@@ -46,8 +46,12 @@ func (a *alarm) observe(distance, broken float64) {
 	}
 	a.openSum += distance
 	if a.openRows++; a.openRows > acceptAfter {
-		a.open, a.evidence, a.accepted = false, 0, 1.5*a.openSum/acceptAfter
-		a.relearning, a.openSum, a.openRows = true, 0, 0
+		a.open = false
+		a.evidence = 0
+		a.accepted = 1.5 * a.openSum / acceptAfter
+		a.relearning = true
+		a.openSum = 0
+		a.openRows = 0
 	}
 }
 

@@ -99,7 +99,8 @@ func (d *Detector) Observe(row []float64) Result {
 		d.score += scoreSmoothing * (square(out.Distance) - d.score)
 		out.Distance = max(out.Distance, broken*minThreshold)
 	}
-	if d.shiftRows = min(d.shiftRows+1, minShiftRows); b.attribute(d.shares) < 2 {
+	d.shiftRows = min(d.shiftRows+1, minShiftRows)
+	if b.attribute(d.shares) < 2 {
 		d.shiftRows = 0
 	}
 	out.Score, out.Joint = math.Sqrt(d.score), broken > 1 || d.shiftRows == minShiftRows

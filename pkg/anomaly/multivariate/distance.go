@@ -16,7 +16,9 @@ const (
 func (b *baseline) standardize(row []float64) (observed int) {
 	for i := range b.metrics {
 		m := &b.metrics[i]
-		b.z[i], m.residual, m.change = 0, 0, 0
+		b.z[i] = 0
+		m.residual = 0
+		m.change = 0
 		if m.observed = m.scale > 0 && i < len(row) && present(row[i]); m.observed {
 			b.z[i] = clip((row[i]-m.mean)/m.scale, maxZ)
 			observed++

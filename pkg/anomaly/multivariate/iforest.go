@@ -102,7 +102,8 @@ func (f *isolationForest) Score(row []float64) float64 {
 	var total float64
 	for _, i := range f.roots {
 		for n := f.nodes[i]; n.right != 0; n = f.nodes[i] {
-			if i++; row[n.feature] > n.value {
+			i++
+			if row[n.feature] > n.value {
 				i = n.right
 			}
 		}

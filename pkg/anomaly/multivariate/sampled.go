@@ -68,7 +68,9 @@ func (s *sampledModel) trainIfDue(b *baseline) {
 		scores[i] = score(row)
 	}
 	slices.Sort(scores)
-	s.score, s.metrics, s.median = score, len(b.metrics), scores[len(scores)/2]
+	s.score = score
+	s.metrics = len(b.metrics)
+	s.median = scores[len(scores)/2]
 	s.spread = max(scores[len(scores)*9/10]-s.median, 1e-3)
 }
 

@@ -92,7 +92,9 @@ func (s *Sender) read(through uint64) (window []Entry, err error) {
 		if err != nil || !ok || e.Sequence > through {
 			return window, err
 		}
-		window, after, size = append(window, e), e.Sequence, size+len(e.Data)
+		window = append(window, e)
+		after = e.Sequence
+		size = size + len(e.Data)
 	}
 	return window, nil
 }

@@ -76,7 +76,9 @@ func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value
 	}
 	for i, v := range values {
 		if inOrder && w.tryAppend(&st.series[i], at, v) {
-			st.oldest, st.newest, st.newestHash = min(st.oldest, at), at, hash
+			st.oldest = min(st.oldest, at)
+			st.newest = at
+			st.newestHash = hash
 			outcome = max(outcome, pointdb.Stored)
 		} else {
 			outcome = max(outcome, w.writeOutOfOrder(st, st.series[i].labels, at, v))
@@ -161,7 +163,9 @@ func (w *sampleWriter) commitSamples() {
 		err = w.appender.Commit()
 	}
 	w.err = errors.Join(w.err, err)
-	w.appender, w.prepared, w.uncommitted = nil, w.err != nil, false
+	w.appender = nil
+	w.prepared = w.err != nil
+	w.uncommitted = false
 	w.tenant.samples.damaged.Store(err != nil)
 	w.tenant.samples.unsynced.Store(true)
 	w.tenant.samples.lastAppend.Store(w.now)

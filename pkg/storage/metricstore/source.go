@@ -124,7 +124,8 @@ func (q streamQuerier) Select(ctx context.Context, _ bool, hints *storage.Select
 	}
 	all := make([]storage.Series, len(short))
 	for i, s := range short {
-		if all[i] = s; uses[s.labels.Hash()] > 1 {
+		all[i] = s
+		if uses[s.labels.Hash()] > 1 {
 			all[i] = s.Series
 		}
 	}

@@ -165,7 +165,8 @@ func (w *pointWriter) writeTargetInfo(p *translate.Point) {
 	if !r.HasInfo || sample == w.lastInfo {
 		return
 	}
-	if w.lastInfo = sample; w.described[sample] {
+	w.lastInfo = sample
+	if w.described[sample] {
 		return
 	}
 	w.described[sample] = true

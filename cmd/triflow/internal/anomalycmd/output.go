@@ -65,7 +65,8 @@ func (l *listing) Add(r scoredRow) error {
 	if l.open && (!r.Open || r.Alert) {
 		l.print(r.Time.Sub(l.start).String())
 	}
-	if l.open = r.Open; r.Alert {
+	l.open = r.Open
+	if r.Alert {
 		l.start = r.Time
 	}
 	if r.Alert || r.Open && r.Score > l.peak {

@@ -82,15 +82,22 @@ func (s *scanner) Next() (scoredRow, error) {
 	wasOpen := row.Open
 	if s.multivariate != nil {
 		r := s.multivariate.Observe(row.Values)
-		row.Score, row.Open, row.Contributions = r.Score, r.Open, r.Contributions
+		row.Score = r.Score
+		row.Open = r.Open
+		row.Contributions = r.Contributions
 	} else {
 		if last := s.univariate.LastAt(); wasOpen && row.Time.UnixNano() > max(s.univariate.Due(), last+int64(resolveTimeout)) {
 			s.univariate.Resolve(last)
 			wasOpen = false
 		}
 		r := s.univariate.Add(detect.Point{At: row.Time.UnixNano(), Value: row.Values[0]})
-		row.Score, row.Open, row.Pattern = r.Score, r.Open, s.univariate.Anomaly().Pattern
-		row.HasBand, row.Expected, row.Lower, row.Upper = r.Scored, r.Expected, r.Lower, r.Upper
+		row.Score = r.Score
+		row.Open = r.Open
+		row.Pattern = s.univariate.Anomaly().Pattern
+		row.HasBand = r.Scored
+		row.Expected = r.Expected
+		row.Lower = r.Lower
+		row.Upper = r.Upper
 	}
 	row.Alert = row.Open && !wasOpen
 	return *row, nil

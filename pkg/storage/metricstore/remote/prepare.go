@@ -138,7 +138,9 @@ func (w *rangeWriter) append(r *request, series prompb.TimeSeries) error {
 	if len(series.Samples)+len(series.Histograms) == 0 {
 		return nil
 	}
-	if r.series, r.bytes = append(r.series, series), r.bytes+series.Size(); r.bytes < maxRequestBytes {
+	r.series = append(r.series, series)
+	r.bytes = r.bytes + series.Size()
+	if r.bytes < maxRequestBytes {
 		return nil
 	}
 	return w.flush(r)

@@ -66,7 +66,9 @@ type cursor struct {
 }
 
 func (c *cursor) advance() {
-	if c.next, c.nextType = exhausted, c.samples.Next(); c.nextType != chunkenc.ValNone {
+	c.next = exhausted
+	c.nextType = c.samples.Next()
+	if c.nextType != chunkenc.ValNone {
 		c.next = c.samples.AtT()
 	}
 }
@@ -136,7 +138,8 @@ func (it *iterator) Next() chunkenc.ValueType {
 	it.valueType = chunkenc.ValNone
 	for it.consume() {
 		if it.time >= it.start {
-			if it.valueType = chunkenc.ValFloat; it.form == formNative {
+			it.valueType = chunkenc.ValFloat
+			if it.form == formNative {
 				it.valueType = chunkenc.ValFloatHistogram
 			}
 			break

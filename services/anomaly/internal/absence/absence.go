@@ -93,7 +93,8 @@ func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int
 		latest = max(latest, e.Last)
 	}
 	for _, e := range s.Entities {
-		if e.checked = watermark; watermark < e.nextCheck {
+		e.checked = watermark
+		if watermark < e.nextCheck {
 			continue
 		}
 		for gaps := e.gaps(now); len(gaps) > 0; {
@@ -165,7 +166,8 @@ func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence
 	if a.Final = a.End != 0 && a.End < e.checked-int64(eventtime.MaxLateness); a.Final {
 		for _, g := range gaps {
 			m := e.Metrics[g.name]
-			if m.Gaps = slices.DeleteFunc(m.Gaps, func(other Gap) bool { return other == g.Gap }); g.To == 0 {
+			m.Gaps = slices.DeleteFunc(m.Gaps, func(other Gap) bool { return other == g.Gap })
+			if g.To == 0 {
 				m.Regularity = 0
 			}
 		}

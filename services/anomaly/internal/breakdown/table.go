@@ -82,7 +82,8 @@ func (t table) leaves(attributes []string) localize.Table {
 		baseline, weight := g.before, 1.0
 		l := localize.Leaf{Values: g.values(attributes)}
 		if out.Ratio {
-			if weight = g.during.weight; baseline.weight == 0 {
+			weight = g.during.weight
+			if baseline.weight == 0 {
 				baseline = peers.baseline(g)
 			}
 			l.ActualDenominator, l.ExpectedDenominator = weight, weight

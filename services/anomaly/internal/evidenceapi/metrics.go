@@ -99,7 +99,9 @@ func (r *reader) prepend(byID map[uint64]*evidencev1.Series, s *metricstore.Stre
 		byID[s.ID], r.out.Series = out, append(r.out.Series, out)
 	}
 	out.Times, out.Values = prependLast(out.Times, s.Times, n), prependLast(out.Values, s.Values, n)
-	out.Counts, out.P50, out.P90 = prependLast(out.Counts, s.Counts, n), prependLast(out.P50, s.P50, n), prependLast(out.P90, s.P90, n)
+	out.Counts = prependLast(out.Counts, s.Counts, n)
+	out.P50 = prependLast(out.P50, s.P50, n)
+	out.P90 = prependLast(out.P90, s.P90, n)
 }
 
 func prependLast[T any](dst, earlier []T, n int) []T {

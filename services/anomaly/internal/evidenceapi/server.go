@@ -85,7 +85,8 @@ func (srv *server) ListUpdates(ctx context.Context, in *evidencev1.ListUpdatesRe
 	// The watermark is read first, so that the updates include all data before it.
 	out := &evidencev1.ListUpdatesResponse{Watermark: srv.monitor.Watermarks()[caller] / int64(time.Millisecond)}
 	var byTenant map[string]metricstore.UpdateLogs
-	if byTenant, out.Revision = srv.store.Updates(); !in.GetAllTenants() {
+	byTenant, out.Revision = srv.store.Updates()
+	if !in.GetAllTenants() {
 		byTenant = map[string]metricstore.UpdateLogs{caller: byTenant[caller]}
 	}
 	for name, logs := range byTenant {

@@ -80,8 +80,11 @@ func (e *entity) mostFrequentName() (last, count int) {
 // release frees column i and discards its points and baseline.
 func (e *entity) release(i int) {
 	e.addBuffered(-len(e.columns[i].pending()))
-	e.ids[i], e.columns[i], e.rejectedName = columnID{}, column{}, ""
-	if e.assigned--; e.detector != nil {
+	e.ids[i] = columnID{}
+	e.columns[i] = column{}
+	e.rejectedName = ""
+	e.assigned--
+	if e.detector != nil {
 		e.detector.Grow(len(e.columns))
 		e.detector.Reset(i)
 	}

@@ -92,7 +92,8 @@ func (s *Set) entity(key entityKey, now int64) *entity {
 		e = &entity{set: s, key: key, createdAt: now}
 		s.entities[key] = e
 	}
-	if e.updatedAt = now; e.buffered == 0 {
+	e.updatedAt = now
+	if e.buffered == 0 {
 		e.waitingSince = now
 	}
 	s.changed = append(s.changed, e)

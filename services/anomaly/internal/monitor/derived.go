@@ -116,7 +116,9 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	if s == nil {
 		m.markLimited(g.Key)
 	} else {
-		reason, until, s.updatedAt = reasonLate, s.Final(), m.now()
+		reason = reasonLate
+		until = s.Final()
+		s.updatedAt = m.now()
 	}
 	for _, p := range points {
 		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
@@ -138,7 +140,9 @@ func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
 
 func (m *Monitor) derivedConfig(g *group, key derive.Key) *track.Config {
 	cfg := m.trackConfig(key.Kind())
-	cfg.CheckpointPoints, cfg.MaxPoints, cfg.ZeroFill = derivedCheckpointPoints, maxDerivedPoints, key.ZeroFill()
+	cfg.CheckpointPoints = derivedCheckpointPoints
+	cfg.MaxPoints = maxDerivedPoints
+	cfg.ZeroFill = key.ZeroFill()
 	cfg.Options.Silence = key.Name == derive.LogRate
 	if key.Name == derive.ServiceRate {
 		cfg.OpenZeroFill = maxOutage

@@ -91,7 +91,10 @@ func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 		m.applyTimeouts(g)
 		m.publishAbsences(g, now)
 	}
-	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0
+	g.Evaluated = g.marks.Lead
+	g.Complete = g.marks.Complete
+	g.evaluatedAt = now
+	g.storedBefore = 0
 	return activityRange{}, false
 }
 

@@ -108,7 +108,9 @@ func New(opts Options) (*Monitor, error) {
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]int64{},
 	}
-	m.streamConfigs, m.started, m.snapshotted = map[detect.Kind]*track.Config{}, m.now(), m.now()
+	m.streamConfigs = map[detect.Kind]*track.Config{}
+	m.started = m.now()
+	m.snapshotted = m.now()
 	m.joint = m.newJoint()
 	if err := m.load(); err != nil {
 		return nil, err

@@ -46,7 +46,8 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 		if key.Tenant != tenant {
 			continue
 		}
-		if all = max(all, g.Latest); entity.MatchService(service, key.Service) {
+		all = max(all, g.Latest)
+		if entity.MatchService(service, key.Service) {
 			matching = max(matching, g.Latest)
 		}
 	}

@@ -73,7 +73,8 @@ func (f *Follower) openStore() error {
 
 func (f *Follower) closeStore() error {
 	w := f.writer
-	if f.writer = nil; w == nil {
+	f.writer = nil
+	if w == nil {
 		return nil
 	}
 	return w.Store.Close()

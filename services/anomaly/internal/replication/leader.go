@@ -161,7 +161,10 @@ func (l *Leader) collect(ctx context.Context) (records []queued) {
 	for size, urgent := 0, false; size < entryBytes && len(records) < maxQueued && (!urgent || len(l.queue) > 0); {
 		select {
 		case r := <-l.queue:
-			if records, size, urgent = append(records, r), size+len(r.data), urgent || r.urgent; due == nil {
+			records = append(records, r)
+			size = size + len(r.data)
+			urgent = urgent || r.urgent
+			if due == nil {
 				due = time.After(maxDelay)
 			}
 		case <-due:

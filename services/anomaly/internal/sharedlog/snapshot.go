@@ -130,7 +130,9 @@ func (r *chunkReader) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		r.data, r.last, r.chunk = data, last, r.chunk+1
+		r.data = data
+		r.last = last
+		r.chunk = r.chunk + 1
 	}
 	n := copy(p, r.data)
 	r.data = r.data[n:]

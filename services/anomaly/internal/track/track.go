@@ -109,7 +109,10 @@ func (t *Track) Invalidate() { t.stale = true }
 func (t *Track) Advance(watermark int64) {
 	t.watermark = max(t.watermark, watermark)
 	if t.stale {
-		t.head, t.pending, t.revisable, t.stale = t.checkpoint.clone(), nil, 0, false
+		t.head = t.checkpoint.clone()
+		t.pending = nil
+		t.revisable = 0
+		t.stale = false
 	}
 	t.evaluate(&t.head, func() bool {
 		for _, c := range t.pending {

@@ -91,7 +91,9 @@ func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64
 		}
 		_, queued := q.delivered(signal, 0)
 		for _, c := range replicas {
-			frontier, reported, queued = min(frontier, c.frontier), max(reported, c.at), queued || c.pending
+			frontier = min(frontier, c.frontier)
+			reported = max(reported, c.at)
+			queued = queued || c.pending
 		}
 		bySignal[signal] = frontier
 		if down := now - reported; down <= reportTimeout || queued && down <= hold {

@@ -76,7 +76,9 @@ func (it *iterator) skipTo(t int64) {
 			it.previous = p.Time
 		}
 	}
-	it.at, it.loaded, it.ahead = t, t, nil
+	it.at = t
+	it.loaded = t
+	it.ahead = nil
 }
 
 func (it *iterator) advance() chunkenc.ValueType {
@@ -95,7 +97,8 @@ func (it *iterator) advance() chunkenc.ValueType {
 	if it.at == next.Time {
 		it.previous, it.ahead = next.Time, it.ahead[1:]
 	}
-	if it.typ = chunkenc.ValFloat; it.value.H != nil {
+	it.typ = chunkenc.ValFloat
+	if it.value.H != nil {
 		it.typ = chunkenc.ValFloatHistogram
 	}
 	return it.typ
@@ -117,7 +120,8 @@ func (it *iterator) accumulate(next Point) {
 	if it.previous == never {
 		it.value = next.Zero()
 	}
-	if it.at = at; at == next.Time {
+	it.at = at
+	if at == next.Time {
 		it.value.Add(next.Value)
 	}
 }

@@ -84,7 +84,8 @@ func (x *Txn) AddIncrement(ls labels.Labels, at int64, v Value) {
 		sum.Add(v)
 		v = sum
 	}
-	if v.F = roundNano(v.F); v.H != nil {
+	v.F = roundNano(v.F)
+	if v.H != nil {
 		v.H = new(*v.H)
 		v.H.Sum = roundNano(v.H.Sum)
 	}
@@ -116,7 +117,8 @@ func (x *Txn) series(k kind, ls labels.Labels) *change {
 	}
 	c := &change{entry: entry{Series: Series{Labels: ls, id: id, kind: k}}}
 	if e := x.table.byID[id]; e != nil {
-		if c.entry = *e; c.newest == 0 {
+		c.entry = *e
+		if c.newest == 0 {
 			c.newest = x.loadNewest(e.Series)
 		}
 		c.stale = append(c.stale, IntervalEnd(c.newest, levelLength(1)))

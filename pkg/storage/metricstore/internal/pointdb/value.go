@@ -89,7 +89,9 @@ func ReadValue(r *codec.Reader, h *histogram.FloatHistogram) Value {
 		return Value{F: f}
 	}
 	h.Count, h.Schema = f, int32(r.Varint())
-	h.Sum, h.ZeroCount, h.ZeroThreshold = ReadFloat(r), ReadFloat(r), ReadFloat(r)
+	h.Sum = ReadFloat(r)
+	h.ZeroCount = ReadFloat(r)
+	h.ZeroThreshold = ReadFloat(r)
 	h.PositiveSpans, h.PositiveBuckets = readBuckets(r, h.PositiveSpans[:0], h.PositiveBuckets[:0])
 	h.NegativeSpans, h.NegativeBuckets = readBuckets(r, h.NegativeSpans[:0], h.NegativeBuckets[:0])
 	return Value{H: h}

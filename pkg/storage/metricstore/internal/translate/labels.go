@@ -147,7 +147,9 @@ func attributeLabels(attributes otlp.Attributes, rename func(string) string) (ls
 	ls = make([]labels.Label, 0, len(sorted))
 	for _, a := range sorted {
 		if last := len(ls) - 1; last >= 0 && ls[last].Name == a.name {
-			a.value, ls, lossy = ls[last].Value+";"+a.value, ls[:last], true
+			a.value = ls[last].Value + ";" + a.value
+			ls = ls[:last]
+			lossy = true
 		}
 		ls = append(ls, labels.Label{Name: a.name, Value: clip(a.value)})
 		lossy = lossy || len(a.value) > maxTextBytes

@@ -63,7 +63,8 @@ func Points(request *metricdata.Request) iter.Seq[*Point] {
 			resource := &request.Resources[i]
 			p.Resource = newResource(resource)
 			for j := range resource.Scopes {
-				if p.scope = &resource.Scopes[j]; !p.readScope(yield) {
+				p.scope = &resource.Scopes[j]
+				if !p.readScope(yield) {
 					return
 				}
 			}
@@ -75,7 +76,10 @@ func (p *Point) readScope(yield func(*Point) bool) bool {
 	scope := otlp.MixHash(otlp.MixHash(p.scope.Hash, xxhash.Sum64(p.scope.SchemaURL)), xxhash.Sum64(p.Resource.data.SchemaURL))
 	for i := range p.scope.Metrics {
 		m := &p.scope.Metrics[i]
-		p.metric, p.name, p.Temporality, p.descriptor = m, "", temporality(m), otlp.MixHash(scope, m.Hash)
+		p.metric = m
+		p.name = ""
+		p.Temporality = temporality(m)
+		p.descriptor = otlp.MixHash(scope, m.Hash)
 		for j := range m.Points {
 			if p.read(&m.Points[j]); !yield(p) {
 				return false
@@ -101,7 +105,10 @@ func temporality(m *metricdata.Metric) Temporality {
 
 // read loads a point of the current metric.
 func (p *Point) read(d *metricdata.Point) {
-	p.data, p.Values, p.bounds, p.Invalid = d, p.Values[:0], p.bounds[:0], false
+	p.data = d
+	p.Values = p.Values[:0]
+	p.bounds = p.bounds[:0]
+	p.Invalid = false
 	switch distribution := d.Distribution.(type) {
 	case *metricsv1.HistogramDataPoint:
 		p.readHistogram(distribution)
