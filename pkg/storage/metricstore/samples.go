@@ -9,7 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
@@ -77,7 +76,9 @@ func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value
 	}
 	for i, v := range values {
 		if inOrder && w.tryAppend(&st.series[i], at, v) {
-			st.oldest, st.newest, st.newestHash = min(st.oldest, at), at, hash
+			st.oldest = min(st.oldest, at)
+			st.newest = at
+			st.newestHash = hash
 			outcome = max(outcome, pointdb.Stored)
 		} else {
 			outcome = max(outcome, w.writeOutOfOrder(st, st.series[i].labels, at, v))
@@ -136,24 +137,18 @@ func (w *sampleWriter) firstSample(ls labels.Labels, mint, maxt int64) (p pointd
 		matchers = append(matchers, &labels.Matcher{Type: labels.MatchEqual, Name: l.Name, Value: l.Value})
 	})
 	set := q.Select(context.Background(), false, nil, matchers...)
-	for !found && set.Next() {
+	for set.Next() {
 		if !labels.Equal(set.At().Labels(), ls) {
 			continue // the series has additional labels
 		}
 		it := set.At().Iterator(nil)
-		switch it.Seek(mint) {
-		case chunkenc.ValNone:
-			w.check(it.Err())
-			continue
-		case chunkenc.ValFloat:
-			p.Time, p.F = it.At()
-		default:
-			p.Time, p.H = it.AtFloatHistogram(nil)
+		for first := range pointdb.Samples(it, mint-1, maxt) {
+			return first, true
 		}
-		found = p.Time <= maxt
+		w.check(it.Err())
 	}
 	w.check(set.Err())
-	return p, found
+	return p, false
 }
 
 // commitSamples commits the TSDB, or rolls it back if the transaction has failed.
@@ -168,7 +163,9 @@ func (w *sampleWriter) commitSamples() {
 		err = w.appender.Commit()
 	}
 	w.err = errors.Join(w.err, err)
-	w.appender, w.prepared, w.uncommitted = nil, w.err != nil, false
+	w.appender = nil
+	w.prepared = w.err != nil
+	w.uncommitted = false
 	w.tenant.samples.damaged.Store(err != nil)
 	w.tenant.samples.unsynced.Store(true)
 	w.tenant.samples.lastAppend.Store(w.now)

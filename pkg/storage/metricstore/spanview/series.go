@@ -43,14 +43,11 @@ func (s *series) IsTotal() bool { return s.form != formOne && !s.form.isLoad() }
 
 // InitialTotal implements pointdb.Totaler. It returns the first sample, which for increments after a
 // gap repeats the earlier total.
-func (s *series) InitialTotal() (total pointdb.Value) {
-	switch it := s.Iterator(nil); it.Next() {
-	case chunkenc.ValFloat:
-		_, total.F = it.At()
-	case chunkenc.ValFloatHistogram:
-		_, total.H = it.AtFloatHistogram(nil)
+func (s *series) InitialTotal() pointdb.Value {
+	for first := range pointdb.Samples(s.Iterator(nil), math.MinInt64, math.MaxInt64) {
+		return first.Value
 	}
-	return total
+	return pointdb.Value{}
 }
 
 const exhausted = math.MaxInt64
@@ -69,7 +66,9 @@ type cursor struct {
 }
 
 func (c *cursor) advance() {
-	if c.next, c.nextType = exhausted, c.samples.Next(); c.nextType != chunkenc.ValNone {
+	c.next = exhausted
+	c.nextType = c.samples.Next()
+	if c.nextType != chunkenc.ValNone {
 		c.next = c.samples.AtT()
 	}
 }
@@ -139,7 +138,8 @@ func (it *iterator) Next() chunkenc.ValueType {
 	it.valueType = chunkenc.ValNone
 	for it.consume() {
 		if it.time >= it.start {
-			if it.valueType = chunkenc.ValFloat; it.form == formNative {
+			it.valueType = chunkenc.ValFloat
+			if it.form == formNative {
 				it.valueType = chunkenc.ValFloatHistogram
 			}
 			break

@@ -2,15 +2,13 @@ package evidenceapi
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
@@ -22,17 +20,8 @@ const (
 	maxHistoryReads = 8
 )
 
-// selector returns equality matchers for a metric name and alternating label names and values.
-func selector(name string, pairs ...string) []*labels.Matcher {
-	matchers := []*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}
-	for pair := range slices.Chunk(pairs, 2) {
-		matchers = append(matchers, &labels.Matcher{Name: pair[0], Value: pair[1]})
-	}
-	return matchers
-}
-
-func itemsSelector(signal entity.Signal) []*labels.Matcher {
-	return selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
+func itemsSelector(signal entity.Signal) [][]*labels.Matcher {
+	return metricstore.Selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
 }
 
 // lastWindow returns the end of the last window up to end in which a series increased, or 0.
@@ -48,17 +37,13 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	if !r.history {
 		return r.start, nil
 	}
-	windows := map[int64]bool{}
+	var windows spanseries.Windows
 	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
-		var totals []metricstore.Total
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
 			end = lastWindow(items, end)
 			start := end - historyLength.Milliseconds()
 			for _, s := range items {
-				totals = s.AppendTotals(totals[:0], start, end)
-				for _, t := range totals {
-					windows[t.Time] = true
-				}
+				s.AddTo(&windows, start, end)
 			}
 			end = start
 		}
@@ -67,5 +52,5 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	if len(windows) == 0 {
 		return r.start, err
 	}
-	return slices.Sorted(maps.Keys(windows))[max(0, len(windows)-historyWindows)] - 1, err
+	return windows[max(0, len(windows)-historyWindows)].Time - 1, err
 }

@@ -29,26 +29,14 @@ const (
 	derivedCheckpointPoints, maxDerivedPoints = 64, 4096
 )
 
-// NotifyIncrements schedules the evaluation of increments that have been stored. The schedule
-// survives a restart.
-func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) error {
-	if m.markWindows(tenant, stored) {
-		return m.Save()
-	}
-	return nil
-}
-
-// StageIncrements is like NotifyIncrements, but the schedule is not durable until Save.
-func (m *Monitor) StageIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) {
-	m.markWindows(tenant, stored)
-}
-
-// markWindows reports whether any window is outside the blocks that a restart would read.
-func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.SeriesUpdate) (added bool) {
+// StageIncrements schedules the evaluation of a request that has been stored. It reports whether
+// a window is outside the blocks that a restart would read, in which case the schedule needs a Save.
+func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequest) (added bool) {
 	now := m.now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range stored {
+	m.stageMerges(tenant, in.GetRelabels())
+	for _, s := range in.GetSeries() {
 		ls := labelcodec.Read(&codec.Reader{Buf: s.GetLabels()})
 		signal, service, ok := derive.Owner(ls)
 		if !ok || len(s.GetIncrements()) == 0 {
@@ -128,7 +116,9 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	if s == nil {
 		m.markLimited(g.Key)
 	} else {
-		reason, until, s.updatedAt = reasonLate, s.Final(), m.now()
+		reason = reasonLate
+		until = s.Final()
+		s.updatedAt = m.now()
 	}
 	for _, p := range points {
 		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
@@ -149,8 +139,10 @@ func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
 }
 
 func (m *Monitor) derivedConfig(g *group, key derive.Key) *track.Config {
-	cfg := m.trackConfig(detect.KindOf(key.Name))
-	cfg.CheckpointPoints, cfg.MaxPoints, cfg.ZeroFill = derivedCheckpointPoints, maxDerivedPoints, key.ZeroFill()
+	cfg := m.trackConfig(key.Kind())
+	cfg.CheckpointPoints = derivedCheckpointPoints
+	cfg.MaxPoints = maxDerivedPoints
+	cfg.ZeroFill = key.ZeroFill()
 	cfg.Options.Silence = key.Name == derive.LogRate
 	if key.Name == derive.ServiceRate {
 		cfg.OpenZeroFill = maxOutage

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -119,7 +120,7 @@ func (l *Leader) Recover(ctx context.Context, m *monitor.Monitor) error {
 	err := l.opts.Shared.Replay(ctx, sharedlog.ParsePosition(m.LogPosition()), l.log.Position(), func(e sharedlog.Entry) error {
 		return forEachRecord(e, func(tenant string, request proto.Message) error {
 			if in, ok := request.(*anomalyv1.AddIncrementsRequest); ok {
-				stageIncrements(m, tenant, in)
+				m.StageIncrements(tenant, in)
 			}
 			return nil
 		})
@@ -160,7 +161,10 @@ func (l *Leader) collect(ctx context.Context) (records []queued) {
 	for size, urgent := 0, false; size < entryBytes && len(records) < maxQueued && (!urgent || len(l.queue) > 0); {
 		select {
 		case r := <-l.queue:
-			if records, size, urgent = append(records, r), size+len(r.data), urgent || r.urgent; due == nil {
+			records = append(records, r)
+			size = size + len(r.data)
+			urgent = urgent || r.urgent
+			if due == nil {
 				due = time.After(maxDelay)
 			}
 		case <-due:
@@ -208,7 +212,7 @@ func (l *Leader) retry(ctx context.Context, operation string, attempt func() err
 
 // enqueue adds a request to the next entry. It waits while the queue is full.
 func (l *Leader) enqueue(ctx context.Context, kind byte, tenant string, request proto.Message, done func()) error {
-	if err := l.follower.checkWritable(); err != nil {
+	if err := diskspace.CheckWritable(l.opts.Store.Dir); err != nil {
 		return err
 	}
 	data, err := encodeRecord(kind, tenant, request)

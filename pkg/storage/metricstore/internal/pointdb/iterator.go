@@ -1,6 +1,7 @@
 package pointdb
 
 import (
+	"iter"
 	"math"
 	"time"
 
@@ -75,7 +76,9 @@ func (it *iterator) skipTo(t int64) {
 			it.previous = p.Time
 		}
 	}
-	it.at, it.loaded, it.ahead = t, t, nil
+	it.at = t
+	it.loaded = t
+	it.ahead = nil
 }
 
 func (it *iterator) advance() chunkenc.ValueType {
@@ -94,7 +97,8 @@ func (it *iterator) advance() chunkenc.ValueType {
 	if it.at == next.Time {
 		it.previous, it.ahead = next.Time, it.ahead[1:]
 	}
-	if it.typ = chunkenc.ValFloat; it.value.H != nil {
+	it.typ = chunkenc.ValFloat
+	if it.value.H != nil {
 		it.typ = chunkenc.ValFloatHistogram
 	}
 	return it.typ
@@ -116,7 +120,8 @@ func (it *iterator) accumulate(next Point) {
 	if it.previous == never {
 		it.value = next.Zero()
 	}
-	if it.at = at; at == next.Time {
+	it.at = at
+	if at == next.Time {
 		it.value.Add(next.Value)
 	}
 }
@@ -177,4 +182,22 @@ func (it *iterator) AtFloatHistogram(h *histogram.FloatHistogram) (int64, *histo
 		h.CounterResetHint = histogram.NotCounterReset
 	}
 	return it.at, h
+}
+
+// Samples yields the samples of it in (after, until] as points, which may be retained. The caller
+// must check it.Err.
+func Samples(it chunkenc.Iterator, after, until int64) iter.Seq[Point] {
+	return func(yield func(Point) bool) {
+		for typ := it.Seek(after + 1); typ != chunkenc.ValNone && it.AtT() <= until; typ = it.Next() {
+			p := Point{Start: it.AtT()}
+			if typ == chunkenc.ValFloat {
+				p.Time, p.F = it.At()
+			} else {
+				p.Time, p.H = it.AtFloatHistogram(new(histogram.FloatHistogram))
+			}
+			if !yield(p) {
+				return
+			}
+		}
+	}
 }

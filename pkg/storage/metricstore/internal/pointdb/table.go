@@ -115,7 +115,7 @@ func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
 	t.mu.RLock()
 	for _, matchers := range sets {
 		for _, e := range t.candidates(matchers) {
-			if Matches(e.Labels, matchers) {
+			if labels.Selector(matchers).Matches(e.Labels) {
 				found = append(found, e.Series)
 			}
 		}
@@ -137,11 +137,6 @@ func (t *Table) candidates(matchers []*labels.Matcher) []*entry {
 		}
 	}
 	return shortest
-}
-
-// Matches reports whether ls satisfies all matchers.
-func Matches(ls labels.Labels, matchers []*labels.Matcher) bool {
-	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(ls.Get(m.Name)) })
 }
 
 // Size measures a table on disk and its index in memory.
@@ -204,4 +199,16 @@ func (t *Table) unindex(p partition) {
 			delete(t.postings, l)
 		}
 	}
+}
+
+// Scan visits the keys of db within bounds in order, until visit fails.
+func Scan(db *pebble.DB, bounds *pebble.IterOptions, visit func(key, value []byte) error) error {
+	it, err := db.NewIter(bounds)
+	if err != nil {
+		return err
+	}
+	for it.First(); it.Valid() && err == nil; it.Next() {
+		err = visit(it.Key(), it.Value())
+	}
+	return errors.Join(err, it.Close())
 }
