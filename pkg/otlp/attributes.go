@@ -28,6 +28,9 @@ func (a Attributes) Get(key string) Value {
 	return v
 }
 
+// ParseKeyValue returns the key and the value of an encoded KeyValue. Both alias b.
+func ParseKeyValue(b []byte) (key []byte, v Value) { return splitKeyValue(b) }
+
 // Hash hashes all keys and values, regardless of their order and encoding.
 func (a Attributes) Hash() uint64 { return a.hash(0) }
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"log/slog"
 	"math/rand/v2"
+	"regexp"
 	"testing"
 	"time"
 
@@ -194,14 +195,14 @@ func TestIntegrationConcurrentWritesAreMerged(t *testing.T) {
 	}
 }
 
-// A replica fails after inserting the parts of a trace, and another receives the replay.
-func TestIntegrationReplayRestoresIndex(t *testing.T) {
+// A replica fails after inserting the spans of a trace, and another receives the replay.
+func TestIntegrationReplayAfterInterruptedWrite(t *testing.T) {
 	server := clickhousetest.New(t)
 	h := newClickHouseHarness(t, server)
 	defer h.close()
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
-	require.NoError(t, server.Open(t).Exec(t.Context(), "TRUNCATE TABLE triflow_trace_index"))
+	require.NoError(t, server.Open(t).Exec(t.Context(), "TRUNCATE TABLE triflow_traces"))
 	other := h.newReplica()
 	defer other.close()
 	other.push(1, ShopTrace(1)...)
@@ -227,12 +228,84 @@ func TestIntegrationSearchContinuesAcrossWindows(t *testing.T) {
 	require.Equal(t, []uint64{1, 10_000, 10_001, 10_002}, TraceNumbers(page))
 }
 
-func TestIntegrationForeignTableIsRejected(t *testing.T) {
+func TestIntegrationOldTablesAreRejected(t *testing.T) {
 	server := clickhousetest.New(t)
-	require.NoError(t, server.Open(t).Exec(t.Context(), "CREATE TABLE otel_traces (Timestamp DateTime64(9)) ENGINE = MergeTree ORDER BY Timestamp"))
+	db := server.Open(t)
+	for _, name := range []string{"otel_traces", "triflow_trace_parts", "diagnosis_incidents"} {
+		require.NoError(t, db.Exec(t.Context(), "CREATE TABLE "+name+" (Timestamp DateTime64(9)) ENGINE = MergeTree ORDER BY Timestamp"))
+	}
+	requireTables := func(want ...string) {
+		var got []string
+		require.NoError(t, db.QueryRow(t.Context(), "SELECT groupArray(name) FROM system.tables WHERE database = currentDatabase()").Scan(&got))
+		require.ElementsMatch(t, want, got)
+	}
 	h := newClickHouseHarness(t, server)
 	h.connectErr.Store(new(errDown))
-	require.ErrorContains(t, h.Run(t.Context()), "otel_traces has no column TraceId String")
+	err := h.Run(t.Context())
+	require.ErrorContains(t, err, "unsupported ClickHouse tables: otel_traces, triflow_trace_parts.")
+	requireTables("otel_traces", "triflow_trace_parts", "diagnosis_incidents")
+
+	for _, statement := range regexp.MustCompile(`DROP TABLE [^;]+`).FindAllString(err.Error(), -1) {
+		require.NoError(t, db.Exec(t.Context(), statement))
+	}
+	s := onClickHouse(t, server)(openCheckpoint(t, vfs.NewMem()))
+	defer s.Close()
+	PutTrace(t, s, 1, "front", "GET", 0, 10)
+	requireTables("otel_traces", "triflow_spans", "triflow_traces", "diagnosis_incidents")
+}
+
+// A lookup would fail, because the tables do not exist yet and the server is unreachable.
+func TestIntegrationFirstWriteNeedsNoLookup(t *testing.T) {
+	server := clickhousetest.New(t)
+	server.SetReachable(false)
+	h := newClickHouseHarness(t, server)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorContains(t, h.flusher.Flush(t.Context()), "write 1 traces in ClickHouse")
+}
+
+// The sampling service reports no earlier decision once it has expired.
+func TestIntegrationReusedIDIsLookedUp(t *testing.T) {
+	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
+	defer s.Close()
+	PutTrace(t, s, 1, "front", "GET", 0, 10)
+	stored, err := s.PrefetchCommitted(t.Context(), nil, Key(1))
+	require.NoError(t, err)
+	_, err = stored.Summary(t.Context(), Key(1))
+	require.NoError(t, err)
+}
+
+// The second writer has a finished copy of the span, and has not read the first one.
+func TestIntegrationFiltersIgnoreSupersededCopies(t *testing.T) {
+	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
+	defer s.Close()
+	PutTrace(t, s, 1, "front", "started", 0, 1)
+	PutTrace(t, s, 1, "front", "finished", 0, 10)
+	requireCounts(t, s, 1, 1)
+	for operation, want := range map[string][]uint64{"started": nil, "finished": {1}} {
+		page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Operation: operation, Limit: 9})
+		require.NoError(t, err)
+		require.Equal(t, want, TraceNumbers(page))
+	}
+}
+
+// The fragments start further apart than the margin by which queries widen their time range.
+func TestIntegrationLateSpanMovesTraceOutOfRange(t *testing.T) {
+	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
+	defer s.Close()
+	child := EncodeRequest(t, ServiceSpans("job", NewSpan(1, 2, 1, "step", KindInternal, hour, hour+1)))
+	root := EncodeRequest(t, ServiceSpans("job", NewSpan(1, 1, 0, "run", KindInternal, 0, 2*hour)))
+	for i, f := range []tracestore.Fragment{NewFragment(t, 1, child), NewFragment(t, 1, root, child)} {
+		require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Hour), Fragments: []tracestore.Fragment{f}}))
+	}
+	for offset, want := range map[time.Duration]uint64{0: 1, time.Hour: 0} {
+		from := BaseTime().Add(offset)
+		table, err := s.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default, Operation: "step", From: from, Until: from.Add(time.Second)}, tracestore.Grouping{})
+		require.NoError(t, err)
+		_, all := table.Top(0)
+		require.Equal(t, want, all.Kept)
+	}
 }
 
 func TestIntegrationTTLFollowsRetention(t *testing.T) {
@@ -245,6 +318,6 @@ func TestIntegrationTTLFollowsRetention(t *testing.T) {
 		require.NoError(t, s.Close())
 		var tables uint64
 		require.NoError(t, db.QueryRow(t.Context(), "SELECT count() FROM system.tables WHERE database = currentDatabase() AND position(engine_full, ?) > 0", want).Scan(&tables))
-		require.EqualValues(t, 4, tables)
+		require.EqualValues(t, 2, tables)
 	}
 }

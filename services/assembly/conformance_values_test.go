@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/filter"
@@ -55,7 +56,9 @@ func testRoundTrip(t *testing.T, s tracestore.Store, _ func() tracestore.Store) 
 	_, spans, err := s.Trace(t.Context(), Key(1))
 	require.NoError(t, err)
 	require.Len(t, spans, 1)
-	require.Equal(t, request, spans[0].Request)
+	var got tracev1.TracesData // a store may return the fields in another order
+	require.NoError(t, proto.Unmarshal(spans[0].Request, &got))
+	require.Equal(t, request, EncodeRequest(t, got.GetResourceSpans()...))
 }
 
 // testFilterTypes stores value i of valuesOfEachType in trace i+1. Trace 13 has it in other places.

@@ -33,7 +33,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
-	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
 )
 
 // ErrSignal is returned for a batch that does not contain spans. It is permanent.
@@ -202,7 +201,7 @@ func (s *Service) flushLoop(ctx context.Context) error {
 		}
 		ticks = ticksPerFlush
 		s.flushOnce(ctx)
-		if err := s.connectErr.Load(); err != nil && errors.Is(*err, chstore.ErrLayout) {
+		if err := s.connectErr.Load(); err != nil && errors.Is(*err, clickhouse.ErrLayout) {
 			return *err
 		}
 	}

@@ -139,7 +139,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	t := l.cluster.t
 	t.Helper()
 	var spans []struct{ TraceId, TraceState string }
-	require.NoError(t, l.cluster.clickhouse.Open(t).Select(t.Context(), &spans, "SELECT TraceId, TraceState FROM otel_traces FINAL"))
+	require.NoError(t, l.cluster.clickhouse.Open(t).Select(t.Context(), &spans, "SELECT lower(hex(t.TraceId)) AS TraceId, TraceState FROM triflow_spans AS t FINAL"))
 	stored := map[string]int{}
 	for _, s := range spans {
 		th, _, _ := strings.Cut(s.TraceState, ";rv:")

@@ -1,5 +1,6 @@
 // Package clickhouse connects to ClickHouse and creates tables, on a single server or as replicated
-// and distributed tables on a cluster. The stores of the services define their own schemas.
+// and distributed tables on a cluster. The stores of the services define their own schemas. For spans and
+// log records, the package maps OTLP to columns and translates filters to SQL.
 package clickhouse
 
 import (
@@ -46,6 +47,8 @@ func Open(cfg Config) (*DB, error) {
 	}
 	// Writers batch rows themselves, and must know that an insert is stored when it returns.
 	options.Settings["async_insert"] = 0
+	// Filters parse doubles from their text, and must get the same number as Go.
+	options.Settings["precise_float_parsing"] = 1
 	if cfg.Cluster != "" {
 		options.Settings["distributed_foreground_insert"] = 1
 	}

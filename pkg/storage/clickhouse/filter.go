@@ -2,194 +2,217 @@ package clickhouse
 
 import (
 	"math"
+	"regexp/syntax"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
-// FilterColumns locates the fields of filters in a table. Conditions on other fields are left to the
-// caller.
+// FilterColumns locates all fields of the filters of one signal.
 type FilterColumns struct {
-	// Attributes holds maps from keys to the result of otlp.Value.Text.
-	Attributes map[filter.Scope]Column
-	// Unscoped lists all scopes in which an unscoped attribute can be.
+	Attributes map[filter.Scope]AttributeColumn
+	// Unscoped lists the scopes of an unscoped attribute, in order of precedence.
 	Unscoped []filter.Scope
-	// Intrinsics holds strings and integers. Statuses and kinds are their names, in any case.
-	Intrinsics map[filter.Intrinsic]Column
+	// Intrinsics holds strings and integers. Statuses and kinds are their OTLP numbers.
+	Intrinsics map[filter.Intrinsic]Operand
 }
 
-// Column is an SQL expression for the value of a field or, if Repeated is set, an array of them.
-type Column struct {
-	Expression string
-	Repeated   bool
+// Operand returns a condition that holds if any value of a field passes a test.
+type Operand func(test func(value SQL) SQL) SQL
+
+// Value returns the operand for an expression.
+func Value(expression string) Operand {
+	return func(test func(SQL) SQL) SQL { return test(Bind(expression)) }
 }
 
-// Candidates returns a condition that holds for every row that matches e. It can hold for others too,
-// because attribute maps do not record types, so the caller must evaluate e on the results.
-func (c *FilterColumns) Candidates(e filter.Expr) SQL {
-	possible, _ := c.bounds(e)
-	return possible
+// AnyOf returns the operand for an expression of "element", which ranges over an array.
+func AnyOf(array, expression string) Operand {
+	return func(test func(SQL) SQL) SQL {
+		return Bind("arrayExists(element -> ?, "+array+")", test(Bind(expression)))
+	}
 }
 
-// bounds returns a condition that is necessary for e, and one that is sufficient.
-func (c *FilterColumns) bounds(e filter.Expr) (possible, certain SQL) {
+// HexID returns an expression for the text of a trace or span ID, which is empty if the ID is zero.
+func HexID(column string) string { return "if(empty(" + column + "), '', lower(hex(" + column + ")))" }
+
+// Match returns a condition that holds for exactly the rows that satisfy e. A nil e matches.
+func (c *FilterColumns) Match(e filter.Expr) SQL {
 	switch e := e.(type) {
 	case filter.And:
-		return c.combine(e, And)
+		return And(c.matchEach(e)...)
 	case filter.Or:
-		return c.combine(e, Or)
+		return Or(c.matchEach(e)...)
 	case filter.Not:
-		possible, certain = c.bounds(e.Expr)
-		return not(certain), not(possible)
+		return Not(c.Match(e.Expr))
 	case filter.Exists:
-		if e.Field.Intrinsic == "" {
-			if present, known := c.attribute(e.Field, func(SQL) SQL { return And() }); known {
-				if strings.Contains(e.Field.Key, ".") { // present may be due to an unrelated map
-					return present, Or()
-				}
-				return present, present
-			}
-		}
+		return c.matchField(e.Field, nil, func(_, _ SQL) SQL { return And() })
 	case filter.Comparison:
-		if e.Field.Intrinsic == "" {
-			possible, _ = c.attribute(e.Field, func(text SQL) SQL { return compareText(text, e.Op, e.Value) })
-			return possible, Or()
-		}
-		column, known := c.Intrinsics[e.Field.Intrinsic]
-		if compare := compareIntrinsic(e); known && compare != nil {
-			exact := column.anyValue(compare)
-			return exact, exact
-		}
+		return c.matchField(e.Field, equalTexts(e), func(kind, value SQL) SQL {
+			if e.Field.Intrinsic != "" {
+				return compareIntrinsic(value, e)
+			}
+			return compareAttribute(kind, value, e.Op, e.Value)
+		})
 	case filter.Regexp:
-		// ClickHouse 26.7 lacks some of Go's names of Unicode classes, and rejects long repetitions of them.
-		if strings.Contains(strings.ToLower(e.Anchored()), `\p`) {
-			break
-		}
-		match := func(text SQL) SQL { return Bind("match(?, ?) != ?", text, e.Anchored(), e.Negated) }
-		if e.Field.Intrinsic == "" {
-			possible, _ = c.attribute(e.Field, func(text SQL) SQL { return Or(match(text), isArray(text)) })
-			return possible, Or()
-		}
-		if column, known := c.Intrinsics[e.Field.Intrinsic]; known && e.Field.Intrinsic.Type() == filter.TypeString {
-			return column.anyValue(match), Or()
-		}
+		return c.matchField(e.Field, nil, func(kind, value SQL) SQL {
+			matches := Bind("match(?, ?) != ?", value, pattern(e), e.Negated)
+			if e.Text || e.Field.Intrinsic != "" {
+				return matches
+			}
+			return And(hasKind(kind, otlp.ValueString), matches)
+		})
 	}
-	return And(), Or()
+	return And()
 }
 
-func (c *FilterColumns) combine(operands []filter.Expr, join func(...SQL) SQL) (possible, certain SQL) {
-	necessary, sufficient := make([]SQL, len(operands)), make([]SQL, len(operands))
-	for i, e := range operands {
-		necessary[i], sufficient[i] = c.bounds(e)
+// HasText is equivalent to the HasText methods of package filter.
+func (c *FilterColumns) HasText(key, text string) SQL {
+	var all filter.Or
+	for _, scope := range c.Unscoped {
+		all = append(all, filter.Comparison{Field: filter.Field{Scope: scope, Key: key}, Op: filter.Equal, Value: filter.Text(text)})
 	}
-	return join(necessary...), join(sufficient...)
+	return c.Match(all)
 }
 
-func not(s SQL) SQL {
-	switch s.Text {
-	case "0":
-		return And()
-	case "1":
-		return Or()
+func (c *FilterColumns) matchEach(operands []filter.Expr) (all []SQL) {
+	for _, e := range operands {
+		all = append(all, c.Match(e))
 	}
-	return Bind("NOT (?)", s)
+	return all
 }
 
-// attribute returns whether f is present with a text that satisfies a condition, or may be nested in
-// another attribute. If a scope of f has no column, it returns the constant true and known is false.
-func (c *FilterColumns) attribute(f filter.Field, condition func(text SQL) SQL) (s SQL, known bool) {
-	scopes := []filter.Scope{f.Scope}
-	if f.Scope == filter.Unscoped {
-		scopes = c.Unscoped
+// matchField returns whether any value of f passes a test, which gets no kind for an intrinsic. If texts
+// is not nil, it includes the text of every attribute that passes.
+func (c *FilterColumns) matchField(f filter.Field, texts []string, test func(kind, value SQL) SQL) SQL {
+	if f.Intrinsic != "" {
+		return c.Intrinsics[f.Intrinsic](func(value SQL) SQL { return test(SQL{}, value) })
 	}
-	var all []SQL
-	for _, scope := range scopes {
-		column, ok := c.Attributes[scope]
-		if !ok {
-			return And(), false
-		}
-		all = append(all, column.anyValue(func(m SQL) SQL {
-			return Or(And(Bind("mapContains(?, ?)", m, f.Key), condition(Bind("?[?]", m, f.Key))), mayNest(m, f.Key))
-		}))
+	if f.Scope != filter.Unscoped {
+		return c.Attributes[f.Scope].match(f.Key, texts, test)
 	}
-	if len(all) == 0 {
-		return And(), false
+	matches := Or()
+	for _, scope := range slices.Backward(c.Unscoped) {
+		column := c.Attributes[scope]
+		absent := Not(column.match(f.Key, nil, func(_, _ SQL) SQL { return And() }))
+		matches = Or(column.match(f.Key, texts, test), And(absent, matches))
 	}
-	return Or(all...), true
+	return matches
 }
 
-// mayNest returns whether map m has a JSON object or array under a key with which path begins.
-func mayNest(m SQL, path string) SQL {
-	var all []SQL
-	for i := range len(path) {
-		if path[i] == '.' {
-			all = append(all, Bind("substring(?[?], 1, 1) IN ('{', '[')", m, path[:i]))
-		}
-	}
-	return Or(all...)
+// AttributeColumn names a column that Attributes defined. Repeated is set if it is in an array of tuples.
+type AttributeColumn struct {
+	Name     string
+	Repeated bool
 }
 
-func (c Column) anyValue(condition func(value SQL) SQL) SQL {
-	if c.Repeated {
-		return Bind("arrayExists(element -> ?, "+c.Expression+")", condition(Bind("element")))
+// Values returns an expression for all texts in the column. A Bloom filter on it speeds up equalities.
+func (a AttributeColumn) Values() string {
+	if a.Repeated {
+		return "arrayFlatten(" + a.Name + ".Value)"
 	}
-	return condition(Bind(c.Expression))
+	return a.Name + ".Value"
 }
 
-// compareIntrinsic returns the exact condition on a value, or nil if the types differ.
-func compareIntrinsic(e filter.Comparison) func(value SQL) SQL {
-	left, right := "?", any(nil)
-	switch want, v := e.Field.Intrinsic.Type(), e.Value; {
-	case want.IsNumeric() && v.Type == filter.TypeDouble:
-		left, right = "toFloat64(?)", v.Double
-	case want.IsNumeric() && v.Type.IsNumeric():
-		right = v.Int
-	case want != v.Type:
-		return nil
-	case want == filter.TypeString:
-		right = v.Str
-	default:
-		left, right = "lower(?)", v.String()
+// apply calls f with the arrays of one list of attributes. For a repeated column, it passes the result to
+// an array function.
+func (a AttributeColumn) apply(function string, f func(keys, types, values SQL) SQL) SQL {
+	keys, types, values := Bind(a.Name+".Key"), Bind(a.Name+".Type"), Bind(a.Name+".Value")
+	if !a.Repeated {
+		return f(keys, types, values)
 	}
-	return func(value SQL) SQL { return Bind(left+" "+string(e.Op)+" ?", value, right) }
+	return Bind(function+"((ks, ts, vs) -> ?, ?, ?, ?)", f(Bind("ks"), Bind("ts"), Bind("vs")), keys, types, values)
 }
 
-// compareText returns a necessary condition on the text of an attribute.
-func compareText(text SQL, op filter.Op, v filter.Value) SQL {
-	if v.Type == filter.TypeText && op != filter.Equal {
-		v, _ = v.Number()
+// Text returns the text of the first attribute with the given key, or NULL.
+func (a AttributeColumn) Text(key string) SQL {
+	text := a.apply("arrayMap", func(keys, types, values SQL) SQL {
+		at := Bind("indexOf(?, ?)", keys, key)
+		return Bind("if(? > 0 AND ?[?] < ?, ?[?], NULL)", at, types, at, typeEncoded, values, at)
+	})
+	if a.Repeated {
+		return Bind("arrayFirst(text -> isNotNull(text), ?)", text)
 	}
+	return text
+}
+
+func (a AttributeColumn) match(key string, texts []string, test func(kind, value SQL) SQL) SQL {
+	matches := a.apply("arrayExists", func(keys, types, values SQL) SQL {
+		// indexOf compares dictionary positions. A lambda copies every key, so only nested values use one.
+		at := Bind("indexOf(?, ?)", keys, key)
+		first := test(Bind("?[?] % ?", types, at, typeNested), Bind("?[?]", values, at))
+		nested := Bind("?[-1] >= ? AND arrayExists((k, t, v) -> t >= ? AND k = ? AND ?, ?, ?, ?)",
+			types, typeNested, typeNested, key, test(Bind("t % ?", typeNested), Bind("v")), keys, types, values)
+		return And(Bind("? > 0", at), Or(first, nested))
+	})
+	if texts == nil {
+		return matches
+	}
+	return And(Bind("hasAny("+a.Values()+", ?)", texts), matches)
+}
+
+// equalTexts returns the texts that an attribute can have if it satisfies c, or nil if they are unknown.
+func equalTexts(c filter.Comparison) []string {
+	terms := filter.Terms(c)
 	switch {
+	case len(terms) == 0:
+		return nil
+	case c.Value.Type.IsNumeric(): // the doubles 1e+06 and -0 equal integers that have another text
+		x := c.Value.Float()
+		return []string{terms[0].Text, strconv.FormatFloat(x, 'g', -1, 64), strconv.FormatFloat(-x, 'g', -1, 64)}
+	}
+	return []string{terms[0].Text}
+}
+
+func hasKind(kind SQL, want otlp.ValueKind) SQL { return Bind("? = ?", kind, uint8(want)) }
+
+// compareAttribute returns the condition on an attribute with the given kind and text.
+func compareAttribute(kind, text SQL, op filter.Op, v filter.Value) SQL {
+	switch {
+	case v.Type == filter.TypeText && op == filter.Equal:
+		return compare(text, op, v)
+	case v.Type == filter.TypeText:
+		limit, _ := v.Number()
+		number := Bind("ifNull(toFloat64OrNull(?), nan)", text)
+		return And(Bind("isFinite(?)", number), compare(number, op, limit))
+	case v.Type == filter.TypeString:
+		return And(hasKind(kind, otlp.ValueString), compare(text, op, v))
 	case v.Type == filter.TypeBool:
-		return equalsText(text, strconv.FormatBool(v.Bool == (op == filter.Equal)))
-	case op == filter.NotEqual:
-		return And()
+		return And(hasKind(kind, otlp.ValueBool), compare(text, op, filter.String(v.String())))
 	case v.Type.IsNumeric():
-		// The margin covers the rounding of large integers and ClickHouse's inexact parser.
-		margin, number := math.Abs(v.Float())*1e-9+1e-300, Bind("toFloat64OrNull(?)", text)
-		var limits []SQL
-		if op != filter.Less && op != filter.LessOrEqual {
-			limits = append(limits, Bind("? >= ?", number, v.Float()-margin))
-		}
-		if op != filter.Greater && op != filter.GreaterOrEqual {
-			limits = append(limits, Bind("? <= ?", number, v.Float()+margin))
-		}
-		return Or(Bind("ifNull(?, 0)", And(limits...)), Bind("endsWith(?, 'Inf')", text), isArray(text))
-	case op == filter.Equal:
-		return equalsText(text, v.Str)
+		double := filter.Value{Type: filter.TypeDouble, Double: v.Float()}
+		return Or(
+			And(hasKind(kind, otlp.ValueInt), compare(Bind("toInt64OrZero(?)", text), op, v)),
+			And(hasKind(kind, otlp.ValueDouble), compare(Bind("toFloat64OrZero(?)", text), op, double)))
 	}
-	return Or(Bind("? "+string(op)+" ?", text, v.Str), isArray(text))
+	return Or()
 }
 
-// equalsText also holds for a JSON array that may have want as an element.
-func equalsText(text SQL, want string) SQL {
-	inArray := isArray(text)
-	escaped := func(r rune) bool { return r < ' ' || r > '~' || strings.ContainsRune(`"\<>&`, r) }
-	if !strings.ContainsFunc(want, escaped) {
-		inArray = And(inArray, Bind("position(?, ?) > 0", text, want))
+func compareIntrinsic(value SQL, c filter.Comparison) SQL {
+	if want := c.Field.Intrinsic.Type(); want == c.Value.Type || want.IsNumeric() && c.Value.Type.IsNumeric() {
+		return compare(value, c.Op, c.Value)
 	}
-	return Or(Bind("? = ?", text, want), inArray)
+	return Or()
 }
 
-func isArray(text SQL) SQL { return Bind("startsWith(?, '[')", text) }
+// compare compares a string or a number with a literal that is not a bool.
+func compare(value SQL, op filter.Op, v filter.Value) SQL {
+	switch v.Type {
+	case filter.TypeString, filter.TypeText:
+		return Bind("? "+string(op)+" ?", value, v.Str)
+	case filter.TypeDouble: // a decimal literal could be rounded
+		return Bind("toFloat64(?) "+string(op)+" reinterpretAsFloat64(toUInt64(?))", value, math.Float64bits(v.Double))
+	}
+	return Bind("? "+string(op)+" ?", value, v.Int)
+}
+
+// pattern spells out Unicode classes, because ClickHouse 26.7 lacks some of Go's names for them.
+func pattern(r filter.Regexp) string {
+	parsed, err := syntax.Parse(r.Anchored(), syntax.Perl)
+	if err != nil || !strings.Contains(strings.ToLower(r.Anchored()), `\p`) {
+		return r.Anchored()
+	}
+	return parsed.String()
+}

@@ -1,6 +1,10 @@
 package clickhouse
 
-import "strings"
+import (
+	"cmp"
+	"context"
+	"strings"
+)
 
 // SQL is a statement or a part of one. Args holds a value for each ? in Text.
 type SQL struct {
@@ -32,8 +36,24 @@ func And(conditions ...SQL) SQL { return join(conditions, " AND ", "1", "0") }
 // Or returns the disjunction of conditions, which is false if there are none.
 func Or(conditions ...SQL) SQL { return join(conditions, " OR ", "0", "1") }
 
-// IsTrue reports whether s is the constant that And returns for no conditions.
-func (s SQL) IsTrue() bool { return s.Text == "1" }
+// Not returns the negation of a condition.
+func Not(condition SQL) SQL { return Bind("NOT (?)", condition) }
+
+// Each scans each row of a result into dest and then calls visit, unless it is nil.
+func (db *DB) Each(ctx context.Context, query SQL, dest []any, visit func() error) error {
+	rows, err := db.Query(ctx, query.Text, query.Args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for err == nil && rows.Next() {
+		err = rows.Scan(dest...)
+		if err == nil && visit != nil {
+			err = visit()
+		}
+	}
+	return cmp.Or(err, rows.Err())
+}
 
 func join(conditions []SQL, operator, neutral, absorbing string) SQL {
 	var texts []string

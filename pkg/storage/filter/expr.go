@@ -244,10 +244,11 @@ func (v Value) Float() float64 {
 	return float64(v.Int)
 }
 
-// Number converts a TypeText value to a TypeDouble value, and reports whether it is a finite number.
+// Number converts a TypeText value to a TypeDouble value, and reports whether it is a finite decimal
+// number. Go's underscores and hexadecimal floats are not accepted, because ClickHouse does not read them.
 func (v Value) Number() (Value, bool) {
 	x, err := strconv.ParseFloat(v.Str, 64)
-	return Value{Type: TypeDouble, Double: x}, err == nil && !math.IsNaN(x) && !math.IsInf(x, 0)
+	return Value{Type: TypeDouble, Double: x}, err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) && !strings.ContainsAny(v.Str, "_xX")
 }
 
 // String returns v as a literal.

@@ -79,6 +79,7 @@ type Flusher struct {
 	view      model.TraceView
 	loaded    *livetraces.Trace // the trace in view
 	keys      []model.TraceKey  // reused input of stored
+	firstKept []model.TraceKey  // likewise, for traces without an earlier decision
 	stored    tracestore.Getter // earlier fragments of the current decision batch
 	out       otlp.Writer
 	encoded   []byte // encoded spans of the current round
@@ -302,12 +303,17 @@ func (fl *Flusher) retain(b []byte) []byte {
 // addToRound applies decisions and records their outcomes.
 func (fl *Flusher) addToRound(ctx context.Context, r *round, decided []decision.DecidedTrace) (err error) {
 	fl.keys = fl.keys[:0]
+	fl.firstKept = fl.firstKept[:0]
 	for _, d := range decided {
-		if d.Decision.GetVerdict() != samplingv1.Verdict_VERDICT_DROP {
+		switch {
+		case d.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
+		case d.Proposed == nil:
+			fl.firstKept = append(fl.firstKept, d.Trace.Key())
+		default:
 			fl.keys = append(fl.keys, d.Trace.Key())
 		}
 	}
-	if fl.stored, err = fl.cfg.Store.PrefetchCommitted(ctx, fl.keys); err != nil {
+	if fl.stored, err = fl.cfg.Store.PrefetchCommitted(ctx, fl.keys, fl.firstKept...); err != nil {
 		return err
 	}
 	defer func() { fl.stored = nil }()

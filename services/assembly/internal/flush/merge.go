@@ -5,6 +5,9 @@ import (
 	"context"
 	"slices"
 
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -39,7 +42,7 @@ func (fl *Flusher) merge(ctx context.Context, t *livetraces.Trace, key model.Tra
 			m.copies++
 			prev := &m.view.Entries[at]
 			order := e.Compare(prev)
-			if e.End != 0 && prev.End != 0 && (order != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key.ID[:]))) {
+			if e.End != 0 && prev.End != 0 && (order != 0 || !equalSpans(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key.ID[:]))) {
 				m.conflicting++
 			}
 			if order <= 0 || prev.End != 0 && summary.Proto.GetConflictingCopies() >= maxConflicts {
@@ -56,4 +59,10 @@ func (fl *Flusher) merge(ctx context.Context, t *livetraces.Trace, key model.Tra
 	}
 	m.view.Reset(slices.Concat(sources, late.Sources), all)
 	return m, nil
+}
+
+// equalSpans compares two encoded spans. A store may return the fields of a span in another order.
+func equalSpans(a, b []byte) bool {
+	var x, y tracev1.Span
+	return bytes.Equal(a, b) || proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil && proto.Equal(&x, &y)
 }

@@ -74,8 +74,10 @@ type Store interface {
 	// it must be retried with the same argument before any other write.
 	Commit(ctx context.Context, c *Commit) error
 	// PrefetchCommitted is like Prefetch but omits the writes of this replica that its checkpoint
-	// does not cover. Their spans are replayed, and must not be counted as duplicates.
-	PrefetchCommitted(ctx context.Context, traces []model.TraceKey) (Getter, error)
+	// does not cover. Their spans are replayed, and must not be counted as duplicates. firstKept lists
+	// further traces, which had no earlier decision. A remote store reports them as absent without a
+	// query, unless it remembers writing the same ID.
+	PrefetchCommitted(ctx context.Context, traces []model.TraceKey, firstKept ...model.TraceKey) (Getter, error)
 	// MarkReconciled removes the provisional decisions on traces and writes the amended fragments.
 	MarkReconciled(ctx context.Context, now time.Time, traces []model.TraceKey, amended []Fragment) error
 	// Close closes the store. Later operations return ErrClosed.

@@ -3,14 +3,17 @@ package clickhouse
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
+	"hash/maphash"
+	"maps"
 	"slices"
-	"time"
+	"strings"
+	"sync/atomic"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
-	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/otlp"
+	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -18,250 +21,205 @@ import (
 
 const (
 	// maxQueryKeys keeps a statement below the default max_query_size of 256 KiB.
-	maxQueryKeys = 8192
+	maxQueryKeys = 4096
 	// batchSpans is the number of spans above which traces are read in separate queries.
 	batchSpans = 50_000
 )
 
-// part is one write of a trace.
+// part is a row of tracesTable.
 type part struct {
-	write    uint64
-	storedAt time.Time
-	// summary covers the spans of this part and of those that its writer had read.
-	summary *model.TraceSummary
-	at      location
-	chunk   []byte // nil until the spans are read
+	write, version uint64
+	storedAt       int64
+	hasSpans       bool
+	summary        *model.TraceSummary
 }
-
-// hasSpans returns false for a part that only updates the summary.
-func (p *part) hasSpans() bool { return p.at.size > 0 }
 
 // trace is a stored trace.
 type trace struct {
 	key   model.TraceKey
 	parts []part // oldest first
-	// summary is set by each, and spans if they were requested or had to be merged.
+	// readSpans sets these unless the trace was deleted since it was found.
 	summary *model.TraceSummary
 	spans   []model.Spans
-	view    *model.TraceView // caches parse
-	// foundAt is the position of the index row that led to the trace, if any.
-	foundAt blockstore.Position
 }
 
-func (t *trace) parse() (view *model.TraceView, err error) {
-	if t.view == nil {
-		if t.view, err = model.ParseView(t.spans); err != nil {
-			return nil, fmt.Errorf("read trace %s: %w", t.key.ID, err)
-		}
+func (t *trace) latest() *part { return &t.parts[len(t.parts)-1] }
+
+func (t *trace) spanCount() int { return int(t.latest().summary.Proto.GetSpanCount()) }
+
+// storedAt returns the time of the last write with spans.
+func (t *trace) storedAt() int64 {
+	return slices.MaxFunc(t.parts, func(a, b part) int { return cmp.Compare(a.storedAt, b.storedAt) }).storedAt
+}
+
+// ofTraces selects the rows of the given traces, and of other combinations of their tenants and IDs.
+func ofTraces(keys []model.TraceKey) ch.SQL {
+	tenants, ids := make(map[string]bool), make([]string, len(keys))
+	for i, key := range keys {
+		tenants[key.Tenant] = true
+		ids[i] = "x'" + key.ID.String() + "'"
 	}
-	return t.view, nil
+	return ch.Bind("Tenant IN (?) AND TraceId IN ("+strings.Join(ids, ",")+")", slices.Collect(maps.Keys(tenants)))
 }
 
-func (t *trace) latest() *model.TraceSummary { return t.parts[len(t.parts)-1].summary }
-
-// written returns the times of the first and last parts that have spans, or zero times.
-func (t *trace) written() (first, last time.Time) {
-	for _, p := range t.parts {
-		if p.hasSpans() {
-			first, last = cmp.Or(first, p.storedAt), p.storedAt
-		}
-	}
-	return first, last
-}
-
-// indexStart returns the start under which the trace is indexed. It is always the start of a part,
-// so that a writer can supersede every earlier index row. It differs from the start of the trace only
-// if merging concurrent writes changed the correction for clock skew.
-func (t *trace) indexStart() int64 {
-	start, earliest := t.summary.Start().UnixNano(), t.latest().Start().UnixNano()
-	for _, p := range t.parts {
-		at := p.summary.Start().UnixNano()
-		if at == start {
-			return start
-		}
-		earliest = min(earliest, at)
-	}
-	return earliest
-}
-
-// lookupKey returns the primary key of a trace in partsTable. Traces may share it.
-func lookupKey(t model.TraceKey) uint64 {
-	digest := t.Digest()
-	return binary.BigEndian.Uint64(digest[:])
-}
-
-// selectParts reads columns from the parts of the given traces, except those of the excluded writes.
-func (s *Store) selectParts(ctx context.Context, keys []model.TraceKey, excluded []uint64, columns string, dest []any, visit func(model.TraceKey, uint64) error) error {
-	var tenant, hex string
-	var write uint64
+// find returns the retained traces among keys, without their spans and without the excluded writes.
+func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint64) (map[model.TraceKey]*trace, error) {
+	parts := make(map[model.TraceKey][]part)
+	var p part
+	var encoded []byte
 	for batch := range slices.Chunk(keys, maxQueryKeys) {
-		numbers := make([]uint64, len(batch))
-		for i, key := range batch {
-			numbers[i] = lookupKey(key)
-		}
-		statement := clickhouse.Bind("SELECT Tenant, TraceId, WriteId, "+columns+" FROM "+partsTable+" WHERE Key IN (?)", numbers)
-		if len(excluded) > 0 {
-			statement = clickhouse.Bind("? AND WriteId NOT IN (?)", statement, excluded)
-		}
-		err := s.query(ctx, statement, append([]any{&tenant, &hex, &write}, dest...), func() error {
-			t, err := id.ParseTrace(hex)
-			if err != nil {
+		query := ch.Bind("SELECT WriteId, Version, StoredAt, toBool(has(Writes.WriteId, WriteId)), Summary FROM "+tracesTable+
+			" WHERE ? ORDER BY Version, StoredAt, WriteId", ofTraces(batch))
+		err := s.db.Each(ctx, query, []any{&p.write, &p.version, &p.storedAt, &p.hasSpans, &encoded}, func() (err error) {
+			p.summary, err = model.ParseSummary(encoded)
+			if err != nil || slices.Contains(excluded, p.write) {
 				return err
 			}
-			return visit(model.TraceKey{Tenant: tenant, ID: t}, write)
+			key := model.TraceKey{Tenant: p.summary.Tenant, ID: p.summary.ID()}
+			if !slices.ContainsFunc(parts[key], func(known part) bool { return known.write == p.write }) {
+				parts[key] = append(parts[key], p)
+			}
+			return nil
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	traces := make(map[model.TraceKey]*trace, len(parts))
+	for _, key := range keys {
+		if t := (&trace{key: key, parts: parts[key]}); len(t.parts) > 0 && t.storedAt() >= s.expiredBefore.Load() {
+			traces[key] = t
+		}
+	}
+	return traces, nil
 }
 
-// find returns the parts, without spans, of the traces that are stored. It preserves their order and
-// omits repeated keys.
-func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint64) ([]*trace, error) {
-	found := make(map[model.TraceKey]*trace)
-	var p part
-	var encoded string
-	dest := []any{&p.storedAt, &encoded, &p.at.block, &p.at.offset, &p.at.size}
-	err := s.selectParts(ctx, keys, excluded, "StoredAt, Summary, BlockId, ChunkOffset, ChunkSize", dest, func(key model.TraceKey, write uint64) (err error) {
-		if p.summary, err = model.ParseSummary([]byte(encoded)); err != nil {
-			return fmt.Errorf("read trace %s: %w", key.ID, err)
+// readSpans sets the spans and the summary of up to maxQueryKeys traces.
+func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace) error {
+	if len(traces) == 0 {
+		return nil
+	}
+	// fragment collects the spans of one write of a trace.
+	type fragment struct {
+		write    uint64
+		request  otlp.Writer
+		arrivals []model.Arrival
+	}
+	fragments, times := make(map[model.TraceKey][]*fragment), make(map[int64]bool)
+	for _, t := range traces {
+		for _, p := range t.parts {
+			times[p.storedAt] = true
 		}
-		if found[key] == nil {
-			found[key] = &trace{key: key}
+	}
+	query := ch.Bind("SELECT Tenant, TraceId, WriteId, ReceivedAt, "+s.schema.request.Row()+" FROM "+spansTable+
+		" WHERE ? AND StoredAt IN (?) ORDER BY Precedence, WriteId, Ordinal LIMIT 1 BY Tenant, TraceId, WriteId, Ordinal",
+		ofTraces(slices.Collect(maps.Keys(traces))), slices.Collect(maps.Keys(times)))
+	var tenant, traceID string
+	var write uint64
+	var received int64
+	var row []byte
+	var view otlp.Traces
+	err := s.db.Each(ctx, query, []any{&tenant, &traceID, &write, &received, &row}, func() error {
+		key := model.TraceKey{Tenant: tenant, ID: id.Trace([]byte(traceID))}
+		if t := traces[key]; t == nil || !slices.ContainsFunc(t.parts, func(p part) bool { return p.write == write }) {
+			return nil
 		}
-		p.write, found[key].parts = write, slices.DeleteFunc(found[key].parts, func(retried part) bool { return retried.write == write })
-		found[key].parts = append(found[key].parts, p)
+		request, err := s.schema.request.Decode(row)
+		if err := errors.Join(err, view.Scan(request, otlp.LevelFraming)); err != nil || len(view.Spans) != 1 {
+			return errors.Join(fmt.Errorf("trace %s has an invalid span", key.ID), err)
+		}
+		if n := len(fragments[key]); n == 0 || fragments[key][n-1].write != write {
+			fragments[key] = append(fragments[key], &fragment{write: write})
+		}
+		f := fragments[key][len(fragments[key])-1]
+		f.request.AddSpan(&view, &view.Spans[0])
+		if n := len(f.arrivals); n == 0 || f.arrivals[n-1].Time != received {
+			f.arrivals = append(f.arrivals, model.Arrival{Time: received})
+		}
+		f.arrivals[len(f.arrivals)-1].Spans++
 		return nil
 	})
-	var traces []*trace
-	for _, key := range keys {
-		if t := found[key]; t != nil {
-			slices.SortFunc(t.parts, func(a, b part) int {
-				return cmp.Or(a.storedAt.Compare(b.storedAt), cmp.Compare(a.summary.Proto.GetSpanCount(), b.summary.Proto.GetSpanCount()), cmp.Compare(a.write, b.write))
-			})
-			traces = append(traces, t)
-			delete(found, key)
+	for key, all := range fragments {
+		t := traces[key]
+		for _, f := range all {
+			t.spans = append(t.spans, model.Spans{Tenant: key.Tenant, Request: f.request.Bytes(), Arrivals: f.arrivals})
 		}
+		err = errors.Join(err, t.merge())
 	}
-	return traces, err
+	return err
 }
 
-// findRetained is like find but omits expired traces.
-func (s *Store) findRetained(ctx context.Context, keys []model.TraceKey, excluded []uint64) ([]*trace, error) {
-	traces, err := s.find(ctx, keys, excluded)
-	return slices.DeleteFunc(traces, func(t *trace) bool {
-		_, last := t.written()
-		return last.Before(time.Unix(0, s.expiredBefore.Load()))
-	}), err
-}
-
-// detail selects how much of a trace is read.
-type detail bool
-
-const summaryOnly, withSpans detail = false, true
-
-// each completes traces and visits them in order until visit returns false. It omits those that were
-// deleted since they were found. Spans are read in batches and released after the visit.
-func (s *Store) each(ctx context.Context, traces []*trace, d detail, visit func(*trace) (bool, error)) error {
-	for len(traces) > 0 {
-		n, spans := 0, 0
-		var needed []*trace
-		for ; n < len(traces) && spans < batchSpans; n++ {
-			if t := traces[n]; d == withSpans || len(t.parts) > 1 {
-				needed, spans = append(needed, t), spans+int(t.latest().Proto.GetSpanCount())
-			} else {
-				t.summary = t.latest()
-			}
-		}
-		if err := s.readSpans(ctx, needed); err != nil {
-			return err
-		}
-		for _, t := range traces[:n] {
-			if t.summary == nil {
-				continue
-			}
-			if more, err := visit(t); !more || err != nil {
-				return err
-			}
-			t.spans, t.view = nil, nil
-		}
-		traces = traces[n:]
-	}
-	return nil
-}
-
-// readSpans reads and merges the spans of the parts that were found.
-func (s *Store) readSpans(ctx context.Context, traces []*trace) error {
-	if err := s.readChunks(ctx, traces); err != nil {
-		return err
-	}
-	for _, t := range traces {
-		if err := t.merge(); err != nil {
-			return fmt.Errorf("read trace %s: %w", t.key.ID, err)
-		}
-	}
-	return nil
-}
-
-// merge sets the spans and the summary from the chunks of the parts, if there are any.
+// merge removes repeated spans. It derives the summary from the others, and from the fields of the parts
+// that spans do not determine.
 func (t *trace) merge() error {
-	var all []model.Spans
-	for i := range t.parts {
-		p := &t.parts[i]
-		if len(p.chunk) == 0 {
-			continue
-		}
-		spans, kind, err := model.ParseChunk(p.chunk)
-		if err != nil {
-			return err
-		}
-		if p.chunk = nil; kind == model.ChunkReplace { // the first of equal copies is kept
-			all = slices.Insert(all, 0, spans)
-		} else {
-			all = append(all, spans)
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
+	t.summary = t.latest().summary
 	if len(t.parts) == 1 {
-		t.summary, t.spans = t.latest(), all
 		return nil
 	}
-	spans, view, err := model.Deduplicate(all)
+	spans, view, err := model.Deduplicate(t.spans)
 	if err != nil {
-		return err
+		return fmt.Errorf("read trace %s: %w", t.key.ID, err)
 	}
-	t.summary, t.spans, t.view = t.summarize(view), spans, view
-	return nil
-}
-
-// summarize combines the merged spans with the fields of the parts that spans do not determine.
-func (t *trace) summarize(view *model.TraceView) *model.TraceSummary {
-	latest := t.latest().Proto
-	summary := model.Summarize(t.key.ID, view, latest.GetPhase(), &samplingv1.Decision{Policy: latest.GetPolicy(), AdjustedCount: latest.GetAdjustedCount()})
-	to := summary.Proto
-	to.Provisional, to.SettleTime = latest.GetProvisional(), latest.GetSettleTime()
+	latest := t.summary.Proto
+	t.spans = spans
+	t.summary = model.Summarize(t.key.ID, view, latest.GetPhase(), &samplingv1.Decision{Policy: latest.GetPolicy(), AdjustedCount: latest.GetAdjustedCount()})
+	to := t.summary.Proto
+	to.Provisional = latest.GetProvisional()
+	to.SettleTime = latest.GetSettleTime()
 	for _, p := range t.parts {
 		from := p.summary.Proto
-		to.Phase, to.ReusedTraceId = max(to.GetPhase(), from.GetPhase()), cmp.Or(to.GetReusedTraceId(), from.GetReusedTraceId())
+		to.Phase = max(to.GetPhase(), from.GetPhase())
+		to.ReusedTraceId = cmp.Or(to.GetReusedTraceId(), from.GetReusedTraceId())
 		if len(from.GetClocks()) > len(to.GetClocks()) {
 			to.Clocks = from.GetClocks()
 		}
 	}
-	summary.Annotate(t.annotations())
-	summary.CorrectTimes(view)
-	return summary
+	t.summary.Annotate(t.annotations())
+	t.summary.CorrectTimes(view)
+	return nil
 }
 
 // annotations returns the counts of truncated spans and conflicting copies, which are cumulative.
 func (t *trace) annotations() (truncated, conflicting uint32) {
 	for _, p := range t.parts {
-		truncated, conflicting = max(truncated, p.summary.Proto.GetTruncatedSpanCount()), max(conflicting, p.summary.Proto.GetConflictingCopies())
+		truncated = max(truncated, p.summary.Proto.GetTruncatedSpanCount())
+		conflicting = max(conflicting, p.summary.Proto.GetConflictingCopies())
 	}
 	return truncated, conflicting
+}
+
+// summaries returns the summaries of the retained traces among keys. It reads the spans of a trace only
+// if it has several parts.
+func (s *Store) summaries(ctx context.Context, keys []model.TraceKey, excluded []uint64) (map[model.TraceKey]*model.TraceSummary, error) {
+	traces, err := s.find(ctx, keys, excluded)
+	summaries := make(map[model.TraceKey]*model.TraceSummary, len(traces))
+	for key, t := range traces {
+		if len(t.parts) == 1 {
+			summaries[key] = t.latest().summary
+			delete(traces, key)
+		}
+	}
+	for err == nil && len(traces) > 0 {
+		batch := takeBatch(traces)
+		err = s.readSpans(ctx, batch)
+		for key, t := range batch {
+			summaries[key] = t.summary
+		}
+	}
+	return summaries, err
+}
+
+// takeBatch removes and returns at least one of the traces, if there is any, and as many as one query reads.
+func takeBatch(traces map[model.TraceKey]*trace) map[model.TraceKey]*trace {
+	batch, spans := make(map[model.TraceKey]*trace), 0
+	for key, t := range traces {
+		if len(batch) == 0 || len(batch) < maxQueryKeys && spans+t.spanCount() <= batchSpans {
+			batch[key] = t
+			spans += t.spanCount()
+			delete(traces, key)
+		}
+	}
+	return batch
 }
 
 // getter reads traces, first from those that were prefetched.
@@ -272,55 +230,37 @@ type getter struct {
 	prefetched map[model.TraceKey]*trace
 }
 
-func (g *getter) get(ctx context.Context, key model.TraceKey, d detail) (*trace, error) {
-	found, known := g.prefetched[key]
-	if !known {
-		err := g.store.call(ctx, callTimeout, "read trace "+key.ID.String(), func(ctx context.Context) error {
-			traces, err := g.store.findRetained(ctx, []model.TraceKey{key}, g.excluded)
-			if err != nil {
-				return err
-			}
-			return g.store.each(ctx, traces, d, func(t *trace) (bool, error) {
-				found = new(*t)
-				return false, nil
-			})
-		})
-		if err != nil {
-			return nil, err
-		}
+// Summary implements tracestore.Getter.
+func (g *getter) Summary(ctx context.Context, key model.TraceKey) (summary *model.TraceSummary, err error) {
+	if _, known := g.prefetched[key]; known {
+		summary, _, err = g.Trace(ctx, key)
+		return summary, err
 	}
-	if found == nil {
+	err = g.store.call(ctx, callTimeout, "read trace "+key.ID.String(), func(ctx context.Context) error {
+		found, err := g.store.summaries(ctx, []model.TraceKey{key}, g.excluded)
+		summary = found[key]
+		return err
+	})
+	if err == nil && summary == nil {
 		return nil, tracestore.ErrNotFound
 	}
-	return found, nil
-}
-
-// Summary implements tracestore.Getter.
-func (g *getter) Summary(ctx context.Context, key model.TraceKey) (*model.TraceSummary, error) {
-	t, err := g.get(ctx, key, summaryOnly)
-	if err != nil {
-		return nil, err
-	}
-	return t.summary, nil
+	return summary, err
 }
 
 // Trace implements tracestore.Getter.
 func (g *getter) Trace(ctx context.Context, key model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
-	t, err := g.get(ctx, key, withSpans)
-	if err != nil {
-		return nil, nil, err
+	t, known := g.prefetched[key]
+	if !known {
+		single, err := g.store.prefetch(ctx, []model.TraceKey{key}, g.excluded)
+		if err != nil {
+			return nil, nil, err
+		}
+		t = single.prefetched[key]
+	}
+	if t == nil || t.summary == nil {
+		return nil, nil, tracestore.ErrNotFound
 	}
 	return t.summary, t.spans, nil
-}
-
-// Summary implements tracestore.Store.
-func (s *Store) Summary(ctx context.Context, key model.TraceKey) (*model.TraceSummary, error) {
-	return (&getter{store: s}).Summary(ctx, key)
-}
-
-// Trace implements tracestore.Store.
-func (s *Store) Trace(ctx context.Context, key model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
-	return (&getter{store: s}).Trace(ctx, key)
 }
 
 // Prefetch implements tracestore.Store.
@@ -329,36 +269,58 @@ func (s *Store) Prefetch(ctx context.Context, keys []model.TraceKey) (tracestore
 }
 
 // PrefetchCommitted implements tracestore.Store.
-func (s *Store) PrefetchCommitted(ctx context.Context, keys []model.TraceKey) (tracestore.Getter, error) {
-	return s.prefetch(ctx, keys, s.uncommitted)
+func (s *Store) PrefetchCommitted(ctx context.Context, keys []model.TraceKey, firstKept ...model.TraceKey) (tracestore.Getter, error) {
+	keys = slices.Clone(keys)
+	var absent []model.TraceKey
+	for _, key := range firstKept {
+		if s.recent.has(key) {
+			keys = append(keys, key)
+		} else {
+			absent = append(absent, key)
+		}
+	}
+	g, err := s.prefetch(ctx, keys, s.uncommitted)
+	for _, key := range absent {
+		g.prefetched[key] = nil
+	}
+	return g, err
 }
 
-// prefetch holds up to batchSpans spans in memory. Further traces are read when they are requested.
-func (s *Store) prefetch(ctx context.Context, keys []model.TraceKey, excluded []uint64) (tracestore.Getter, error) {
+// prefetch holds one batch of traces in memory. Further traces are read when they are requested.
+func (s *Store) prefetch(ctx context.Context, keys []model.TraceKey, excluded []uint64) (*getter, error) {
 	g := &getter{store: s, excluded: excluded, prefetched: make(map[model.TraceKey]*trace, len(keys))}
 	if len(keys) == 0 {
 		return g, nil
 	}
-	for _, key := range keys {
-		g.prefetched[key] = nil
-	}
-	return g, s.call(ctx, callTimeout, "look up traces", func(ctx context.Context) error {
-		traces, err := s.findRetained(ctx, keys, excluded)
+	return g, s.call(ctx, callTimeout, "read traces", func(ctx context.Context) error {
+		traces, err := s.find(ctx, keys, excluded)
 		if err != nil {
 			return err
 		}
-		var small []*trace
-		spans := 0
-		for _, t := range traces {
-			if n := int(t.latest().Proto.GetSpanCount()); spans+n <= batchSpans {
-				small, spans = append(small, t), spans+n
-			} else {
-				delete(g.prefetched, t.key)
+		batch := takeBatch(traces)
+		for _, key := range keys {
+			if traces[key] == nil {
+				g.prefetched[key] = batch[key]
 			}
 		}
-		return s.each(ctx, small, withSpans, func(t *trace) (bool, error) {
-			g.prefetched[t.key] = new(*t)
-			return true, nil
-		})
+		return s.readSpans(ctx, batch)
 	})
+}
+
+// recentKeys is a cache of the hashes of the traces that this process wrote, in 16 MiB. It recognizes a
+// trace ID that is reused after its sampling decision has expired. A key is still present after n others
+// with probability exp(-n / 4,194,304). It is safe for concurrent use.
+type recentKeys struct {
+	seed  maphash.Seed
+	slots [1 << 22]atomic.Uint32
+}
+
+func (r *recentKeys) add(key model.TraceKey) {
+	hash := maphash.Comparable(r.seed, key)
+	r.slots[hash%uint64(len(r.slots))].Store(uint32(hash >> 32))
+}
+
+func (r *recentKeys) has(key model.TraceKey) bool {
+	hash := maphash.Comparable(r.seed, key)
+	return r.slots[hash%uint64(len(r.slots))].Load() == uint32(hash>>32)
 }

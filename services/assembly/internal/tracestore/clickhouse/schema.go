@@ -1,203 +1,138 @@
 package clickhouse
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
 )
-
-// ErrLayout reports a table that has the name but not the columns of one of the store's tables.
-var ErrLayout = errors.New("table has a foreign layout")
 
 const (
-	spansTable  = "otel_traces"
-	blocksTable = "triflow_trace_blocks"
-	partsTable  = "triflow_trace_parts"
-	indexTable  = "triflow_trace_index"
+	spansTable, tracesTable = "triflow_spans", "triflow_traces"
+	// delta compresses times, which are in Unix nanoseconds.
+	delta = " CODEC(Delta, ZSTD(1))"
 
-	attributeMap = "Map(LowCardinality(String), String)"
-	dictionary   = "LowCardinality(String)"
+	// These expressions are the equivalents of model.SpanDuration and model.ValidEnum.
+	spanDuration = "if(StartTime = 0 OR EndTime < StartTime, 0, toUInt64(EndTime - StartTime))"
+	spanKind     = "toUInt8(if(Kind > 5, 0, Kind))"
+	spanStatus   = "toUInt8(if(StatusCode > 2, 0, StatusCode))"
 )
 
-type column struct{ name, kind, codec string }
-
-type table struct {
-	name    string
-	columns []column
-	indexes []string
-	// version selects the row that remains among those with equal sorting keys.
-	version         string
-	order, settings string
-	shardKey        string // defaults to a hash of the trace ID
+// schema holds the columns of both tables, which also buffer the rows of a write.
+type schema struct {
+	// A row of spansTable consists of span and request.
+	span    ch.Columns
+	request *ch.Field
+	trace   ch.Columns
 }
 
-const plain, delta = "ZSTD(1)", "Delta, ZSTD(1)"
-
-func spansSchema() table {
-	return table{
-		name: spansTable,
-		columns: []column{
-			{"Timestamp", "DateTime64(9)", delta},
-			{"TraceId", "String", plain},
-			{"SpanId", "String", plain},
-			{"ParentSpanId", "String", plain},
-			{"TraceState", "String", plain},
-			{"SpanName", dictionary, plain},
-			{"SpanKind", dictionary, plain},
-			{"ServiceName", dictionary, plain},
-			{"ResourceAttributes", attributeMap, plain},
-			{"ScopeName", "String", plain},
-			{"ScopeVersion", "String", plain},
-			{"SpanAttributes", attributeMap, plain},
-			{"Duration", "UInt64", plain},
-			{"StatusCode", dictionary, plain},
-			{"StatusMessage", "String", plain},
-			{"Events.Timestamp", "Array(DateTime64(9))", plain},
-			{"Events.Name", "Array(" + dictionary + ")", plain},
-			{"Events.Attributes", "Array(" + attributeMap + ")", plain},
-			{"Links.TraceId", "Array(String)", plain},
-			{"Links.SpanId", "Array(String)", plain},
-			{"Links.TraceState", "Array(String)", plain},
-			{"Links.Attributes", "Array(" + attributeMap + ")", plain},
-			// The exporter does not have the remaining columns.
-			{"Tenant", dictionary, plain},
-			{"ServiceId", dictionary, plain},
-			{"InstanceHash", "UInt32", plain},
-			{"EndTime", "UInt64", delta},
-			{"AdjustedCount", "Float64", plain},
-			{"StoredAt", "DateTime64(9)", delta},
-		},
-		indexes: []string{
-			"idx_trace_id TraceId TYPE bloom_filter(0.001)",
-			"idx_duration Duration TYPE minmax", "idx_timestamp Timestamp TYPE minmax", "idx_stored_at StoredAt TYPE minmax",
-		},
-		version: "EndTime",
-		order: "PRIMARY KEY (ServiceName, SpanName, toDateTime(Timestamp)) " +
-			"ORDER BY (ServiceName, SpanName, toDateTime(Timestamp), TraceId, SpanId, SpanKind, Tenant, ServiceId, InstanceHash)",
-		// Merging column by column takes half the CPU time of merging row by row. A compact data part is
-		// cheaper to insert than one with a file per column.
-		settings: "index_granularity = 8192, vertical_merge_algorithm_min_rows_to_activate = 8192, min_bytes_for_wide_part = 134217728",
-	}
-}
-
-func blocksSchema() table {
-	return table{
-		name: blocksTable,
-		columns: []column{
-			{"BlockId", "UInt64", "NONE"},
-			{"Tenant", dictionary, plain},
-			{"WriteId", "UInt64", plain},
-			{"StoredAt", "DateTime64(9)", plain},
-			{"Data", "String", "NONE"}, // compressed by the writer, so that merges only copy it
-		},
-		order:    "PRIMARY KEY BlockId ORDER BY (BlockId, Tenant, WriteId)",
-		shardKey: "BlockId",
-		settings: "index_granularity = 4, min_compress_block_size = 2048, merge_max_block_size = 256",
+func newSchema() schema {
+	const fixed32, fixed64 = protowire.Fixed32Type, protowire.Fixed64Type
+	return schema{
+		span: ch.NewColumns(
+			"Tenant "+ch.Dictionary,
+			"StoredAt Int64",
+			"WriteId UInt64",
+			"Ordinal UInt32",   // position in the fragment
+			"Precedence Int64", // the lowest wins among equally complete copies
+			"ReceivedAt Int64"+delta,
+			"ServiceName "+ch.Dictionary,
+			"ServiceId "+ch.Dictionary,
+			"InstanceHash UInt32",
+		),
+		request: ch.Request(ch.Message(2, "Span",
+			ch.Bytes(1, "TraceId FixedString(16)"),
+			ch.Bytes(2, "SpanId FixedString(8)"),
+			ch.Bytes(3, "TraceState String"),
+			ch.Bytes(4, "ParentSpanId FixedString(8)"),
+			ch.Bytes(5, "SpanName "+ch.Dictionary),
+			ch.Varint(6, "Kind"),
+			ch.Scalar(7, fixed64, "StartTime UInt64"+delta),
+			ch.Scalar(8, fixed64, "EndTime UInt64"+delta),
+			ch.Attributes(9, "SpanAttributes"),
+			ch.Varint(10, "DroppedAttributesCount"),
+			ch.Repeated(11, "Events",
+				ch.Scalar(1, fixed64, "Time UInt64"), ch.Bytes(2, "Name "+ch.Dictionary),
+				ch.Attributes(3, "Attributes"), ch.Varint(4, "DroppedAttributesCount")),
+			ch.Varint(12, "DroppedEventsCount"),
+			ch.Repeated(13, "Links",
+				ch.Bytes(1, "TraceId FixedString(16)"), ch.Bytes(2, "SpanId FixedString(8)"), ch.Bytes(3, "TraceState String"),
+				ch.Attributes(4, "Attributes"), ch.Varint(5, "DroppedAttributesCount"), ch.Scalar(6, fixed32, "Flags UInt32")),
+			ch.Varint(14, "DroppedLinksCount"),
+			ch.Message(15, "Status", ch.Bytes(2, "StatusMessage String"), ch.Varint(3, "StatusCode")),
+			ch.Scalar(16, fixed32, "Flags UInt32"),
+		)),
+		// A row of tracesTable summarizes the spans of one write and of those that its writer had read.
+		trace: append(ch.NewColumns(
+			"Tenant "+ch.Dictionary,
+			"Start Int64"+delta,
+			"TraceId FixedString(16)",
+			"WriteId UInt64",
+			"StoredAt Int64",       // of the last write with spans
+			"Version UInt64",       // exceeds that of the rows that the writer had read; the low half is the span count
+			"NewSpans UInt32",      // 0 if the write replaces spans
+			"MinStart Int64"+delta, // among this row and those that the writer had read
+			"MaxStart Int64"+delta,
+			"Duration Int64",
+			"Weight Float64",
+			"ErrorCount UInt32",
+			"RootService "+ch.Dictionary,
+			"RootServiceId "+ch.Dictionary,
+			"RootOperation "+ch.Dictionary,
+			"Summary String CODEC(ZSTD(1))",
+		), ch.NewArray("Writes", ch.NewColumns("StoredAt Int64", "WriteId UInt64"))), // those with spans
 	}
 }
 
-func partsSchema() table {
-	return table{
-		name: partsTable,
-		columns: []column{
-			{"Key", "UInt64", "NONE"},
-			{"Tenant", dictionary, plain},
-			{"TraceId", "String", plain},
-			{"WriteId", "UInt64", plain},
-			{"StoredAt", "DateTime64(9)", plain},
-			{"Summary", "String", plain},
-			{"BlockId", "UInt64", plain},
-			{"ChunkOffset", "UInt32", plain},
-			{"ChunkSize", "UInt32", plain},
-		},
-		order: "PRIMARY KEY Key ORDER BY (Key, Tenant, TraceId, WriteId)",
-		// A lookup reads one granule per trace and data part.
-		settings: "index_granularity = 256, min_compress_block_size = 2048",
-	}
-}
+func (s *schema) spanColumns() ch.Columns { return slices.Concat(s.span, s.request.Columns()) }
 
-func indexSchema() table {
-	return table{
-		name: indexTable,
-		columns: []column{
-			// ReverseStart is bitNot(Unix nanoseconds), which sorts the newest trace first.
-			{"Tenant", dictionary, plain},
-			{"ReverseStart", "Int64", delta},
-			{"Digest", "FixedString(16)", "NONE"},
-			{"TraceId", "String", plain},
-			{"Version", "UInt64", plain},
-			{"Superseded", "Bool", plain},
-			{"FirstStoredAt", "DateTime64(9)", plain},
-			{"StoredAt", "DateTime64(9)", plain},
-			{"TraceDuration", "Int64", plain},
-			{"Weight", "Float64", plain},
-			{"RootServiceId", dictionary, plain},
-			{"RootOperation", dictionary, plain},
-			// These have one element per pair of service and operation.
-			{"ServiceIds", "Array(" + dictionary + ")", plain},
-			{"ServiceNames", "Array(" + dictionary + ")", plain},
-			{"Operations", "Array(" + dictionary + ")", plain},
-			{"Failures", "Array(Bool)", plain},
-			// Terms holds the results of tracestore.Indexer, shortened by shortTerm.
-			{"Terms", "Array(UInt32)", plain},
-		},
-		indexes:  []string{"idx_terms Terms TYPE bloom_filter(0.005)"},
-		version:  "Version",
-		order:    "PRIMARY KEY (Tenant, ReverseStart) ORDER BY (Tenant, ReverseStart, Digest)",
-		settings: "index_granularity = 2048, vertical_merge_algorithm_min_rows_to_activate = 8192",
-	}
-}
-
-func ttl(retention time.Duration) string {
-	return fmt.Sprintf("TTL toDateTime(StoredAt) + toIntervalSecond(%d)", int64(retention.Seconds()))
-}
-
-// definition partitions by the time of the write, so that wrong span timestamps can neither shorten
-// the retention nor spread an insert over too many partitions.
-func (t *table) definition(retention time.Duration) clickhouse.Table {
-	var items []string
-	for _, c := range t.columns {
-		items = append(items, fmt.Sprintf("`%s` %s CODEC(%s)", c.name, c.kind, c.codec))
-	}
-	for _, index := range t.indexes {
-		items = append(items, "INDEX "+index+" GRANULARITY 1")
-	}
-	return clickhouse.Table{
-		Name: t.name, Columns: strings.Join(items, ", "), Engine: "ReplacingMergeTree", EngineArguments: t.version, ShardKey: cmp.Or(t.shardKey, "cityHash64(TraceId)"),
-		Clauses: fmt.Sprintf("PARTITION BY toDate(StoredAt) %s %s SETTINGS %s, ttl_only_drop_parts = 1, materialize_ttl_recalculate_only = 1",
-			t.order, ttl(retention), t.settings),
-	}
-}
-
-// create creates the table, or verifies its columns and updates its TTL.
-func (t *table) create(ctx context.Context, db *clickhouse.DB, retention time.Duration) error {
-	if err := db.CreateTable(ctx, t.definition(retention)); err != nil {
-		return err
-	}
-	var existing []string
-	err := db.QueryRow(ctx, "SELECT groupArray(concat(name, ' ', type)) FROM system.columns WHERE database = currentDatabase() AND table = ?", t.name).Scan(&existing)
-	if err != nil {
-		return fmt.Errorf("read columns of %s: %w", t.name, err)
-	}
-	for _, c := range t.columns {
-		if !slices.Contains(existing, c.name+" "+c.kind) {
-			return fmt.Errorf("%w: %s has no column %s %s; set --clickhouse to a database that only Triflow writes to", ErrLayout, t.name, c.name, c.kind)
+// createTables creates the tables or updates their TTL. Merges remove only the rows of a retried insert.
+func (s *Store) createTables(ctx context.Context) error {
+	// Merging column by column takes half the CPU time of merging row by row. A compact data part is
+	// cheaper to insert than one with a file per column.
+	const settings = " SETTINGS vertical_merge_algorithm_min_rows_to_activate = 8192, min_bytes_for_wide_part = 134217728"
+	for _, t := range []ch.Table{{
+		Name: spansTable,
+		Columns: s.schema.spanColumns().Definition() + `,
+			INDEX idx_service ServiceName TYPE bloom_filter(0.01),
+			INDEX idx_span_values SpanAttributes.Value TYPE bloom_filter(0.01),
+			INDEX idx_resource_values ResourceAttributes.Value TYPE bloom_filter(0.01),
+			INDEX idx_event_values arrayFlatten(Events.Attributes.Value) TYPE bloom_filter(0.01)`,
+		// Inserts arrive in this order, and the spans of a trace are adjacent.
+		Clauses: "PRIMARY KEY (Tenant, StoredAt, TraceId) ORDER BY (Tenant, StoredAt, TraceId, WriteId, Ordinal)" + settings,
+	}, {
+		Name: tracesTable,
+		Columns: s.schema.trace.Definition() + `,
+			INDEX idx_trace_id TraceId TYPE bloom_filter(0.0001),
+			INDEX idx_starts (MinStart, MaxStart) TYPE minmax`,
+		Clauses: "PRIMARY KEY (Tenant, Start) ORDER BY (Tenant, Start, TraceId, WriteId)" + settings + ", index_granularity = 2048",
+	}} {
+		t.Engine = "ReplacingMergeTree"
+		t.ShardKey = "cityHash64(TraceId)"
+		if err := s.db.CreateTelemetryTable(ctx, t, "toDateTime(intDiv(StoredAt, 1000000000))", s.opts.Retention); err != nil {
+			return err
 		}
 	}
-	var current uint64
-	err = db.QueryRow(ctx, "SELECT count() FROM system.tables WHERE database = currentDatabase() AND name IN (?, ?) AND position(engine_full, ?) > 0",
-		t.name, t.name+"_local", ttl(retention)).Scan(&current)
-	if err == nil && current == 0 {
-		err = db.Exec(ctx, "ALTER TABLE "+db.Local(t.name)+" MODIFY "+ttl(retention))
-	}
-	if err != nil {
-		return fmt.Errorf("update TTL of %s: %w", t.name, err)
-	}
-	return nil
+	// The view has the columns of the Collector's exporter. Earlier versions of Triflow had a table of
+	// this name, and refuse to start because the view lacks their columns.
+	return s.db.CreateView(ctx, "otel_traces", spansTable,
+		"Tenant, TraceState, SpanName, ServiceName, ScopeName, ScopeVersion, StatusMessage",
+		"fromUnixTimestamp64Nano(toInt64(StartTime)) AS Timestamp",
+		spanDuration+" AS Duration",
+		ch.HexID("t.TraceId")+" AS TraceId",
+		ch.HexID("t.SpanId")+" AS SpanId",
+		ch.HexID("t.ParentSpanId")+" AS ParentSpanId",
+		"['Unspecified', 'Internal', 'Server', 'Client', 'Producer', 'Consumer'][Kind + 1] AS SpanKind",
+		"['Unset', 'Ok', 'Error'][t.StatusCode + 1] AS StatusCode",
+		ch.AttributeMap("t.ResourceAttributes")+" AS ResourceAttributes",
+		ch.AttributeMap("t.SpanAttributes")+" AS SpanAttributes",
+		"arrayMap(e -> fromUnixTimestamp64Nano(toInt64(e.Time)), Events) AS `Events.Timestamp`",
+		"arrayMap(e -> e.Name, Events) AS `Events.Name`",
+		"arrayMap(e -> "+ch.AttributeMap("e.Attributes")+", Events) AS `Events.Attributes`",
+		"arrayMap(l -> "+ch.HexID("l.TraceId")+", Links) AS `Links.TraceId`",
+		"arrayMap(l -> "+ch.HexID("l.SpanId")+", Links) AS `Links.SpanId`",
+		"arrayMap(l -> l.TraceState, Links) AS `Links.TraceState`",
+		"arrayMap(l -> "+ch.AttributeMap("l.Attributes")+", Links) AS `Links.Attributes`")
 }

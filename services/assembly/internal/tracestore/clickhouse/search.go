@@ -3,13 +3,13 @@ package clickhouse
 import (
 	"context"
 	"encoding/hex"
-	"slices"
+	"math"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
-	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -17,305 +17,214 @@ import (
 )
 
 const (
-	// maxSearchScan bounds the candidates that one Search call reads.
-	maxSearchScan = 10_000
-	// maxCandidates bounds the candidates of one query.
-	maxCandidates = 4096
-	// Conditions on spans are evaluated for firstWindow traces, and then for windowGrowth times as many
-	// at each step, so that a common condition reads only the newest spans.
-	firstWindow, windowGrowth = 10_000, 16
-	// maxDirectCandidates is the number of traces that are cheaper to read than the spans written with them.
-	maxDirectCandidates = 500
+	// A search evaluates its conditions for the newest firstWindow traces, and then for windowGrowth
+	// times as many at each step. One call ends after a window of lastWindow traces.
+	firstWindow, windowGrowth, lastWindow = 10_000, 16, 2_560_000
+	// startMargin is the largest difference between the starts of two writes of a trace for which a
+	// query of a time range combines them, if neither writer had read the other's.
+	startMargin = int64(5 * time.Minute)
 )
 
-// spanColumns locates the fields of filters in spansTable.
-var spanColumns = clickhouse.FilterColumns{
-	Attributes: map[filter.Scope]clickhouse.Column{
-		filter.ScopeSpan: {Expression: "SpanAttributes"}, filter.ScopeResource: {Expression: "ResourceAttributes"},
-		filter.ScopeEvent: {Expression: "Events.Attributes", Repeated: true}, filter.ScopeLink: {Expression: "Links.Attributes", Repeated: true},
-	},
-	Unscoped: []filter.Scope{filter.ScopeSpan, filter.ScopeResource, filter.ScopeEvent},
-	Intrinsics: map[filter.Intrinsic]clickhouse.Column{
-		filter.TraceID: {Expression: "TraceId"}, filter.SpanID: {Expression: "SpanId"}, filter.ParentID: {Expression: "ParentSpanId"},
-		filter.ScopeName: {Expression: "ScopeName"}, filter.ScopeVersion: {Expression: "ScopeVersion"}, filter.Name: {Expression: "SpanName"},
-		filter.Status: {Expression: "StatusCode"}, filter.StatusMessage: {Expression: "StatusMessage"}, filter.Kind: {Expression: "SpanKind"},
-		filter.SpanDuration: {Expression: "Duration"}, filter.TraceState: {Expression: "TraceState"}, filter.Service: {Expression: "ServiceName"},
-		filter.EventName: {Expression: "Events.Name", Repeated: true}, filter.LinkTraceID: {Expression: "Links.TraceId", Repeated: true},
-		filter.LinkSpanID: {Expression: "Links.SpanId", Repeated: true},
-	},
+// selection builds the SQL for the traces that match a query and start in [from, to].
+type selection struct {
+	*tracestore.Query
+	from, to      int64
+	expiredBefore int64
 }
 
-// indexColumns locates the fields of filters in indexTable.
-var indexColumns = clickhouse.FilterColumns{
-	Intrinsics: map[filter.Intrinsic]clickhouse.Column{filter.TraceDuration: {Expression: "TraceDuration"}, filter.RootName: {Expression: "RootOperation"}},
-}
-
-// indexScope selects the retained index rows in the tenant and time range of q.
-func (s *Store) indexScope(q *tracestore.Query) clickhouse.SQL {
-	all := []clickhouse.SQL{clickhouse.Bind("Tenant = ? AND StoredAt >= ?", q.Tenant, dateTime(s.expiredBefore.Load()))}
+func (s *Store) newSelection(q *tracestore.Query) *selection {
+	sel := &selection{Query: q, from: math.MinInt64, to: math.MaxInt64, expiredBefore: s.expiredBefore.Load()}
 	if !q.From.IsZero() {
-		all = append(all, clickhouse.Bind("ReverseStart <= ?", ^blockstore.UnixNano(q.From)))
+		sel.from = blockstore.UnixNano(q.From)
 	}
 	if !q.Until.IsZero() {
-		all = append(all, clickhouse.Bind("ReverseStart >= ?", ^blockstore.UnixNano(q.Until.Add(-1))))
+		sel.to = blockstore.UnixNano(q.Until.Add(-1))
 	}
-	return clickhouse.And(all...)
+	return sel
 }
 
-// dateTime is a DateTime64 value. The driver would truncate a time.Time to seconds.
-func dateTime(ns int64) clickhouse.SQL {
-	return clickhouse.Bind("fromUnixTimestamp64Nano(toInt64(?))", ns)
+// inRange selects the rows of tracesTable that determine the traces in the time range.
+func (s *selection) inRange() ch.SQL {
+	from := max(s.from, math.MinInt64+startMargin) - startMargin
+	to := min(s.to, math.MaxInt64-startMargin) + startMargin
+	return ch.Bind("Tenant = ? AND StoredAt >= ? AND MaxStart >= ? AND MinStart <= ?", s.Tenant, s.expiredBefore, from, to)
 }
 
-// storedBetween selects the rows that were written in an inclusive range.
-func storedBetween(first, last time.Time) clickhouse.SQL {
-	return clickhouse.Bind("StoredAt BETWEEN ? AND ?", dateTime(first.UnixNano()), dateTime(last.UnixNano()))
+// traces returns a query with one row per trace in the time range that satisfies a condition on TraceId.
+// The latest summary applies if it covers all spans. Otherwise the summaries are combined.
+func (s *selection) traces(condition ch.SQL) ch.SQL {
+	return ch.Bind(`SELECT TraceId, toUInt32(max(Version)) >= sum(NewSpans) AS covered,
+		if(covered, argMax(Start, Version), min(Start)) AS start,
+		if(covered, argMax(Duration, Version), toInt64(max(Start + Duration) - start)) AS duration,
+		if(covered, argMax(ErrorCount, Version), max(ErrorCount)) AS errors,
+		if(covered, argMax((RootService, RootServiceId, RootOperation), Version), argMin((RootService, RootServiceId, RootOperation), (Start, -Duration))) AS root,
+		argMax(Weight, Version) AS weight
+		FROM `+tracesTable+` FINAL WHERE ? AND ? GROUP BY TraceId HAVING start BETWEEN ? AND ?`, s.inRange(), condition, s.from, s.to)
 }
 
-// matchService is entity.MatchService for two columns.
-func matchService(service, idColumn, nameColumn string) clickhouse.SQL {
-	if service == "" {
-		return clickhouse.And()
-	}
-	return clickhouse.Bind(idColumn+" IN (?, ?) OR "+nameColumn+" = ?", service, entity.ParseService(service).ID(), service)
+// writes returns a query for columns of the writes with spans, among the rows that satisfy a condition.
+func (s *selection) writes(columns string, condition ch.SQL) ch.SQL {
+	return ch.Bind("SELECT "+columns+" FROM "+tracesTable+" ARRAY JOIN Writes AS w WHERE ? AND ?", s.inRange(), condition)
 }
 
-// indexCondition selects the index rows that match q. It is exact unless q.ReadsSpans.
-func indexCondition(q *tracestore.Query) clickhouse.SQL {
-	all := []clickhouse.SQL{clickhouse.Bind("NOT Superseded")}
-	if q.MinDuration > 0 {
-		all = append(all, clickhouse.Bind("TraceDuration >= ?", int64(q.MinDuration)))
+// currentSpans selects the rows of spansTable that were written with the traces in the time range, except
+// superseded copies. The order of copies is that of model.Deduplicate.
+func (s *selection) currentSpans() ch.SQL {
+	rewritten := ch.Bind("TraceId GLOBAL IN (SELECT TraceId FROM "+tracesTable+" WHERE ? GROUP BY TraceId HAVING sum(length(Writes)) > 1)", s.inRange())
+	superseded := ch.Bind("SELECT TraceId, WriteId, Ordinal FROM "+spansTable+" FINAL WHERE Tenant = ? AND (StoredAt, TraceId, WriteId) GLOBAL IN (?) "+
+		"ORDER BY EndTime DESC, toUInt64(StartTime - 1), Precedence, WriteId LIMIT 1, ? BY TraceId, SpanId, Kind, ServiceId, InstanceHash",
+		s.Tenant, s.writes("w.StoredAt, TraceId, w.WriteId", rewritten), math.MaxInt32)
+	return ch.Bind("Tenant = ? AND StoredAt GLOBAL IN (?) AND (TraceId, WriteId, Ordinal) GLOBAL NOT IN (?)", s.Tenant, s.writes("w.StoredAt", ch.And()), superseded)
+}
+
+// hasSpan selects the traces with a span that satisfies a condition.
+func (s *selection) hasSpan(condition ch.SQL) ch.SQL {
+	return ch.Bind("TraceId GLOBAL IN (SELECT TraceId FROM "+spansTable+" WHERE ?)", ch.And(s.currentSpans(), condition))
+}
+
+// inService selects the spans of the queried service, as entity.MatchService does.
+func (s *selection) inService() ch.SQL {
+	if s.Service == "" {
+		return ch.And()
 	}
-	if q.MaxDuration > 0 {
-		all = append(all, clickhouse.Bind("TraceDuration <= ?", int64(q.MaxDuration)))
+	service := entity.ParseService(s.Service)
+	return ch.Bind("ServiceName = ? OR ServiceName = ? AND ServiceId IN (?, ?)", s.Service, service.Name, s.Service, service.ID())
+}
+
+// inOperation selects the spans of the queried service and operation.
+func (s *selection) inOperation() ch.SQL {
+	if s.Operation == "" {
+		return s.inService()
 	}
-	// inService holds if a group of the queried service satisfies a condition on an array element.
-	inService := func(array string, condition clickhouse.SQL) clickhouse.SQL {
-		if q.Service == "" {
-			return clickhouse.Bind("arrayExists(element -> ?, "+array+")", condition)
-		}
-		return clickhouse.Bind("arrayExists((element, id, name) -> ?, "+array+", ServiceIds, ServiceNames)", clickhouse.And(condition, matchService(q.Service, "id", "name")))
+	return ch.And(s.inService(), ch.Bind("SpanName = ?", s.Operation))
+}
+
+// matches returns a query like that of traces, for the matches.
+func (s *selection) matches() ch.SQL {
+	var all []ch.SQL
+	if s.Service != "" || s.Operation != "" {
+		all = append(all, s.hasSpan(s.inOperation()))
 	}
-	if q.Operation != "" {
-		all = append(all, inService("Operations", clickhouse.Bind("element = ?", q.Operation)))
-	} else if q.Service != "" {
-		all = append(all, inService("Failures", clickhouse.And()))
-	}
-	switch failed := inService("Failures", clickhouse.Bind("element")); q.Status {
+	switch failed := s.hasSpan(ch.And(s.inService(), ch.Bind("StatusCode = 2"))); s.Status {
 	case assemblyv1.StatusFilter_STATUS_FILTER_ERROR:
 		all = append(all, failed)
 	case assemblyv1.StatusFilter_STATUS_FILTER_OK:
-		all = append(all, clickhouse.Bind("NOT ?", failed))
+		all = append(all, ch.Not(failed))
 	}
-	for _, e := range q.Filters {
-		all = append(all, indexColumns.Candidates(e))
+	columns := s.filterColumns()
+	for _, a := range s.Attributes {
+		all = append(all, s.hasSpan(columns.HasText(a.Key, a.Value)))
 	}
-	return clickhouse.And(all...)
+	for _, e := range s.Filters {
+		all = append(all, s.hasSpan(columns.Match(e)))
+	}
+	if len(s.Excluded) > 0 {
+		all = append(all, ch.Not(s.hasSpan(columns.Match(filter.AnyOf(s.Excluded...)))))
+	}
+	return ch.Bind("? AND duration >= ? AND (? OR duration <= ?)", s.traces(ch.And(all...)), int64(s.MinDuration), s.MaxDuration <= 0, int64(s.MaxDuration))
 }
 
-// hasTerms selects the index rows that have the terms of q.
-func hasTerms(q *tracestore.Query) clickhouse.SQL {
-	var all []clickhouse.SQL
-	for _, term := range q.Terms() {
-		if term != tracestore.TenantTerm(q.Tenant) {
-			all = append(all, clickhouse.Bind("has(Terms, toUInt32(?))", shortTerm(term)))
+func (s *selection) filterColumns() *ch.FilterColumns {
+	ofTrace := func(expression string) ch.Operand {
+		return func(test func(ch.SQL) ch.SQL) ch.SQL {
+			return ch.Bind("TraceId GLOBAL IN (SELECT TraceId FROM (?) WHERE ?)", s.traces(ch.And()), test(ch.Bind(expression)))
 		}
 	}
-	return clickhouse.And(all...)
+	return &ch.FilterColumns{
+		Attributes: map[filter.Scope]ch.AttributeColumn{
+			filter.ScopeSpan:            {Name: "SpanAttributes"},
+			filter.ScopeResource:        {Name: "ResourceAttributes"},
+			filter.ScopeInstrumentation: {Name: "ScopeAttributes"},
+			filter.ScopeEvent:           {Name: "Events.Attributes", Repeated: true},
+			filter.ScopeLink:            {Name: "Links.Attributes", Repeated: true},
+		},
+		Unscoped: []filter.Scope{filter.ScopeSpan, filter.ScopeResource, filter.ScopeEvent},
+		Intrinsics: map[filter.Intrinsic]ch.Operand{
+			filter.TraceID:             ch.Value(ch.HexID("TraceId")),
+			filter.SpanID:              ch.Value(ch.HexID("SpanId")),
+			filter.ParentID:            ch.Value(ch.HexID("ParentSpanId")),
+			filter.ScopeName:           ch.Value("ScopeName"),
+			filter.ScopeVersion:        ch.Value("ScopeVersion"),
+			filter.Name:                ch.Value("SpanName"),
+			filter.Status:              ch.Value(spanStatus),
+			filter.StatusMessage:       ch.Value("StatusMessage"),
+			filter.Kind:                ch.Value(spanKind),
+			filter.SpanDuration:        ch.Value("least(" + spanDuration + ", 9223372036854775807)"),
+			filter.TraceState:          ch.Value("TraceState"),
+			filter.Service:             ch.Value("ServiceName"),
+			filter.EventName:           ch.AnyOf("Events.Name", "element"),
+			filter.EventTimeSinceStart: ch.AnyOf("Events.Time", "toInt64(element - StartTime)"),
+			filter.LinkTraceID:         ch.AnyOf("Links.TraceId", ch.HexID("element")),
+			filter.LinkSpanID:          ch.AnyOf("Links.SpanId", ch.HexID("element")),
+			filter.TraceDuration:       ofTrace("duration"),
+			filter.RootService:         ofTrace("root.1"),
+			filter.RootName:            ofTrace("root.3"),
+		},
+	}
 }
 
-// spanConditions returns conditions on spansTable that some span of each matching trace satisfies. It
-// omits single equalities, for which the terms select nearly the same traces.
-func spanConditions(q *tracestore.Query) (all []clickhouse.SQL) {
-	for _, e := range q.Filters {
-		if c, ok := e.(filter.Comparison); ok && c.Field.Intrinsic == "" && len(filter.Terms(e)) > 0 {
-			continue
+// scan returns up to limit matches after a position, which may be nil, in search order. If it finds
+// fewer before the end of the time range, it also returns the position to resume from.
+func (s *Store) scan(ctx context.Context, q *tracestore.Query, at *blockstore.Position, limit int) (found []model.Match, resume *blockstore.Position, err error) {
+	window := s.newSelection(q)
+	from, after := window.from, ch.And()
+	if at != nil {
+		window.to = min(window.to, at.Start)
+		// The digest is that of model.TraceKey.
+		after = ch.Bind("start < ? OR digest > unhex(?)", at.Start, hex.EncodeToString(at.ID[:]))
+	}
+	for size := uint64(firstWindow); size <= lastWindow; size *= windowGrowth {
+		window.from = from // unless there are more traces than fit in the window
+		err := s.db.Each(ctx, ch.Bind("SELECT Start FROM "+tracesTable+" WHERE Tenant = ? AND Start BETWEEN ? AND ? ORDER BY Start DESC LIMIT 1 OFFSET ?",
+			q.Tenant, from, window.to, size-1), []any{&window.from}, nil)
+		if err != nil {
+			return nil, nil, err
 		}
-		if condition := spanColumns.Candidates(e); !condition.IsTrue() {
-			all = append(all, condition)
+		var traceID string
+		var start int64
+		query := ch.Bind("WITH substring(SHA256(concat(TraceId, ?)), 1, 16) AS digest SELECT TraceId, start FROM (?) WHERE ? ORDER BY start DESC, digest LIMIT ?",
+			q.Tenant, window.matches(), after, limit-len(found))
+		err = s.db.Each(ctx, query, []any{&traceID, &start}, func() error {
+			found = append(found, model.TraceKey{Tenant: q.Tenant, ID: id.Trace([]byte(traceID))}.Match(start))
+			return nil
+		})
+		if err != nil || len(found) == limit || window.from == from {
+			return found, nil, err
 		}
+		window.to = window.from - 1
 	}
-	return all
+	return found, &blockstore.Position{Start: window.to}, nil
 }
 
-// after selects the index rows that follow a position, which may be nil.
-func after(at *blockstore.Position) clickhouse.SQL {
-	if at == nil {
-		return clickhouse.And()
-	}
-	return clickhouse.Bind("ReverseStart >= ? AND (ReverseStart > ? OR Digest > toFixedString(unhex(?), 16))", ^at.Start, ^at.Start, hex.EncodeToString(at.ID[:]))
-}
-
-// candidates lists in search order the traces that may match a query. It includes outdated index rows,
-// which is cheaper than merging the table.
-type candidates struct {
-	store      *Store
-	tenant     string
-	index      clickhouse.SQL
-	conditions []clickhouse.SQL
-	at         *blockstore.Position // the last position that was examined
-	done       bool
-
-	// window evaluates conditions for the index rows up to windowEnd, which is nil in the last window.
-	window     clickhouse.SQL
-	windowEnd  *blockstore.Position
-	windowSize uint64
-}
-
-// nextWindow limits the conditions on spans to those written with the next index rows.
-func (c *candidates) nextWindow(ctx context.Context) error {
-	var rows uint64
-	var first, last time.Time
-	var reverseStart int64
-	var digest string
-	err := c.store.queryRow(ctx, clickhouse.Bind(
-		"SELECT count(), min(FirstStoredAt), max(StoredAt), max(ReverseStart), argMax(Digest, (ReverseStart, Digest)) FROM "+
-			"(SELECT FirstStoredAt, StoredAt, ReverseStart, Digest FROM "+indexTable+" WHERE ? ORDER BY ReverseStart, Digest LIMIT ?)",
-		clickhouse.And(c.index, after(c.at)), c.windowSize), &rows, &first, &last, &reverseStart, &digest)
-	if err != nil {
-		return err
-	}
-	var all []clickhouse.SQL
-	if c.windowEnd = nil; rows == c.windowSize {
-		c.windowEnd = &blockstore.Position{Start: ^reverseStart}
-		copy(c.windowEnd.ID[:], digest)
-		all = append(all, clickhouse.Bind("ReverseStart <= ? AND NOT (?)", reverseStart, after(c.windowEnd)))
-	}
-	if rows > maxDirectCandidates {
-		for _, condition := range c.conditions {
-			all = append(all, clickhouse.Bind("TraceId GLOBAL IN (SELECT TraceId FROM "+spansTable+" WHERE Tenant = ? AND ? AND (?))", c.tenant, storedBetween(first, last), condition))
-		}
-	}
-	c.window, c.windowSize = clickhouse.And(all...), c.windowSize*windowGrowth
-	return nil
-}
-
-// next returns up to limit candidates. Even if it returns none, more follow unless c.done is set.
-func (c *candidates) next(ctx context.Context, limit int) (found []model.Match, err error) {
-	where := []clickhouse.SQL{c.index, after(c.at)}
-	if len(c.conditions) > 0 {
-		if c.window.Text == "" {
-			if err := c.nextWindow(ctx); err != nil {
-				return nil, err
-			}
-		}
-		where = append(where, c.window)
-	}
-	var text string
-	var reverseStart int64
-	statement := clickhouse.Bind("SELECT TraceId, ReverseStart FROM "+indexTable+" WHERE ? ORDER BY ReverseStart, Digest LIMIT ?", clickhouse.And(where...), limit)
-	err = c.store.query(ctx, statement, []any{&text, &reverseStart}, func() error {
-		t, err := id.ParseTrace(text)
-		found = append(found, model.TraceKey{Tenant: c.tenant, ID: t}.Match(^reverseStart))
-		return err
-	})
-	switch {
-	case len(found) == limit:
-		c.at = new(found[limit-1].Position)
-	case c.windowEnd != nil:
-		c.at, c.window = c.windowEnd, clickhouse.SQL{}
-	default:
-		c.done = true
-	}
-	return found, err
-}
-
-// scan visits the traces that match q in search order, until visit returns false. If it stops because
-// it has read maxScan candidates, it returns the position to resume from.
-func (s *Store) scan(ctx context.Context, q *tracestore.Query, d detail, batch, maxScan int, visit func(*trace) (bool, error)) (*blockstore.Position, error) {
+// Search implements tracestore.Store.
+func (s *Store) Search(ctx context.Context, q tracestore.Query) (page tracestore.Page, err error) {
 	at, err := tracestore.ParseCursor(q.Cursor)
 	if err != nil {
-		return nil, err
+		return page, err
 	}
-	c := candidates{
-		store: s, tenant: q.Tenant, index: clickhouse.And(s.indexScope(q), hasTerms(q), indexCondition(q)), conditions: spanConditions(q),
-		at: at, windowSize: firstWindow,
-	}
-	if q.ReadsSpans() {
-		d = withSpans
-	}
-	for scanned, more := 0, true; more && !c.done; batch = min(4*batch, maxCandidates) {
-		if scanned >= maxScan {
-			return c.at, nil
-		}
-		found, err := c.next(ctx, batch)
-		if err != nil {
-			return nil, err
-		}
-		scanned += len(found)
-		if more, err = s.confirm(ctx, q, found, d, visit); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
-}
-
-// confirm visits the candidates that match q at their current position, and returns false if visit did.
-func (s *Store) confirm(ctx context.Context, q *tracestore.Query, found []model.Match, d detail, visit func(*trace) (bool, error)) (more bool, err error) {
-	found = slices.Compact(found)
-	keys := make([]model.TraceKey, len(found))
-	for i, at := range found {
-		keys[i] = model.TraceKey{Tenant: q.Tenant, ID: at.Trace}
-	}
-	stored, err := s.findRetained(ctx, keys, nil)
-	if err != nil {
-		return false, err
-	}
-	byID := make(map[id.Trace]*trace, len(stored))
-	for _, t := range stored {
-		byID[t.key.ID] = t
-	}
-	var traces []*trace // one per candidate, because a trace can be found at several starts
-	for _, at := range found {
-		if t := byID[at.Trace]; t != nil {
-			traces = append(traces, &trace{key: t.key, parts: slices.Clone(t.parts), foundAt: at.Position})
-		}
-	}
-	more = true
-	err = s.each(ctx, traces, d, func(t *trace) (bool, error) {
-		if t.indexStart() != t.foundAt.Start {
-			return true, nil
-		}
-		match, err := t.matches(q)
-		if match {
-			more, err = visit(t)
-		}
-		return more, err
-	})
-	return more, err
-}
-
-// matches evaluates q. A trace whose spans were not read has one part, for which its index row is exact.
-func (t *trace) matches(q *tracestore.Query) (bool, error) {
-	if t.spans == nil {
-		return true, nil
-	}
-	view, err := t.parse()
-	if err != nil {
-		return false, err
-	}
-	m := q.Matcher(tracestore.FilterTrace(t.summary.Proto))
-	for i := range int32(len(view.Entries)) {
-		m.AddEntry(view.Request(i), &view.Entries[i], view.ServiceID(i))
-	}
-	return m.Matches() && q.MatchesTimes(t.indexStart(), t.summary.Proto.GetDuration().AsDuration()), nil
-}
-
-// Search implements tracestore.Store. SQL selects candidates, which are confirmed from their parts.
-func (s *Store) Search(ctx context.Context, q tracestore.Query) (page tracestore.Page, err error) {
 	err = s.call(ctx, callTimeout, "search traces", func(ctx context.Context) error {
-		var matches []*model.TraceSummary
-		// One match beyond the limit shows that there is another page.
-		resume, err := s.scan(ctx, &q, summaryOnly, min(q.Limit+1, maxCandidates), maxSearchScan, func(t *trace) (bool, error) {
-			t.summary.FoundAt = t.foundAt
-			matches = append(matches, t.summary)
-			return len(matches) <= q.Limit, nil
-		})
-		if page.Traces = matches[:min(len(matches), q.Limit)]; len(matches) > q.Limit && q.Limit > 0 {
-			resume = new(matches[q.Limit-1].Position())
+		found, resume, err := s.scan(ctx, &q, at, q.Limit+1) // one more shows that there is another page
+		if err != nil || q.Limit == 0 {
+			return err
+		}
+		if len(found) > q.Limit {
+			found = found[:q.Limit]
+			resume = &found[q.Limit-1].Position
 		}
 		if resume != nil {
 			page.Cursor = tracestore.FormatCursor(*resume)
+		}
+		keys := make([]model.TraceKey, len(found))
+		for i, m := range found {
+			keys[i] = model.TraceKey{Tenant: q.Tenant, ID: m.Trace}
+		}
+		summaries, err := s.summaries(ctx, keys, nil)
+		for i, key := range keys {
+			if summary := summaries[key]; summary != nil {
+				summary.FoundAt = found[i].Position
+				page.Traces = append(page.Traces, summary)
+				delete(summaries, key) // it may have been found in two windows
+			}
 		}
 		return err
 	})

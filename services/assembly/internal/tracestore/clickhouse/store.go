@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,7 +13,9 @@ import (
 
 	driver "github.com/ClickHouse/clickhouse-go/v2"
 
-	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/entity"
+	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -37,12 +40,12 @@ type Options struct {
 // Store implements tracestore.Store.
 type Store struct {
 	tracestore.Checkpoint
-	local tracestore.Store // holds the checkpoint and receives no traces
-	db    *clickhouse.DB
-	opts  Options
-	codec *blockCodec
-	// idleEncoder keeps the buffers of one write for the next.
-	idleEncoder chan *spanEncoder
+	tracestore.Getter
+	local    tracestore.Store // holds the checkpoint and receives no traces
+	db       *ch.DB
+	opts     Options
+	entities entity.Cache
+	recent   *recentKeys
 
 	created, closed atomic.Bool
 	expiredBefore   atomic.Int64 // Unix nanoseconds
@@ -50,24 +53,22 @@ type Store struct {
 	// uncommitted holds the ID of the write that was next when each earlier run ended.
 	uncommitted []uint64
 
-	writeMu sync.Mutex // serializes commits and guards nextWrite
+	writeMu sync.Mutex // serializes commits and guards nextWrite and the rows in schema
+	schema  schema
 	// nextWrite identifies the rows of the next commit, including its retries.
 	nextWrite uint64
 }
 
 // Open returns a store that keeps its checkpoint in local and closes it on Close. The tables are
 // created on first use.
-func Open(ctx context.Context, db *clickhouse.DB, local tracestore.Store, now time.Time, o Options) (*Store, error) {
+func Open(ctx context.Context, db *ch.DB, local tracestore.Store, now time.Time, o Options) (*Store, error) {
 	rec, err := local.Recover()
 	if err != nil {
 		return nil, fmt.Errorf("read checkpoint: %w", err)
 	}
 	o.Retention = min(o.Retention, maxRetention)
-	codec, err := newBlockCodec()
-	if err != nil {
-		return nil, err
-	}
-	s := &Store{Checkpoint: local, local: local, db: db, opts: o, codec: codec, idleEncoder: make(chan *spanEncoder, 1), nextWrite: o.Rand()}
+	s := &Store{Checkpoint: local, local: local, db: db, opts: o, recent: &recentKeys{seed: maphash.MakeSeed()}, schema: newSchema(), nextWrite: o.Rand()}
+	s.Getter = &getter{store: s}
 	for b := rec.WriteState; len(b) >= 8; b = b[8:] {
 		s.uncommitted = append(s.uncommitted, binary.BigEndian.Uint64(b))
 	}
@@ -99,59 +100,22 @@ func (s *Store) call(ctx context.Context, timeout time.Duration, operation strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := s.createTables(ctx)
+	var err error
+	if !s.created.Load() {
+		err = s.createTables(ctx)
+	}
 	if err == nil {
+		s.created.Store(true)
 		err = run(ctx)
 	}
-	if err != nil {
+	var exception *driver.Exception
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &exception), errors.Is(err, ch.ErrLayout), errors.Is(err, context.Canceled), errors.Is(err, model.ErrCorruptSummary):
 		return fmt.Errorf("%s in ClickHouse: %w", operation, err)
 	}
-	return nil
-}
-
-func (s *Store) createTables(ctx context.Context) error {
-	if s.created.Load() {
-		return nil
-	}
-	for _, t := range []table{spansSchema(), blocksSchema(), partsSchema(), indexSchema()} {
-		if err := t.create(ctx, s.db, s.opts.Retention); err != nil {
-			return classify(err)
-		}
-	}
-	s.created.Store(true)
-	return nil
-}
-
-// classify marks an error from the driver as tracestore.ErrUnavailable unless the server sent it.
-func classify(err error) error {
-	var exception *driver.Exception
-	if err == nil || errors.As(err, &exception) || errors.Is(err, ErrLayout) || errors.Is(err, context.Canceled) {
-		return err
-	}
-	return fmt.Errorf("%w: %w", tracestore.ErrUnavailable, err)
-}
-
-// query scans each row of a result into dest and then calls visit.
-func (s *Store) query(ctx context.Context, statement clickhouse.SQL, dest []any, visit func() error) error {
-	rows, err := s.db.Query(ctx, statement.Text, statement.Args...)
-	if err != nil {
-		return classify(err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := rows.Scan(dest...); err != nil {
-			return err
-		}
-		if err := visit(); err != nil {
-			return err
-		}
-	}
-	return classify(rows.Err())
-}
-
-// queryRow scans a result of one row.
-func (s *Store) queryRow(ctx context.Context, statement clickhouse.SQL, dest ...any) error {
-	return s.query(ctx, statement, dest, func() error { return nil })
+	return fmt.Errorf("%s in ClickHouse: %w: %w", operation, tracestore.ErrUnavailable, err)
 }
 
 // Retain implements tracestore.Store. ClickHouse deletes the rows by TTL, up to a day later. Retain
@@ -169,13 +133,13 @@ func (s *Store) Retain(ctx context.Context, before time.Time, maxBytes int64) (i
 func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 	var traces uint64
 	err := s.call(ctx, deleteTimeout, "delete traces of tenant "+tenant, func(ctx context.Context) error {
-		err := s.queryRow(ctx, clickhouse.Bind("SELECT uniqExact(Digest) FROM "+indexTable+" WHERE ?", s.indexScope(&tracestore.Query{Tenant: tenant})), &traces)
+		err := s.db.QueryRow(ctx, "SELECT uniqExact(TraceId) FROM "+tracesTable+" WHERE Tenant = ? AND StoredAt >= ?", tenant, s.expiredBefore.Load()).Scan(&traces)
 		if err != nil {
 			return err
 		}
-		for _, name := range []string{indexTable, partsTable, blocksTable, spansTable} {
+		for _, name := range []string{tracesTable, spansTable} {
 			if err := s.db.Exec(ctx, "DELETE FROM "+s.db.Local(name)+" WHERE Tenant = ?", tenant); err != nil {
-				return classify(err)
+				return err
 			}
 		}
 		return nil

@@ -81,7 +81,7 @@ func corruptIf(bad bool, item string) error {
 func (s *Store) Prefetch(context.Context, []model.TraceKey) (tracestore.Getter, error) { return s, nil }
 
 // PrefetchCommitted implements tracestore.Store. The checkpoint covers every write.
-func (s *Store) PrefetchCommitted(context.Context, []model.TraceKey) (tracestore.Getter, error) {
+func (s *Store) PrefetchCommitted(context.Context, []model.TraceKey, ...model.TraceKey) (tracestore.Getter, error) {
 	return s, nil
 }
 

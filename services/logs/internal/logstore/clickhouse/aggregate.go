@@ -9,19 +9,18 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// Aggregate implements logstore.Store. If SQL cannot decide whether a record matches, it reads every
-// candidate instead of the groups.
+// Aggregate implements logstore.Store.
 func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping) (*groupby.Table, error) {
 	where, err := s.where(ctx, &q)
 	if err != nil {
 		return nil, err
 	}
 	var r row
-	var request string
 	var count uint64
 	var keys []string
 	var args, dest []any
@@ -37,23 +36,12 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 		add(clickhouse.SQL{Text: "ServiceId"}, &r.service)
 		add(clickhouse.SQL{Text: "TemplateId"}, &r.stored)
 	}
-	sql := "SELECT %s FROM %s FINAL WHERE %s GROUP BY ALL ORDER BY n DESC"
-	counter := "count() AS n"
-	if needsRecord(&q) {
-		add(clickhouse.SQL{Text: "Otlp"}, &request)
-		sql, counter = "SELECT %s FROM %s FINAL WHERE %s", "toUInt64(1)"
-	}
-	sql = fmt.Sprintf(sql, strings.Join(append(keys, counter), ", "), recordsTable, where.Text)
+	sql := fmt.Sprintf("SELECT %s FROM %s FINAL WHERE %s GROUP BY ALL ORDER BY n DESC", strings.Join(append(keys, "count() AS n"), ", "), recordsTable, where.Text)
 	table := groupby.New(logstore.MaxGroups)
 	err = s.provider.query(ctx, sql, append(args, where.Args...), append(dest, &count), func() (err error) {
 		var template drain.ID
 		if byTemplate {
 			if template, err = resolve(&q, r.service, r.stored); err != nil || !matchesTemplate(&q, template) {
-				return err
-			}
-		}
-		if needsRecord(&q) {
-			if err := r.decode(request); err != nil || !matchesRecord(&q, &r) {
 				return err
 			}
 		}
@@ -70,23 +58,23 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 
 // groupValue returns the expression for one value in the format that Grouping.Values decodes.
 func groupValue(k logstore.GroupKey, by *logstore.Grouping) clickhouse.SQL {
-	truncated := func(sql string, args ...any) clickhouse.SQL {
-		return clickhouse.Bind("substring(?, 1, ?)", clickhouse.Bind(sql, args...), logstore.MaxGroupValue)
+	attribute := func(scope filter.Scope) clickhouse.SQL {
+		return clickhouse.Bind("substring(ifNull(?, ''), 1, ?)", filterColumns.Attributes[scope].Text(k.Attribute), logstore.MaxGroupValue)
 	}
 	switch k.Field {
 	case logstore.BySeverity:
-		return clickhouse.SQL{Text: "char(intDiv(SeverityNumber + 3, 4))"}
+		return clickhouse.SQL{Text: "char(intDiv(SeverityRank + 3, 4))"}
 	case logstore.ByTime:
 		start := clickhouse.Bind("intDiv(toUnixTimestamp64Nano(Timestamp), ?) * ?", int64(by.Step), int64(by.Step))
 		return clickhouse.Bind("unhex(leftPad(hex(?), 16, '0'))", start)
 	case logstore.ByEvent:
-		return truncated("EventName")
+		return clickhouse.Bind("substring(EventName, 1, ?)", logstore.MaxGroupValue)
 	case logstore.ByResource:
-		return truncated("ResourceAttributes[?]", k.Attribute)
+		return attribute(filter.ScopeResource)
 	case logstore.ByScope:
-		return truncated("ScopeAttributes[?]", k.Attribute)
+		return attribute(filter.ScopeInstrumentation)
 	case logstore.ByRecord:
-		return truncated("LogAttributes[?]", k.Attribute)
+		return attribute(filter.ScopeLog)
 	}
 	return clickhouse.SQL{Text: [...]string{
 		logstore.ByTenant: "Tenant", logstore.ByService: "ServiceName", logstore.ByServiceID: "ServiceId",

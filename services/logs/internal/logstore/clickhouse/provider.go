@@ -30,11 +30,12 @@ type Provider struct {
 	db        *clickhouse.DB
 	retention time.Duration
 	entities  entity.Cache
+	request   *clickhouse.Field // decodes rows
 }
 
 // NewProvider returns a provider that keeps its checkpoints in local. It does not connect.
 func NewProvider(db *clickhouse.DB, local logstore.Provider, retention time.Duration) *Provider {
-	return &Provider{Provider: local, db: db, retention: retention}
+	return &Provider{Provider: local, db: db, retention: retention, request: newRequestColumns()}
 }
 
 // Has implements logstore.SharedProvider.
@@ -68,40 +69,15 @@ func (p *Provider) Open(tenant string) (logstore.Store, error) {
 }
 
 func (p *Provider) count(ctx context.Context, sql string, args ...any) (n uint64, err error) {
-	err = p.query(ctx, sql, args, []any{&n}, func() error { return nil })
+	err = p.query(ctx, sql, args, []any{&n}, nil)
 	return n, err
 }
 
-// query scans each row into dest and then calls visit, whose errors it returns unchanged.
+// query scans each row into dest and then calls visit, unless it is nil.
 func (p *Provider) query(ctx context.Context, sql string, args, dest []any, visit func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := p.db.Query(ctx, sql, args...)
-	if err != nil {
-		return unavailable("query", err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := rows.Scan(dest...); err != nil {
-			return unavailable("read row", err)
-		}
-		if err := visit(); err != nil {
-			return err
-		}
-	}
-	return unavailable("read rows", rows.Err())
-}
-
-// insert sends the rows that fill adds as one block.
-func (p *Provider) insert(ctx context.Context, table string, fill func(add func(values ...any) error) error) error {
-	batch, err := p.db.PrepareBatch(ctx, "INSERT INTO "+table)
-	if err == nil {
-		defer batch.Close()
-		if err = fill(batch.Append); err == nil {
-			err = batch.Send()
-		}
-	}
-	return unavailable("insert into "+table, err)
+	return unavailable("query", p.db.Each(ctx, clickhouse.SQL{Text: sql, Args: args}, dest, visit))
 }
 
 // unavailable wraps a failure of ClickHouse. It returns nil if err is nil.

@@ -25,8 +25,12 @@ type row struct {
 
 func (r *row) record() *otlp.LogRecord { return &r.logs.Records[0] }
 
-func (r *row) decode(request string) error {
-	if err := r.logs.Scan([]byte(request), otlp.LevelFraming); err != nil {
+func (r *row) decode(columns *clickhouse.Field, encoded []byte) error {
+	request, err := columns.Decode(encoded)
+	if err == nil {
+		err = r.logs.Scan(request, otlp.LevelFraming)
+	}
+	if err != nil {
 		return fmt.Errorf("decode stored log record: %w", err)
 	}
 	if n := len(r.logs.Records); n != 1 {
@@ -39,10 +43,10 @@ func (r *row) cursor() string {
 	return string(append(binary.BigEndian.AppendUint64(nil, ^uint64(r.time)), r.id[:]...))
 }
 
-// matches evaluates the conditions that SQL may not have, and returns the current template.
+// matches returns the current template and reports whether q selects it.
 func (r *row) matches(q *logstore.Query) (template drain.ID, ok bool, err error) {
 	template, err = resolve(q, r.service, r.stored)
-	return template, err == nil && matchesTemplate(q, template) && matchesRecord(q, r), err
+	return template, err == nil && matchesTemplate(q, template), err
 }
 
 // read visits the latest version of each record among the first limit rows, newest first, and reports
@@ -50,18 +54,19 @@ func (r *row) matches(q *logstore.Query) (template drain.ID, ok bool, err error)
 // retain its argument.
 func (s *Store) read(ctx context.Context, c clickhouse.SQL, limit int, visit func(*row) error) (more bool, err error) {
 	var r row
-	var id, previous, request string
+	var id, previous string
+	var encoded []byte
 	rows := 0
 	// The first sort key lets the server read in the order of the table and stop early.
-	sql := fmt.Sprintf(`SELECT toUnixTimestamp64Nano(Timestamp), toUnixTimestamp64Nano(ReceiveTime), RecordId, ServiceId, TemplateId, Otlp
-		FROM %s WHERE %s ORDER BY toStartOfFiveMinutes(Timestamp) DESC, Timestamp DESC, RecordId, Version DESC LIMIT %d`, recordsTable, c.Text, limit)
-	err = s.provider.query(ctx, sql, c.Args, []any{&r.time, &r.received, &id, &r.service, &r.stored, &request}, func() error {
+	sql := fmt.Sprintf(`SELECT toUnixTimestamp64Nano(Timestamp), toUnixTimestamp64Nano(ReceiveTime), RecordId, ServiceId, TemplateId, %s
+		FROM %s WHERE %s ORDER BY toStartOfFiveMinutes(Timestamp) DESC, Timestamp DESC, RecordId, Version DESC LIMIT %d`, s.provider.request.Row(), recordsTable, c.Text, limit)
+	err = s.provider.query(ctx, sql, c.Args, []any{&r.time, &r.received, &id, &r.service, &r.stored, &encoded}, func() error {
 		if rows++; id == previous {
 			return nil
 		}
 		previous = id
 		copy(r.id[:], id)
-		if err := r.decode(request); err != nil {
+		if err := r.decode(s.provider.request, encoded); err != nil {
 			return err
 		}
 		return visit(&r)

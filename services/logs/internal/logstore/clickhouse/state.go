@@ -73,14 +73,11 @@ func stateRows(c, local *logstore.Commit, replica string, version uint64) (rows 
 }
 
 func (s *Store) insertState(ctx context.Context, now time.Time, rows []stateRow) error {
-	return s.provider.insert(ctx, target(stateTable, stateColumns), func(add func(...any) error) error {
-		for _, r := range rows {
-			if err := add(s.tenant, r.kind, r.name, r.template, s.checkpoint.Epoch, r.version, s.provider.ID(), now, r.value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	columns := newStateColumns()
+	for _, r := range rows {
+		columns.Append(s.tenant, r.kind, r.name, r.template, s.checkpoint.Epoch, r.version, s.provider.ID(), now.UnixNano(), r.value)
+	}
+	return unavailable("store state", s.provider.db.Insert(ctx, stateTable, columns))
 }
 
 // readState returns the small rows of the tenant, the templates and histories of the given services

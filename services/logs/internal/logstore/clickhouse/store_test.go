@@ -30,7 +30,7 @@ func newEngine(t *testing.T) storetest.Engine {
 	p := newProvider(t, clickhousetest.New(t).Open(t), longRetention)
 	require.NoError(t, p.Prepare(t.Context()))
 	// Reads must not depend on merges to remove repetitions.
-	require.NoError(t, p.db.Exec(t.Context(), "ALTER TABLE otel_logs MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = 0"))
+	require.NoError(t, p.db.Exec(t.Context(), "ALTER TABLE triflow_logs MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = 0"))
 	return func(tenant string) logstore.Store {
 		s, err := p.Open(tenant)
 		require.NoError(t, err)
@@ -72,9 +72,9 @@ func TestIntegrationRepeatedRecordsAreReadOnce(t *testing.T) {
 
 func TestIntegrationForeignTableIsRejected(t *testing.T) {
 	db := clickhousetest.New(t).Open(t)
-	require.NoError(t, db.CreateTable(t.Context(), clickhouse.Table{Name: recordsTable, Columns: define(recordColumns[:16]), Clauses: "ORDER BY Timestamp"}))
+	require.NoError(t, db.CreateTable(t.Context(), clickhouse.Table{Name: "otel_logs", Columns: "Timestamp DateTime64(9)", Clauses: "ORDER BY Timestamp"}))
 	err := newProvider(t, db, time.Hour).Prepare(t.Context())
-	require.ErrorContains(t, err, "otel_logs was not created by Triflow: it has no column Tenant")
+	require.ErrorContains(t, err, ".otel_logs SYNC;")
 	require.NotErrorIs(t, err, logstore.ErrUnavailable)
 }
 

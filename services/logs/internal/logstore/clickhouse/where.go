@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -16,18 +17,23 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// filterColumns has no column for the body, whose text differs from that in filters if it is structured.
 var filterColumns = clickhouse.FilterColumns{
-	Attributes: map[filter.Scope]clickhouse.Column{
-		filter.ScopeLog: {Expression: "LogAttributes"}, filter.ScopeResource: {Expression: "ResourceAttributes"},
-		filter.ScopeInstrumentation: {Expression: "ScopeAttributes"},
+	Attributes: map[filter.Scope]clickhouse.AttributeColumn{
+		filter.ScopeLog:             {Name: "LogAttributes"},
+		filter.ScopeResource:        {Name: "ResourceAttributes"},
+		filter.ScopeInstrumentation: {Name: "ScopeAttributes"},
 	},
 	Unscoped: []filter.Scope{filter.ScopeLog, filter.ScopeResource, filter.ScopeInstrumentation},
-	Intrinsics: map[filter.Intrinsic]clickhouse.Column{
-		filter.TraceID: {Expression: "TraceId"}, filter.SpanID: {Expression: "SpanId"},
-		filter.ScopeName: {Expression: "ScopeName"}, filter.ScopeVersion: {Expression: "ScopeVersion"},
-		filter.SeverityText: {Expression: "SeverityText"}, filter.SeverityNumber: {Expression: "SeverityNumber"},
-		filter.LogEventName: {Expression: "EventName"}, filter.LogService: {Expression: "ServiceName"},
+	Intrinsics: map[filter.Intrinsic]clickhouse.Operand{
+		filter.TraceID:        clickhouse.Value(clickhouse.HexID("TraceId")),
+		filter.SpanID:         clickhouse.Value(clickhouse.HexID("SpanId")),
+		filter.ScopeName:      clickhouse.Value("ScopeName"),
+		filter.ScopeVersion:   clickhouse.Value("ScopeVersion"),
+		filter.SeverityText:   clickhouse.Value("SeverityText"),
+		filter.SeverityNumber: clickhouse.Value("SeverityRank"),
+		filter.LogEventName:   clickhouse.Value("EventName"),
+		filter.LogService:     clickhouse.Value("ServiceName"),
+		filter.Body:           clickhouse.Value("if(FilterBody = '', " + bodyExpression + ", FilterBody)"),
 	},
 }
 
@@ -50,7 +56,7 @@ func (s *Store) visible() clickhouse.SQL {
 }
 
 // where returns a condition that selects the matches of q, ignoring its cursor. It is exact apart
-// from the template and the conditions that needsRecord reports.
+// from the template.
 func (s *Store) where(ctx context.Context, q *logstore.Query) (clickhouse.SQL, error) {
 	if err := s.checkOpen(); err != nil {
 		return clickhouse.SQL{}, err
@@ -67,42 +73,46 @@ func (s *Store) where(ctx context.Context, q *logstore.Query) (clickhouse.SQL, e
 		c = and(c, "ServiceName = ? OR ServiceName = ? AND ServiceId IN (?, ?)", q.Service, service.Name, q.Service, service.ID())
 	}
 	if !q.Trace.IsZero() {
-		c = and(c, "TraceId = ?", q.Trace.String())
+		c = and(c, "TraceId = "+idValue, q.Trace.String())
 	}
 	if !q.Span.IsZero() {
-		c = and(c, "SpanId = ?", q.Span.String())
+		c = and(c, "SpanId = toFixedString(unhex(?), 8)", q.Span.String())
 	}
 	if q.MinSeverity > 0 {
-		c = and(c, "SeverityNumber >= ?", q.MinSeverity)
+		c = and(c, "SeverityRank >= ?", q.MinSeverity)
 	}
 	for _, a := range q.Attributes {
-		c = clickhouse.And(c, hasAttribute(a))
+		c = clickhouse.And(c, filterColumns.HasText(a.Key, a.Value))
 	}
 	for _, a := range q.Without {
-		c = and(c, "NOT (?)", hasAttribute(a))
+		c = clickhouse.And(c, clickhouse.Not(filterColumns.HasText(a.Key, a.Value)))
 	}
-	c = clickhouse.And(c, filterColumns.Candidates(q.Filter))
-	if q.Contains != "" && fold.IsASCII(q.Contains) {
-		c = and(c, "lower(Body) LIKE ?", likeSubstring(q.Contains))
-	}
-	if q.FilterText != "" && fold.IsASCII(q.FilterText) {
-		pattern := likeSubstring(q.FilterText)
-		c = and(c, "lower(Body) LIKE ? OR arrayExists(value -> lower(value) LIKE ?, mapValues(LogAttributes))", pattern, pattern)
-	}
-	return s.withTemplate(ctx, c, q)
+	return s.withTemplate(ctx, clickhouse.And(c, filterColumns.Match(q.Filter), bodyContains(q.Contains)), q)
 }
 
-func likeSubstring(text string) string {
-	return "%" + strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(text) + "%"
-}
-
-// hasAttribute is equivalent to filter.Record.HasText.
-func hasAttribute(a logstore.Attribute) clickhouse.SQL {
-	c := clickhouse.Bind("has(AttributeElements, ?)", element(a.Key, a.Value))
-	for _, column := range [...]string{"LogAttributes", "ResourceAttributes", "ScopeAttributes"} {
-		c = clickhouse.Or(c, clickhouse.Bind("mapContains("+column+", ?) AND "+column+"[?] = ?", a.Key, a.Key, a.Value))
+// bodyContains selects the records whose body has a lower-case substring, in any case.
+func bodyContains(text string) clickhouse.SQL {
+	if text == "" {
+		return clickhouse.And()
 	}
-	return c
+	if fold.IsASCII(text) {
+		return clickhouse.Bind("lower("+bodyExpression+") LIKE ?", "%"+strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(text)+"%")
+	}
+	// lowerUTF8 differs from strings.ToLower for some letters, so the pattern lists the cases of each.
+	var pattern []byte
+	for _, r := range text {
+		pattern = fmt.Appendf(pattern, `[\x{%x}`, r)
+		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+			if unicode.ToLower(other) == r {
+				pattern = fmt.Appendf(pattern, `\x{%x}`, other)
+			}
+		}
+		if r == 'i' { // İ has this lower case, but does not fold to it
+			pattern = append(pattern, "İ"...)
+		}
+		pattern = append(pattern, ']')
+	}
+	return clickhouse.Bind("match("+bodyExpression+", ?)", string(pattern))
 }
 
 // withTemplate limits c to the stored IDs that can resolve to the template of q.
@@ -144,18 +154,6 @@ func matchesTemplate(q *logstore.Query, template drain.ID) bool {
 	return q.Template == drain.ID{} || q.Template == template
 }
 
-// needsRecord reports whether q has conditions that only matchesRecord evaluates. The attribute maps
-// have no types, and ClickHouse and Go differ in the lower case of some letters outside ASCII.
-func needsRecord(q *logstore.Query) bool { return q.Filter != nil || !fold.IsASCII(q.Contains) }
-
-func matchesRecord(q *logstore.Query, r *row) bool {
-	record := filter.Record{Logs: &r.logs, Record: r.record(), Severity: logstore.SeverityRank(&r.logs, r.record()), Service: entity.ServiceName(r.service)}
-	if !record.Match(q.Filter) {
-		return false
-	}
-	return fold.IsASCII(q.Contains) || strings.Contains(strings.ToLower(bodyText(&r.logs, r.record())), q.Contains)
-}
-
 // after limits c to the records that follow a cursor.
 func after(c clickhouse.SQL, cursor string) (clickhouse.SQL, error) {
 	if cursor == "" {
@@ -169,5 +167,5 @@ func after(c clickhouse.SQL, cursor string) (clickhouse.SQL, error) {
 	return and(c, "Timestamp < "+timeValue+" OR RecordId > "+idValue, at, logstore.RecordID([]byte(cursor[8:])).String()), nil
 }
 
-// idValue converts a bound record ID in hex.
+// idValue converts a bound record or trace ID in hex.
 const idValue = "toFixedString(unhex(?), 16)"
