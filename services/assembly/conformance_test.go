@@ -108,6 +108,10 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 		require.Len(t, found.Traces, 1, "listed once, at its new start")
 		require.True(t, proto.Equal(summary.Proto, found.Traces[0].Proto))
 	}
+	PutTrace(t, s, 2, "mail", "send", 0, 1)
+	summary, err = s.Summary(context.Background(), Key(2))
+	require.NoError(t, err)
+	require.Equal(t, []model.Group{{Service: "mail", Operation: "send"}}, summary.Groups)
 }
 
 func testDropExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {

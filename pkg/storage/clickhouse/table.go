@@ -111,7 +111,8 @@ func (db *DB) CreateTelemetryTable(ctx context.Context, t Table, written string,
 	ttl := fmt.Sprintf("TTL %s + toIntervalSecond(%d)", written, int64((retention+time.Second-1)/time.Second))
 	// With partitions by the time of the write, wrong timestamps can neither shorten the retention nor
 	// spread an insert over too many partitions.
-	t.Clauses = "PARTITION BY toDate(" + written + ") " + ttl + " " + t.Clauses + ", ttl_only_drop_parts = 1, materialize_ttl_recalculate_only = 1"
+	t.Clauses = "PARTITION BY toDate(" + written + ") " + ttl + " " + t.Clauses +
+		", default_compression_codec = 'ZSTD(1)', ttl_only_drop_parts = 1, materialize_ttl_recalculate_only = 1"
 	if err := db.CreateTable(ctx, t); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ const (
 	comparisonRounds = 3
 	// A process is idle if it uses less than idleCores for idleWindow.
 	idleWindow, idleCores = 2 * time.Second, 0.1
-	idleTimeout           = 3 * time.Minute
+	idleTimeout           = 10 * time.Minute // diagnosis reads all of the history that -only search stores
 )
 
 //go:embed collector-queue.yaml

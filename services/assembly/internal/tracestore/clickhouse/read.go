@@ -66,19 +66,23 @@ func ofTraces(keys []model.TraceKey) ch.SQL {
 func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint64) (map[model.TraceKey]*trace, error) {
 	parts := make(map[model.TraceKey][]part)
 	var p part
+	var tenant, traceID string
 	var encoded []byte
 	for batch := range slices.Chunk(keys, maxQueryKeys) {
-		query := ch.Bind("SELECT WriteId, Version, StoredAt, toBool(has(Writes.WriteId, WriteId)), Summary FROM "+tracesTable+
+		query := ch.Bind("SELECT Tenant, TraceId, WriteId, Version, StoredAt, toBool(has(Writes.WriteId, WriteId)), Summary FROM "+tracesTable+
 			" WHERE ? ORDER BY Version, StoredAt, WriteId", ofTraces(batch))
-		err := s.db.Each(ctx, query, []any{&p.write, &p.version, &p.storedAt, &p.hasSpans, &encoded}, func() (err error) {
-			p.summary, err = model.ParseSummary(encoded)
-			if err != nil || slices.Contains(excluded, p.write) {
-				return err
+		err := s.db.Each(ctx, query, []any{&tenant, &traceID, &p.write, &p.version, &p.storedAt, &p.hasSpans, &encoded}, func() error {
+			key := model.TraceKey{Tenant: tenant, ID: id.Trace([]byte(traceID))}
+			if slices.Contains(excluded, p.write) || slices.ContainsFunc(parts[key], func(known part) bool { return known.write == p.write }) {
+				return nil
 			}
-			key := model.TraceKey{Tenant: p.summary.Tenant, ID: p.summary.ID()}
-			if !slices.ContainsFunc(parts[key], func(known part) bool { return known.write == p.write }) {
-				parts[key] = append(parts[key], p)
+			var err error
+			if p.summary, err = model.ParseSummary(encoded); err != nil {
+				return fmt.Errorf("trace %s: %w", key.ID, err)
 			}
+			p.summary.Tenant = tenant
+			p.summary.Proto.TraceId = key.ID.String()
+			parts[key] = append(parts[key], p)
 			return nil
 		})
 		if err != nil {
@@ -105,15 +109,10 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 		request  otlp.Writer
 		arrivals []model.Arrival
 	}
-	fragments, times := make(map[model.TraceKey][]*fragment), make(map[int64]bool)
-	for _, t := range traces {
-		for _, p := range t.parts {
-			times[p.storedAt] = true
-		}
-	}
+	fragments, keys := make(map[model.TraceKey][]*fragment), slices.Collect(maps.Keys(traces))
 	query := ch.Bind("SELECT Tenant, TraceId, WriteId, ReceivedAt, "+s.schema.request.Row()+" FROM "+spansTable+
-		" WHERE ? AND StoredAt IN (?) ORDER BY Precedence, WriteId, Ordinal LIMIT 1 BY Tenant, TraceId, WriteId, Ordinal",
-		ofTraces(slices.Collect(maps.Keys(traces))), slices.Collect(maps.Keys(times)))
+		" WHERE (Tenant, StoredAt, TraceId) GLOBAL IN (SELECT Tenant, StoredAt, TraceId FROM "+tracesTable+" WHERE ?)"+
+		" ORDER BY Precedence, WriteId, Ordinal LIMIT 1 BY Tenant, TraceId, WriteId, Ordinal", ofTraces(keys))
 	var tenant, traceID string
 	var write uint64
 	var received int64

@@ -81,7 +81,7 @@ func newSchema() schema {
 			"RootService "+ch.Dictionary,
 			"RootServiceId "+ch.Dictionary,
 			"RootOperation "+ch.Dictionary,
-			"Summary String CODEC(ZSTD(1))",
+			"Summary String", // see model.AppendSummary; without the trace ID and the outline
 		), ch.NewArray("Writes", ch.NewColumns("StoredAt Int64", "WriteId UInt64"))), // those with spans
 	}
 }
@@ -91,8 +91,9 @@ func (s *schema) spanColumns() ch.Columns { return slices.Concat(s.span, s.reque
 // createTables creates the tables or updates their TTL. Merges remove only the rows of a retried insert.
 func (s *Store) createTables(ctx context.Context) error {
 	// Merging column by column takes half the CPU time of merging row by row. A compact data part is
-	// cheaper to insert than one with a file per column.
-	const settings = " SETTINGS vertical_merge_algorithm_min_rows_to_activate = 8192, min_bytes_for_wide_part = 134217728"
+	// cheaper to insert than one with a file per column. Reading a trace decompresses at least a granule.
+	const settings = " SETTINGS vertical_merge_algorithm_min_rows_to_activate = 8192, min_bytes_for_wide_part = 134217728, " +
+		"index_granularity = 1024, min_compress_block_size = 16384"
 	for _, t := range []ch.Table{{
 		Name: spansTable,
 		Columns: s.schema.spanColumns().Definition() + `,
@@ -107,7 +108,7 @@ func (s *Store) createTables(ctx context.Context) error {
 		Columns: s.schema.trace.Definition() + `,
 			INDEX idx_trace_id TraceId TYPE bloom_filter(0.0001),
 			INDEX idx_starts (MinStart, MaxStart) TYPE minmax`,
-		Clauses: "PRIMARY KEY (Tenant, Start) ORDER BY (Tenant, Start, TraceId, WriteId)" + settings + ", index_granularity = 2048",
+		Clauses: "PRIMARY KEY (Tenant, Start) ORDER BY (Tenant, Start, TraceId, WriteId)" + settings,
 	}} {
 		t.Engine = "ReplacingMergeTree"
 		t.ShardKey = "cityHash64(TraceId)"

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	driver "github.com/ClickHouse/clickhouse-go/v2"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
@@ -187,9 +188,9 @@ func (s *Store) appendSpans(w *write, f *tracestore.Fragment, view *otlp.Traces,
 // appendSummary adds a row of tracesTable. It locates all writes of earlier, which is nil for a new
 // trace, so that a query of a time range needs no rows outside it.
 func (s *Store) appendSummary(own part, newSpans int, earlier *trace) error {
-	trimmed := *own.summary
-	trimmed.Outline = nil // aggregations use spansTable
-	encoded, err := model.AppendSummary(nil, &trimmed)
+	id, summary := own.summary.ID(), proto.CloneOf(own.summary.Proto)
+	summary.TraceId = ""
+	encoded, err := model.AppendSummary(nil, &model.TraceSummary{Proto: summary, Groups: own.summary.Groups, MoreGroups: own.summary.MoreGroups})
 	if err != nil {
 		return err
 	}
@@ -197,7 +198,7 @@ func (s *Store) appendSummary(own part, newSpans int, earlier *trace) error {
 	if earlier != nil {
 		parts = append(parts, earlier.parts...)
 	}
-	start := trimmed.Start().UnixNano()
+	start := own.summary.Start().UnixNano()
 	minStart, maxStart := start, start
 	var writes [][]any
 	for _, p := range parts {
@@ -208,9 +209,8 @@ func (s *Store) appendSummary(own part, newSpans int, earlier *trace) error {
 			writes = append(writes, []any{p.storedAt, p.write})
 		}
 	}
-	id, summary := trimmed.ID(), trimmed.Proto
 	version := (own.version>>32+1)<<32 | uint64(summary.GetSpanCount())
-	s.schema.trace.Append(trimmed.Tenant, start, id[:], own.write, own.storedAt, version, int64(newSpans), minStart, maxStart,
+	s.schema.trace.Append(own.summary.Tenant, start, id[:], own.write, own.storedAt, version, int64(newSpans), minStart, maxStart,
 		int64(summary.GetDuration().AsDuration()), max(summary.GetAdjustedCount(), 1), uint64(summary.GetErrorCount()),
 		summary.GetRootService(), summary.GetRootServiceId(), summary.GetRootOperation(), encoded, writes)
 	return nil

@@ -26,7 +26,7 @@ func newRecordColumns() clickhouse.Columns {
 	return clickhouse.NewColumns(
 		"Tenant"+label,
 		"Timestamp DateTime64(9)"+delta,
-		"RecordId FixedString(16)"+zstd,
+		"RecordId FixedString(16)",
 		"ReceiveTime DateTime64(9)"+delta,
 		"Epoch UInt64",
 		"Version UInt64",
@@ -36,8 +36,8 @@ func newRecordColumns() clickhouse.Columns {
 		"Host"+label,
 		"TemplateId"+label,
 		"SeverityRank UInt8",
-		"StructuredBody String"+zstd, // the text that the API shows for a body that is not a string
-		"FilterBody String"+zstd,     // its text in filters, if that differs
+		"StructuredBody String", // the text that the API shows for a body that is not a string
+		"FilterBody String",     // its text in filters, if that differs
 	)
 }
 
@@ -47,7 +47,7 @@ func newRequestColumns() *clickhouse.Field {
 		clickhouse.Scalar(1, protowire.Fixed64Type, "Time UInt64"+delta),
 		clickhouse.Varint(2, "SeverityNumber"),
 		clickhouse.Bytes(3, "SeverityText"+label),
-		clickhouse.Message(5, "Body", clickhouse.Bytes(1, "Body String"+zstd)),
+		clickhouse.Message(5, "Body", clickhouse.Bytes(1, "Body String")),
 		clickhouse.Attributes(6, "LogAttributes"),
 		clickhouse.Varint(7, "DroppedAttributesCount"),
 		clickhouse.Scalar(8, protowire.Fixed32Type, "Flags UInt32"),
