@@ -58,7 +58,7 @@ func Repeated(number protowire.Number, name string, fields ...*Field) *Field {
 
 // Request maps an OTLP export request with one item, which is a span or a log record.
 func Request(item *Field) *Field {
-	resource := Message(1, "Resource", Attributes(1, "ResourceAttributes"), Varint(2, "ResourceDroppedAttributesCount"))
+	resource := Message(1, "Resource", attributes(1, "ResourceAttributes", Dictionary), Varint(2, "ResourceDroppedAttributesCount"))
 	scope := Message(1, "Scope",
 		Bytes(1, "ScopeName "+Dictionary), Bytes(2, "ScopeVersion "+Dictionary),
 		Attributes(3, "ScopeAttributes"), Varint(4, "ScopeDroppedAttributesCount"))
