@@ -67,6 +67,9 @@ func TestIntegrationRepeatedRecordsAreReadOnce(t *testing.T) {
 	}
 	require.Equal(t, []string{"2 Line", "1 Line", "0 Line"}, bodies)
 	storetest.RequireCount(t, s, logstore.Query{}, 3)
+	var viewed []string
+	require.NoError(t, s.(*Store).provider.db.QueryRow(t.Context(), "SELECT groupUniqArray(Body) FROM otel_logs").Scan(&viewed))
+	require.ElementsMatch(t, bodies, viewed)
 	storetest.RequireCount(t, s, logstore.Query{Template: [8]byte{2}}, 3)
 }
 
