@@ -26,7 +26,9 @@ const (
 )
 
 // Attributes maps a repeated KeyValue field to an attribute column.
-func Attributes(number protowire.Number, name string) *Field { return attributes(number, name, "String") }
+func Attributes(number protowire.Number, name string) *Field {
+	return attributes(number, name, "String")
+}
 
 func attributes(number protowire.Number, name, valueType string) *Field {
 	column := NewArray(name, NewColumns("Key "+Dictionary, "Type UInt8", "Value "+valueType))
