@@ -83,14 +83,29 @@ func (h *Histogram[C]) AddBucket(i int, n C) {
 	h.Buckets[i-h.First] += n
 }
 
-// Merge adds the counts of o. If both have buckets, they must have the same scale.
+// Merge adds the counts of o. If both have buckets, the result has the lower of their scales.
 func (h *Histogram[C]) Merge(o *Histogram[C]) {
 	h.Zero += o.Zero
+	if len(o.Buckets) == 0 {
+		return
+	}
 	if len(h.Buckets) == 0 {
 		h.Scale = o.Scale
 	}
+	for h.Scale > o.Scale {
+		h.Downscale()
+	}
 	for i, n := range o.Buckets {
-		h.AddBucket(o.First+i, n)
+		h.AddBucket((o.First+i)>>(o.Scale-h.Scale), n)
+	}
+}
+
+// Downscale lowers the scale by one, merging adjacent buckets in pairs.
+func (h *Histogram[C]) Downscale() {
+	first, buckets := h.First, h.Buckets
+	h.Scale, h.Buckets = h.Scale-1, make([]C, 0, len(buckets)/2+1)
+	for i, n := range buckets {
+		h.AddBucket((first+i)>>1, n)
 	}
 }
 

@@ -34,11 +34,11 @@ func TestAtRankErrorBound(t *testing.T) {
 	})
 }
 
-func TestMergeEqualsAddingAll(t *testing.T) {
+func TestMergeUsesLowerScale(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		scale := rapid.IntRange(0, MaxScale).Draw(t, "scale")
-		got, want := Histogram[uint64]{}, Histogram[uint64]{Scale: scale}
-		for range rapid.IntRange(1, 3).Draw(t, "parts") {
+		scales := rapid.SliceOfN(rapid.IntRange(0, MaxScale), 1, 3).Draw(t, "scales")
+		got, want := Histogram[uint64]{}, Histogram[uint64]{Scale: slices.Min(scales)}
+		for _, scale := range scales {
 			part := Histogram[uint64]{Scale: scale}
 			for _, v := range append(rapid.SliceOf(rapid.Uint64()).Draw(t, "values"), 1e6) {
 				part.Add(v, 2)
