@@ -323,7 +323,11 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 			require.Positive(t, s.GetDuration().AsDuration())
 		}
 		for _, s := range graph.GetServices() {
-			require.NoError(t, s.GetLastSeenTime().CheckValid())
+			// A service without a span in the range is listed, without a time, if it is an end of a call.
+			isEnd := func(e *assemblyv1.Edge) bool { return e.GetClientId() == s.GetId() || e.GetServerId() == s.GetId() }
+			if s.GetLastSeenTime() != nil || !slices.ContainsFunc(graph.GetEdges(), isEnd) {
+				require.NoError(t, s.GetLastSeenTime().CheckValid())
+			}
 		}
 		_, err = protojson.Marshal(p)
 		require.NoError(t, err)

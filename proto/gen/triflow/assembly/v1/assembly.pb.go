@@ -1070,7 +1070,8 @@ type Service struct {
 	Kind NodeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
 	// Request statistics. For a dependency, they are measured by its callers.
 	Red *Red `protobuf:"bytes,3,opt,name=red,proto3" json:"red,omitempty"`
-	// Time of its latest span, rounded up to 5 s but not in the future.
+	// Time of its latest span, rounded up to 5 s but not in the future. Unset if the range has
+	// only calls from or to the service.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
 	// Unique within the tenant, such as "api,namespace=shop,environment=prod". Without a namespace and
 	// an environment, it is the name.

@@ -176,7 +176,8 @@ export type Service = Message<"triflow.assembly.v1.Service"> & {
   red?: Red | undefined;
 
   /**
-   * Time of its latest span, rounded up to 5 s but not in the future.
+   * Time of its latest span, rounded up to 5 s but not in the future. Unset if the range has
+   * only calls from or to the service.
    *
    * @generated from field: google.protobuf.Timestamp last_seen_time = 4;
    */
