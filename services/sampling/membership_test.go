@@ -193,7 +193,7 @@ func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 	v := c.voters[corrupt]
 	_, err := v.client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return v.node.Primary().Driver.AppliedIndex() > 0 }, testTimeout, testTick)
+	require.Eventually(t, func() bool { return v.node.Primary().FSM.AppliedIndex() > 0 }, testTimeout, testTick)
 	require.NoError(t, v.node.Primary().Raft().Snapshot().Error())
 	v.kill()
 	states, err := filepath.Glob(filepath.Join(c.dirs[corrupt], "group-00", "snapshots", "*", "state.bin"))

@@ -34,7 +34,7 @@ func leaderAmong(t *testing.T, machines []*simMachine) *simMachine {
 // content returns a snapshot of the machine's applied state.
 func (m *simMachine) content(t *testing.T) string {
 	t.Helper()
-	s, err := m.service.node.Primary().Driver.Snapshot()
+	s, err := m.service.node.Primary().FSM.Snapshot()
 	require.NoError(t, err)
 	sink := &memSnapshot{store: &memSnapshotStore{}}
 	require.NoError(t, s.Persist(sink))
@@ -56,7 +56,7 @@ func (c *simCluster) awaitConvergence(t *testing.T) {
 		}
 	}
 	for _, m := range c.machines {
-		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.node.Primary().Driver.AppliedIndex())
+		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.node.Primary().FSM.AppliedIndex())
 	}
 	t.Fatal("voters did not converge within a minute")
 }

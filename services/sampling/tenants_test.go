@@ -71,7 +71,7 @@ func TestTenantsAreIsolated(t *testing.T) {
 	require.NoError(t, snapshot.Error())
 	_, content, err := snapshot.Open()
 	require.NoError(t, err)
-	require.NoError(t, v.node.Primary().Driver.Restore(content))
+	require.NoError(t, v.node.Primary().FSM.Restore(content))
 	check(v)
 }
 

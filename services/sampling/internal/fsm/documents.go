@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -17,9 +18,9 @@ type ChangeResult struct {
 
 // applyChange applies a document or lease command. It compiles new policies outside the lock to
 // avoid blocking readers.
-func (f *FSM) applyChange(term uint64, command []byte) ChangeResult {
+func (f *FSM) applyChange(entry *raft.Log) ChangeResult {
 	f.mu.Lock()
-	owner, response, err := f.documents.Apply(term, command)
+	owner, response, err := f.documents.Apply(entry.Term, entry.Data)
 	f.mu.Unlock()
 	r := f.rules[owner]
 	if d := f.documents.For(owner); r.Epoch != d.Epoch() {
@@ -28,6 +29,7 @@ func (f *FSM) applyChange(term uint64, command []byte) ChangeResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rules[owner] = r
+	f.setApplied(entry.Index)
 	f.notifyDocumentWatchers()
 	return ChangeResult{response, r.Proto, err}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bufio"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -15,12 +16,15 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// FSM holds the replicated decisions, documents and leases of one Raft group. Only Raft's apply
-// goroutine modifies it; reads are safe for concurrent use.
+// FSM is the raft.FSM that holds the replicated decisions, documents and leases of one Raft group.
+// Only Raft's apply goroutine modifies it; reads are safe for concurrent use. A snapshot consists of
+// the applied index (8 bytes, big-endian), the documents and the decisions.
 type FSM struct {
 	seed uint64
 
 	mu               sync.RWMutex // guards the fields below
+	storageErr       func() error
+	applied          uint64 // index of the last applied command
 	state            *decide.State
 	documents        *document.Tenants // empty except in group 0
 	rules            map[string]Rules  // by owner of the documents
@@ -35,53 +39,83 @@ type ApplyResult struct {
 	Err error
 }
 
-// New returns an empty state machine.
+// New returns an empty state machine. Call Reset before passing it to Raft.
 func New() *FSM {
 	seed := maphash.Bytes(maphash.MakeSeed(), nil)
 	m := &FSM{seed: seed, documentsChanged: make(chan struct{}), watchers: map[chan struct{}]struct{}{}}
-	m.replaceState(decide.New(seed), document.NewTenants())
+	m.replaceState(0, decide.New(seed), document.NewTenants())
 	return m
 }
 
-func (f *FSM) replaceState(state *decide.State, documents *document.Tenants) {
+// Reset clears the state before Raft restarts. Entries are rejected once storageErr returns an
+// error.
+func (f *FSM) Reset(storageErr func() error) {
+	f.mu.Lock()
+	f.storageErr = storageErr
+	f.mu.Unlock()
+	f.replaceState(0, decide.New(f.seed), document.NewTenants())
+}
+
+func (f *FSM) replaceState(applied uint64, state *decide.State, documents *document.Tenants) {
 	r := map[string]Rules{}
 	for _, owner := range documents.Owners() {
 		r[owner] = newRules(documents.For(owner))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.state, f.documents, f.rules, f.generation = state, documents, r, f.generation+1
-	f.notifyDecisionWatchers()
+	f.state = state
+	f.documents = documents
+	f.rules = r
+	f.generation++
+	f.setApplied(applied)
 	f.notifyDocumentWatchers()
 }
 
 // Apply implements raft.FSM. It returns an ApplyResult or a ChangeResult. A malformed command
-// leaves the state unchanged on every voter.
+// leaves the state unchanged on every voter. Entries are rejected after a storage failure, because
+// some may be missing.
 func (f *FSM) Apply(entry *raft.Log) any {
+	f.mu.RLock()
+	storageErr := f.storageErr
+	f.mu.RUnlock()
+	if err := storageErr(); err != nil {
+		return ApplyResult{Err: err}
+	}
 	if document.IsCommand(entry.Data) {
-		return f.applyChange(entry.Term, entry.Data)
+		return f.applyChange(entry)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	result, err := f.state.Apply(entry.Term, entry.Data)
+	f.setApplied(entry.Index)
 	if err != nil {
 		return ApplyResult{Err: fmt.Errorf("entry %d of term %d: %w", entry.Index, entry.Term, err)}
 	}
-	f.notifyDecisionWatchers()
 	return ApplyResult{Result: result}
+}
+
+// AppliedIndex returns the index of the last applied command.
+func (f *FSM) AppliedIndex() uint64 {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.applied
 }
 
 // Snapshot implements raft.FSM. The snapshot may be persisted concurrently with Apply.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return snapshot{f.documents.Clone(), f.state.Snapshot()}, nil
+	return snapshot{f.applied, f.documents.Clone(), f.state.Snapshot()}, nil
 }
 
 // Restore implements raft.FSM. A corrupt snapshot leaves the state unchanged.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }()
 	in := bufio.NewReaderSize(from, 1<<16)
+	var applied uint64
+	if err := binary.Read(in, binary.BigEndian, &applied); err != nil {
+		return fmt.Errorf("restore snapshot: %w", err)
+	}
 	documents, err := document.RestoreTenants(in)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
@@ -90,7 +124,7 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	f.replaceState(state, documents)
+	f.replaceState(applied, state, documents)
 	return nil
 }
 
@@ -141,12 +175,16 @@ func (f *FSM) Size() (decisions, bytes int) {
 }
 
 type snapshot struct {
+	applied   uint64
 	documents *document.Tenants
 	state     *decide.Snapshot
 }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	_, err := s.documents.WriteTo(sink)
+	err := binary.Write(sink, binary.BigEndian, s.applied)
+	if err == nil {
+		_, err = s.documents.WriteTo(sink)
+	}
 	if err == nil {
 		_, err = s.state.WriteTo(sink)
 	}

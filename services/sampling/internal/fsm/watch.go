@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"context"
 	"errors"
+	"fmt"
 
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
@@ -31,8 +33,27 @@ func (f *FSM) Unwatch(wake chan struct{}) {
 	delete(f.watchers, wake)
 }
 
-// notifyDecisionWatchers requires f.mu to be held.
-func (f *FSM) notifyDecisionWatchers() {
+// WaitApplied blocks until the entry at index is applied or ctx ends.
+func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
+	if f.AppliedIndex() >= index { // avoids the write lock
+		return nil
+	}
+	wake := make(chan struct{}, 1)
+	f.Watch(wake)
+	defer f.Unwatch(wake)
+	for f.AppliedIndex() < index {
+		select {
+		case <-wake:
+		case <-ctx.Done():
+			return fmt.Errorf("catch up with entry %d: %w", index, ctx.Err())
+		}
+	}
+	return nil
+}
+
+// setApplied records the applied index and signals the watchers. f.mu must be held.
+func (f *FSM) setApplied(index uint64) {
+	f.applied = index
 	for r := range f.watchers {
 		select {
 		case r <- struct{}{}:

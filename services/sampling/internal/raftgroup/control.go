@@ -60,7 +60,7 @@ func (s controlService) Leader(_ string, address *string) error {
 
 // ReadIndex returns an index that covers every decision acknowledged before the call.
 func (s controlService) ReadIndex(_ string, index *uint64) error {
-	*index = s.r.Driver.AppliedIndex()
+	*index = s.r.FSM.AppliedIndex()
 	return s.r.verifyLeader()
 }
 

@@ -43,7 +43,7 @@ func (r *Replica) status() peerStatus {
 	m := state.self
 	return peerStatus{
 		Name: m.Name, Raft: m.Raft, RPC: m.RPC, Incarnation: m.Incarnation, RaftGroups: r.cfg.RaftGroups, Bootstrapper: r.bootstrapper(),
-		HasState: state.hasState(), Voted: r.voted.Load(), Applied: r.Driver.AppliedIndex(),
+		HasState: state.hasState(), Voted: r.voted.Load(), Applied: r.FSM.AppliedIndex(),
 	}
 }
 
@@ -79,7 +79,7 @@ func (r *Replica) admit(n peerStatus, origin joinOrigin) error {
 		change = node.DemoteVoter(id, index, changeTimeout)
 	case current.ID == "" || previous.Incarnation != n.Incarnation:
 		change = node.AddNonvoter(id, to, index, changeTimeout)
-	case !voter && (n.Applied == 0 || n.Applied+maxPromotionLag < r.Driver.AppliedIndex()):
+	case !voter && (n.Applied == 0 || n.Applied+maxPromotionLag < r.FSM.AppliedIndex()):
 		return ErrChangePending
 	case !voter || current.Address != to:
 		change = node.AddVoter(id, to, index, changeTimeout)

@@ -36,12 +36,12 @@ func (r *Replica) startRaft(ctx context.Context, c *replicaState) (node *raft.Ra
 			return nil, nil, fmt.Errorf("bootstrap Raft group: %w", err)
 		}
 	}
-	r.Driver.Reset(c.guard.failure)
+	r.FSM.Reset(c.guard.failure)
 	log := raftLogger(r.deps.Log.With("raft_group", r.Group))
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Logger: log, Stream: c.stream, MaxPool: raftPool, Timeout: raftIOTimeout, MaxRPCsInFlight: maxRPCsInFlight,
 	})
-	node, err = raft.NewRaft(r.raftConfig(log), r.Driver, c.guard, c.guard, guardedSnapshotStore{c.snaps, c.guard}, trans)
+	node, err = raft.NewRaft(r.raftConfig(log), r.FSM, c.guard, c.guard, guardedSnapshotStore{c.snaps, c.guard}, trans)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("start raft: %w", err), trans.Close())
 	}

@@ -20,7 +20,7 @@ func (r *Replica) ReadBarrier(ctx context.Context) error {
 	} else if err != nil { // not wrapped: an internal timeout must not look like the caller's
 		return fmt.Errorf("%w: %s", ErrNoLeader, err.Error())
 	}
-	return r.Driver.WaitApplied(ctx, index)
+	return r.FSM.WaitApplied(ctx, index)
 }
 
 // verifyLeader proves that this replica is still the leader and has therefore applied every

@@ -33,9 +33,8 @@ const (
 type Replica struct {
 	// Group is the index of the Raft group.
 	Group int
-	// FSM and Driver give read access to the applied state.
-	FSM    *fsm.FSM
-	Driver *fsm.Driver
+	// FSM gives read access to the applied state.
+	FSM *fsm.FSM
 
 	dir      string
 	cfg      Config
@@ -75,7 +74,7 @@ type Options struct {
 func New(cfg Config, deps Deps, o Options) (*Replica, error) {
 	m := fsm.New()
 	r := &Replica{
-		Group: o.Group, FSM: m, Driver: fsm.NewDriver(m), dir: o.Dir, cfg: cfg, deps: deps,
+		Group: o.Group, FSM: m, dir: o.Dir, cfg: cfg, deps: deps,
 		mux: o.Mux, client: o.Client, server: rpc.NewServer(), policies: cmp.Or(o.Policies, m),
 		queue: make(chan commitRequest, queueCapacity), stopped: make(chan struct{}),
 		barriers: barrierGroup{running: make(chan struct{}, 1)},
@@ -226,7 +225,7 @@ func (r *Replica) initLeader(node *raft.Raft) error {
 		return fmt.Errorf("catch up: %w", err)
 	}
 	want := decide.Limits{Decisions: max(1, r.cfg.MaxDecisions/r.cfg.RaftGroups), Retention: r.cfg.Retention}
-	if r.FSM.Limits() != want || r.Driver.AppliedIndex() == 0 { // promotion of a new member requires an applied command
+	if r.FSM.Limits() != want || r.FSM.AppliedIndex() == 0 { // promotion of a new member requires an applied command
 		if _, err := r.apply(node, decide.EncodeLimits(want)); err != nil {
 			return fmt.Errorf("set limits: %w", err)
 		}
