@@ -1,12 +1,14 @@
 package decide
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 const (
@@ -42,7 +44,7 @@ func EncodeProposals(now time.Time, all ...*Proposals) []byte {
 }
 
 func (p *Proposals) append(b []byte) []byte {
-	b = appendText(append(b, byte(p.Kind)), p.Tenant)
+	b = codec.AppendBytes(append(b, byte(p.Kind)), p.Tenant)
 	b = binary.AppendUvarint(b, p.Epoch)
 	b = binary.AppendUvarint(b, uint64(len(p.Outcomes)))
 	for i := range p.Outcomes {
@@ -74,7 +76,7 @@ func (o *Outcome) append(b []byte, flags byte) []byte {
 	}
 	b = append(b, flags|o.Completeness<<completenessShift)
 	b = binary.AppendUvarint(b, uint64(o.Threshold))
-	return appendText(appendText(b, o.Policy), o.Reason)
+	return codec.AppendBytes(codec.AppendBytes(b, o.Policy), o.Reason)
 }
 
 // indexBytes returns the width of an index into n outcomes.
@@ -89,10 +91,6 @@ func indexBytes(n int) int {
 func EncodeLimits(l Limits) []byte {
 	b := binary.AppendUvarint([]byte{commandVersion, kindLimits}, uint64(l.Decisions))
 	return binary.AppendUvarint(b, uint64(l.Retention))
-}
-
-func appendText(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
 // section is a decoded Proposals whose slices alias the command.
@@ -129,13 +127,13 @@ func (s *section) outcomeIndex(i int) int {
 
 // read decodes the next section into s, reusing its buffers.
 func (s *section) read(r *reader, term uint64) {
-	s.kind = Kind(r.byte())
+	s.kind = Kind(r.Byte())
 	if s.kind > Upgrade {
 		r.fail(fmt.Errorf("proposal kind must be 0 or 1, got %d", s.kind))
 	}
 	tenant := r.text(maxTextBytes)
-	s.epoch = r.uvarint()
-	n := r.uvarint()
+	s.epoch = r.Uvarint()
+	n := r.Uvarint()
 	if n > MaxOutcomes {
 		r.fail(fmt.Errorf("%d outcomes exceed the limit of %d", n, MaxOutcomes))
 		return
@@ -146,9 +144,11 @@ func (s *section) read(r *reader, term uint64) {
 		c.tenant, c.epoch, c.term, c.upgraded = tenant, s.epoch, term, false
 		s.outcomes = append(s.outcomes, c)
 	}
-	width := indexBytes(len(s.outcomes))
-	traces := r.count(TraceBytes + width + startBytes)
-	s.traces, s.outcomeIndexes, s.starts = r.bytes(traces*TraceBytes), r.bytes(traces*width), r.bytes(traces*startBytes)
+	width := uint64(indexBytes(len(s.outcomes)))
+	traces := r.count(uint64(TraceBytes) + width + startBytes)
+	s.traces = r.Next(traces * uint64(TraceBytes))
+	s.outcomeIndexes = r.Next(traces * width)
+	s.starts = r.Next(traces * startBytes)
 	for i := range s.len() {
 		if idx := s.outcomeIndex(i); idx >= len(s.outcomes) {
 			r.fail(fmt.Errorf("outcome index %d is out of range for %d outcomes", idx, len(s.outcomes)))
@@ -157,90 +157,60 @@ func (s *section) read(r *reader, term uint64) {
 	}
 }
 
-// reader decodes binary data. After the first error, stored in err, all reads return zero values.
+// reader decodes binary data. After the first error, all reads return zero values.
 type reader struct {
-	rest []byte
-	err  error
+	codec.Reader
+	invalid error // nil if the first error was truncation
 }
 
-func (r *reader) byte() byte {
-	if b := r.bytes(1); b != nil {
-		return b[0]
+// err returns the first error.
+func (r *reader) err() error {
+	if r.Failed {
+		return cmp.Or(r.invalid, errTruncated)
 	}
-	return 0
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	return skip(r, v, n)
-}
-
-func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.rest)
-	return skip(r, v, n)
-}
-
-func skip[T any](r *reader, v T, n int) T {
-	if n <= 0 {
-		r.fail(errTruncated)
-		var zero T
-		return zero
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-// bytes returns the next n bytes without copying.
-func (r *reader) bytes(n int) []byte {
-	if n < 0 || n > len(r.rest) {
-		r.fail(errTruncated)
-		return nil
-	}
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
+	return nil
 }
 
 // text reads a length-prefixed string. The limit ensures that it fits in a snapshot block.
 func (r *reader) text(limit uint64) []byte {
-	n := r.uvarint()
+	n := r.Uvarint()
 	if n > limit {
 		r.fail(fmt.Errorf("string of %d bytes exceeds the limit of %d", n, limit))
 		return nil
 	}
-	return r.bytes(int(n))
+	return r.Next(n)
 }
 
-func (r *reader) timestamp() timestamp { return timestamp{r.varint(), r.varint()} }
+func (r *reader) timestamp() timestamp { return timestamp{r.Varint(), r.Varint()} }
 
 func (r *reader) cause() (c rawCause) {
-	flags := r.byte()
+	flags := r.Byte()
 	c.keep, c.matched, c.upgraded = flags&keepFlag != 0, flags&matchedFlag != 0, flags&upgradedFlag != 0
 	c.completeness = flags >> completenessShift % MaxCompleteness
-	c.threshold = threshold.Threshold(r.uvarint())
+	c.threshold = threshold.Threshold(r.Uvarint())
 	c.policy, c.reason = r.text(maxTextBytes), r.text(maxTextBytes)
 	return c
 }
 
 // count reads an element count and checks it against the remaining input to bound allocations.
-func (r *reader) count(itemBytes int) int {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)/itemBytes) {
+func (r *reader) count(itemBytes uint64) uint64 {
+	n := r.Uvarint()
+	if n > uint64(len(r.Buf))/itemBytes {
 		r.fail(errTruncated)
 		return 0
 	}
-	return int(n)
+	return n
 }
 
 func (r *reader) end() {
-	if len(r.rest) > 0 {
-		r.fail(fmt.Errorf("%d trailing bytes", len(r.rest)))
+	if len(r.Buf) > 0 {
+		r.fail(fmt.Errorf("%d trailing bytes", len(r.Buf)))
 	}
 }
 
 func (r *reader) fail(err error) {
-	if r.err == nil {
-		r.err = err
+	if !r.Failed {
+		r.invalid = err
 	}
-	r.rest = nil
+	r.Reader = codec.Reader{Failed: true}
 }

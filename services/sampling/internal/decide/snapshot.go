@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 const (
@@ -89,7 +90,7 @@ func (c *Cause) append(b []byte) []byte {
 	if c.Upgraded {
 		flags = upgradedFlag
 	}
-	b = appendText(c.Outcome.append(b, flags), c.Tenant)
+	b = codec.AppendBytes(c.Outcome.append(b, flags), c.Tenant)
 	return binary.AppendUvarint(binary.AppendUvarint(b, c.Epoch), c.Term)
 }
 
@@ -114,23 +115,23 @@ func (s *State) restore(in *blockReader) error {
 	var causes []uint32
 	var decidedAt timestamp
 	for {
-		for len(block.rest) > 0 {
-			switch record := block.uvarint(); record {
+		for len(block.Buf) > 0 {
+			switch record := block.Uvarint(); record {
 			case endRecord:
 				for _, idx := range causes {
 					s.table.causes.release(idx)
 				}
 				block.end()
-				return block.err
+				return block.err()
 			case timestampRecord:
 				decidedAt = block.timestamp()
 			case causeRecord:
 				c := block.cause()
-				c.tenant, c.epoch, c.term = block.text(maxTextBytes), block.uvarint(), block.uvarint()
+				c.tenant, c.epoch, c.term = block.text(maxTextBytes), block.Uvarint(), block.Uvarint()
 				causes = append(causes, s.table.causes.retain(c))
 			default:
-				trace := block.bytes(TraceBytes)
-				if block.err != nil {
+				trace := block.Next(uint64(TraceBytes))
+				if block.Failed {
 					break
 				}
 				if record-firstDecision >= uint64(len(causes)) {
@@ -141,8 +142,8 @@ func (s *State) restore(in *blockReader) error {
 				s.table.add(s.table.find(s.table.causes.list[idx].Tenant, (*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
 			}
 		}
-		if block.err != nil {
-			return block.err
+		if block.Failed {
+			return block.err()
 		}
 		if block, err = in.next(); err != nil {
 			return err
@@ -151,15 +152,15 @@ func (s *State) restore(in *blockReader) error {
 }
 
 func (s *State) readHeader(r *reader) error {
-	if magic := r.bytes(len(snapshotMagic)); string(magic) != snapshotMagic {
+	if magic := r.Next(uint64(len(snapshotMagic))); string(magic) != snapshotMagic {
 		return fmt.Errorf("invalid magic %q, expected %q", magic, snapshotMagic)
 	}
-	if v := r.byte(); v != snapshotVersion {
+	if v := r.Byte(); v != snapshotVersion {
 		return fmt.Errorf("unsupported version %d, expected %d", v, snapshotVersion)
 	}
-	s.limits = Limits{int(r.uvarint()), time.Duration(r.uvarint())}
-	s.now, s.horizon = r.timestamp(), r.varint()
-	return r.err
+	s.limits = Limits{int(r.Uvarint()), time.Duration(r.Uvarint())}
+	s.now, s.horizon = r.timestamp(), r.Varint()
+	return r.err()
 }
 
 // blockWriter writes checksummed blocks of complete records. It stops at the first error.
@@ -212,7 +213,7 @@ func (r *blockReader) next() (*reader, error) {
 	if want := binary.BigEndian.Uint32(frame[4:]); r.sum != want {
 		return nil, fmt.Errorf("checksum mismatch: got %08x, expected %08x", r.sum, want)
 	}
-	return &reader{rest: r.b}, nil
+	return &reader{Reader: codec.Reader{Buf: r.b}}, nil
 }
 
 // unexpectedEOF treats EOF at a block boundary as truncation.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 const (
@@ -50,12 +51,12 @@ func New(seed uint64) *State { return &State{limits: DefaultLimits(), table: new
 // Apply executes a command committed in the given term. A malformed command returns an error and
 // changes nothing. Apply does not retain command.
 func (s *State) Apply(term uint64, command []byte) (Result, error) {
-	r := &reader{rest: command}
-	if v := r.byte(); v != commandVersion {
+	r := &reader{Reader: codec.Reader{Buf: command}}
+	if v := r.Byte(); v != commandVersion {
 		return Result{}, fmt.Errorf("apply command: unsupported version %d, expected %d", v, commandVersion)
 	}
 	var result Result
-	kind := r.byte()
+	kind := r.Byte()
 	switch kind {
 	case kindProposals:
 		result = s.applyProposals(term, r)
@@ -64,8 +65,8 @@ func (s *State) Apply(term uint64, command []byte) (Result, error) {
 	default:
 		r.fail(fmt.Errorf("kind must be %d or %d", kindProposals, kindLimits))
 	}
-	if r.err != nil {
-		return Result{}, fmt.Errorf("apply command of kind %d: %w", kind, r.err)
+	if r.Failed {
+		return Result{}, fmt.Errorf("apply command of kind %d: %w", kind, r.err())
 	}
 	return result, nil
 }
@@ -107,15 +108,15 @@ func (s *State) SizeBytes() int { return s.table.sizeBytes() }
 
 // applyProposals decodes the entire command before modifying the state.
 func (s *State) applyProposals(term uint64, r *reader) (result Result) {
-	nanos := r.varint()
+	nanos := r.Varint()
 	n := 0
-	for ; len(r.rest) > 0; n++ {
+	for ; len(r.Buf) > 0; n++ {
 		if n == len(s.sections) {
 			s.sections = append(s.sections, section{})
 		}
 		s.sections[n].read(r, term)
 	}
-	if r.err != nil {
+	if r.Failed {
 		return Result{}
 	}
 	s.advance(nanos)
@@ -210,8 +211,8 @@ func (s *State) clampHorizon(nanos int64) int64 {
 }
 
 func (s *State) applyLimits(r *reader) {
-	decisions, retention := r.uvarint(), r.uvarint()
-	if r.end(); r.err != nil {
+	decisions, retention := r.Uvarint(), r.Uvarint()
+	if r.end(); r.Failed {
 		return
 	}
 	if decisions < 1 || decisions > MaxLimit {
@@ -220,7 +221,7 @@ func (s *State) applyLimits(r *reader) {
 	if retention < 1 || retention > uint64(MaxRetention) {
 		r.fail(fmt.Errorf("retention must be between 1 and %d ns, got %d", MaxRetention, retention))
 	}
-	if r.err == nil {
+	if !r.Failed {
 		s.limits = Limits{int(decisions), time.Duration(retention)}
 	}
 }
