@@ -10,16 +10,12 @@ type causePool struct {
 
 func newCausePool() causePool { return causePool{known: map[Cause]uint32{}} }
 
-// retain adds a reference to v and returns its slot. It copies the strings of a new cause.
-func (c *causePool) retain(v rawCause) uint32 {
-	idx, ok := c.known[Cause{
-		Outcome: Outcome{Keep: v.keep, Matched: v.matched, Threshold: v.threshold, Policy: string(v.policy), Reason: string(v.reason), Completeness: v.completeness},
-		Tenant:  string(v.tenant), Epoch: v.epoch, Term: v.term, Upgraded: v.upgraded,
-	}]
+// retain adds a reference to v and returns its slot.
+func (c *causePool) retain(v Cause) uint32 {
+	idx, ok := c.known[v]
 	if !ok {
-		cause := v.cause()
-		idx = c.allocate(&cause)
-		c.known[cause] = idx
+		idx = c.allocate(new(v))
+		c.known[v] = idx
 	}
 	c.refs[idx]++
 	return idx

@@ -96,24 +96,10 @@ func EncodeLimits(l Limits) []byte {
 // section is a decoded Proposals whose slices alias the command.
 type section struct {
 	kind           Kind
-	epoch          uint64
-	outcomes       []rawCause
+	outcomes       []Cause
 	traces         []byte
 	outcomeIndexes []byte // indexBytes per trace
 	starts         []byte
-}
-
-// rawCause is a Cause whose strings alias the command.
-type rawCause struct {
-	keep, matched, upgraded bool
-	completeness            uint8
-	threshold               threshold.Threshold
-	tenant, policy, reason  []byte
-	epoch, term             uint64
-}
-
-func (r rawCause) cause() Cause {
-	return Cause{Outcome{r.keep, r.matched, r.threshold, string(r.policy), string(r.reason), r.completeness}, string(r.tenant), r.epoch, r.term, r.upgraded}
 }
 
 func (s *section) len() int { return len(s.traces) / TraceBytes }
@@ -131,8 +117,8 @@ func (s *section) read(r *reader, term uint64) {
 	if s.kind > Upgrade {
 		r.fail(fmt.Errorf("proposal kind must be 0 or 1, got %d", s.kind))
 	}
-	tenant := r.text(maxTextBytes)
-	s.epoch = r.Uvarint()
+	tenant := r.text()
+	epoch := r.Uvarint()
 	n := r.Uvarint()
 	if n > MaxOutcomes {
 		r.fail(fmt.Errorf("%d outcomes exceed the limit of %d", n, MaxOutcomes))
@@ -140,9 +126,8 @@ func (s *section) read(r *reader, term uint64) {
 	}
 	s.outcomes = s.outcomes[:0]
 	for range n {
-		c := r.cause()
-		c.tenant, c.epoch, c.term, c.upgraded = tenant, s.epoch, term, false
-		s.outcomes = append(s.outcomes, c)
+		o, _ := r.outcome()
+		s.outcomes = append(s.outcomes, Cause{Outcome: o, Tenant: tenant, Epoch: epoch, Term: term})
 	}
 	width := uint64(indexBytes(len(s.outcomes)))
 	traces := r.count(uint64(TraceBytes) + width + startBytes)
@@ -172,24 +157,26 @@ func (r *reader) err() error {
 }
 
 // text reads a length-prefixed string. The limit ensures that it fits in a snapshot block.
-func (r *reader) text(limit uint64) []byte {
-	n := r.Uvarint()
-	if n > limit {
-		r.fail(fmt.Errorf("string of %d bytes exceeds the limit of %d", n, limit))
-		return nil
+func (r *reader) text() string {
+	b := r.Bytes()
+	if len(b) > maxTextBytes {
+		r.fail(fmt.Errorf("string of %d bytes exceeds the limit of %d", len(b), maxTextBytes))
+		return ""
 	}
-	return r.Next(n)
+	return string(b)
 }
 
 func (r *reader) timestamp() timestamp { return timestamp{r.Varint(), r.Varint()} }
 
-func (r *reader) cause() (c rawCause) {
-	flags := r.Byte()
-	c.keep, c.matched, c.upgraded = flags&keepFlag != 0, flags&matchedFlag != 0, flags&upgradedFlag != 0
-	c.completeness = flags >> completenessShift % MaxCompleteness
-	c.threshold = threshold.Threshold(r.Uvarint())
-	c.policy, c.reason = r.text(maxTextBytes), r.text(maxTextBytes)
-	return c
+func (r *reader) outcome() (o Outcome, flags byte) {
+	flags = r.Byte()
+	o.Keep = flags&keepFlag != 0
+	o.Matched = flags&matchedFlag != 0
+	o.Completeness = flags >> completenessShift % MaxCompleteness
+	o.Threshold = threshold.Threshold(r.Uvarint())
+	o.Policy = r.text()
+	o.Reason = r.text()
+	return o, flags
 }
 
 // count reads an element count and checks it against the remaining input to bound allocations.

@@ -126,8 +126,8 @@ func (s *State) restore(in *blockReader) error {
 			case timestampRecord:
 				decidedAt = block.timestamp()
 			case causeRecord:
-				c := block.cause()
-				c.tenant, c.epoch, c.term = block.text(maxTextBytes), block.Uvarint(), block.Uvarint()
+				o, flags := block.outcome()
+				c := Cause{Outcome: o, Tenant: block.text(), Epoch: block.Uvarint(), Term: block.Uvarint(), Upgraded: flags&upgradedFlag != 0}
 				causes = append(causes, s.table.causes.retain(c))
 			default:
 				trace := block.Next(uint64(TraceBytes))

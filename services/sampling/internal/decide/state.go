@@ -151,7 +151,7 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 				continue
 			}
 			upgraded := sec.outcomes[idx]
-			upgraded.upgraded = true
+			upgraded.Upgraded = true
 			cause = s.table.causes.retain(upgraded)
 			result.Upgraded++
 		} else if s.expired(binary.BigEndian.Uint32(sec.starts[i*startBytes:])) {
