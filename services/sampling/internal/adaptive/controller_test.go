@@ -141,8 +141,8 @@ func TestSDKProbabilitiesFollowRootTraffic(t *testing.T) {
 	d.advance(t, 200)
 	response, err := d.strategies.For("cart")
 	require.NoError(t, err)
-	require.Equal(t, "pay", response.Operations.List[0].Name)
-	require.InDelta(t, .1, response.Operations.List[0].Probability.Rate, .05)
+	require.Equal(t, "pay", response.OperationSampling.PerOperationStrategies[0].Operation)
+	require.InDelta(t, .1, response.OperationSampling.PerOperationStrategies[0].ProbabilisticSampling.SamplingRate, .05)
 }
 
 func TestShadowOutcomeOverflow(t *testing.T) {

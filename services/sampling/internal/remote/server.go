@@ -75,17 +75,17 @@ func grpcHeader(ctx context.Context) func(name string) string {
 }
 
 // strategyFor returns the strategy of a service of the request's tenant, or a gRPC status error.
-func (s *Server) strategyFor(ctx context.Context, header func(name string) string, service string) (response strategy.Response, err error) {
+func (s *Server) strategyFor(ctx context.Context, header func(name string) string, service string) (*strategy.Response, error) {
 	owner, err := s.tenantOf(ctx, header)
 	if err != nil {
-		return response, err
+		return nil, err
 	}
-	response, err = s.strategies(owner).For(service)
+	response, err := s.strategies(owner).For(service)
 	if errors.Is(err, errNotReady) {
-		return response, status.Error(codes.Unavailable, err.Error())
+		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if err != nil {
-		return response, status.Error(codes.Internal, err.Error())
+		return nil, status.Error(codes.Internal, err.Error())
 	}
 	s.count(owner, service)
 	return response, nil
@@ -188,40 +188,19 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	response, err := s.strategyFor(r.Context(), r.Header.Get, services[0])
+	var body json.RawMessage
+	if err == nil {
+		body, err = strategy.MarshalResponse(response)
+	}
 	if err != nil {
 		http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(response) // the SDK retries at its next poll
+	_ = json.NewEncoder(w).Encode(body) // compacts body; after an error, the SDK retries at its next poll
 }
 
 // GetSamplingStrategy implements Jaeger's SamplingManager gRPC service.
 func (s *Server) GetSamplingStrategy(ctx context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
-	response, err := s.strategyFor(ctx, grpcHeader(ctx), in.GetServiceName())
-	if err != nil {
-		return nil, err
-	}
-	return toJaeger(response), nil
-}
-
-func toJaeger(a strategy.Response) *jaegerv2.SamplingStrategyResponse {
-	out := &jaegerv2.SamplingStrategyResponse{StrategyType: jaegerv2.SamplingStrategyType(jaegerv2.SamplingStrategyType_value[a.Type])}
-	if p := a.Probability; p != nil {
-		out.ProbabilisticSampling = &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: p.Rate}
-	}
-	if l := a.RateLimiting; l != nil {
-		out.RateLimitingSampling = &jaegerv2.RateLimitingSamplingStrategy{MaxTracesPerSecond: l.MaxTracesPerSecond}
-	}
-	if o := a.Operations; o != nil {
-		out.OperationSampling = &jaegerv2.PerOperationSamplingStrategies{
-			DefaultSamplingProbability: o.Default, DefaultLowerBoundTracesPerSecond: o.LowerBound, DefaultUpperBoundTracesPerSecond: o.UpperBound,
-		}
-		for _, each := range o.List {
-			out.OperationSampling.PerOperationStrategies = append(out.OperationSampling.PerOperationStrategies, &jaegerv2.OperationSamplingStrategy{
-				Operation: each.Name, ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: each.Probability.Rate},
-			})
-		}
-	}
-	return out
+	return s.strategyFor(ctx, grpcHeader(ctx), in.GetServiceName())
 }

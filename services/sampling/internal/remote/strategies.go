@@ -64,13 +64,13 @@ func (s *Strategies) Settings() (*strategy.Settings, error) {
 }
 
 // For returns the current sampling strategy of a service.
-func (s *Strategies) For(service string) (strategy.Response, error) {
+func (s *Strategies) For(service string) (*strategy.Response, error) {
 	if s.documents.Document(document.Policies) == nil { // not caught up: the default could sample far too much
-		return strategy.Response{}, errNotReady
+		return nil, errNotReady
 	}
 	settings, err := s.Settings()
 	if err != nil {
-		return strategy.Response{}, err
+		return nil, err
 	}
 	return settings.For(service, s.loadProbabilities(), s.now()), nil
 }

@@ -34,12 +34,12 @@ func newSimulation(s *Settings, rates map[budget.Key]float64) *simulation {
 
 func (s *simulation) probability(k budget.Key) float64 {
 	got := s.settings.For(k.Policy, s.polled, s.now)
-	for _, o := range got.Operations.List {
-		if o.Name == k.Key {
-			return o.Probability.Rate
+	for _, o := range got.OperationSampling.PerOperationStrategies {
+		if o.Operation == k.Key {
+			return o.ProbabilisticSampling.SamplingRate
 		}
 	}
-	return got.Operations.Default
+	return got.OperationSampling.DefaultSamplingProbability
 }
 
 // run simulates the given minutes and returns the sampled traces per second of each operation.

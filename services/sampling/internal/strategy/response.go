@@ -1,59 +1,33 @@
 package strategy
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
+
+	jaegerv2 "github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/protoadapt"
 
 	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// Response is a sampling strategy in Jaeger's JSON format: absent strategies are omitted, but zero
-// values are not. SDKs give Operations precedence and ignore Type.
-type Response struct {
-	Type         string         `json:"strategyType"`
-	Probability  *Probability   `json:"probabilisticSampling,omitempty"`
-	RateLimiting *RateLimiting  `json:"rateLimitingSampling,omitempty"`
-	Operations   *PerOperations `json:"operationSampling,omitempty"`
-}
+// Response is a sampling strategy. SDKs give OperationSampling precedence and ignore StrategyType.
+type Response = jaegerv2.SamplingStrategyResponse
 
-// Values of Response.Type.
-const (
-	Probabilistic = "PROBABILISTIC"
-	RateLimited   = "RATE_LIMITING"
-)
-
-// Probability is a sampling probability between 0 and 1.
-type Probability struct {
-	Rate float64 `json:"samplingRate"`
-}
-
-// RateLimiting is a per-process rate limit.
-type RateLimiting struct {
-	MaxTracesPerSecond int32 `json:"maxTracesPerSecond"`
-}
-
-// PerOperations holds per-operation probabilities and the default for other operations.
-type PerOperations struct {
-	Default float64 `json:"defaultSamplingProbability"`
-	// LowerBound is the minimum traces per second for each operation and process.
-	LowerBound float64     `json:"defaultLowerBoundTracesPerSecond"`
-	List       []Operation `json:"perOperationStrategies"`
-	UpperBound float64     `json:"defaultUpperBoundTracesPerSecond"`
-}
-
-// Operation is the sampling probability of one operation.
-type Operation struct {
-	Name        string      `json:"operation"`
-	Probability Probability `json:"probabilisticSampling"`
+// MarshalResponse returns r in Jaeger's JSON format: absent strategies are omitted, but zero values
+// are not.
+func MarshalResponse(r *Response) (json.RawMessage, error) {
+	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(protoadapt.MessageV2Of(r))
 }
 
 // Probabilities holds adaptive sampling probabilities by service and operation.
 type Probabilities map[string]map[string]float64
 
 // For returns the strategy of a service at the given time.
-func (s *Settings) For(service string, probabilities Probabilities, now time.Time) Response {
+func (s *Settings) For(service string, probabilities Probabilities, now time.Time) *Response {
 	rule, explicit := s.rule(service)
 	operations := map[string]float64{}
 	for _, o := range s.Default.Operations {
@@ -78,17 +52,21 @@ func (s *Settings) For(service string, probabilities Probabilities, now time.Tim
 		}
 	}
 	boosted := s.boost(service, &fallback, operations, now)
-	out := Response{Type: Probabilistic}
+	out := &Response{StrategyType: jaegerv2.SamplingStrategyType_PROBABILISTIC}
 	if rule.Type == rateLimiting && !boosted {
-		out.Type, out.RateLimiting = RateLimited, &RateLimiting{int32(rule.Param)}
+		out.StrategyType = jaegerv2.SamplingStrategyType_RATE_LIMITING
+		out.RateLimitingSampling = &jaegerv2.RateLimitingSamplingStrategy{MaxTracesPerSecond: int32(rule.Param)}
 	} else {
-		out.Probability = &Probability{fallback}
+		out.ProbabilisticSampling = &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: fallback}
 	}
 	if len(operations) > 0 || adaptive {
-		out.Operations = &PerOperations{Default: fallback, LowerBound: lowerBound, List: make([]Operation, 0, len(operations))}
+		all := &jaegerv2.PerOperationSamplingStrategies{DefaultSamplingProbability: fallback, DefaultLowerBoundTracesPerSecond: lowerBound}
 		for _, name := range slices.Sorted(maps.Keys(operations)) {
-			out.Operations.List = append(out.Operations.List, Operation{name, Probability{operations[name]}})
+			all.PerOperationStrategies = append(all.PerOperationStrategies, &jaegerv2.OperationSamplingStrategy{
+				Operation: name, ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: operations[name]},
+			})
 		}
+		out.OperationSampling = all
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	jaegerv2 "github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/sampling/budget"
@@ -23,7 +24,9 @@ func parse(t testing.TB, text string) *Settings {
 
 func responseJSON(t *testing.T, s *Settings, service string, probabilities Probabilities, now time.Time) string {
 	t.Helper()
-	out, err := json.Marshal(s.For(service, probabilities, now))
+	raw, err := MarshalResponse(s.For(service, probabilities, now))
+	require.NoError(t, err)
+	out, err := json.Marshal(raw)
 	require.NoError(t, err)
 	return string(out)
 }
@@ -78,9 +81,9 @@ func TestBoostAppliesUntilExpiry(t *testing.T) {
 		]}`)
 	probabilities := func(service string, after time.Duration) map[string]float64 {
 		got := s.For(service, nil, start.Add(after))
-		out := map[string]float64{"": got.Operations.Default}
-		for _, o := range got.Operations.List {
-			out[o.Name] = o.Probability.Rate
+		out := map[string]float64{"": got.OperationSampling.DefaultSamplingProbability}
+		for _, o := range got.OperationSampling.PerOperationStrategies {
+			out[o.Operation] = o.ProbabilisticSampling.SamplingRate
 		}
 		return out
 	}
@@ -88,8 +91,8 @@ func TestBoostAppliesUntilExpiry(t *testing.T) {
 	require.Equal(t, map[string]float64{"": .1, "x": .7, "pay": 1}, probabilities("cart", 10*time.Minute))
 	require.Equal(t, map[string]float64{"": .1, "x": .7}, probabilities("cart", 20*time.Minute))
 	require.Equal(t, map[string]float64{"": .1, "x": .7}, probabilities("other", 0))
-	require.Equal(t, Probabilistic, s.For("limited", nil, start).Type)
-	require.Equal(t, RateLimited, s.For("limited", nil, start.Add(time.Hour)).Type)
+	require.Equal(t, jaegerv2.SamplingStrategyType_PROBABILISTIC, s.For("limited", nil, start).StrategyType)
+	require.Equal(t, jaegerv2.SamplingStrategyType_RATE_LIMITING, s.For("limited", nil, start.Add(time.Hour)).StrategyType)
 }
 
 func TestParseListsAllErrors(t *testing.T) {
@@ -132,14 +135,15 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		got := s.For(service, Probabilities{service: {"x": .5}}, start)
-		_, err = json.Marshal(got)
+		_, err = MarshalResponse(got)
 		require.NoError(t, err)
-		require.True(t, (got.Probability == nil) != (got.RateLimiting == nil))
-		if got.Operations == nil {
+		require.True(t, (got.ProbabilisticSampling == nil) != (got.RateLimitingSampling == nil))
+		if got.OperationSampling == nil {
 			return
 		}
-		for _, o := range append(got.Operations.List, Operation{Probability: Probability{got.Operations.Default}}) {
-			require.True(t, o.Probability.Rate >= 0 && o.Probability.Rate <= 1, "%v", o)
+		fallback := &jaegerv2.OperationSamplingStrategy{ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: got.OperationSampling.DefaultSamplingProbability}}
+		for _, o := range append(got.OperationSampling.PerOperationStrategies, fallback) {
+			require.True(t, o.ProbabilisticSampling.SamplingRate >= 0 && o.ProbabilisticSampling.SamplingRate <= 1, "%v", o)
 		}
 	})
 }
