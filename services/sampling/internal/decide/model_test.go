@@ -70,9 +70,7 @@ func genProposals() *rapid.Generator[[]proposal] {
 
 func snapshot(t require.TestingT, s *decide.State) []byte {
 	var out bytes.Buffer
-	n, err := s.Snapshot().WriteTo(&out)
-	require.NoError(t, err)
-	require.Equal(t, int64(out.Len()), n)
+	require.NoError(t, s.Snapshot().Save(&out))
 	return out.Bytes()
 }
 
@@ -209,7 +207,7 @@ func TestLargeTable(t *testing.T) {
 		}
 	}
 	var later bytes.Buffer
-	_, err = old.WriteTo(&later)
+	err = old.Save(&later)
 	require.NoError(t, err)
 	require.Equal(t, then, later.Bytes(), "later commands modified the snapshot")
 }

@@ -31,17 +31,17 @@ func (s *State) Snapshot() *Snapshot {
 	return &Snapshot{State{limits: s.limits, now: s.now, horizon: s.horizon, table: s.table.view()}}
 }
 
-// WriteTo streams the snapshot.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+// Save streams the snapshot.
+func (s *Snapshot) Save(w io.Writer) error {
 	out := &blockWriter{w: w, b: make([]byte, frameBytes, blockBytes+blockBytes/4)}
 	s.state.writeHeader(out)
 	s.state.table.write(out)
 	out.b = append(out.b, endRecord)
 	out.flush()
 	if out.err != nil {
-		return out.n, fmt.Errorf("write snapshot: %w", out.err)
+		return fmt.Errorf("write snapshot: %w", out.err)
 	}
-	return out.n, nil
+	return nil
 }
 
 func (s *State) writeHeader(out *blockWriter) {
@@ -168,7 +168,6 @@ type blockWriter struct {
 	w   io.Writer
 	b   []byte // pending block, including space for its header
 	sum uint32
-	n   int64
 	err error
 }
 
@@ -179,9 +178,7 @@ func (w *blockWriter) flush() {
 	w.sum = crc32.Update(w.sum, castagnoli(), w.b[frameBytes:])
 	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-frameBytes))
 	binary.BigEndian.PutUint32(w.b[4:], w.sum)
-	var n int
-	n, w.err = w.w.Write(w.b)
-	w.n += int64(n)
+	_, w.err = w.w.Write(w.b)
 	w.b = w.b[:frameBytes]
 }
 

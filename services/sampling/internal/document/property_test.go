@@ -234,9 +234,7 @@ func encode(t require.TestingT, now time.Time, request proto.Message) []byte {
 
 func snapshot(t require.TestingT, s *document.State) []byte {
 	var out bytes.Buffer
-	n, err := s.Snapshot().WriteTo(&out)
-	require.NoError(t, err)
-	require.Equal(t, int64(out.Len()), n)
+	require.NoError(t, s.Save(&out))
 	return out.Bytes()
 }
 

@@ -29,12 +29,6 @@ type header struct {
 
 func magic() [8]byte { return [8]byte([]byte("TRIFDOCS")) }
 
-// Snapshot is an immutable view of a State. It may be written while the State changes.
-type Snapshot struct{ state State }
-
-// Snapshot returns a view of the current state without copying document contents.
-func (s *State) Snapshot() *Snapshot { return &Snapshot{*s.clone()} }
-
 // clone returns an independent State that shares the immutable versions.
 func (s *State) clone() *State {
 	clone := *s
@@ -45,32 +39,33 @@ func (s *State) clone() *State {
 	return &clone
 }
 
-// WriteTo streams the snapshot.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	out := &checksumWriter{w: bufio.NewWriter(w), sum: crc32.New(castagnoli())}
-	if err := errors.Join(s.write(out), binary.Write(out, binary.BigEndian, out.sum.Sum32()), out.w.Flush()); err != nil {
-		return out.n, fmt.Errorf("write documents: %w", err)
+// Save streams a snapshot.
+func (s *State) Save(w io.Writer) error {
+	out := bufio.NewWriter(w)
+	sum := crc32.New(castagnoli())
+	if err := errors.Join(s.write(io.MultiWriter(out, sum)), binary.Write(out, binary.BigEndian, sum.Sum32()), out.Flush()); err != nil {
+		return fmt.Errorf("write documents: %w", err)
 	}
-	return out.n, nil
+	return nil
 }
 
-func (s *Snapshot) write(out *checksumWriter) error {
+func (s *State) write(out io.Writer) error {
 	h := header{
-		Magic: magic(), Version: snapshotVersion, Revision: s.state.revision, Epoch: s.state.epoch, Token: s.state.token,
-		Nanos: s.state.nanos, Term: s.state.term, Leases: uint32(len(s.state.leases)),
+		Magic: magic(), Version: snapshotVersion, Revision: s.revision, Epoch: s.epoch, Token: s.token,
+		Nanos: s.nanos, Term: s.term, Leases: uint32(len(s.leases)),
 	}
-	for _, all := range s.state.documents {
+	for _, all := range s.documents {
 		h.Versions += uint32(len(all))
 	}
 	errs := []error{binary.Write(out, binary.BigEndian, h)}
-	for _, name := range slices.Sorted(maps.Keys(s.state.documents)) {
-		for _, v := range s.state.documents[name] {
+	for _, name := range slices.Sorted(maps.Keys(s.documents)) {
+		for _, v := range s.documents[name] {
 			err := binary.Write(out, binary.BigEndian, v.revision)
 			_, err2 := protodelim.MarshalTo(out, v.Document)
 			errs = append(errs, err, err2)
 		}
 	}
-	for _, l := range s.state.listLeases("") {
+	for _, l := range s.listLeases("") {
 		_, err := protodelim.MarshalTo(out, l)
 		errs = append(errs, err)
 	}
@@ -124,19 +119,6 @@ func restore(in *checksumReader) (*State, error) {
 		return nil, fmt.Errorf("checksum mismatch: got %08x, expected %08x", got, want)
 	}
 	return s, nil
-}
-
-type checksumWriter struct {
-	w   *bufio.Writer
-	sum hash.Hash32
-	n   int64
-}
-
-func (w *checksumWriter) Write(b []byte) (int, error) {
-	n, err := w.w.Write(b)
-	w.sum.Write(b[:n])
-	w.n += int64(n)
-	return n, err
 }
 
 type checksumReader struct {

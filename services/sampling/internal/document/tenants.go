@@ -78,17 +78,18 @@ func (t *Tenants) Clone() *Tenants {
 	return &Tenants{states}
 }
 
-// WriteTo streams a snapshot.
-func (t *Tenants) WriteTo(w io.Writer) (int64, error) {
-	owners := t.Owners()
-	n, err := fmt.Fprintln(w, len(owners))
-	total := int64(n)
-	for i := 0; i < len(owners) && err == nil; i++ {
-		n, nameErr := fmt.Fprintf(w, "%q\n", owners[i])
-		size, stateErr := t.states[owners[i]].Snapshot().WriteTo(w)
-		total, err = total+int64(n)+size, errors.Join(nameErr, stateErr)
+// Save streams a snapshot.
+func (t *Tenants) Save(w io.Writer) error {
+	if _, err := fmt.Fprintln(w, len(t.states)); err != nil {
+		return err
 	}
-	return total, err
+	for _, owner := range t.Owners() {
+		_, err := fmt.Fprintf(w, "%q\n", owner)
+		if err := errors.Join(err, t.states[owner].Save(w)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // RestoreTenants reads a snapshot from r without consuming any data that follows it.

@@ -183,10 +183,10 @@ type snapshot struct {
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	err := binary.Write(sink, binary.BigEndian, s.applied)
 	if err == nil {
-		_, err = s.documents.WriteTo(sink)
+		err = s.documents.Save(sink)
 	}
 	if err == nil {
-		_, err = s.state.WriteTo(sink)
+		err = s.state.Save(sink)
 	}
 	if err != nil {
 		_ = sink.Cancel() // report the write error instead
