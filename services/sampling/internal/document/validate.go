@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/rpc"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -21,11 +22,8 @@ const (
 	nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789-_."
 )
 
-// Violation describes an invalid request field.
-type Violation struct{ Path, Text string }
-
-// Validate returns all violations in a document or lease request.
-func Validate(request proto.Message) []Violation {
+// Validate returns an InvalidArgument error with all violations in a document or lease request.
+func Validate(request proto.Message) error {
 	var c validator
 	switch r := request.(type) {
 	case *samplingv1.UpdateDocumentRequest:
@@ -54,13 +52,13 @@ func Validate(request proto.Message) []Violation {
 		c.length("name", r.GetName(), 1, maxNoteBytes)
 		c.length("holder", r.GetHolder(), 1, maxNoteBytes)
 	}
-	return c.violations
+	return c.Err()
 }
 
-type validator struct{ violations []Violation }
+type validator struct{ rpc.Violations }
 
 func (v *validator) add(path, format string, args ...any) {
-	v.violations = append(v.violations, Violation{path, fmt.Sprintf(format, args...)})
+	v.Add(path, fmt.Sprintf(format, args...))
 }
 
 func (v *validator) name(name string) {
