@@ -1,9 +1,8 @@
 package opamp
 
 import (
-	"maps"
+	"context"
 	"net"
-	"slices"
 	"sync"
 	"time"
 )
@@ -14,15 +13,8 @@ const writeTimeout = 10 * time.Second
 // which http.Server leaves open.
 type trackingListener struct {
 	net.Listener
-	active sync.WaitGroup // connections not yet closed by their handlers
-
-	mu     sync.Mutex // guards the fields below
-	closed bool
-	open   map[*trackedConn]struct{}
-}
-
-func newTrackingListener(l net.Listener) *trackingListener {
-	return &trackingListener{Listener: l, open: map[*trackedConn]struct{}{}}
+	ctx    context.Context // canceling it closes the connections, which unblocks their handlers
+	active sync.WaitGroup  // connections not yet closed by their handlers
 }
 
 func (l *trackingListener) Accept() (net.Conn, error) {
@@ -30,36 +22,13 @@ func (l *trackingListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		_ = c.Close()
-		return nil, net.ErrClosed
-	}
-	tracked := &trackedConn{Conn: c}
-	tracked.close = sync.OnceValue(func() error {
-		l.mu.Lock()
-		delete(l.open, tracked)
-		l.mu.Unlock()
-		defer l.active.Done()
-		return c.Close()
-	})
-	l.open[tracked] = struct{}{}
 	l.active.Add(1)
-	return tracked, nil
-}
-
-// shutdown closes all connections and waits for their handlers to release them.
-func (l *trackingListener) shutdown() {
-	_ = l.Close() // may already be closed
-	l.mu.Lock()
-	l.closed = true
-	open := slices.Collect(maps.Keys(l.open))
-	l.mu.Unlock()
-	for _, c := range open {
-		_ = c.Conn.Close() // unblocks the handler, which calls trackedConn.Close
-	}
-	l.active.Wait()
+	stop := context.AfterFunc(l.ctx, func() { _ = c.Close() })
+	return &trackedConn{Conn: c, close: sync.OnceValue(func() error {
+		defer l.active.Done()
+		stop()
+		return c.Close()
+	})}, nil
 }
 
 // trackedConn applies writeTimeout to every write.

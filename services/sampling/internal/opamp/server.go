@@ -42,7 +42,7 @@ type Server struct {
 	now       func() time.Time
 	access    *auth.Authenticator
 	guard     *origin.Guard
-	listener  *trackingListener
+	listener  net.Listener
 	documents *fsm.FSM
 
 	mu      sync.Mutex // guards tenants and its values
@@ -75,7 +75,7 @@ func NewServer(address string, documents *fsm.FSM, access *auth.Authenticator, g
 	if err != nil {
 		return nil, fmt.Errorf("sampling.opamp: %w", err)
 	}
-	s.listener = newTrackingListener(l)
+	s.listener = l
 	return s, nil
 }
 
@@ -101,15 +101,18 @@ func (s *Server) Run(ctx context.Context) error {
 		Handler: handler, ConnContext: withConn, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: readHeaderTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout,
 	}
+	connCtx, closeConns := context.WithCancel(context.WithoutCancel(ctx))
+	listener := &trackingListener{Listener: s.listener, ctx: connCtx}
+	defer listener.active.Wait()
 	var group errgroup.Group
-	group.Go(func() error { return srv.Serve(s.access.WrapListener(s.listener)) })
+	group.Go(func() error { return srv.Serve(s.access.WrapListener(listener)) })
 	s.watchDocuments(ctx)
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if srv.Shutdown(stop) != nil {
 		_ = srv.Close() // abort the remaining requests
 	}
-	s.listener.shutdown()
+	closeConns()
 	if err := group.Wait(); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve OpAMP: %w", err)
 	}
