@@ -102,10 +102,7 @@ func (s *Server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 		for _, e := range list {
 			earlier[indexes[e.Index]] = DecisionToProto(e.Decision)
 		}
-		if err != nil {
-			return toStatus(err)
-		}
-		return nil
+		return toStatus(err)
 	})
 	out := &samplingv1.DecideResponse{}
 	for i, d := range earlier {

@@ -168,15 +168,12 @@ func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
 // readDocuments reads local state. It fails until the replica has applied the initial policies, to
 // avoid reporting existing documents as missing.
 func readDocuments[T any](ctx context.Context, s *Server, find func(*document.State) (T, error)) (T, error) {
-	var none T
 	if !s.primary.FSM.Initialized() {
+		var none T
 		return none, notCaughtUp()
 	}
 	found, err := fsm.ReadDocuments(s.primary.FSM, tenant.FromContext(ctx), find)
-	if err != nil {
-		return none, toStatus(err)
-	}
-	return found, nil
+	return found, toStatus(err)
 }
 
 func notCaughtUp() error {
@@ -214,11 +211,10 @@ func normalizeContent(name, content string) (string, error) {
 		_, err := strategy.Parse([]byte(content))
 		violations.Check("content", err)
 		return content, violations.Err()
-	case name != document.Policies && name != document.Shadow && name != document.Thresholds && name != policy.BoostDocument:
-		return content, nil
-	}
-	if name == document.Thresholds {
+	case name == document.Thresholds:
 		return normalizeThresholds(content)
+	case name != document.Policies && name != document.Shadow && name != policy.BoostDocument:
+		return content, nil
 	}
 	set, err := policy.Read([]byte(content))
 	if err != nil {

@@ -68,10 +68,7 @@ func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRe
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, (*peerClient).UpdateShadow)
 	}
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	return &samplingv1.UpdateShadowResponse{}, nil
+	return &samplingv1.UpdateShadowResponse{}, toStatus(err)
 }
 
 // validatePolicySet returns the given violations together with those of set.

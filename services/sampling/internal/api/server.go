@@ -68,7 +68,8 @@ func (s *Server) documents(ctx context.Context) raftgroup.Tenant {
 	return s.primary.Tenant(tenant.FromContext(ctx))
 }
 
-// toStatus maps an error to a gRPC status. Errors caused by a leader change are retryable.
+// toStatus maps an error, which may be nil, to a gRPC status. Errors caused by a leader change are
+// retryable.
 func toStatus(err error) error {
 	if _, ok := status.FromError(err); ok {
 		return err

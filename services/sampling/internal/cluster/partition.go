@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -42,10 +43,5 @@ func (n *Node) forEach(fn func(r *raftgroup.Replica) error) error {
 		wg.Go(func() { errs[i] = fn(r) })
 	}
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }
