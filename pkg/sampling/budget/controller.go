@@ -56,8 +56,8 @@ type Policy struct {
 // Thresholds maps keys to sampling thresholds.
 type Thresholds map[Key]threshold.Threshold
 
-// Lookup returns the threshold of k. It falls back to the policy's OverflowKey, then to the zero
-// Key, then to keeping everything.
+// Lookup returns the threshold of k. It falls back to the policy's OverflowKey, so that a flood of
+// new keys cannot exceed the budget, then to the zero Key, then to keeping everything.
 func (t Thresholds) Lookup(k Key) threshold.Threshold {
 	if own, ok := t[k]; ok {
 		return own
@@ -132,7 +132,7 @@ func (c *Controller) computeThresholds(b Budget, keys map[string][]*estimate, no
 	var kept, before, moved float64
 	for i, part := range b.allocate(keys) {
 		for j, e := range keys[b.Policies[i].Name] {
-			want := b.Unit.value(e.mean.amount)
+			want := b.Unit.Value(e.mean.amount)
 			p, old := 1.0, c.active.Lookup(e.key)
 			if part[j] < want {
 				p = max(part[j]/want, threshold.MinProbability)
@@ -159,7 +159,7 @@ func (c *Controller) adjustTarget(b Budget, keys map[string][]*estimate, seconds
 	var all, kept float64
 	for _, p := range b.Policies {
 		for _, e := range keys[p.Name] {
-			all, kept = all+b.Unit.value(e.current.amount), kept+b.Unit.value(e.current.kept)
+			all, kept = all+b.Unit.Value(e.current.amount), kept+b.Unit.Value(e.current.kept)
 		}
 	}
 	target := b.Target
@@ -178,7 +178,7 @@ func (b Budget) allocate(keys map[string][]*estimate) [][]float64 {
 	for i, p := range b.Policies {
 		policies[i].weight = p.Weight
 		for _, e := range keys[p.Name] {
-			want := b.Unit.value(e.mean.amount)
+			want := b.Unit.Value(e.mean.amount)
 			floor := min(want, b.MinPerKey*want/max(e.mean.amount.Traces, threshold.MinProbability))
 			// The weight is at least 1, as in dynsampler, so that very rare keys are not starved.
 			claims[i] = append(claims[i], claim{want - floor, 1 + math.Log10(1+60*e.mean.amount.Traces)})
@@ -190,15 +190,15 @@ func (b Budget) allocate(keys map[string][]*estimate) [][]float64 {
 	for i, amount := range waterFill(target, policies) {
 		parts[i] = waterFill(amount, claims[i])
 		for j, e := range keys[b.Policies[i].Name] {
-			want := b.Unit.value(e.mean.amount)
+			want := b.Unit.Value(e.mean.amount)
 			parts[i][j] += want - claims[i][j].want
 		}
 	}
 	return parts
 }
 
-// value returns the component of a that u measures.
-func (u Unit) value(a Amount) float64 {
+// Value returns the component of a that u measures.
+func (u Unit) Value(a Amount) float64 {
 	switch u {
 	case Spans:
 		return a.Spans

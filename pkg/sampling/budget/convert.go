@@ -1,34 +1,39 @@
 package budget
 
-import samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+import (
+	"cmp"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+)
 
 // FromPolicies returns the budgets of set, each with the policies that share it.
 func FromPolicies(set *samplingv1.PolicySet) []Budget {
 	list := make([]Budget, len(set.GetBudgets()))
 	for i, m := range set.GetBudgets() {
-		b := &list[i]
-		b.Name = m.GetName()
-		switch target := m.GetTarget().(type) {
-		case *samplingv1.Budget_TracesPerSecond:
-			b.Unit, b.Target = Traces, target.TracesPerSecond
-		case *samplingv1.Budget_SpansPerSecond:
-			b.Unit, b.Target = Spans, target.SpansPerSecond
-		case *samplingv1.Budget_BytesPerSecond:
-			b.Unit, b.Target = Bytes, target.BytesPerSecond
-		case *samplingv1.Budget_Ratio:
-			b.Unit, b.Target = Ratio, target.Ratio
-		}
+		list[i] = FromProto(m)
 		for _, p := range set.GetPolicies() {
 			if p.GetBudget() != "" && p.GetBudget() == m.GetName() {
-				weight := p.GetWeight()
-				if weight == 0 {
-					weight = 1
-				}
-				b.Policies = append(b.Policies, Policy{Name: p.GetName(), Weight: weight})
+				list[i].Policies = append(list[i].Policies, Policy{Name: p.GetName(), Weight: cmp.Or(p.GetWeight(), 1)})
 			}
 		}
 	}
 	return list
+}
+
+// FromProto converts a budget, without its policies.
+func FromProto(m *samplingv1.Budget) Budget {
+	b := Budget{Name: m.GetName()}
+	switch target := m.GetTarget().(type) {
+	case *samplingv1.Budget_TracesPerSecond:
+		b.Unit, b.Target = Traces, target.TracesPerSecond
+	case *samplingv1.Budget_SpansPerSecond:
+		b.Unit, b.Target = Spans, target.SpansPerSecond
+	case *samplingv1.Budget_BytesPerSecond:
+		b.Unit, b.Target = Bytes, target.BytesPerSecond
+	case *samplingv1.Budget_Ratio:
+		b.Unit, b.Target = Ratio, target.Ratio
+	}
+	return b
 }
 
 // TrafficFromProto converts the per-key counts of a traffic report.

@@ -22,8 +22,13 @@ func DecodeThresholds(content string) Thresholds {
 	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), m) != nil {
 		return nil
 	}
+	return ThresholdsFromProto(m.GetThresholds())
+}
+
+// ThresholdsFromProto converts the valid thresholds in list.
+func ThresholdsFromProto(list []*samplingv1.KeyThreshold) Thresholds {
 	t := Thresholds{}
-	for _, k := range m.GetThresholds() {
+	for _, k := range list {
 		if v, err := threshold.Parse(k.GetThreshold()); err == nil {
 			t[Key{Policy: k.GetPolicy(), Key: k.GetKey()}] = v
 		}

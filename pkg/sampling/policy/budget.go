@@ -1,8 +1,10 @@
 package policy
 
 import (
+	"cmp"
 	"time"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/policy/limit"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -18,33 +20,14 @@ const (
 	minAllowance = time.Millisecond
 )
 
-// budgetUnit is the quantity that a budget limits.
-type budgetUnit uint8
-
-const (
-	perTrace budgetUnit = iota
-	perSpan
-	perByte
-	ratioOfMatched
-)
-
-// budget is a target rate of kept traces, spans or bytes per second, or a ratio of the matching
-// traces.
-type budget struct {
-	name   string
-	unit   budgetUnit
-	amount float64
-	burst  time.Duration
+// budgetLimit is a budget with the time for which its unused allowance accumulates.
+type budgetLimit struct {
+	budget.Budget
+	burst time.Duration
 }
 
-func (b *budget) cost(t *Trace) float64 {
-	switch b.unit {
-	case perSpan:
-		return float64(max(t.Count, 1))
-	case perByte:
-		return float64(max(t.Bytes, 1))
-	}
-	return 1
+func (b *budgetLimit) cost(t *Trace) float64 {
+	return max(b.Unit.Value(budget.Amount{Traces: 1, Spans: float64(t.Count), Bytes: float64(t.Bytes)}), 1)
 }
 
 // tokenBucket tracks the remaining allowance of a budget. The zero value is full.
@@ -55,12 +38,12 @@ type tokenBucket struct {
 
 // allow refills the bucket and returns the available amount, which is always positive. matched is
 // the adjusted count of the batch.
-func (tb *tokenBucket) allow(b *budget, share float64, now time.Time, matched float64) float64 {
-	if b.unit == ratioOfMatched {
-		tb.spent -= b.amount * matched
-		return max(burstTraces-tb.spent, b.amount)
+func (tb *tokenBucket) allow(b *budgetLimit, share float64, now time.Time, matched float64) float64 {
+	if b.Unit == budget.Ratio {
+		tb.spent -= b.Target * matched
+		return max(burstTraces-tb.spent, b.Target)
 	}
-	rate := b.amount * share
+	rate := b.Target * share
 	if passed := now.Sub(tb.updated); passed > 0 {
 		tb.spent = max(0, tb.spent-rate*passed.Seconds())
 		tb.updated = now
@@ -78,7 +61,6 @@ type claim struct {
 
 // keyState holds the threshold of one policy key and its traffic since the last report.
 type keyState struct {
-	name                 keyName
 	threshold            threshold.Threshold
 	traces, spans, bytes float64
 }
@@ -94,7 +76,7 @@ func (k *keyState) count(t *Trace) {
 
 // applyBudget assigns thresholds to the traces that claim budget b.
 func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
-	budget, matched := &st.set.budgets[b], 0.0
+	target, matched := &st.set.budgets[b], 0.0
 	st.items = st.items[:0]
 	for _, c := range st.claims {
 		if c.budget != b {
@@ -104,16 +86,16 @@ func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
 		c.key.count(t)
 		matched += t.Incoming.AdjustedCount()
 		if base := max(c.key.threshold, t.Incoming); base.Keeps(t.Randomness) {
-			st.items = append(st.items, limit.Item{Randomness: t.Randomness, Base: base, Cost: budget.cost(t)})
+			st.items = append(st.items, limit.Item{Randomness: t.Randomness, Base: base, Cost: target.cost(t)})
 		}
 	}
 	if matched == 0 {
 		return
 	}
 	bucket := &st.buckets[b]
-	cut, spent := limit.Find(st.items, bucket.allow(budget, st.effectiveShare(), now, matched))
+	cut, spent := limit.Find(st.items, bucket.allow(target, cmp.Or(max(st.Share, 0), 1), now, matched))
 	bucket.spent += spent
-	if budget.unit == ratioOfMatched {
+	if target.Unit == budget.Ratio {
 		bucket.spent = max(0, bucket.spent)
 	}
 	for _, c := range st.claims {
@@ -124,26 +106,20 @@ func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
 	}
 }
 
-func (st *State) effectiveShare() float64 {
-	if st.Share > 0 {
-		return st.Share
-	}
-	return 1
-}
-
 // keyOf returns the state of the trace's key under p, creating it if necessary.
 func (st *State) keyOf(p *policy, t *Trace) *keyState {
 	st.keyBuf = p.appendKey(st.keyBuf[:0], t)
-	if k, known := st.keys[keyName{p.name, string(st.keyBuf)}]; known {
+	if k, known := st.keys[budget.Key{Policy: p.name, Key: string(st.keyBuf)}]; known {
 		return k
 	}
-	name := keyName{p.name, string(st.keyBuf)}
-	if st.counts[p.name] >= maxKeys {
-		if name.key = OverflowKey; st.keys[name] != nil {
+	name := budget.Key{Policy: p.name, Key: string(st.keyBuf)}
+	if st.counts[p.name] >= budget.MaxKeys {
+		name.Key = budget.OverflowKey
+		if st.keys[name] != nil {
 			return st.keys[name]
 		}
 	}
-	k := &keyState{name: name, threshold: st.set.threshold(name)}
+	k := &keyState{threshold: st.set.thresholds.Lookup(name)}
 	st.keys[name] = k
 	st.counts[p.name]++
 	return k
@@ -155,10 +131,10 @@ func (st *State) Traffic() []*samplingv1.KeyTraffic {
 	for name, k := range st.keys {
 		if k.traces == 0 {
 			delete(st.keys, name)
-			st.counts[name.policy]--
+			st.counts[name.Policy]--
 			continue
 		}
-		list = append(list, &samplingv1.KeyTraffic{Policy: name.policy, Key: name.key, Traces: k.traces, Spans: k.spans, Bytes: k.bytes})
+		list = append(list, &samplingv1.KeyTraffic{Policy: name.Policy, Key: name.Key, Traces: k.traces, Spans: k.spans, Bytes: k.bytes})
 		k.traces, k.spans, k.bytes = 0, 0, 0
 	}
 	return list

@@ -3,6 +3,7 @@ package policy
 import (
 	"time"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/policy/limit"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
@@ -31,7 +32,7 @@ type State struct {
 
 	set      *Set
 	buckets  []tokenBucket // parallel to set.budgets
-	keys     map[keyName]*keyState
+	keys     map[budget.Key]*keyState
 	counts   map[string]int // number of keys per policy
 	keyBuf   []byte
 	claims   []claim
@@ -83,17 +84,17 @@ func (st *State) use(s *Set) {
 	buckets := make([]tokenBucket, len(s.budgets))
 	for i, b := range s.budgets {
 		for j := range st.buckets {
-			if st.set.budgets[j].name == b.name {
+			if st.set.budgets[j].Name == b.Name {
 				buckets[i] = st.buckets[j]
 			}
 		}
 	}
 	st.set, st.buckets = s, buckets
 	if st.keys == nil {
-		st.keys, st.counts = map[keyName]*keyState{}, map[string]int{}
+		st.keys, st.counts = map[budget.Key]*keyState{}, map[string]int{}
 	}
 	for name, k := range st.keys {
-		k.threshold = s.threshold(name)
+		k.threshold = s.thresholds.Lookup(name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -193,7 +194,7 @@ func TestKeysAreBounded(t *testing.T) {
 	all := m.Traffic()
 	require.Len(t, all, 501)
 	for _, k := range all {
-		if k.GetKey() == policy.OverflowKey {
+		if k.GetKey() == budget.OverflowKey {
 			require.Equal(t, 200.0, k.GetTraces())
 		}
 	}

@@ -6,36 +6,16 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 const (
 	maxKeyFields = 8
-	// maxKeys limits the keys per policy in a State. Further keys map to OverflowKey.
-	maxKeys = 500
 	// maxPartBytes is the length to which each key value is truncated.
 	maxPartBytes = 128
 	// separator delimits the values of a key.
 	separator = 0x1f
 )
-
-// OverflowKey collects the traces whose key would exceed the per-policy key limit.
-const OverflowKey = "*"
-
-type keyName struct{ policy, key string }
-
-// threshold returns the threshold of a key. An unknown key uses the policy's overflow threshold, so
-// that a flood of new keys cannot exceed the budget, and then the set's default, or zero.
-func (s *Set) threshold(name keyName) threshold.Threshold {
-	if t, known := s.thresholds[name]; known {
-		return t
-	}
-	if t, known := s.thresholds[keyName{name.policy, OverflowKey}]; known {
-		return t
-	}
-	return s.thresholds[keyName{}]
-}
 
 // keyField is a root span field that is part of a budget key.
 type keyField struct {

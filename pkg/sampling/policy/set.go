@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -26,8 +27,8 @@ const (
 // every trace.
 type Set struct {
 	policies   []policy
-	budgets    []budget
-	thresholds map[keyName]threshold.Threshold
+	budgets    []budgetLimit
+	thresholds budget.Thresholds
 }
 
 // none is an unset policy, budget or span index.
@@ -57,7 +58,7 @@ func Validate(m *samplingv1.PolicySet) []FieldError {
 // match nothing, so that a set written by a newer version remains usable. A policy that contains
 // CEL keeps all traces instead, unless it is a drop policy.
 func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
-	s, c := &Set{thresholds: map[keyName]threshold.Threshold{}}, &compiler{}
+	s, c := &Set{}, &compiler{}
 	own := &samplingv1.PolicySet{Policies: slices.DeleteFunc(slices.Clone(m.GetPolicies()), IsBoost), Budgets: m.GetBudgets()}
 	if n := len(own.GetPolicies()); n > maxPolicies {
 		c.errorf("policies", "%d policies, want at most %d", n, maxPolicies)
@@ -85,15 +86,11 @@ func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 			s.policies = append(s.policies, compiled)
 		}
 	}
-	for _, t := range m.GetThresholds() {
-		if th, err := threshold.Parse(t.GetThreshold()); err == nil {
-			s.thresholds[keyName{t.GetPolicy(), t.GetKey()}] = th
-		}
-	}
+	s.thresholds = budget.ThresholdsFromProto(m.GetThresholds())
 	return s, c.errs
 }
 
-func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budget) policy {
+func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budgetLimit) policy {
 	c.name(path+".name", p.GetName())
 	if strings.HasPrefix(p.GetName(), BoostPrefix) && !IsBoost(p) {
 		c.errorf(path+".name", "the prefix %q is reserved for sampling boosts", BoostPrefix)
@@ -112,7 +109,7 @@ func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budget) p
 	case *samplingv1.Policy_Drop:
 		compiled.drop = share.Drop
 	case *samplingv1.Policy_Budget:
-		compiled.budget = slices.IndexFunc(budgets, func(b budget) bool { return b.name == share.Budget })
+		compiled.budget = slices.IndexFunc(budgets, func(b budgetLimit) bool { return b.Name == share.Budget })
 		if compiled.budget == none {
 			c.errorf(path+".budget", "unknown budget %q", share.Budget)
 		}
@@ -157,36 +154,32 @@ func (c *compiler) unique(names map[string]int, list string, i int, name string)
 	names[name] = i
 }
 
-func (c *compiler) budgets(list []*samplingv1.Budget) []budget {
+func (c *compiler) budgets(list []*samplingv1.Budget) []budgetLimit {
 	if n := len(list); n > maxBudgets {
 		c.errorf("budgets", "%d budgets, want at most %d", n, maxBudgets)
 		return nil
 	}
-	compiled, names := make([]budget, len(list)), map[string]int{}
+	compiled, names := make([]budgetLimit, len(list)), map[string]int{}
 	for i, m := range list {
 		path := fmt.Sprintf("budgets[%d]", i)
 		c.name(path+".name", m.GetName())
 		c.unique(names, "budgets", i, m.GetName())
-		b, upper, bounds := budget{name: m.GetName()}, math.MaxFloat64, "more than 0 and finite"
-		var field string
-		switch target := m.GetTarget().(type) {
-		case *samplingv1.Budget_TracesPerSecond:
-			b.unit, b.amount, field = perTrace, target.TracesPerSecond, "traces_per_second"
-		case *samplingv1.Budget_SpansPerSecond:
-			b.unit, b.amount, field = perSpan, target.SpansPerSecond, "spans_per_second"
-		case *samplingv1.Budget_BytesPerSecond:
-			b.unit, b.amount, field = perByte, target.BytesPerSecond, "bytes_per_second"
-		case *samplingv1.Budget_Ratio:
-			b.unit, b.amount, field, upper, bounds = ratioOfMatched, target.Ratio, "ratio", 1, "more than 0 and at most 1"
-		default:
+		field := m.ProtoReflect().WhichOneof(m.ProtoReflect().Descriptor().Oneofs().ByName("target"))
+		if field == nil {
 			c.errorf(path, "target is missing or unknown")
 			continue
 		}
-		if !(b.amount > 0 && b.amount <= upper) { // also rejects NaN
-			c.errorf(path+"."+field, "%v, want %s", b.amount, bounds)
+		b := budgetLimit{Budget: budget.FromProto(m), burst: defaultBurst}
+		upper, bounds := math.MaxFloat64, "more than 0 and finite"
+		if b.Unit == budget.Ratio {
+			upper, bounds = 1, "more than 0 and at most 1"
 		}
-		if b.burst = defaultBurst; m.GetBurst() != nil {
-			if b.burst = c.duration(path+".burst", m.GetBurst()); b.burst <= 0 || b.unit == ratioOfMatched {
+		if !(b.Target > 0 && b.Target <= upper) { // also rejects NaN
+			c.errorf(path+"."+field.TextName(), "%v, want %s", b.Target, bounds)
+		}
+		if m.GetBurst() != nil {
+			b.burst = c.duration(path+".burst", m.GetBurst())
+			if b.burst <= 0 || b.Unit == budget.Ratio {
 				c.errorf(path+".burst", "%v, must be positive and requires a per-second limit", b.burst)
 			}
 		}
