@@ -42,7 +42,7 @@ func TestLeastConnectionsAvoidsHungEndpoint(t *testing.T) {
 		<-r.push(request(t, fmt.Sprint(i), 1), 1)
 	}
 	require.Len(t, b.names(), 10)
-	require.Equal(t, 1, r.Stats().Endpoints[0].InFlight)
+	require.EqualValues(t, 1, r.Stats().Endpoints[0].InFlight)
 	r.stop()
 	require.Zero(t, r.Stats().Endpoints[0].InFlight)
 	select {

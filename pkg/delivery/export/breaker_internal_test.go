@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/delivery/breaker"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 // slowTransport refuses connections until it is up and then takes one second per request.
@@ -60,7 +60,7 @@ func TestRecoveringBackendGetsOneProbeRequest(t *testing.T) {
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: all.Done}))
 			}
 			<-time.After(time.Minute)
-			require.NotEqual(t, breaker.Closed, x.Stats().Endpoints[0].Breaker)
+			require.NotEqual(t, ingestionv1.BreakerState_BREAKER_STATE_CLOSED, x.Stats().Endpoints[0].Breaker)
 			s.mu.Lock()
 			s.up, s.maxInFlight = true, 0
 			s.mu.Unlock()
@@ -73,7 +73,7 @@ func TestRecoveringBackendGetsOneProbeRequest(t *testing.T) {
 				s.mu.Unlock()
 			}
 			all.Wait()
-			require.Equal(t, breaker.Closed, x.Stats().Endpoints[0].Breaker)
+			require.Equal(t, ingestionv1.BreakerState_BREAKER_STATE_CLOSED, x.Stats().Endpoints[0].Breaker)
 		})
 	})
 }

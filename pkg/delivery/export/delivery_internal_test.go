@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/breaker"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 const traces = handoffv1.Signal_SIGNAL_TRACES
@@ -217,7 +218,7 @@ func TestRetryWhenBreakerOpensAfterReservation(t *testing.T) {
 	}
 	require.Equal(t, resultRetry, (&delivery{x: x}).deliver(t.Context(), s))
 	require.Empty(t, backends[0].calls)
-	require.Equal(t, EndpointStats{Address: "http://backend-0:4318", Healthy: true, Breaker: breaker.Open}, x.Stats().Endpoints[0])
+	require.EqualExportedValues(t, &ingestionv1.Endpoint{Address: "http://backend-0:4318", Healthy: true, Breaker: ingestionv1.BreakerState_BREAKER_STATE_OPEN}, x.Stats().Endpoints[0])
 }
 
 func singleFragment(payload []byte, items int) exportRequest {

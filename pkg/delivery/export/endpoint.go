@@ -8,9 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/triflow/triflow/pkg/delivery/balance"
 	"github.com/triflow/triflow/pkg/delivery/breaker"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 // endpoint is the state of a backend. Exporter.mu guards health and the fields after it.
@@ -99,6 +103,30 @@ func (e *endpoint) record(now time.Time, p breaker.Permit, o outcome) {
 	}
 	e.failed++
 	e.lastError = o.err.Error()
+}
+
+var breakerStates = map[breaker.State]ingestionv1.BreakerState{
+	breaker.Closed:   ingestionv1.BreakerState_BREAKER_STATE_CLOSED,
+	breaker.Open:     ingestionv1.BreakerState_BREAKER_STATE_OPEN,
+	breaker.HalfOpen: ingestionv1.BreakerState_BREAKER_STATE_HALF_OPEN,
+}
+
+// status returns the state and cumulative counters of e.
+func (e *endpoint) status(now time.Time) *ingestionv1.Endpoint {
+	out := &ingestionv1.Endpoint{
+		Address: e.URL, Priority: int32(e.Priority), Healthy: !e.health.Unhealthy, Breaker: breakerStates[e.breaker.State(now)],
+		InFlight: uint32(e.inFlight), Sent: e.sent, Failed: e.failed, LastError: e.lastError,
+	}
+	if e.latency.latest > 0 {
+		out.Latency = durationpb.New(e.latency.latest)
+	}
+	if e.latency.baseline > 0 {
+		out.BaselineLatency = durationpb.New(e.latency.baseline)
+	}
+	if !e.health.Changed.IsZero() {
+		out.ChangedTime = timestamppb.New(e.health.Changed)
+	}
+	return out
 }
 
 // httpPath returns the OTLP/HTTP path for s, or "" if s is invalid.

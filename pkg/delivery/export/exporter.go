@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/balance"
-	"github.com/triflow/triflow/pkg/delivery/breaker"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -136,25 +135,9 @@ func (x *Exporter) close() error {
 	return errors.Join(errs...)
 }
 
-// EndpointStats holds the state and cumulative counters of an endpoint.
-type EndpointStats struct {
-	Address  string
-	Priority int
-	Healthy  bool
-	// Changed is when Healthy last changed, or zero.
-	Changed  time.Time
-	Breaker  breaker.State
-	InFlight int
-	// Sent and Failed count export attempts.
-	Sent, Failed uint64
-	LastError    string
-	// Recent and long-term median latency; zero until there are enough samples.
-	Latency, BaselineLatency time.Duration
-}
-
 // Stats holds the cumulative counters of an exporter.
 type Stats struct {
-	Endpoints []EndpointStats
+	Endpoints []*ingestionv1.Endpoint
 	// Retries counts retryable failures.
 	Retries uint64
 	// Splits counts merged requests that were bisected after a rejection.
@@ -172,11 +155,7 @@ func (x *Exporter) Stats() Stats {
 	defer x.mu.Unlock()
 	s := Stats{Retries: x.retries, Splits: x.splits, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
 	for _, e := range x.endpoints {
-		s.Endpoints = append(s.Endpoints, EndpointStats{
-			Address: e.URL, Priority: e.Priority, Healthy: !e.health.Unhealthy, Changed: e.health.Changed,
-			Breaker: e.breaker.State(now), InFlight: e.inFlight, Sent: e.sent, Failed: e.failed, LastError: e.lastError,
-			Latency: e.latency.latest, BaselineLatency: e.latency.baseline,
-		})
+		s.Endpoints = append(s.Endpoints, e.status(now))
 	}
 	return s
 }

@@ -136,7 +136,7 @@ func TestFailoverAndFailback(t *testing.T) {
 			}
 			require.Equal(t, ingestionv1.FaultClass_FAULT_CLASS_CRASH, r.waitFault("unreachable").Class)
 			<-r.push(request(t, "down", 1), 1)
-			require.False(t, r.Stats().Endpoints[0].Changed.IsZero())
+			require.NotNil(t, r.Stats().Endpoints[0].ChangedTime)
 			primary.start(t)
 			primary.waitProbes(t, 3)
 			require.True(t, r.Stats().Endpoints[0].Healthy)

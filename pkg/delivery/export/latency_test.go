@@ -35,6 +35,6 @@ func TestLatencyRegressionIsReported(t *testing.T) {
 	f := r.waitFault("slow")
 	require.Equal(t, ingestionv1.FaultClass_FAULT_CLASS_TIMING, f.Class)
 	require.Regexp(t, "median latency of the last 16 requests is 1m4.*, up from 1", f.Message)
-	require.InEpsilon(t, 100, r.Stats().Endpoints[0].Latency.Seconds(), 0.1)
-	require.Less(t, r.Stats().Endpoints[0].BaselineLatency, 3*time.Second)
+	require.InEpsilon(t, 100, r.Stats().Endpoints[0].Latency.AsDuration().Seconds(), 0.1)
+	require.Less(t, r.Stats().Endpoints[0].BaselineLatency.AsDuration(), 3*time.Second)
 }

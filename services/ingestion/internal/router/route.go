@@ -7,10 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
-	"github.com/triflow/triflow/pkg/delivery/breaker"
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/wal"
@@ -149,22 +145,7 @@ func (rt *Route) Status() *ingestionv1.Destination {
 	failures := rt.failures()
 	d := &ingestionv1.Destination{Name: rt.Name, Signal: queue.ProtoSignal(rt.stream.Signal), Retries: failures.retries}
 	rt.ledger.fillStatus(d, failures.rejected)
-	for _, e := range rt.exporter.Stats().Endpoints {
-		out := &ingestionv1.Endpoint{
-			Address: e.Address, Priority: int32(e.Priority), Healthy: e.Healthy, Breaker: breakerState(e.Breaker), InFlight: uint32(e.InFlight),
-			Sent: e.Sent, Failed: e.Failed, LastError: e.LastError,
-		}
-		if e.Latency > 0 {
-			out.Latency = durationpb.New(e.Latency)
-		}
-		if e.BaselineLatency > 0 {
-			out.BaselineLatency = durationpb.New(e.BaselineLatency)
-		}
-		if !e.Changed.IsZero() {
-			out.ChangedTime = timestamppb.New(e.Changed)
-		}
-		d.Endpoints = append(d.Endpoints, out)
-	}
+	d.Endpoints = rt.exporter.Stats().Endpoints
 	return d
 }
 
@@ -177,18 +158,6 @@ func (rt *Route) failures() failureCounts {
 		t.rejected += n
 	}
 	return t
-}
-
-func breakerState(s breaker.State) ingestionv1.BreakerState {
-	switch s {
-	case breaker.Closed:
-		return ingestionv1.BreakerState_BREAKER_STATE_CLOSED
-	case breaker.Open:
-		return ingestionv1.BreakerState_BREAKER_STATE_OPEN
-	case breaker.HalfOpen:
-		return ingestionv1.BreakerState_BREAKER_STATE_HALF_OPEN
-	}
-	return ingestionv1.BreakerState_BREAKER_STATE_UNSPECIFIED
 }
 
 // Sent returns the totals accepted by the destination's exporter.
