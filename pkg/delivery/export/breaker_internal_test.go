@@ -30,7 +30,7 @@ func (s *slowTransport) send(_ context.Context, p exportRequest, _ bool) outcome
 	s.maxInFlight = max(s.maxInFlight, s.inFlight)
 	up := s.up
 	s.mu.Unlock()
-	if up && p.size() > 0 {
+	if up && len(p.fragments) > 0 {
 		<-time.After(time.Second)
 	}
 	s.mu.Lock()
@@ -39,7 +39,7 @@ func (s *slowTransport) send(_ context.Context, p exportRequest, _ bool) outcome
 	if !up {
 		return unreachable(errors.New("connection refused"))
 	}
-	if p.size() > 0 {
+	if len(p.fragments) > 0 {
 		s.accepted++
 	}
 	return outcome{result: resultAccepted}

@@ -32,14 +32,6 @@ func (p exportRequest) halves() []exportRequest {
 	return out
 }
 
-// size returns the uncompressed size in bytes.
-func (p exportRequest) size() (n int) {
-	for _, frag := range p.fragments {
-		n += len(frag.payload)
-	}
-	return n
-}
-
 // assignment is a request and its target endpoint.
 type assignment struct {
 	exportRequest

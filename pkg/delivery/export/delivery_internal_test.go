@@ -36,7 +36,7 @@ type scriptedTransport struct {
 func (s *scriptedTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.size() == 0 {
+	if len(p.fragments) == 0 {
 		s.probes++
 		return s.probe
 	}

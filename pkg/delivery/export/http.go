@@ -1,15 +1,14 @@
 package export
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"sync"
 	"time"
 )
 
@@ -41,23 +40,22 @@ func newHTTP(u *url.URL, cfg Config, h *headers, k *reloadingTLS, now func() tim
 	}
 }
 
-// request builds the HTTP request. The caller must revoke the returned body.
-func (t *httpTransport) request(ctx context.Context, p exportRequest, compressed bool) (*http.Request, *revocableBody, error) {
-	body := &revocableBody{}
+// request builds the HTTP request. Its body is a copy, because net/http may keep reading after a
+// request has finished.
+func (t *httpTransport) request(ctx context.Context, p exportRequest, compressed bool) (*http.Request, error) {
+	var payloads [][]byte
 	for _, frag := range p.fragments {
-		body.rest = append(body.rest, frag.payload)
+		payloads = append(payloads, frag.payload)
 	}
-	size := p.size()
+	var body []byte
 	if compressed {
-		b := t.compressor.compress(body.rest...)
-		size, body.rest = len(b), [][]byte{b}
+		body = t.compressor.compress(payloads...)
+	} else {
+		body = bytes.Join(payloads, nil)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, body)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, bytes.NewReader(body))
 	if err != nil {
-		return nil, nil, err
-	}
-	if r.ContentLength = int64(size); size == 0 {
-		r.Body = http.NoBody
+		return nil, err
 	}
 	t.headers.forEach(r.Header.Set)
 	if t.tenantHeader != "" && p.tenant != "" {
@@ -67,15 +65,14 @@ func (t *httpTransport) request(ctx context.Context, p exportRequest, compressed
 	if compressed {
 		r.Header.Set("Content-Encoding", t.compressor.Type())
 	}
-	return r, body, nil
+	return r, nil
 }
 
 func (t *httpTransport) send(ctx context.Context, p exportRequest, compressed bool) outcome {
-	r, body, err := t.request(ctx, p, compressed && t.compressor != nil)
+	r, err := t.request(ctx, p, compressed && t.compressor != nil)
 	if err != nil {
 		return unreachable(err)
 	}
-	defer body.revoke()
 	resp, err := t.client.Do(r)
 	if err != nil {
 		return unreachable(err)
@@ -96,41 +93,4 @@ func (t *httpTransport) send(ctx context.Context, p exportRequest, compressed bo
 func (t *httpTransport) close() error {
 	t.client.CloseIdleConnections()
 	return nil
-}
-
-// revocableBody is a request body that can be detached from its buffers, because net/http may keep
-// reading after a request has finished.
-type revocableBody struct {
-	mu      sync.Mutex // guards the fields below
-	rest    [][]byte
-	revoked bool
-}
-
-var errBodyRevoked = errors.New("request body was revoked")
-
-// Read implements io.Reader.
-func (r *revocableBody) Read(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.revoked {
-		return 0, errBodyRevoked
-	}
-	for len(r.rest) > 0 && len(r.rest[0]) == 0 {
-		r.rest = r.rest[1:]
-	}
-	if len(r.rest) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, r.rest[0])
-	r.rest[0] = r.rest[0][n:]
-	return n, nil
-}
-
-// Close implements io.Closer.
-func (r *revocableBody) Close() error { return nil }
-
-func (r *revocableBody) revoke() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.rest, r.revoked = nil, true
 }

@@ -24,9 +24,12 @@ func TestPayloadIsNotReadAfterSend(t *testing.T) {
 	require.NoError(t, err)
 	h, k := newHTTP(u, Config{Signal: traces}.withDefaults(), &headers{}, nil, time.Now), new(retainingRoundTripper)
 	h.client.Transport = k
-	require.Equal(t, resultRetry, h.send(t.Context(), singleFragment([]byte("payload"), 1), false).result)
-	_, err = k.body.Read(make([]byte, 1))
-	require.ErrorIs(t, err, errBodyRevoked)
+	sent := []byte("payload")
+	require.Equal(t, resultRetry, h.send(t.Context(), singleFragment(sent, 1), false).result)
+	clear(sent)
+	late, err := io.ReadAll(k.body)
+	require.NoError(t, err)
+	require.Equal(t, "payload", string(late))
 
 	for _, size := range []int{10, 1 << 20} { // below and above gRPC's buffer pooling threshold
 		payload := make([]byte, size)
