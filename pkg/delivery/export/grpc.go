@@ -10,6 +10,7 @@ import (
 	statusv1 "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/gzip"
@@ -73,7 +74,7 @@ func newGRPC(u *url.URL, cfg Config, h *headers, k *reloadingTLS) (*grpcTranspor
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 	}
 	if isTLS(u) {
-		options = append(options, grpc.WithTransportCredentials(reloadingCredentials{k}))
+		options = append(options, grpc.WithTransportCredentials(reloadingCredentials{credentials.NewTLS(nil), k}))
 	} else {
 		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	}

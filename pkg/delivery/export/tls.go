@@ -55,27 +55,15 @@ func loadTLS(t TLS, deps Deps, protocols ...string) (*reloadingTLS, error) {
 }
 
 // reloadingCredentials uses the current TLS configuration for each gRPC connection.
-type reloadingCredentials struct{ config *reloadingTLS }
+type reloadingCredentials struct {
+	credentials.TransportCredentials // only describes the protocol
+	config                           *reloadingTLS
+}
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (rc reloadingCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return credentials.NewTLS(rc.config.Get()).ClientHandshake(ctx, authority, c)
 }
 
-// ServerHandshake implements credentials.TransportCredentials.
-func (rc reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("server handshake is not supported by client credentials")
-}
-
-// Info implements credentials.TransportCredentials.
-func (rc reloadingCredentials) Info() credentials.ProtocolInfo {
-	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
-}
-
 // Clone implements credentials.TransportCredentials.
 func (rc reloadingCredentials) Clone() credentials.TransportCredentials { return rc }
-
-// OverrideServerName implements credentials.TransportCredentials. gRPC no longer calls it.
-func (rc reloadingCredentials) OverrideServerName(string) error {
-	return errors.New("OverrideServerName is not supported; set tls.server_name")
-}
