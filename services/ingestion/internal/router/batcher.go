@@ -13,15 +13,14 @@ const maxBatcherBytes = 16 << 20
 // batcher groups a route's requests by tenant and time window so that they can be aggregated.
 type batcher struct {
 	route  *Route
-	buffer *batchBuffer // owned by run
-	now    func() time.Time
+	buffer batchBuffer        // owned by run
 	in     chan handoff.Batch // unbuffered, so a completed push is in the buffer
 	done   chan struct{}      // closed when run returns
 }
 
-func newBatcher(window time.Duration, now func() time.Time, rt *Route) *batcher {
+func newBatcher(rt *Route) *batcher {
 	return &batcher{
-		route: rt, buffer: newBatchBuffer(batchLimits{Window: window, Bytes: maxBatcherBytes}), now: now,
+		route: rt, buffer: batchBuffer{limits: batchLimits{Window: rt.window, Bytes: maxBatcherBytes}},
 		in: make(chan handoff.Batch), done: make(chan struct{}),
 	}
 }
@@ -46,19 +45,20 @@ func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for mode := Due; ; {
-		batches, wait := bt.buffer.Next(bt.now(), mode)
+		batches, wait := bt.buffer.Next(bt.route.stream.opts.Now(), mode)
 		if batches != nil {
 			if !bt.flush(ctx, batches) {
 				return
 			}
 			continue
 		}
-		if timer.Stop(); wait > 0 {
+		timer.Stop()
+		if wait > 0 {
 			timer.Reset(wait)
 		}
 		select {
 		case b := <-bt.in:
-			bt.buffer.Add(b, bt.now())
+			bt.buffer.Add(b, bt.route.stream.opts.Now())
 		case <-timer.C:
 		case <-draining:
 			mode, draining = Drain, nil
@@ -72,24 +72,17 @@ func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 // exporter has stopped.
 func (bt *batcher) flush(ctx context.Context, batches []handoff.Batch) bool {
 	for _, part := range bt.route.runner.history.split(batches) {
-		if !bt.export(ctx, part) {
+		err := bt.route.export(ctx, part)
+		if err == nil {
+			continue
+		}
+		if !handoff.IsPermanent(err) {
 			return false
 		}
-	}
-	return true
-}
-
-func (bt *batcher) export(ctx context.Context, batches []handoff.Batch) bool {
-	err := bt.route.export(ctx, batches)
-	if err == nil {
-		return true
-	}
-	if !handoff.IsPermanent(err) {
-		return false
-	}
-	bt.route.stream.opts.Log.Error("batches rejected permanently", "destination", bt.route.Name, "position", batches[0].Position, "batches", len(batches), "error", err)
-	for _, b := range batches {
-		b.Done()
+		bt.route.stream.opts.Log.Error("batches rejected permanently", "destination", bt.route.Name, "position", part[0].Position, "batches", len(part), "error", err)
+		for _, b := range part {
+			b.Done()
+		}
 	}
 	return true
 }

@@ -23,19 +23,14 @@ type batchLimits struct {
 type batchBuffer struct {
 	limits batchLimits
 	open   []*group // one per tenant, oldest first
-	ready  []*group
-	bytes  int // size of the open groups
+	bytes  int      // size of the open groups
 }
 
 type group struct {
 	tenant  string
 	batches []handoff.Batch
-	bytes   int
 	due     time.Time
 }
-
-// newBatchBuffer returns an empty batchBuffer.
-func newBatchBuffer(l batchLimits) *batchBuffer { return &batchBuffer{limits: l} }
 
 // Add takes ownership of b.
 func (buf *batchBuffer) Add(b handoff.Batch, now time.Time) {
@@ -46,17 +41,7 @@ func (buf *batchBuffer) Add(b handoff.Batch, now time.Time) {
 	}
 	o := buf.open[i]
 	o.batches = append(o.batches, b)
-	o.bytes += len(b.Payload)
 	buf.bytes += len(b.Payload)
-	for buf.bytes > buf.limits.Bytes {
-		buf.closeOldest()
-	}
-}
-
-func (buf *batchBuffer) closeOldest() {
-	buf.ready = append(buf.ready, buf.open[0])
-	buf.bytes -= buf.open[0].bytes
-	buf.open = slices.Delete(buf.open, 0, 1)
 }
 
 // batchMode selects the groups that Next returns.
@@ -73,16 +58,16 @@ const (
 // Next removes and returns the next group. If none is ready it returns the time until one will be,
 // or 0 if the buffer is empty.
 func (buf *batchBuffer) Next(now time.Time, mode batchMode) (batches []handoff.Batch, wait time.Duration) {
-	if len(buf.ready) == 0 && len(buf.open) > 0 && (mode == Drain || !buf.open[0].due.After(now)) {
-		buf.closeOldest()
+	if len(buf.open) == 0 {
+		return nil, 0
 	}
-	switch {
-	case len(buf.ready) > 0:
-		batches = buf.ready[0].batches
-		buf.ready = slices.Delete(buf.ready, 0, 1)
-		return batches, 0
-	case len(buf.open) > 0:
-		return nil, buf.open[0].due.Sub(now)
+	oldest := buf.open[0]
+	if mode == Due && buf.bytes <= buf.limits.Bytes && oldest.due.After(now) {
+		return nil, oldest.due.Sub(now)
 	}
-	return nil, 0
+	buf.open = slices.Delete(buf.open, 0, 1)
+	for _, b := range oldest.batches {
+		buf.bytes -= len(b.Payload)
+	}
+	return oldest.batches, 0
 }

@@ -13,7 +13,7 @@ import (
 func TestBufferInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limits := batchLimits{Window: 10 * time.Second, Bytes: rapid.IntRange(1, 300).Draw(t, "bytes")}
-		buf := newBatchBuffer(limits)
+		buf := batchBuffer{limits: limits}
 		now := time.Unix(1e9, 0)
 		pending, last := map[uint64]handoff.Batch{}, map[string]uint64{}
 		added, held := uint64(0), 0

@@ -68,7 +68,7 @@ func (rt *Route) attach(prev *Route) {
 	}
 	rt.runner = &pipelineRunner{signal: s.Signal, history: &s.history, destination: rt.Name, bounds: rt.config.Split.bounds(), ledger: rt.ledger, now: now}
 	if rt.window > 0 {
-		rt.batcher = newBatcher(rt.window, now, rt)
+		rt.batcher = newBatcher(rt)
 	}
 	rt.reader.SetCursor(rt.ledger)
 }
