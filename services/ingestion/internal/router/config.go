@@ -69,21 +69,16 @@ func (s splitConfig) bounds() otlp.Limits {
 // parse parses and validates a routes file. The error lists every problem.
 func (o *Options) parse(text []byte) (*config, error) {
 	cfg, err := parseConfig(text, o.LookupEnv)
-	for i, dest := range cfg.destinations() {
+	if cfg == nil {
+		return nil, err
+	}
+	for i, dest := range cfg.Destinations {
 		if dest.MaxBacklogBytes > o.backlogLimit() {
 			err = errors.Join(err, fmt.Errorf("destinations[%d].max_backlog_bytes must be at most %d to stay below the load shedding threshold, got %d",
 				i, o.backlogLimit(), dest.MaxBacklogBytes))
 		}
 	}
 	return cfg, err
-}
-
-// destinations returns nil if cfg is nil.
-func (cfg *config) destinations() []destination {
-	if cfg == nil {
-		return nil
-	}
-	return cfg.Destinations
 }
 
 // backlogLimit returns the largest backlog, in bytes, that does not cause load shedding.
@@ -184,12 +179,4 @@ func (d destination) exportConfig(signal otlp.Signal) export.Config {
 }
 
 // minLimit returns the smaller of two limits, where 0 means unlimited.
-func minLimit(a, b int) int {
-	switch {
-	case a == 0:
-		return b
-	case b == 0:
-		return a
-	}
-	return min(a, b)
-}
+func minLimit(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }

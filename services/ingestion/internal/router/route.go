@@ -33,6 +33,10 @@ type Route struct {
 	sentItems       atomic.Uint64 // accepted by the exporter
 	sentBytes       atomic.Uint64
 	prevFailures    failureCounts // carried over from replaced routes
+
+	// stop and stopped are nil until the route starts. The Router's mutex guards them.
+	stop    context.CancelFunc
+	stopped chan struct{}
 }
 
 type failureCounts struct{ rejected, retries uint64 }

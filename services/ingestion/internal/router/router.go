@@ -42,15 +42,15 @@ type Router struct {
 	initial *config       // loaded before Open
 	loaded  chan struct{} // closed by the first apply
 	changed chan struct{} // wakes Run to start new routes
+	failed  chan error    // receives the first route error
 
-	mu      sync.Mutex // guards workers and serializes configuration changes
-	workers *routeWorkers
+	mu sync.Mutex // serializes configuration changes
 }
 
 // New returns a Router. It delivers nothing until Load has succeeded, so data cannot bypass a
 // masking pipeline that is not known yet.
 func New(opts Options) *Router {
-	return &Router{opts: opts, loaded: make(chan struct{}), changed: make(chan struct{}, 1), workers: newRouteWorkers()}
+	return &Router{opts: opts, loaded: make(chan struct{}), changed: make(chan struct{}, 1), failed: make(chan error, 1)}
 }
 
 // Open connects each signal's queue to its consuming service.
@@ -127,7 +127,7 @@ func (r *Router) Run(ctx context.Context) error {
 			r.startRoutes(ctx)
 			select {
 			case <-r.changed:
-			case err := <-r.workers.failed:
+			case err := <-r.failed:
 				return err
 			case <-ctx.Done():
 				return nil
@@ -138,14 +138,45 @@ func (r *Router) Run(ctx context.Context) error {
 	r.startRoutes(ctx) // a route added just now releases its exporter only by running
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.workers.stopAll()
+	for _, st := range r.streams {
+		stopRoutes(st.Routes())
+	}
 	return err
 }
 
+// startRoutes runs each route that is not running yet, until ctx is canceled or the route is stopped.
 func (r *Router) startRoutes(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, st := range r.streams {
-		r.workers.start(ctx, st.Routes())
+		for _, rt := range st.Routes() {
+			if rt.stop == nil {
+				r.startRoute(ctx, rt)
+			}
+		}
+	}
+}
+
+func (r *Router) startRoute(ctx context.Context, rt *Route) {
+	ctx, rt.stop = context.WithCancel(ctx)
+	rt.stopped = make(chan struct{})
+	go func() {
+		defer close(rt.stopped)
+		if err := rt.run(ctx); err != nil {
+			select {
+			case r.failed <- err:
+			default: // one error is enough to stop the service
+			}
+		}
+	}()
+}
+
+// stopRoutes cancels the running routes and waits for them to drain.
+func stopRoutes(routes []*Route) {
+	for _, rt := range routes {
+		if rt.stop != nil {
+			rt.stop()
+			defer func() { <-rt.stopped }()
+		}
 	}
 }

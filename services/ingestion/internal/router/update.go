@@ -39,7 +39,7 @@ func (r *Router) apply(cfg *config) (err error) {
 	for _, u := range updates {
 		obsolete = append(obsolete, u.obsoleteRoutes()...)
 	}
-	r.workers.stop(obsolete)
+	stopRoutes(obsolete)
 	for _, u := range updates {
 		u.commit()
 	}
