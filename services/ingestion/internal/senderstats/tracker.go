@@ -194,4 +194,8 @@ func (t *Tracker) DeleteSamples(tenant string, signal handoffv1.Signal) {
 }
 
 // Streams returns the cumulative findings of all streams.
-func (t *Tracker) Streams() sequence.Totals { return t.streams.Totals() }
+func (t *Tracker) Streams() sequence.Totals {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.streams.Totals()
+}

@@ -20,5 +20,5 @@
 // holes, the lowest is declared lost and numbers up to it count as Old. A stream balanced over
 // several ingestion instances shows gaps at each.
 //
-// The package takes the time as an argument. A Set is safe for concurrent use; a Tracker is not.
+// The package takes the time as an argument. Its types are not safe for concurrent use.
 package sequence

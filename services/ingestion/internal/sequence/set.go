@@ -2,7 +2,6 @@ package sequence
 
 import (
 	"container/list"
-	"sync"
 	"time"
 )
 
@@ -10,16 +9,14 @@ import (
 // as lost. K identifies a stream and must include the tenant. O is the stream's latest sender, to
 // which timed-out gaps are attributed.
 //
-// A Set is safe for concurrent use.
+// A Set is not safe for concurrent use.
 type Set[K comparable, O any] struct {
 	limits  Limits
 	streams int
-
-	mu     sync.Mutex // guards the fields below
-	first  time.Time  // time of the first batch
-	known  map[K]*list.Element
-	recent *list.List // of *stream[K, O], most recent first
-	totals Totals
+	first   time.Time // time of the first batch
+	known   map[K]*list.Element
+	recent  *list.List // of *stream[K, O], most recent first
+	totals  Totals
 }
 
 type stream[K comparable, O any] struct {
@@ -50,15 +47,15 @@ func NewSet[K comparable, O any](limits Limits, streams int) *Set[K, O] {
 
 // Observe records a batch of count numbers starting at first.
 func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) Findings {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	e, ok := s.known[key]
 	if ok {
 		s.recent.MoveToFront(e)
 	} else {
 		if len(s.known) >= s.streams {
 			s.totals.Evicted++
-			s.remove(s.recent.Back())
+			oldest := s.recent.Remove(s.recent.Back()).(*stream[K, O])
+			delete(s.known, oldest.key)
+			s.totals.Add(Findings{Gap: oldest.tracker.dropAll()})
 		}
 		e = s.recent.PushFront(&stream[K, O]{key: key, tracker: Tracker{limits: s.newStreamLimits(now)}})
 		s.known[key] = e
@@ -71,7 +68,7 @@ func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) 
 }
 
 // newStreamLimits disables initial gaps if the set is new or has evicted streams, because the
-// stream's start may have been received earlier. mu must be held.
+// stream's start may have been received earlier.
 func (s *Set[K, O]) newStreamLimits(now time.Time) Limits {
 	if s.first.IsZero() {
 		s.first = now
@@ -85,8 +82,6 @@ func (s *Set[K, O]) newStreamLimits(now time.Time) Limits {
 
 // Expire returns the gaps that have timed out. Call it at least every few seconds.
 func (s *Set[K, O]) Expire(now time.Time) []Expired[K, O] {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	var expired []Expired[K, O]
 	for e := s.recent.Front(); e != nil; e = e.Next() {
 		st := e.Value.(*stream[K, O])
@@ -100,8 +95,6 @@ func (s *Set[K, O]) Expire(now time.Time) []Expired[K, O] {
 
 // Owner returns the latest sender of a stream and whether the stream is tracked.
 func (s *Set[K, O]) Owner(key K) (owner O, tracked bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	e, ok := s.known[key]
 	if !ok {
 		return owner, false
@@ -109,25 +102,8 @@ func (s *Set[K, O]) Owner(key K) (owner O, tracked bool) {
 	return e.Value.(*stream[K, O]).owner, true
 }
 
-// Remove stops tracking a stream. Its open holes count as lost.
-func (s *Set[K, O]) Remove(key K) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e, ok := s.known[key]; ok {
-		s.remove(e)
-	}
-}
-
-func (s *Set[K, O]) remove(e *list.Element) {
-	st := s.recent.Remove(e).(*stream[K, O])
-	delete(s.known, st.key)
-	s.totals.Add(Findings{Gap: st.tracker.dropAll()})
-}
-
 // Totals returns the cumulative findings.
 func (s *Set[K, O]) Totals() Totals {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	t := s.totals
 	t.Streams = len(s.known)
 	return t

@@ -1,7 +1,6 @@
 package sequence_test
 
 import (
-	"sync"
 	"testing"
 	"time"
 
@@ -47,34 +46,6 @@ func TestLeastRecentStreamIsEvicted(t *testing.T) {
 		"the open hole of a counts as lost")
 	require.Equal(t, sequence.Findings{Duplicate: 1}, s.Observe(start, "b", "", 1, 1))
 	require.Equal(t, sequence.Findings{Received: 1}, s.Observe(start, "a", "", 5, 1), "tracked as a new stream")
-}
-
-func TestRemovedStreamRestarts(t *testing.T) {
-	s := sequence.NewSet[string, string](strict(), 2)
-	s.Observe(start, "a", "", 1, 5)
-	s.Remove("a")
-	s.Remove("unknown")
-	require.Equal(t, sequence.Findings{Received: 5}, s.Observe(start, "a", "", 1, 5))
-}
-
-func TestConcurrentObserve(t *testing.T) {
-	s := sequence.NewSet[int, string](sequence.DefaultLimits(), 100)
-	const senders, batches = 8, 500
-	var wg sync.WaitGroup
-	for sender := range senders {
-		wg.Go(func() {
-			for i := range uint64(batches) {
-				s.Observe(start, sender, "", i*10+1, 10)
-				s.Observe(start, -1, "", uint64(sender)*batches+i+1, 1) // shared by all senders
-			}
-			s.Expire(start)
-			s.Totals()
-		})
-	}
-	wg.Wait()
-	totals := s.Totals()
-	require.EqualValues(t, senders*batches*11, totals.Received+totals.Old, "each number is counted once")
-	require.Equal(t, senders+1, totals.Streams)
 }
 
 func BenchmarkObserve(b *testing.B) {
