@@ -68,10 +68,12 @@ func (t *Tracker) selectRows(q *Query) (rows []*row, list uint64, at int, err er
 		if n, err := fmt.Sscanf(q.Cursor, "%d.%d", &list, &at); n != 2 || err != nil {
 			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
 		}
-		rows, known := t.snapshots.get(list)
+		if kept := uint64(len(t.snapshots.lists)); list <= t.snapshots.latest && t.snapshots.latest-list < kept {
+			rows = t.snapshots.lists[list%kept]
+		}
 		// Clients can forge the cursor of a listing that belongs to another tenant.
 		foreign := slices.ContainsFunc(rows, func(r *row) bool { return !q.matches(r) })
-		if !known || foreign || at < 0 || at >= len(rows) {
+		if foreign || at < 0 || at >= len(rows) {
 			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
 		}
 		return rows, list, at, nil
@@ -88,11 +90,4 @@ func (s *snapshots) add(rows []*row) uint64 {
 	s.latest++
 	s.lists[s.latest%uint64(len(s.lists))] = rows
 	return s.latest
-}
-
-func (s *snapshots) get(n uint64) ([]*row, bool) {
-	if n == 0 || n > s.latest || s.latest-n >= uint64(len(s.lists)) {
-		return nil, false
-	}
-	return s.lists[n%uint64(len(s.lists))], true
 }

@@ -103,7 +103,15 @@ type sum struct {
 // ServiceStats returns the statistics of the senders that match the filters of q, sorted by signal
 // and service. It takes a few microseconds per sender.
 func (tr *Tracker) ServiceStats(now time.Time, q Query) []ServiceStats {
-	sums, delivery := tr.sums(now, &q)
+	tr.mu.Lock()
+	rows := tr.services.rows()
+	delivery := maps.Clone(tr.delivery)
+	tr.mu.Unlock()
+	rows = slices.DeleteFunc(rows, func(r *row) bool { return !q.matches(r) })
+	sums := map[serviceKey]*sum{}
+	for chunk := range slices.Chunk(rows, rowsPerLock) {
+		tr.accumulate(sums, chunk, now)
+	}
 	keys := slices.SortedFunc(maps.Keys(sums), func(x, y serviceKey) int {
 		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service), cmp.Compare(x.tenant, y.tenant))
 	})
@@ -117,22 +125,6 @@ func (tr *Tracker) ServiceStats(now time.Time, q Query) []ServiceStats {
 		}
 	}
 	return all
-}
-
-func (tr *Tracker) sums(now time.Time, q *Query) (map[serviceKey]*sum, map[handoffv1.Signal]ewma) {
-	rows, delivery := tr.snapshot()
-	rows = slices.DeleteFunc(rows, func(r *row) bool { return !q.matches(r) })
-	sums := map[serviceKey]*sum{}
-	for chunk := range slices.Chunk(rows, rowsPerLock) {
-		tr.accumulate(sums, chunk, now)
-	}
-	return sums, delivery
-}
-
-func (tr *Tracker) snapshot() ([]*row, map[handoffv1.Signal]ewma) {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	return tr.services.rows(), maps.Clone(tr.delivery)
 }
 
 func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Time) {

@@ -2,6 +2,7 @@ package senderstats
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -52,14 +53,7 @@ func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
 
 // recentRows merges both tables, most recent first. mu must be held.
 func (t *Tracker) recentRows() []*row {
-	services, unidentified := t.services.rows(), t.unidentified.rows()
-	all := make([]*row, 0, len(services)+len(unidentified))
-	for len(services) > 0 && len(unidentified) > 0 {
-		from := &services
-		if unidentified[0].batch > services[0].batch {
-			from = &unidentified
-		}
-		all, *from = append(all, (*from)[0]), (*from)[1:]
-	}
-	return append(append(all, services...), unidentified...)
+	all := append(t.services.rows(), t.unidentified.rows()...)
+	slices.SortStableFunc(all, func(a, b *row) int { return cmp.Compare(b.batch, a.batch) })
+	return all
 }
