@@ -1,12 +1,12 @@
 package limits
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -75,29 +75,15 @@ func (d *quotaDivider) Divide(ctx context.Context, claims []quotaClaim) (shares 
 			return nil, 0, fmt.Errorf("divide %d rates: %w", len(claims), err)
 		}
 		for i, a := range results {
-			share, count, err := parseResult(a)
-			if err != nil {
-				return nil, 0, fmt.Errorf("divide rate %q: %w", part[i].Name, err)
+			result, err := a.Float64Slice() // the share and the number of claimants
+			if err != nil || len(result) != 2 {
+				return nil, 0, fmt.Errorf("divide rate %q: %w", part[i].Name, cmp.Or(err, errors.New("unexpected script result")))
 			}
-			if shares = append(shares, share); len(shares) == 1 {
-				processes = count
+			if len(shares) == 0 {
+				processes = int(result[1])
 			}
+			shares = append(shares, result[0])
 		}
 	}
 	return shares[1:], processes, nil
-}
-
-func parseResult(result *redis.Cmd) (share float64, processes int, err error) {
-	parts, err := result.Slice()
-	if err != nil {
-		return 0, 0, err
-	}
-	if len(parts) == 2 {
-		text, isText := parts[0].(string)
-		count, isNumber := parts[1].(int64)
-		if share, err := strconv.ParseFloat(text, 64); isText && isNumber && err == nil {
-			return share, int(count), nil
-		}
-	}
-	return 0, 0, errors.New("unexpected script result")
 }
