@@ -35,7 +35,6 @@ type Controller struct {
 
 	wals        [numSignals]walState
 	periodStart time.Time
-	demands     []demand // scratch space for rotate
 	inFlight    []demand // scratch space for fairLevel
 }
 
@@ -207,7 +206,7 @@ func (ctrl *Controller) rotate(now time.Time) {
 	}
 	ctrl.periodStart = now
 	for s := range numSignals {
-		ctrl.demands = ctrl.demands[:0]
+		var demands []demand
 		sum := 0.0
 		for _, t := range ctrl.tenants {
 			t.previous[s], t.current[s] = t.current[s], 0
@@ -215,13 +214,13 @@ func (ctrl *Controller) rotate(now time.Time) {
 				t.previous[s] = 0
 			}
 			if t.previous[s] > 0 {
-				ctrl.demands = append(ctrl.demands, demand{t.previous[s], t.limit.Weight})
+				demands = append(demands, demand{t.previous[s], t.limit.Weight})
 				sum += t.previous[s]
 			}
 		}
 		ctrl.wals[s].level = 0
 		if sum > 0 {
-			ctrl.wals[s].level = fairLevel(ctrl.settings.Threshold*sum, ctrl.demands)
+			ctrl.wals[s].level = fairLevel(ctrl.settings.Threshold*sum, demands)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -29,11 +30,7 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
 	ctrl.rotate(now)
-	busiest := make([]*tenantState, 0, len(ctrl.tenants))
-	for _, t := range ctrl.tenants {
-		busiest = append(busiest, t)
-	}
-	slices.SortFunc(busiest, func(a, b *tenantState) int {
+	busiest := slices.SortedFunc(maps.Values(ctrl.tenants), func(a, b *tenantState) int {
 		return cmp.Or(cmp.Compare(b.recentBytes(), a.recentBytes()), cmp.Compare(b.accepted, a.accepted), cmp.Compare(a.name, b.name))
 	})
 	all := make([]Usage, 0, len(busiest))
