@@ -47,7 +47,7 @@ func (s testService) register(t *testing.T, client *api.Client) (deregister func
 	t.Helper()
 	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{
 		ID: "shop-" + strconv.Itoa(s.port), Name: "shop", Address: "127.0.0.1", Port: s.port,
-		Meta: map[string]string{"version": "1"}, CheckInterval: time.Second,
+		Meta: map[string]string{"version": "1"},
 	})
 	require.NoError(t, err)
 	return deregister
@@ -250,8 +250,8 @@ func TestStaticResolver(t *testing.T) {
 }
 
 func TestInvalidRegistration(t *testing.T) {
-	_, err := discovery.Register(t.Context(), nil, discovery.Registration{Port: -1, CheckInterval: time.Hour, DeregisterAfter: 1})
-	for _, field := range []string{"ID is required", "name is required", "address is required", "65535, got -1", "5s, got 1h0m0s", "1m, got 1ns"} {
+	_, err := discovery.Register(t.Context(), nil, discovery.Registration{Port: -1})
+	for _, field := range []string{"ID is required", "name is required", "address is required", "65535, got -1"} {
 		require.ErrorContains(t, err, field)
 	}
 }

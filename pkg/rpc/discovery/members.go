@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -12,6 +13,8 @@ import (
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/serviceconfig"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // resolveInterval is the polling interval for resolvers that do not push updates, such as DNS.
@@ -21,8 +24,7 @@ const resolveInterval = 10 * time.Second
 // is safe for concurrent use.
 type Members struct {
 	resolver resolver.Resolver
-	tick     *time.Ticker
-	stop     chan struct{}
+	stop     context.CancelFunc
 	wg       sync.WaitGroup
 
 	mu        sync.Mutex // guards the fields below
@@ -40,14 +42,19 @@ func Watch(target string, builders ...resolver.Builder) (*Members, error) {
 	if builder == nil {
 		return nil, fmt.Errorf("target %q has an unsupported scheme; use for example dns:///host:port", target)
 	}
-	m := &Members{changed: make(chan struct{}), stop: make(chan struct{}), tick: time.NewTicker(resolveInterval)}
+	m := &Members{changed: make(chan struct{})}
 	var err error
 	m.resolver, err = builder.Build(resolver.Target{URL: *u}, (*membersConn)(m), resolver.BuildOptions{DisableServiceConfig: true})
 	if err != nil {
-		m.tick.Stop()
 		return nil, fmt.Errorf("target %q: %w", target, err)
 	}
-	m.wg.Go(m.poll)
+	ctx, stop := context.WithCancel(context.Background())
+	m.stop = stop
+	m.wg.Go(func() {
+		for range ctxtime.Ticks(ctx, resolveInterval) {
+			m.resolver.ResolveNow(resolver.ResolveNowOptions{})
+		}
+	})
 	return m, nil
 }
 
@@ -65,17 +72,6 @@ func findBuilder(target string, builders []resolver.Builder) (*url.URL, resolver
 	return u, resolver.Get(u.Scheme)
 }
 
-func (m *Members) poll() {
-	for {
-		select {
-		case <-m.tick.C:
-			m.resolver.ResolveNow(resolver.ResolveNowOptions{})
-		case <-m.stop:
-			return
-		}
-	}
-}
-
 // Addresses returns the sorted addresses, which are empty until the first resolution, and a channel
 // that is closed when they change.
 func (m *Members) Addresses() (addresses []string, changed <-chan struct{}) {
@@ -86,9 +82,8 @@ func (m *Members) Addresses() (addresses []string, changed <-chan struct{}) {
 
 // Close stops watching and must be called only once. Addresses keeps returning the last result.
 func (m *Members) Close() error {
-	close(m.stop)
+	m.stop()
 	m.wg.Wait()
-	m.tick.Stop()
 	m.resolver.Close()
 	return nil
 }

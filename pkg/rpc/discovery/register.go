@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/hashicorp/consul/api"
 )
@@ -22,20 +21,9 @@ type Registration struct {
 	// TLS makes health checks use TLS. With mutual TLS, the agent also needs a client certificate
 	// and enable_agent_tls_for_checks.
 	TLS bool
-	// CheckInterval is the time between health checks, from 1s to 5s. The default is 2s.
-	CheckInterval time.Duration
-	// DeregisterAfter is how long a failing instance stays registered. The default is 1m, Consul's
-	// minimum.
-	DeregisterAfter time.Duration
 }
 
-func (r *Registration) normalize() error {
-	if r.CheckInterval == 0 {
-		r.CheckInterval = 2 * time.Second
-	}
-	if r.DeregisterAfter == 0 {
-		r.DeregisterAfter = time.Minute
-	}
+func (r Registration) validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -46,8 +34,6 @@ func (r *Registration) normalize() error {
 	check(r.Name != "", "name is required")
 	check(r.Address != "", "address is required")
 	check(r.Port >= 1 && r.Port <= 65535, "port must be between 1 and 65535, got %d", r.Port)
-	check(r.CheckInterval >= time.Second && r.CheckInterval <= 5*time.Second, "check interval must be between 1s and 5s, got %v", r.CheckInterval)
-	check(r.DeregisterAfter >= time.Minute, "deregistration delay must be at least 1m, got %v", r.DeregisterAfter)
 	return errors.Join(errs...)
 }
 
@@ -61,7 +47,7 @@ func IsUnregistered(ctx context.Context, client *api.Client, id string) bool {
 // Register adds or replaces an instance in Consul. It becomes discoverable after its first
 // successful health check. Call deregister before the instance stops serving.
 func Register(ctx context.Context, client *api.Client, r Registration) (deregister func(context.Context) error, err error) {
-	if err := r.normalize(); err != nil {
+	if err := r.validate(); err != nil {
 		return nil, fmt.Errorf("register %s: %w", r.ID, err)
 	}
 	err = client.Agent().ServiceRegisterOpts(&api.AgentServiceRegistration{
@@ -71,10 +57,10 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 			GRPC:                           net.JoinHostPort(r.Address, strconv.Itoa(r.Port)),
 			GRPCUseTLS:                     r.TLS,
 			TLSSkipVerify:                  r.TLS, // certificates do not list the dynamic instance addresses
-			Interval:                       r.CheckInterval.String(),
-			Timeout:                        time.Second.String(),
-			FailuresBeforeCritical:         2, // one slow response must not move partitions
-			DeregisterCriticalServiceAfter: r.DeregisterAfter.String(),
+			Interval:                       "2s",
+			Timeout:                        "1s",
+			FailuresBeforeCritical:         2,    // one slow response must not move partitions
+			DeregisterCriticalServiceAfter: "1m", // Consul's minimum
 		},
 	}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))
 	if err != nil {
