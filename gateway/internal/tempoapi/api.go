@@ -4,7 +4,6 @@ package tempoapi
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -27,22 +26,22 @@ type API struct {
 func (a *API) Mount(mux *route.Mux, prefix string) {
 	for path, handle := range map[string]http.HandlerFunc{
 		"/api/echo":                    echo,
-		"/api/status/buildinfo":        buildInfo,
+		"/api/status/buildinfo":        serveJSON(buildInfo),
 		"/api/traces/{id}":             a.trace,
 		"/api/v2/traces/{id}":          a.traceV2,
-		"/api/search":                  a.search,
-		"/api/search/tags":             a.tags,
-		"/api/v2/search/tags":          a.tagsV2,
-		"/api/search/tag/{rest...}":    a.values,
-		"/api/v2/search/tag/{rest...}": a.valuesV2,
+		"/api/search":                  serveJSON(a.search),
+		"/api/search/tags":             serveJSON(a.tags),
+		"/api/v2/search/tags":          serveJSON(a.tagsV2),
+		"/api/search/tag/{rest...}":    serveJSON(a.values),
+		"/api/v2/search/tag/{rest...}": serveJSON(a.valuesV2),
 	} {
 		mux.HandleFunc("GET "+prefix+path, handle)
 	}
-	mux.HandleFunc(prefix+"/", notFound)
+	mux.HandleFunc(prefix+"/", func(w http.ResponseWriter, r *http.Request) { writeError(w, notFound(r)) })
 }
 
-func notFound(w http.ResponseWriter, r *http.Request) {
-	writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/web-ui.md#grafana-and-jaeger", r.Method, r.URL.Path))
+func notFound(r *http.Request) error {
+	return status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/web-ui.md#grafana-and-jaeger", r.Method, r.URL.Path)
 }
 
 func echo(w http.ResponseWriter, _ *http.Request) {
@@ -50,22 +49,24 @@ func echo(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write([]byte("echo"))
 }
 
-func buildInfo(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, map[string]string{"version": version, "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""})
+func buildInfo(*http.Request) (any, error) {
+	return map[string]string{"version": version, "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""}, nil
 }
 
-func writeJSON(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v)
+// serveJSON returns a handler that writes the result of respond.
+func serveJSON(respond func(*http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		response, err := respond(r)
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(response)
+	}
 }
 
 func writeError(w http.ResponseWriter, err error) {
 	s := status.Convert(err)
 	http.Error(w, s.Message(), runtime.HTTPStatusFromCode(s.Code()))
-}
-
-// isPartial reports whether a search reached the scan limit.
-func isPartial(err error) (*lookup.TooManyError, bool) {
-	var tooMany *lookup.TooManyError
-	return tooMany, errors.As(err, &tooMany)
 }

@@ -4,25 +4,24 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"iter"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
-
-	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
-
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
 	"github.com/triflow/triflow/gateway/internal/traceql"
 	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/translator/jaeger"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 const (
@@ -66,7 +65,7 @@ type metrics struct {
 	Total     int `json:"totalJobs"`
 }
 
-func (a *API) search(w http.ResponseWriter, r *http.Request) {
+func (a *API) search(r *http.Request) (any, error) {
 	q := params.Values{Values: r.URL.Query()}
 	prefilter := parseTimeRange(&q)
 	prefilter.MinDuration, prefilter.MaxDuration = parseDuration(&q, "minDuration"), parseDuration(&q, "maxDuration")
@@ -83,8 +82,7 @@ func (a *API) search(w http.ResponseWriter, r *http.Request) {
 		q.Reject("q", "invalid TraceQL query: %v", err)
 	}
 	if err := q.Err(); err != nil {
-		writeError(w, err)
-		return
+		return nil, err
 	}
 	out := searchResponse{Traces: []row{}, Metrics: metrics{Completed: 1, Total: 1}}
 	if text == "" {
@@ -92,11 +90,7 @@ func (a *API) search(w http.ResponseWriter, r *http.Request) {
 	} else {
 		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: limit}), query, spans)
 	}
-	if err != nil {
-		writeError(w, err)
-		return
-	}
-	writeJSON(w, out)
+	return out, err
 }
 
 // parseTimeRange parses start and end, in Unix seconds.
@@ -128,7 +122,7 @@ const maxSets = 1000
 // bySpans collects the results of a TraceQL search.
 func (r *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
 	for hit, err := range hits {
-		if tooMany, ok := isPartial(err); ok && tooMany.Found > 0 {
+		if tooMany, ok := errors.AsType[*lookup.TooManyError](err); ok && tooMany.Found > 0 {
 			r.Metrics.Total++
 			break
 		}

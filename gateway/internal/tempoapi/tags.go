@@ -2,6 +2,7 @@ package tempoapi
 
 import (
 	"cmp"
+	"errors"
 	"iter"
 	"maps"
 	"math"
@@ -28,12 +29,8 @@ type scope struct {
 	Tags []string `json:"tags"`
 }
 
-func (a *API) tags(w http.ResponseWriter, r *http.Request) {
+func (a *API) tags(r *http.Request) (any, error) {
 	scopes, err := a.scopes(r)
-	if err != nil {
-		writeError(w, err)
-		return
-	}
 	names := []string{}
 	for _, s := range scopes {
 		if s.Name != "intrinsic" || len(scopes) == 1 {
@@ -41,16 +38,12 @@ func (a *API) tags(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	slices.Sort(names)
-	writeJSON(w, map[string]any{"tagNames": slices.Compact(names), "metrics": struct{}{}})
+	return map[string]any{"tagNames": slices.Compact(names), "metrics": struct{}{}}, err
 }
 
-func (a *API) tagsV2(w http.ResponseWriter, r *http.Request) {
+func (a *API) tagsV2(r *http.Request) (any, error) {
 	scopes, err := a.scopes(r)
-	if err != nil {
-		writeError(w, err)
-		return
-	}
-	writeJSON(w, map[string]any{"scopes": scopes, "metrics": struct{}{}})
+	return map[string]any{"scopes": scopes, "metrics": struct{}{}}, err
 }
 
 // scopes returns the attribute names in the newest traces, and the intrinsics.
@@ -116,7 +109,7 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 		}
 		query := optionalQuery(q)
 		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: sampleSize}) {
-			if _, ok := isPartial(err); ok {
+			if _, ok := errors.AsType[*lookup.TooManyError](err); ok {
 				return
 			}
 			if err != nil {
@@ -141,49 +134,28 @@ type tagValue struct {
 // v1TagNames maps v1 API tag names to TraceQL intrinsics.
 var v1TagNames = map[string]string{"status.code": "status", "root.name": "rootName", "root.service.name": "rootServiceName", "name": "name", "status": "status"}
 
-// tagOf extracts the tag from a path ending in TAG/values, or writes an error. Grafana does not
-// escape slashes in the tag.
-func tagOf(w http.ResponseWriter, r *http.Request) (string, bool) {
-	tag, ok := strings.CutSuffix(r.PathValue("rest"), "/values")
-	if !ok {
-		notFound(w, r)
-	}
-	return tag, ok
-}
-
-func (a *API) values(w http.ResponseWriter, r *http.Request) {
-	tag, ok := tagOf(w, r)
-	if !ok {
-		return
-	}
-	values, err := a.valuesOf(r, cmp.Or(v1TagNames[tag], "."+tag))
-	if err != nil {
-		writeError(w, err)
-		return
-	}
+func (a *API) values(r *http.Request) (any, error) {
+	values, err := a.valuesOf(r, func(tag string) string { return cmp.Or(v1TagNames[tag], "."+tag) })
 	texts := []string{}
 	for _, v := range values {
 		texts = append(texts, v.Value)
 	}
-	writeJSON(w, map[string]any{"tagValues": texts, "metrics": struct{}{}})
+	return map[string]any{"tagValues": texts, "metrics": struct{}{}}, err
 }
 
-func (a *API) valuesV2(w http.ResponseWriter, r *http.Request) {
-	tag, ok := tagOf(w, r)
+func (a *API) valuesV2(r *http.Request) (any, error) {
+	values, err := a.valuesOf(r, func(tag string) string { return tag })
+	return map[string]any{"tagValues": values, "metrics": struct{}{}}, err
+}
+
+// valuesOf returns the values in the newest traces for a path that ends in TAG/values. For
+// service.name it returns all services in the time range. fieldOf maps a tag to a TraceQL field.
+func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagValue, error) {
+	tag, ok := strings.CutSuffix(r.PathValue("rest"), "/values") // Grafana does not escape slashes in the tag
 	if !ok {
-		return
+		return nil, notFound(r)
 	}
-	values, err := a.valuesOf(r, tag)
-	if err != nil {
-		writeError(w, err)
-		return
-	}
-	writeJSON(w, map[string]any{"tagValues": values, "metrics": struct{}{}})
-}
-
-// valuesOf returns a field's values in the newest traces. For service.name it returns all services
-// in the time range.
-func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
+	field := fieldOf(tag)
 	q := params.Values{Values: r.URL.Query()}
 	limit := q.Number("limit", math.MaxInt32)
 	get, err := traceql.Field(field)
