@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -99,14 +100,12 @@ func (m *marshaler) ContentType(v any) string {
 // string of 16 or 32 hex digits is also valid base64.
 func hexIDs(t *assemblyv1.GetTraceResponse) *assemblyv1.GetTraceResponse {
 	t = proto.CloneOf(t)
-	for _, resource := range t.GetResourceSpans() {
-		for _, scope := range resource.GetScopeSpans() {
-			for _, span := range scope.GetSpans() {
-				span.TraceId, span.SpanId, span.ParentSpanId = asHex(span.TraceId), asHex(span.SpanId), asHex(span.ParentSpanId)
-				for _, link := range span.GetLinks() {
-					link.TraceId, link.SpanId = asHex(link.TraceId), asHex(link.SpanId)
-				}
-			}
+	for span := range lookup.Spans(t) {
+		span.TraceId = asHex(span.TraceId)
+		span.SpanId = asHex(span.SpanId)
+		span.ParentSpanId = asHex(span.ParentSpanId)
+		for _, link := range span.GetLinks() {
+			link.TraceId, link.SpanId = asHex(link.TraceId), asHex(link.SpanId)
 		}
 	}
 	return t

@@ -70,21 +70,16 @@ func Spans(t *assemblyv1.GetTraceResponse) iter.Seq[Span] {
 // and the parent resolved by assembly. This separates Zipkin's shared spans and breaks parent
 // cycles.
 func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
-	type entry struct {
-		span *tracev1.Span
-		note *assemblyv1.SpanNote
-	}
-	var all []entry
+	all := slices.Collect(Spans(t))
 	used := make(map[uint64]bool) // all referenced IDs; true once assigned to a span
-	for s := range Spans(t) {
-		all = append(all, entry{s.Span, s.Note})
+	for _, s := range all {
 		used[idToUint(s.GetSpanId())], used[idToUint(s.GetParentSpanId())] = false, false
 	}
 	ids := make([]uint64, len(all))
 	next := uint64(1)
 	for i, s := range all {
-		ids[i] = idToUint(s.span.GetSpanId())
-		if up := s.note.Parent; used[ids[i]] || up != nil && idToUint(all[*up].span.GetSpanId()) == ids[i] {
+		ids[i] = idToUint(s.GetSpanId())
+		if up := s.Note.Parent; used[ids[i]] || up != nil && idToUint(all[*up].GetSpanId()) == ids[i] {
 			for taken := true; taken; next++ {
 				_, taken = used[next]
 				ids[i] = next
@@ -93,12 +88,12 @@ func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
 		used[ids[i]] = true
 	}
 	for i, s := range all {
-		s.span.SpanId = binary.BigEndian.AppendUint64(nil, ids[i])
-		switch up := s.note.Parent; {
+		s.SpanId = binary.BigEndian.AppendUint64(nil, ids[i])
+		switch up := s.Note.Parent; {
 		case up != nil:
-			s.span.ParentSpanId = binary.BigEndian.AppendUint64(nil, ids[*up])
-		case s.note.GetPlace() == assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT:
-			s.span.ParentSpanId = nil
+			s.ParentSpanId = binary.BigEndian.AppendUint64(nil, ids[*up])
+		case s.Note.GetPlace() == assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT:
+			s.ParentSpanId = nil
 		}
 	}
 }

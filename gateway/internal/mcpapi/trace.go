@@ -12,6 +12,7 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/gateway/internal/lookup"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -50,12 +51,8 @@ func (a API) getTrace(ctx context.Context, in traceArguments) (string, error) {
 
 func formatTrace(t *assemblyv1.GetTraceResponse) string {
 	var spans []*span
-	for _, resource := range t.GetResourceSpans() {
-		for _, scope := range resource.GetScopeSpans() {
-			for _, s := range scope.GetSpans() {
-				spans = append(spans, &span{Span: s, note: t.GetSpanNotes()[len(spans)]})
-			}
-		}
+	for s := range lookup.Spans(t) {
+		spans = append(spans, &span{Span: s.Span, note: s.Note})
 	}
 	root := &span{listed: true}
 	ranked := slices.SortedStableFunc(slices.Values(spans), func(a, b *span) int { return cmp.Compare(b.importance(), a.importance()) })
