@@ -3,22 +3,28 @@ package gateway
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 
 	"connectrpc.com/connect"
-	"github.com/triflow/triflow/gateway/internal/route"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
-// message is a dynamic message. The gateway proxies calls without inspecting them.
-type message = dynamicpb.Message
+// message wraps a generated message, so that one handler type serves all methods.
+type message struct{ proto.Message }
+
+// newMessage returns an empty message of the generated type that d describes.
+func newMessage(d protoreflect.MessageDescriptor) *message {
+	t, _ := protoregistry.GlobalTypes.FindMessageByName(d.FullName()) // d comes from generated code
+	return &message{t.New().Interface()}
+}
 
 // mountConnect serves every method that has an HTTP binding over Connect, gRPC and gRPC-Web.
 func mountConnect(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
@@ -29,7 +35,7 @@ func mountConnect(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
 			if !proto.HasExtension(m.Options(), annotations.E_Http) {
 				continue
 			}
-			call := methodProxy{method: m, procedure: "/" + s.name + "/" + string(m.Name()), conn: conn(s.name)}
+			call := methodProxy{method: m, procedure: procedure(m), conn: conn(s.name)}
 			mux.Handle("POST "+call.procedure, call.handler())
 		}
 	}
@@ -47,11 +53,7 @@ func (p methodProxy) handler() http.Handler {
 		connect.WithSchema(p.method),
 		connect.WithReadMaxBytes(int(bodyLimit(p.procedure))),
 		connect.WithRequestInitializer(func(_ connect.Spec, m any) error {
-			in, ok := m.(*message)
-			if !ok {
-				return fmt.Errorf("request is a %T, want a dynamic message", m)
-			}
-			*in = *dynamicpb.NewMessage(p.method.Input())
+			*m.(*message) = *newMessage(p.method.Input())
 			return nil
 		}),
 	}
@@ -62,8 +64,8 @@ func (p methodProxy) handler() http.Handler {
 }
 
 func (p methodProxy) unary(ctx context.Context, req *connect.Request[message]) (*connect.Response[message], error) {
-	out := dynamicpb.NewMessage(p.method.Output())
-	if err := p.conn.Invoke(ctx, p.procedure, req.Msg, out); err != nil {
+	out := newMessage(p.method.Output())
+	if err := p.conn.Invoke(ctx, p.procedure, req.Msg.Message, out.Message); err != nil {
 		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(out), nil
@@ -76,7 +78,7 @@ func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], 
 	if err != nil {
 		return toConnectError(err)
 	}
-	if err := from.SendMsg(req.Msg); err != nil && !errors.Is(err, io.EOF) {
+	if err := from.SendMsg(req.Msg.Message); err != nil && !errors.Is(err, io.EOF) {
 		return toConnectError(err)
 	}
 	if err := from.CloseSend(); err != nil {
@@ -88,8 +90,8 @@ func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], 
 		}
 	}
 	for {
-		out := dynamicpb.NewMessage(p.method.Output())
-		if err := from.RecvMsg(out); errors.Is(err, io.EOF) {
+		out := newMessage(p.method.Output())
+		if err := from.RecvMsg(out.Message); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return toConnectError(err)

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -29,19 +28,15 @@ type ledgerConn struct {
 
 // Invoke implements grpc.ClientConnInterface.
 func (c ledgerConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	response, ok := out.(proto.Message) // a dynamic message for Connect and gRPC clients
-	if !ok || method != ingestionv1.IngestionService_GetLedger_FullMethodName {
-		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
-	}
-	ledger := new(ingestionv1.GetLedgerResponse)
-	if err := c.ClientConnInterface.Invoke(ctx, method, in, ledger, opts...); err != nil {
+	err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	ledger, ok := out.(*ingestionv1.GetLedgerResponse)
+	if err != nil || !ok {
 		return err
 	}
 	outcomes := c.outcomes(ctx)
 	for _, s := range ledger.GetSignals() {
 		s.Outcomes = outcomes[s.GetSignal()]
 	}
-	proto.Merge(response, ledger)
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/dynamicpb"
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -49,7 +48,7 @@ func TestLedgerIncludesOutcomes(t *testing.T) {
 	clear(responses)
 	require.JSONEq(t, `{"error": "anomaly: connection refused"}`, outcomes(2))
 
-	dynamic := dynamicpb.NewMessage(new(ingestionv1.GetLedgerResponse).ProtoReflect().Descriptor())
-	require.NoError(t, conn.Invoke(t.Context(), ingestionv1.IngestionService_GetLedger_FullMethodName, nil, dynamic))
-	require.Contains(t, protojson.Format(dynamic), "logs: connection refused")
+	ledger := new(ingestionv1.GetLedgerResponse)
+	require.NoError(t, conn.Invoke(t.Context(), ingestionv1.IngestionService_GetLedger_FullMethodName, nil, ledger))
+	require.Contains(t, protojson.Format(ledger), "logs: connection refused")
 }

@@ -24,13 +24,10 @@ type traceQLConn struct{ grpc.ClientConnInterface }
 
 // Invoke implements grpc.ClientConnInterface.
 func (c traceQLConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	request, isRequest := in.(proto.Message) // dynamic messages for Connect and gRPC clients
-	response, isResponse := out.(proto.Message)
-	if !isRequest || !isResponse || method != assemblyv1.AssemblyService_SearchTraces_FullMethodName {
+	req, ok := in.(*assemblyv1.SearchTracesRequest)
+	if !ok {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
-	req := new(assemblyv1.SearchTracesRequest)
-	proto.Merge(req, request)
 	_, searchErr := search.ParseTraces(req.GetQuery())
 	if searchErr == nil {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -43,9 +40,9 @@ func (c traceQLConn) Invoke(ctx context.Context, method string, in, out any, opt
 		}
 		return rpc.InvalidArgument("query", err.Error())
 	}
-	page, err := searchTraceQL(ctx, assemblyv1.NewAssemblyServiceClient(c.ClientConnInterface), req, query, opts...)
+	page, err := searchTraceQL(ctx, assemblyv1.NewAssemblyServiceClient(c.ClientConnInterface), proto.CloneOf(req), query, opts...)
 	if err == nil {
-		proto.Merge(response, page)
+		proto.Merge(out.(proto.Message), page)
 	}
 	return err
 }

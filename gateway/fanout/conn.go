@@ -3,7 +3,6 @@ package fanout
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -44,28 +43,23 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// Invoke implements grpc.ClientConnInterface.
+// Invoke implements grpc.ClientConnInterface. in and out must have the generated types of method.
 func (c *Conn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
 	call, fansOut := methods[method]
-	req, isMessage := in.(proto.Message)
 	addresses := c.addresses()
-	if !fansOut || !isMessage || len(addresses) < 2 {
+	if !fansOut || len(addresses) < 2 {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
 	members, err := c.syncMembers(addresses)
 	if err != nil {
 		return err
 	}
-	got, err := call(ctx, members, req)
+	got, err := call(ctx, members, in)
 	if err != nil {
 		return err
 	}
-	to, isMessage := out.(proto.Message)
-	if !isMessage {
-		return fmt.Errorf("response of %s is a %T, want a proto.Message", method, out)
-	}
-	proto.Reset(to)
-	proto.Merge(to, got)
+	proto.Reset(out.(proto.Message))
+	proto.Merge(out.(proto.Message), got)
 	return nil
 }
 

@@ -19,7 +19,7 @@ const timeout = 3 * time.Second
 type client = ingestionv1.IngestionServiceClient
 
 // method queries all members and merges their responses.
-type method func(ctx context.Context, members []member, req proto.Message) (proto.Message, error)
+type method func(ctx context.Context, members []member, req any) (proto.Message, error)
 
 // methods lists the RPCs that fan out. All others go to a single member.
 var methods = map[string]method{
@@ -48,13 +48,10 @@ func merged[Q, A proto.Message](
 	})
 }
 
-// typed converts a possibly dynamic request to the generated type that f expects.
+// typed converts a request to the generated type that f expects.
 func typed[Q, A proto.Message](f func(context.Context, []member, Q) (A, error)) method {
-	return func(ctx context.Context, members []member, req proto.Message) (proto.Message, error) {
-		var kind Q
-		q := kind.ProtoReflect().New().Interface()
-		proto.Merge(q, req)
-		return f(ctx, members, q.(Q))
+	return func(ctx context.Context, members []member, req any) (proto.Message, error) {
+		return f(ctx, members, req.(Q))
 	}
 }
 

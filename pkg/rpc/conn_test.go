@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -121,11 +120,4 @@ func testConn(t *testing.T, conn grpc.ClientConnInterface, e *fakeService) {
 	}
 	_, err = stream.Recv()
 	require.EqualError(t, err, "EOF")
-
-	out := dynamicpb.NewMessage((&gatewayv1.GetConfigResponse{}).ProtoReflect().Descriptor())
-	in := dynamicpb.NewMessage((&gatewayv1.GetConfigRequest{}).ProtoReflect().Descriptor())
-	require.NoError(t, conn.Invoke(context.Background(), gatewayv1.ConfigService_GetConfig_FullMethodName, in, out))
-	have := &gatewayv1.GetConfigResponse{}
-	proto.Merge(have, out)
-	require.True(t, proto.Equal(e.response, have), "dynamic messages must work")
 }
