@@ -129,11 +129,7 @@ func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64,
 	}
 	now := c.now()
 	r := budget.Report{Node: in.GetNode(), Incarnation: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
-	roots := make([]strategy.Root, len(in.GetRoots()))
-	for i, m := range in.GetRoots() {
-		roots[i] = strategy.Root{Service: m.GetService(), Operation: m.GetOperation(), Traces: float64(m.GetTraces()), Adjusted: m.GetAdjusted()}
-	}
-	c.sdk.Add(strategy.Report{Report: r, Roots: roots}, now)
+	c.sdk.Add(r, in.GetRoots(), now)
 	r.Traffic = budget.TrafficFromProto(in.GetKeys())
 	if c.budget.Add(r, now) {
 		c.shadow.add(in)

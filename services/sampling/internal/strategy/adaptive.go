@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/sampling/budget"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 const (
@@ -22,19 +23,6 @@ const (
 	// record thresholds.
 	minAdjustment = 1.01
 )
-
-// Root counts the traces with one root service and operation.
-type Root struct {
-	Service, Operation string
-	// Traces is the number received. Adjusted is the sum of their adjusted counts.
-	Traces, Adjusted float64
-}
-
-// Report holds the root counts of one node. The embedded Traffic field is ignored.
-type Report struct {
-	budget.Report
-	Roots []Root
-}
 
 // Adaptive divides a trace budget among services and operations using package budget. It is not
 // safe for concurrent use.
@@ -78,8 +66,9 @@ func (a *Adaptive) SetSettings(s *Settings, now time.Time) {
 	}
 }
 
-// Add records a report. Its counts are ignored while a change is still propagating.
-func (a *Adaptive) Add(r Report, now time.Time) {
+// Add records the root counts of a report, whose Traffic is ignored. The counts are also ignored
+// while a change is still propagating.
+func (a *Adaptive) Add(r budget.Report, roots []*samplingv1.RootTraffic, now time.Time) {
 	propagated := now.Sub(a.since) >= propagationDelay+r.Period
 	switch {
 	case a.settings.Adaptive == nil || a.controller == nil && !propagated:
@@ -87,23 +76,24 @@ func (a *Adaptive) Add(r Report, now time.Time) {
 	case a.controller == nil:
 		a.controller = budget.NewController(a.active, now)
 	case !propagated:
-		a.controller.Repeat(r.Report, now)
+		a.controller.Repeat(r, now)
 		return
 	}
 	r.Traffic = nil
-	for _, root := range r.Roots {
-		if _, explicit := a.settings.rule(root.Service); explicit || root.Service == "" || !(root.Traces > 0) {
+	for _, root := range roots {
+		received := float64(root.GetTraces())
+		if _, explicit := a.settings.rule(root.GetService()); explicit || root.GetService() == "" || received == 0 {
 			continue
 		}
-		k := budget.Key{Policy: root.Service, Key: root.Operation}
-		estimated := root.Adjusted
-		if estimated < minAdjustment*root.Traces {
-			estimated = root.Traces / a.probability(k, now)
+		k := budget.Key{Policy: root.GetService(), Key: root.GetOperation()}
+		estimated := root.GetAdjusted()
+		if estimated < minAdjustment*received {
+			estimated = received / a.probability(k, now)
 		}
-		r.Traffic = append(r.Traffic, budget.Traffic{Key: k, Amount: budget.Amount{Traces: estimated}, Seen: root.Traces})
-		a.services[root.Service] = now
+		r.Traffic = append(r.Traffic, budget.Traffic{Key: k, Amount: budget.Amount{Traces: estimated}, Seen: received})
+		a.services[root.GetService()] = now
 	}
-	a.controller.Add(r.Report, now)
+	a.controller.Add(r, now)
 }
 
 // probability returns the effective sampling probability of an operation, including boosts.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/sampling/budget"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 // simulation models SDKs that poll every minute and nodes that report the received traces.
@@ -53,15 +54,16 @@ func (s *simulation) run(minutes int) map[budget.Key]float64 {
 			s.sequence++
 			s.adaptive.SetSettings(s.settings, s.now)
 			for n := range nodes {
-				r := Report{Report: budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: s.sequence, Period: 10 * time.Second}}
+				r := budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: s.sequence, Period: 10 * time.Second}
+				var roots []*samplingv1.RootTraffic
 				for _, k := range slices.SortedFunc(maps.Keys(s.rates), byName) {
 					rate, lowerBound := s.rates[k], s.settings.Adaptive.MinTracesPerSecond
 					sampled := max(rate*s.probability(k), min(rate, lowerBound)) // SDKs enforce the per-operation lower bound
 					count := poisson(s.random, sampled*10/nodes)
 					received[k] += count / float64(60*minutes)
-					r.Roots = append(r.Roots, Root{k.Policy, k.Key, count, count})
+					roots = append(roots, &samplingv1.RootTraffic{Service: k.Policy, Operation: k.Key, Traces: uint64(count), Adjusted: count})
 				}
-				s.adaptive.Add(r, s.now)
+				s.adaptive.Add(r, roots, s.now)
 			}
 			if next := s.adaptive.Step(s.now); next != nil {
 				s.adaptive.SetActive(next, s.now)
@@ -122,10 +124,8 @@ func TestUsesAdjustedCounts(t *testing.T) {
 	var next budget.Thresholds
 	for i := range 30 {
 		now := start.Add(time.Duration(i) * 10 * time.Second)
-		a.Add(Report{
-			budget.Report{Node: "n", Incarnation: 1, Sequence: uint64(i + 1), Period: 10 * time.Second},
-			[]Root{{"a", "x", 100, 1000}, {"", "no name", 5, 5}},
-		}, now)
+		roots := []*samplingv1.RootTraffic{{Service: "a", Operation: "x", Traces: 100, Adjusted: 1000}, {Operation: "no name", Traces: 5, Adjusted: 5}}
+		a.Add(budget.Report{Node: "n", Incarnation: 1, Sequence: uint64(i + 1), Period: 10 * time.Second}, roots, now)
 		if next = a.Step(now); next != nil {
 			break
 		}
@@ -141,7 +141,8 @@ func TestSkipsServicesWithExplicitStrategy(t *testing.T) {
 	f := newSimulation(s, map[budget.Key]float64{other: 100})
 	f.run(10)
 	require.Contains(t, f.active, "other")
-	r := Report{budget.Report{Node: "n", Incarnation: 1, Sequence: 1, Period: time.Second}, []Root{{explicit.Policy, explicit.Key, 9, 9}}}
-	f.adaptive.Add(r, f.now.Add(time.Hour))
+	r := budget.Report{Node: "n", Incarnation: 1, Sequence: 1, Period: time.Second}
+	roots := []*samplingv1.RootTraffic{{Service: explicit.Policy, Operation: explicit.Key, Traces: 9, Adjusted: 9}}
+	f.adaptive.Add(r, roots, f.now.Add(time.Hour))
 	require.NotContains(t, f.adaptive.services, "own")
 }
