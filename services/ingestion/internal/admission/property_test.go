@@ -50,7 +50,7 @@ func TestMemoryInvariants(t *testing.T) {
 			require.LessOrEqual(t, ctrl.InFlightBytes(), int64(1000))
 			if ctrl.InFlightBytes() > 800 {
 				u := usageAt(ctrl, now, r.Tenant())
-				require.LessOrEqual(t, u.InFlight, u.Share, "only tenants within their share may use the reserve")
+				require.LessOrEqual(t, u.InFlightBytes, u.InFlightShareBytes, "only tenants within their share may use the reserve")
 			}
 		}
 		for _, r := range open {
@@ -102,6 +102,6 @@ func TestConcurrentRequestsReleaseAllMemory(t *testing.T) {
 	wg.Wait()
 	require.Zero(t, ctrl.InFlightBytes())
 	for _, u := range ctrl.Usage(start) {
-		require.Zero(t, u.InFlight)
+		require.Zero(t, u.InFlightBytes)
 	}
 }

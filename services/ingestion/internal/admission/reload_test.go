@@ -27,7 +27,7 @@ func TestUnchangedLimitKeepsTokens(t *testing.T) {
 		_, verdict := ctrl.Begin(start, name, otlp.SignalTraces)
 		require.Equal(t, rejected, verdict.Rejected(), name)
 	}
-	require.InDelta(t, 3, usage(t, ctrl, "new").Limit.RequestsPerSecond, 0)
+	require.InDelta(t, 3, usage(t, ctrl, "new").RequestsPerSecond, 0)
 }
 
 func TestRefundGoesToOriginalLimiter(t *testing.T) {
@@ -44,7 +44,7 @@ func TestRefundGoesToOriginalLimiter(t *testing.T) {
 func TestInvalidLimitsAreNotApplied(t *testing.T) {
 	ctrl := limited(admission.Limit{ItemsPerSecond: 10})
 	require.ErrorContains(t, ctrl.SetLimits(start, admission.Limits{Default: admission.Limit{Weight: -1}}), "default.weight must not be negative, got -1")
-	require.InDelta(t, 10, usage(t, ctrl, "acme").Limit.ItemsPerSecond, 0)
+	require.InDelta(t, 10, usage(t, ctrl, "acme").ItemsPerSecond, 0)
 }
 
 func TestWeightChangeAppliesImmediately(t *testing.T) {
@@ -52,10 +52,10 @@ func TestWeightChangeAppliesImmediately(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		require.False(t, begin(t, ctrl, start, name).Reserve(start, 10).Rejected())
 	}
-	require.EqualValues(t, 320, usage(t, ctrl, "a").Share)
+	require.EqualValues(t, 320, usage(t, ctrl, "a").InFlightShareBytes)
 	require.NoError(t, ctrl.SetLimits(start, admission.Limits{Tenants: map[string]admission.Limit{"a": {Weight: 3}}}))
-	require.EqualValues(t, 480, usage(t, ctrl, "a").Share)
-	require.EqualValues(t, 160, usage(t, ctrl, "b").Share)
+	require.EqualValues(t, 480, usage(t, ctrl, "a").InFlightShareBytes)
+	require.EqualValues(t, 160, usage(t, ctrl, "b").InFlightShareBytes)
 }
 
 func TestTenantsStayBoundedAcrossReloads(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
@@ -41,7 +42,7 @@ func TestIdleTenantsAreEvicted(t *testing.T) {
 	require.Equal(t, "late", begin(t, ctrl, start, "late").Tenant())
 	other := usage(t, ctrl, admission.Other)
 	require.EqualValues(t, 7, other.Accepted, "evicted counters move to other")
-	require.Equal(t, []admission.Count{{Reason: admission.Overload, Items: 2}}, other.Rejected)
+	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "overload", Items: 2}}, other.Rejected)
 	require.Len(t, ctrl.Usage(start), 5)
 }
 
@@ -63,5 +64,5 @@ func TestUsageIsSortedByVolume(t *testing.T) {
 	}
 	all := ctrl.Usage(start)
 	require.Equal(t, []string{"c", "b", admission.Other, "a"}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
-	require.Equal(t, admission.Usage{Name: "c", Limit: admission.Limit{Weight: 1}, InFlight: 10, Share: 213, Accepted: 2, Recent: 200}, all[0])
+	require.EqualExportedValues(t, &ingestionv1.Tenant{Name: "c", InFlightBytes: 10, InFlightShareBytes: 213, Accepted: 2, RecentBytes: 200}, all[0].Tenant)
 }

@@ -5,24 +5,14 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 // Usage is a snapshot of a tenant's limits and counters.
 type Usage struct {
-	Name       string
-	Limit      Limit
+	*ingestionv1.Tenant
 	Allowances []Allowance
-	// InFlight is the reserved memory and Share the guaranteed memory, in bytes.
-	InFlight, Share int64
-	Accepted        uint64
-	Recent          uint64  // bytes accepted in the last 5 to 10 seconds
-	Rejected        []Count // nonzero counts only
-}
-
-// Count is the number of items rejected for one reason. An unparsed request counts as one.
-type Count struct {
-	Reason Reason
-	Items  uint64
 }
 
 // Usage returns all tenants, ordered by descending recent volume.
@@ -35,10 +25,16 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 	})
 	all := make([]Usage, 0, len(busiest))
 	for _, t := range busiest {
-		all = append(all, Usage{
-			Name: t.name, Limit: t.limit, Allowances: t.allowances(ctrl.settings.Burst), InFlight: t.held, Share: int64(ctrl.share(t)),
-			Accepted: t.accepted, Recent: uint64(t.recentBytes()), Rejected: t.counts(),
-		})
+		m := &ingestionv1.Tenant{
+			Name: t.name, RequestsPerSecond: t.limit.RequestsPerSecond, ItemsPerSecond: t.limit.ItemsPerSecond, BytesPerSecond: t.limit.BytesPerSecond,
+			InFlightBytes: uint64(t.held), InFlightShareBytes: uint64(ctrl.share(t)), Accepted: t.accepted, RecentBytes: uint64(t.recentBytes()),
+		}
+		for r, n := range t.rejected {
+			if n > 0 {
+				m.Rejected = append(m.Rejected, &ingestionv1.RejectedCount{Reason: Reason(r).String(), Items: n})
+			}
+		}
+		all = append(all, Usage{m, t.allowances(ctrl.settings.Burst)})
 	}
 	return all
 }
@@ -48,13 +44,4 @@ func (t *tenantState) recentBytes() (bytes float64) {
 		bytes += t.previous[s] + t.current[s]
 	}
 	return bytes
-}
-
-func (t *tenantState) counts() (all []Count) {
-	for r, n := range t.rejected {
-		if n > 0 {
-			all = append(all, Count{Reason(r), n})
-		}
-	}
-	return all
 }

@@ -135,22 +135,10 @@ func (s *Server) ListTenants(ctx context.Context, req *ingestionv1.ListTenantsRe
 	v := viewOf(ctx)
 	for _, u := range s.deps.Admission.Usage(s.deps.Now()) {
 		if u.Name == v.tenant || v.shared && req.GetAllTenants() {
-			out.Tenants = append(out.Tenants, tenantOf(u))
+			out.Tenants = append(out.Tenants, u.Tenant)
 		}
 	}
 	return out, nil
-}
-
-func tenantOf(u admission.Usage) *ingestionv1.Tenant {
-	t := &ingestionv1.Tenant{
-		Name: u.Name, RequestsPerSecond: u.Limit.RequestsPerSecond, ItemsPerSecond: u.Limit.ItemsPerSecond, BytesPerSecond: u.Limit.BytesPerSecond,
-		InFlightBytes: uint64(u.InFlight), InFlightShareBytes: uint64(u.Share), Accepted: u.Accepted,
-		RecentBytes: u.Recent,
-	}
-	for _, r := range u.Rejected {
-		t.Rejected = append(t.Rejected, &ingestionv1.RejectedCount{Reason: r.Reason.String(), Items: r.Items})
-	}
-	return t
 }
 
 // ListDestinations returns the consuming services, followed by the external destinations.
