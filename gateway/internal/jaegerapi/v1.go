@@ -235,7 +235,8 @@ func writeTraces(w http.ResponseWriter, all iter.Seq2[*assemblyv1.GetTraceRespon
 			continue
 		}
 		_, _ = io.WriteString(w, next)
-		if next = ","; jaeger.Write(w, trace.GetResourceSpans(), warnings(trace)) != nil {
+		next = ","
+		if jaeger.Write(w, trace.GetResourceSpans(), warnings(trace)) != nil {
 			return // the client disconnected
 		}
 	}

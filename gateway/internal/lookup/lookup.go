@@ -103,7 +103,8 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 			if hit.Sets = q.Find(hit.All); len(hit.Sets) == 0 {
 				continue
 			}
-			if found++; !yield(hit, nil) || found == q.Limit {
+			found++
+			if !yield(hit, nil) || found == q.Limit {
 				return
 			}
 		}

@@ -32,7 +32,9 @@ func overlapping(ctx context.Context, client Assembly, search *assemblyv1.Search
 				return
 			}
 			earlier := proto.CloneOf(search)
-			earlier.StartTime, earlier.EndTime, earlier.MinDuration = timestamppb.New(from), timestamppb.New(until), durationpb.New(gap)
+			earlier.StartTime = timestamppb.New(from)
+			earlier.EndTime = timestamppb.New(until)
+			earlier.MinDuration = durationpb.New(gap)
 			for row, err := range Summaries(ctx, client, earlier, maxPage) {
 				if err != nil {
 					yield(nil, err)

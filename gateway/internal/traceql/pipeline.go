@@ -12,7 +12,8 @@ func (p *parser) pipeline() stage {
 	s := p.stage()
 	for p.Accept("|") {
 		a, b := s, p.stage()
-		if s = both(a, b); a.run != nil || b.run != nil {
+		s = both(a, b)
+		if a.run != nil || b.run != nil {
 			s.run = func(trace []lookup.Span, in []lookup.Set) []lookup.Set { return b.apply(trace, a.apply(trace, in)) }
 		}
 	}

@@ -100,7 +100,8 @@ func (p *parser) related() stage {
 			p.Fail(p.Rest(), "want coalesce() between by(…) and %s%s", f, r.op)
 		}
 		a, b := s, p.set()
-		if s = both(a, b); f == negated { // the left side may be empty
+		s = both(a, b)
+		if f == negated { // the left side may be empty
 			s = b
 		}
 		s.run = r.join(f).apply(a, b)
@@ -115,7 +116,8 @@ func (p *parser) set() stage {
 	case p.Accept("("):
 		before := p.grouped
 		s := p.pipeline()
-		if p.grouped = before; !p.Accept(")") {
+		p.grouped = before
+		if !p.Accept(")") {
 			p.Fail(p.Rest(), "want an operator, | or )")
 		}
 		return s

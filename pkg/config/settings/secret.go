@@ -46,7 +46,8 @@ type URL string
 // so it also redacts invalid URLs, such as one with an unescaped character in the password.
 func (u URL) String() string {
 	scheme, rest, found := strings.Cut(string(u), "://")
-	if scheme += "://"; !found {
+	scheme += "://"
+	if !found {
 		scheme, rest = "", string(u)
 	}
 	at, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")

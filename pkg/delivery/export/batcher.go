@@ -116,7 +116,8 @@ func (x *Exporter) runBatcher(ctx context.Context) {
 		if len(bt.full) > 0 {
 			in = nil
 		}
-		if timer.Stop(); wait > 0 {
+		timer.Stop()
+		if wait > 0 {
 			timer.Reset(wait)
 		}
 		select {

@@ -118,7 +118,11 @@ func (d *Demand) Add(r Report, now time.Time) bool {
 		n = &node{}
 		d.nodes[r.Node] = n
 	}
-	n.incarnation, n.sequence, n.lastReport, n.period, n.rates = r.Incarnation, r.Sequence, now, r.Period, n.rates[:0]
+	n.incarnation = r.Incarnation
+	n.sequence = r.Sequence
+	n.lastReport = now
+	n.period = r.Period
+	n.rates = n.rates[:0]
 	seconds := max(r.Period, time.Millisecond).Seconds()
 	for _, t := range r.Traffic {
 		est := d.estimate(t.Key, now)

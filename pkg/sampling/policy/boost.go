@@ -46,7 +46,8 @@ func MinRatio(policies []*samplingv1.Policy, service string) (ratio float64, dro
 			continue
 		}
 		r := fixedRatio(p)
-		if earlier = min(earlier, r); p.GetOtherwise() {
+		earlier = min(earlier, r)
+		if p.GetOtherwise() {
 			r = earlier
 		}
 		if matchesAll {

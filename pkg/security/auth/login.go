@@ -108,7 +108,8 @@ func newLogin(i *issuer, read reload.ReadFunc, deps Deps) (*login, error) {
 // oauthConfig returns the client's configuration for a discovered issuer.
 func (l *login) oauthConfig(d *discovered) *oauth2.Config {
 	c := l.oauth
-	if c.Endpoint = d.provider.Endpoint(); c.ClientSecret == "" {
+	c.Endpoint = d.provider.Endpoint()
+	if c.ClientSecret == "" {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
 	return &c

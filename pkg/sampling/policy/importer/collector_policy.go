@@ -136,7 +136,8 @@ func collectorAttribute(kind string, s setting) (_ *samplingv1.Condition, err er
 	switch kind {
 	case "string_attribute":
 		rule.ReadAs = samplingv1.AttributeType_ATTRIBUTE_TYPE_STRING
-		if rule.Values, err = requiredValues(s); s.get("enabled_regex_matching").isTrue() {
+		rule.Values, err = requiredValues(s)
+		if s.get("enabled_regex_matching").isTrue() {
 			rule.Values, rule.Patterns = nil, rule.GetValues()
 		}
 		s.get("cache_max_size").skip()

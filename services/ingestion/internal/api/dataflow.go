@@ -64,9 +64,15 @@ func (r *edgeRates) update(now time.Time, edges []*ingestionv1.FlowEdge) {
 	}
 	switch {
 	case r.prevTime.IsZero():
-		r.prevTime, r.prev, r.latestTime, r.latest = now, counts, now, counts
+		r.prevTime = now
+		r.prev = counts
+		r.latestTime = now
+		r.latest = counts
 	case now.Sub(r.latestTime) >= ratePeriod:
-		r.prevTime, r.prev, r.latestTime, r.latest = r.latestTime, r.latest, now, counts
+		r.prevTime = r.latestTime
+		r.prev = r.latest
+		r.latestTime = now
+		r.latest = counts
 	}
 }
 

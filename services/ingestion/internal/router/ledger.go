@@ -160,6 +160,9 @@ func (l *ledger) fillStatus(d *ingestionv1.Destination, rejected uint64) {
 	l.delivered = max(l.delivered, l.counts.Routed-min(l.counts.Routed, rejected))
 	d.Done, d.DoneBefore, d.Delivered = l.done, l.doneAtStart, l.delivered
 	d.BacklogItems, d.BacklogBytes = checkpoint.ReleasedTotal+checkpoint.Weight-min(l.done, checkpoint.ReleasedTotal+checkpoint.Weight), uint64(checkpoint.Bytes)
-	d.Filtered, d.Aggregated, d.RoutedElsewhere, d.Copied = l.counts.Filtered, l.counts.Aggregated, l.counts.RoutedElsewhere, l.counts.Copied
+	d.Filtered = l.counts.Filtered
+	d.Aggregated = l.counts.Aggregated
+	d.RoutedElsewhere = l.counts.RoutedElsewhere
+	d.Copied = l.counts.Copied
 	d.Dropped = l.counts.Dropped + l.missing + l.counts.Routed - l.delivered
 }

@@ -108,6 +108,9 @@ func (s *Stream) TenantLedger(name string) *ingestionv1.SignalLedger {
 		return l // also accounts for corrupt records, whose tenant is unknown
 	}
 	c := s.queue.Counts(name)
-	l.Accepted, l.Done, l.Backlog, l.Lost = c.Accepted, c.Done, c.Accepted-c.Read, min(l.GetLost(), c.Accepted)
+	l.Accepted = c.Accepted
+	l.Done = c.Done
+	l.Backlog = c.Accepted - c.Read
+	l.Lost = min(l.GetLost(), c.Accepted)
 	return l
 }

@@ -70,7 +70,8 @@ func (u *update) prepare(cfg *config) (err error) {
 				return fmt.Errorf("destination %s: %w", dest.Name, err)
 			}
 		}
-		if u.next = append(u.next, rt); rt.checkpoint != nil {
+		u.next = append(u.next, rt)
+		if rt.checkpoint != nil {
 			continue
 		}
 		if !u.hasCheckpoint(dest.Name) {

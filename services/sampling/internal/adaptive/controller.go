@@ -90,7 +90,11 @@ func (c *Controller) step() {
 // refresh loads changed documents and reports whether this voter is the leader. c.mu must be held.
 func (c *Controller) refresh() bool {
 	if !c.documents.IsLeader() {
-		c.leader, c.budget, c.sdk, c.shadow, c.overflowed = false, nil, nil, shadow{}, nil
+		c.leader = false
+		c.budget = nil
+		c.sdk = nil
+		c.shadow = shadow{}
+		c.overflowed = nil
 		return false
 	}
 	now := c.now()

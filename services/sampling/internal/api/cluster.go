@@ -37,7 +37,10 @@ func (s *Server) GetCluster(context.Context, *samplingv1.GetClusterRequest) (*sa
 		out.RaftGroups = append(out.RaftGroups, state)
 	}
 	first := out.GetRaftGroups()[0]
-	out.LeaderId, out.Term, out.AppliedIndex, out.Decisions = first.GetLeaderId(), first.GetTerm(), first.GetAppliedIndex(), first.GetDecisions()
+	out.LeaderId = first.GetLeaderId()
+	out.Term = first.GetTerm()
+	out.AppliedIndex = first.GetAppliedIndex()
+	out.Decisions = first.GetDecisions()
 	out.Voters = s.voters()
 	return out, nil
 }

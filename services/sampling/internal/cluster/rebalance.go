@@ -29,7 +29,8 @@ func (n *Node) rebalance(ctx context.Context) {
 			checks = 0
 		}
 		last = to
-		if checks++; to == "" || checks < requiredChecks {
+		checks++
+		if to == "" || checks < requiredChecks {
 			continue
 		}
 		checks = 0

@@ -20,7 +20,10 @@ const (
 	maxBlockBytes = blockBytes + 4*maxTextBytes
 	frameBytes    = 4 + 4
 
-	endRecord, timestampRecord, causeRecord, firstDecision = 0, 1, 2, 3
+	endRecord       = 0
+	timestampRecord = 1
+	causeRecord     = 2
+	firstDecision   = 3
 )
 
 // Snapshot is an immutable view of a State. It may be written while the State changes.

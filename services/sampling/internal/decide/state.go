@@ -212,7 +212,8 @@ func (s *State) clampHorizon(nanos int64) int64 {
 
 func (s *State) applyLimits(r *reader) {
 	decisions, retention := r.Uvarint(), r.Uvarint()
-	if r.end(); r.Failed {
+	r.end()
+	if r.Failed {
 		return
 	}
 	if decisions < 1 || decisions > MaxLimit {

@@ -91,7 +91,8 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 	})
 	out := make([]*samplingv1.Document, len(changed))
 	for i, v := range changed {
-		if out[i] = v.Document; v.GetDeleted() {
+		out[i] = v.Document
+		if v.GetDeleted() {
 			delete(seen, v.GetName())
 		} else {
 			seen[v.GetName()] = v.revision

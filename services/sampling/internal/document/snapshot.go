@@ -91,7 +91,11 @@ func restore(in *checksumReader) (*State, error) {
 		return nil, fmt.Errorf("unsupported format %q version %d, expected %q version %d", h.Magic, h.Version, magic(), snapshotVersion)
 	}
 	s := New()
-	s.revision, s.epoch, s.token, s.nanos, s.term = h.Revision, h.Epoch, h.Token, h.Nanos, h.Term
+	s.revision = h.Revision
+	s.epoch = h.Epoch
+	s.token = h.Token
+	s.nanos = h.Nanos
+	s.term = h.Term
 	for range h.Versions {
 		v := version{Document: &samplingv1.Document{}}
 		if err := binary.Read(in, binary.BigEndian, &v.revision); err != nil {

@@ -78,10 +78,12 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 		f.agents[id] = a
 	}
 	inSequence := m.GetSequenceNum() == a.sequence+1
-	if a.update(m, now); known && !inSequence || !known && m.GetAgentDescription() == nil {
+	a.update(m, now)
+	if known && !inSequence || !known && m.GetAgentDescription() == nil {
 		response.Flags = uint64(protobufs.ServerToAgentFlags_ServerToAgentFlags_ReportFullState)
 	}
-	if a.persistent = persistent; m.GetAgentDisconnect() != nil {
+	a.persistent = persistent
+	if m.GetAgentDisconnect() != nil {
 		f.Disconnect(id)
 		return id, response
 	}

@@ -76,7 +76,9 @@ func (r *Replica) Decide(ctx context.Context, tenant string, facts []policy.Trac
 			indexes[outcome], p.Outcomes = idx, append(p.Outcomes, outcome)
 		}
 		// TraceFacts carry no start time.
-		p.Traces, p.OutcomeIndexes, p.Starts = append(p.Traces, undecided[i].ID[:]...), append(p.OutcomeIndexes, idx), append(p.Starts, decide.UnknownStart)
+		p.Traces = append(p.Traces, undecided[i].ID[:]...)
+		p.OutcomeIndexes = append(p.OutcomeIndexes, idx)
+		p.Starts = append(p.Starts, decide.UnknownStart)
 	}
 	r.evalMu.Unlock()
 	// Commit even an empty entry: it proves that no newer leader has upgraded the drops.

@@ -54,7 +54,10 @@ func (s *Strategies) Settings() (*strategy.Settings, error) {
 	if s.loaded && d.GetEtag() == s.settingsEtag {
 		return s.parsed, s.err
 	}
-	s.loaded, s.settingsEtag, s.parsed, s.err = true, d.GetEtag(), strategy.DefaultSettings(), nil
+	s.loaded = true
+	s.settingsEtag = d.GetEtag()
+	s.parsed = strategy.DefaultSettings()
+	s.err = nil
 	if d.GetContent() != "" {
 		if s.parsed, s.err = strategy.Parse([]byte(d.GetContent())); s.err != nil {
 			s.err = fmt.Errorf("document %s, version %d: %w", SettingsDocument, d.GetVersion(), s.err)
