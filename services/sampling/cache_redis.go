@@ -40,34 +40,13 @@ type cachedClient struct {
 	pausedUntil atomic.Int64
 }
 
-// NewCachedClient wraps next with a read-through Redis cache. Only keep decisions are cached,
-// because a drop can still be upgraded. Decide always calls next, because its response carries the
-// current epoch. If Redis is slow or unavailable, lookups fall back to next within 50 ms.
+// NewCachedClient wraps next with a read-through Redis cache for BatchGetDecisions. Only keep
+// decisions are cached, because a drop can still be upgraded. If Redis is slow or unavailable,
+// lookups fall back to next within 50 ms.
 //
 // The client is safe for concurrent use. The caller retains ownership of rdb.
 func NewCachedClient(next samplingv1.SamplingServiceClient, rdb *redis.Client, log *slog.Logger) samplingv1.SamplingServiceClient {
 	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now, timeout: cacheTimeout}
-}
-
-// Decide calls the service and caches the decisions.
-func (c *cachedClient) Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
-	out, err := c.SamplingServiceClient.Decide(ctx, in, opts...)
-	if err == nil {
-		c.store(ctx, out.GetDecisions())
-	}
-	return out, err
-}
-
-// GetDecision calls the service on a cache miss.
-func (c *cachedClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
-	if found := c.load(ctx, []string{in.GetTraceId()}); len(found) == 1 && found[0] != nil {
-		return &samplingv1.GetDecisionResponse{Decision: found[0]}, nil
-	}
-	out, err := c.SamplingServiceClient.GetDecision(ctx, in, opts...)
-	if err == nil {
-		c.store(ctx, []*samplingv1.Decision{out.GetDecision()})
-	}
-	return out, err
 }
 
 // BatchGetDecisions calls the service for the traces that are not cached.

@@ -52,11 +52,6 @@ type countingClient struct {
 	lookups atomic.Int64
 }
 
-func (c *countingClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
-	c.lookups.Add(1)
-	return c.SamplingServiceClient.GetDecision(ctx, in, opts...)
-}
-
 func (c *countingClient) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
 	c.lookups.Add(int64(len(in.GetTraceIds())))
 	return c.SamplingServiceClient.BatchGetDecisions(ctx, in, opts...)
@@ -94,7 +89,7 @@ func (c *cacheFixture) lookup(t *testing.T, n int) (*samplingv1.BatchGetDecision
 	return out, int(c.live.lookups.Load() - before)
 }
 
-func TestIntegrationDecideFillsCache(t *testing.T) {
+func TestIntegrationLookupFillsCache(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
 	c := newCacheFixture(t, address)
@@ -102,6 +97,8 @@ func TestIntegrationDecideFillsCache(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), decided.GetEpoch())
 
+	_, misses := c.lookup(t, 12)
+	require.Equal(t, 12, misses)
 	out, misses := c.lookup(t, 12)
 	require.Equal(t, 2, misses)
 	require.Equal(t, []string{traceID(10), traceID(11)}, out.GetUnknownTraceIds())
@@ -109,26 +106,10 @@ func TestIntegrationDecideFillsCache(t *testing.T) {
 	for i, d := range out.GetDecisions() {
 		require.True(t, proto.Equal(decided.GetDecisions()[i], d))
 	}
-	one, err := c.GetDecision(t.Context(), &samplingv1.GetDecisionRequest{TraceId: traceID(4)})
-	require.NoError(t, err)
-	require.True(t, proto.Equal(decided.GetDecisions()[4], one.GetDecision()))
-	require.Equal(t, int64(2), c.live.lookups.Load())
 	ttl, err := c.rdb.TTL(t.Context(), cacheKey(t.Context(), traceID(4))).Result()
 	require.NoError(t, err)
 	require.Positive(t, ttl)
 	require.LessOrEqual(t, ttl, cacheTTL)
-}
-
-func TestIntegrationLookupFillsCache(t *testing.T) {
-	address := addresses(t, 1)[0]
-	startRedis(t, address)
-	c := newCacheFixture(t, address)
-	_, err := c.live.Decide(t.Context(), facts(0, 5)) // bypass the cache
-	require.NoError(t, err)
-	_, misses := c.lookup(t, 5)
-	require.Equal(t, 5, misses)
-	_, misses = c.lookup(t, 5)
-	require.Zero(t, misses)
 }
 
 func TestIntegrationCacheIgnoresInvalidEntries(t *testing.T) {
@@ -152,6 +133,7 @@ func TestIntegrationCacheSurvivesRedisOutage(t *testing.T) {
 	c := newCacheFixture(t, address)
 	_, err := c.Decide(t.Context(), facts(0, 5))
 	require.NoError(t, err)
+	c.lookup(t, 5)
 	stop()
 
 	out, misses := c.lookup(t, 5)
@@ -177,7 +159,7 @@ func TestUnresponsiveRedisPausesCache(t *testing.T) {
 	c.cachedClient = NewCachedClient(c.live, c.rdb, c.log).(*cachedClient) // use the production timeout
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	_, err = c.Decide(ctx, facts(0, 1))
+	_, err = c.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
 	require.NoError(t, err)
 	require.False(t, c.usable())
 }
