@@ -10,6 +10,8 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // channel is shared by all processes of a deployment.
@@ -85,10 +87,7 @@ func (r *Redis) Run(ctx context.Context) error {
 			break
 		}
 		r.log.Warn("Redis subscription failed; the web UI falls back to polling", "error", err)
-		select {
-		case <-time.After(retry.NextBackOff()):
-		case <-ctx.Done():
-		}
+		_ = ctxtime.Sleep(ctx, retry.NextBackOff()) // the loop checks ctx
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/atomicfile"
 )
@@ -90,12 +91,10 @@ func (d *document) commit() {
 func (d *document) run(ctx context.Context) error {
 	for {
 		err := d.watch(ctx)
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, watchRetryDelay) != nil {
 			return nil
-		case <-time.After(watchRetryDelay):
-			d.log.Debug("restarting document watch", "document", d.name, "error", err)
 		}
+		d.log.Debug("restarting document watch", "document", d.name, "error", err)
 	}
 }
 

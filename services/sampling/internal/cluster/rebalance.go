@@ -20,10 +20,7 @@ const (
 func (n *Node) rebalance(ctx context.Context) {
 	var b balancer
 	var last string
-	for checks := 0; ; {
-		if ctxtime.Sleep(ctx, rebalanceInterval) != nil {
-			return
-		}
+	for checks := 0; ctxtime.Sleep(ctx, rebalanceInterval) == nil; {
 		r, to := n.nextTransfer(ctx, &b)
 		if to == "" || to != last {
 			checks = 0

@@ -174,10 +174,7 @@ func (a *reconfigLock) release() {
 // maintainMembership requests admission whenever this voter is new, has lost its data or has
 // changed its address. It runs until ctx ends.
 func (r *Replica) maintainMembership(ctx context.Context, node *raft.Raft) {
-	for wait := pollInterval; ; {
-		if ctxtime.Sleep(ctx, wait) != nil {
-			return
-		}
+	for wait := pollInterval; ctxtime.Sleep(ctx, wait) == nil; {
 		wait = membershipCheckInterval
 		if r.checkMembership(node) {
 			r.removed.Store(false)
