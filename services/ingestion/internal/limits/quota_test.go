@@ -15,7 +15,10 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// After failed dials, go-redis sleeps for a second before it notices that its client is closed.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
+}
 
 // claim returns the share of one process.
 func claim(t *testing.T, rdb *redis.Client, process string, c quotaClaim) float64 {
