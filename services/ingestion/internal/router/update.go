@@ -39,7 +39,7 @@ func (r *Router) apply(cfg *config) (err error) {
 	for _, u := range updates {
 		obsolete = append(obsolete, u.obsoleteRoutes()...)
 	}
-	r.workers.stop(obsolete)
+	stopRoutes(obsolete)
 	for _, u := range updates {
 		u.commit()
 	}
@@ -70,7 +70,8 @@ func (u *update) prepare(cfg *config) (err error) {
 				return fmt.Errorf("destination %s: %w", dest.Name, err)
 			}
 		}
-		if u.next = append(u.next, rt); rt.checkpoint != nil {
+		u.next = append(u.next, rt)
+		if rt.checkpoint != nil {
 			continue
 		}
 		if !u.hasCheckpoint(dest.Name) {

@@ -90,7 +90,11 @@ func (c *Controller) step() {
 // refresh loads changed documents and reports whether this voter is the leader. c.mu must be held.
 func (c *Controller) refresh() bool {
 	if !c.documents.IsLeader() {
-		c.leader, c.budget, c.sdk, c.shadow, c.overflowed = false, nil, nil, shadow{}, nil
+		c.leader = false
+		c.budget = nil
+		c.sdk = nil
+		c.shadow = shadow{}
+		c.overflowed = nil
 		return false
 	}
 	now := c.now()
@@ -129,11 +133,7 @@ func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64,
 	}
 	now := c.now()
 	r := budget.Report{Node: in.GetNode(), Incarnation: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
-	roots := make([]strategy.Root, len(in.GetRoots()))
-	for i, m := range in.GetRoots() {
-		roots[i] = strategy.Root{Service: m.GetService(), Operation: m.GetOperation(), Traces: float64(m.GetTraces()), Adjusted: m.GetAdjusted()}
-	}
-	c.sdk.Add(strategy.Report{Report: r, Roots: roots}, now)
+	c.sdk.Add(r, in.GetRoots(), now)
 	r.Traffic = budget.TrafficFromProto(in.GetKeys())
 	if c.budget.Add(r, now) {
 		c.shadow.add(in)

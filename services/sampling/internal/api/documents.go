@@ -168,27 +168,21 @@ func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
 // readDocuments reads local state. It fails until the replica has applied the initial policies, to
 // avoid reporting existing documents as missing.
 func readDocuments[T any](ctx context.Context, s *Server, find func(*document.State) (T, error)) (T, error) {
-	var none T
 	if !s.primary.FSM.Initialized() {
+		var none T
 		return none, notCaughtUp()
 	}
 	found, err := fsm.ReadDocuments(s.primary.FSM, tenant.FromContext(ctx), find)
-	if err != nil {
-		return none, toStatus(err)
-	}
-	return found, nil
+	return found, toStatus(err)
 }
 
 func notCaughtUp() error {
 	return rpc.Unavailable(retryAfter, raftgroup.ErrNoPolicies.Error())
 }
 
-// commitOrForward validates a request and commits it, or forwards it to the leader.
+// commitOrForward commits a valid request, or forwards it to the leader.
 func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in In, call func(*peerClient, context.Context, In, ...grpc.CallOption) (Out, error)) (Out, error) {
 	var none Out
-	if err := validateChange(in); err != nil {
-		return none, err
-	}
 	result, err := s.documents(ctx).Change(in)
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, call)
@@ -201,14 +195,6 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, result.Response))
 	}
 	return out, nil
-}
-
-func validateChange(in proto.Message) error {
-	var violations rpc.Violations
-	for _, f := range document.Validate(in) {
-		violations.Add(f.Path, f.Text)
-	}
-	return violations.Err()
 }
 
 // normalizeContent validates documents with a known format and returns the content to store.
@@ -225,11 +211,10 @@ func normalizeContent(name, content string) (string, error) {
 		_, err := strategy.Parse([]byte(content))
 		violations.Check("content", err)
 		return content, violations.Err()
-	case name != document.Policies && name != document.Shadow && name != document.Thresholds && name != policy.BoostDocument:
-		return content, nil
-	}
-	if name == document.Thresholds {
+	case name == document.Thresholds:
 		return normalizeThresholds(content)
+	case name != document.Policies && name != document.Shadow && name != policy.BoostDocument:
+		return content, nil
 	}
 	set, err := policy.Read([]byte(content))
 	if err != nil {

@@ -68,10 +68,7 @@ func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRe
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, (*peerClient).UpdateShadow)
 	}
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	return &samplingv1.UpdateShadowResponse{}, nil
+	return &samplingv1.UpdateShadowResponse{}, toStatus(err)
 }
 
 // validatePolicySet returns the given violations together with those of set.
@@ -99,9 +96,6 @@ func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 // even if another change has followed.
 func (s *Server) putPolicySet(ctx context.Context, set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (_ *samplingv1.PolicySet, err error) {
 	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
-		return nil, err
-	}
-	if err := validateChange(change); err != nil {
 		return nil, err
 	}
 	result, err := s.documents(ctx).Change(change)

@@ -20,16 +20,14 @@ const (
 func (n *Node) rebalance(ctx context.Context) {
 	var b balancer
 	var last string
-	for checks := 0; ; {
-		if ctxtime.Sleep(ctx, rebalanceInterval) != nil {
-			return
-		}
+	for checks := 0; ctxtime.Sleep(ctx, rebalanceInterval) == nil; {
 		r, to := n.nextTransfer(ctx, &b)
 		if to == "" || to != last {
 			checks = 0
 		}
 		last = to
-		if checks++; to == "" || checks < requiredChecks {
+		checks++
+		if to == "" || checks < requiredChecks {
 			continue
 		}
 		checks = 0

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 const (
@@ -19,7 +20,10 @@ const (
 	maxBlockBytes = blockBytes + 4*maxTextBytes
 	frameBytes    = 4 + 4
 
-	endRecord, timestampRecord, causeRecord, firstDecision = 0, 1, 2, 3
+	endRecord       = 0
+	timestampRecord = 1
+	causeRecord     = 2
+	firstDecision   = 3
 )
 
 // Snapshot is an immutable view of a State. It may be written while the State changes.
@@ -30,17 +34,17 @@ func (s *State) Snapshot() *Snapshot {
 	return &Snapshot{State{limits: s.limits, now: s.now, horizon: s.horizon, table: s.table.view()}}
 }
 
-// WriteTo streams the snapshot.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+// Save streams the snapshot.
+func (s *Snapshot) Save(w io.Writer) error {
 	out := &blockWriter{w: w, b: make([]byte, frameBytes, blockBytes+blockBytes/4)}
 	s.state.writeHeader(out)
 	s.state.table.write(out)
 	out.b = append(out.b, endRecord)
 	out.flush()
 	if out.err != nil {
-		return out.n, fmt.Errorf("write snapshot: %w", out.err)
+		return fmt.Errorf("write snapshot: %w", out.err)
 	}
-	return out.n, nil
+	return nil
 }
 
 func (s *State) writeHeader(out *blockWriter) {
@@ -89,7 +93,7 @@ func (c *Cause) append(b []byte) []byte {
 	if c.Upgraded {
 		flags = upgradedFlag
 	}
-	b = appendText(c.Outcome.append(b, flags), c.Tenant)
+	b = codec.AppendBytes(c.Outcome.append(b, flags), c.Tenant)
 	return binary.AppendUvarint(binary.AppendUvarint(b, c.Epoch), c.Term)
 }
 
@@ -114,23 +118,23 @@ func (s *State) restore(in *blockReader) error {
 	var causes []uint32
 	var decidedAt timestamp
 	for {
-		for len(block.rest) > 0 {
-			switch record := block.uvarint(); record {
+		for len(block.Buf) > 0 {
+			switch record := block.Uvarint(); record {
 			case endRecord:
 				for _, idx := range causes {
 					s.table.causes.release(idx)
 				}
 				block.end()
-				return block.err
+				return block.err()
 			case timestampRecord:
 				decidedAt = block.timestamp()
 			case causeRecord:
-				c := block.cause()
-				c.tenant, c.epoch, c.term = block.text(maxTextBytes), block.uvarint(), block.uvarint()
+				o, flags := block.outcome()
+				c := Cause{Outcome: o, Tenant: block.text(), Epoch: block.Uvarint(), Term: block.Uvarint(), Upgraded: flags&upgradedFlag != 0}
 				causes = append(causes, s.table.causes.retain(c))
 			default:
-				trace := block.bytes(TraceBytes)
-				if block.err != nil {
+				trace := block.Next(uint64(TraceBytes))
+				if block.Failed {
 					break
 				}
 				if record-firstDecision >= uint64(len(causes)) {
@@ -141,8 +145,8 @@ func (s *State) restore(in *blockReader) error {
 				s.table.add(s.table.find(s.table.causes.list[idx].Tenant, (*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
 			}
 		}
-		if block.err != nil {
-			return block.err
+		if block.Failed {
+			return block.err()
 		}
 		if block, err = in.next(); err != nil {
 			return err
@@ -151,15 +155,15 @@ func (s *State) restore(in *blockReader) error {
 }
 
 func (s *State) readHeader(r *reader) error {
-	if magic := r.bytes(len(snapshotMagic)); string(magic) != snapshotMagic {
+	if magic := r.Next(uint64(len(snapshotMagic))); string(magic) != snapshotMagic {
 		return fmt.Errorf("invalid magic %q, expected %q", magic, snapshotMagic)
 	}
-	if v := r.byte(); v != snapshotVersion {
+	if v := r.Byte(); v != snapshotVersion {
 		return fmt.Errorf("unsupported version %d, expected %d", v, snapshotVersion)
 	}
-	s.limits = Limits{int(r.uvarint()), time.Duration(r.uvarint())}
-	s.now, s.horizon = r.timestamp(), r.varint()
-	return r.err
+	s.limits = Limits{int(r.Uvarint()), time.Duration(r.Uvarint())}
+	s.now, s.horizon = r.timestamp(), r.Varint()
+	return r.err()
 }
 
 // blockWriter writes checksummed blocks of complete records. It stops at the first error.
@@ -167,7 +171,6 @@ type blockWriter struct {
 	w   io.Writer
 	b   []byte // pending block, including space for its header
 	sum uint32
-	n   int64
 	err error
 }
 
@@ -178,9 +181,7 @@ func (w *blockWriter) flush() {
 	w.sum = crc32.Update(w.sum, castagnoli(), w.b[frameBytes:])
 	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-frameBytes))
 	binary.BigEndian.PutUint32(w.b[4:], w.sum)
-	var n int
-	n, w.err = w.w.Write(w.b)
-	w.n += int64(n)
+	_, w.err = w.w.Write(w.b)
 	w.b = w.b[:frameBytes]
 }
 
@@ -212,7 +213,7 @@ func (r *blockReader) next() (*reader, error) {
 	if want := binary.BigEndian.Uint32(frame[4:]); r.sum != want {
 		return nil, fmt.Errorf("checksum mismatch: got %08x, expected %08x", r.sum, want)
 	}
-	return &reader{rest: r.b}, nil
+	return &reader{Reader: codec.Reader{Buf: r.b}}, nil
 }
 
 // unexpectedEOF treats EOF at a block boundary as truncation.

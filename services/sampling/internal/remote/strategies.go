@@ -54,7 +54,10 @@ func (s *Strategies) Settings() (*strategy.Settings, error) {
 	if s.loaded && d.GetEtag() == s.settingsEtag {
 		return s.parsed, s.err
 	}
-	s.loaded, s.settingsEtag, s.parsed, s.err = true, d.GetEtag(), strategy.DefaultSettings(), nil
+	s.loaded = true
+	s.settingsEtag = d.GetEtag()
+	s.parsed = strategy.DefaultSettings()
+	s.err = nil
 	if d.GetContent() != "" {
 		if s.parsed, s.err = strategy.Parse([]byte(d.GetContent())); s.err != nil {
 			s.err = fmt.Errorf("document %s, version %d: %w", SettingsDocument, d.GetVersion(), s.err)
@@ -64,13 +67,13 @@ func (s *Strategies) Settings() (*strategy.Settings, error) {
 }
 
 // For returns the current sampling strategy of a service.
-func (s *Strategies) For(service string) (strategy.Response, error) {
+func (s *Strategies) For(service string) (*strategy.Response, error) {
 	if s.documents.Document(document.Policies) == nil { // not caught up: the default could sample far too much
-		return strategy.Response{}, errNotReady
+		return nil, errNotReady
 	}
 	settings, err := s.Settings()
 	if err != nil {
-		return strategy.Response{}, err
+		return nil, err
 	}
 	return settings.For(service, s.loadProbabilities(), s.now()), nil
 }
