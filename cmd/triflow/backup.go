@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
 )
@@ -56,6 +57,6 @@ func (c restoreCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("restore backup: %w", err)
 	}
-	_, err = fmt.Fprintf(out, "Restored the backup of %s.\nRemediation is stopped until you run \"triflow plans resume\".\n", cli.FormatTime(resp.Msg.GetCreateTime()))
+	_, err = fmt.Fprintf(out, "Restored the backup of %s.\nRemediation is stopped until you run \"triflow plans resume\".\n", incidentreport.FormatTime(resp.Msg.GetCreateTime()))
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"text/template"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -61,8 +62,13 @@ func escape(s string) string {
 // FormatTime formats t in UTC and RFC 3339 format.
 func FormatTime(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
-// EnumWord returns the last word of an enum value in lower case, or "" if it is unspecified.
-func EnumWord(value fmt.Stringer) string {
-	name := strings.TrimSuffix(value.String(), "UNSPECIFIED")
-	return strings.ToLower(name[strings.LastIndex(name, "_")+1:])
+// EnumWord returns the name of an enum value in lower case, without the prefix of its type. It returns
+// "" for the zero value, whose name must be that prefix followed by UNSPECIFIED.
+func EnumWord(value protoreflect.Enum) string {
+	if value.Number() == 0 {
+		return ""
+	}
+	zero := value.Descriptor().Values().ByNumber(0)
+	prefix := strings.TrimSuffix(string(zero.Name()), "UNSPECIFIED")
+	return strings.ToLower(strings.TrimPrefix(fmt.Sprint(value), prefix))
 }

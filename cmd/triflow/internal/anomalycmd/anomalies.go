@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/anomaly/localize"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/anomaly/v1/anomalyv1connect"
 )
@@ -47,7 +48,7 @@ func formatAnomalies(anomalies []*anomalyv1.Anomaly) (text string) {
 	for _, a := range anomalies {
 		entity, name := anomalyEntity(a), a.GetSeries().GetName()
 		byEntity[entity] = append(byEntity[entity], []string{
-			a.GetId(), cli.FormatTime(a.GetStartTime()), anomalyDuration(a), anomalyKind(a), cli.FormatMeasurement(name, a.GetUnit(), a.GetValue()),
+			a.GetId(), incidentreport.FormatTime(a.GetStartTime()), anomalyDuration(a), anomalyKind(a), cli.FormatMeasurement(name, a.GetUnit(), a.GetValue()),
 			cli.FormatMeasurement(name, a.GetUnit(), a.GetExpected()), fmt.Sprintf("%.1f", a.GetScore()), formatSeries(a.GetSeries()),
 		})
 	}

@@ -6,11 +6,9 @@ import (
 	"math"
 	"regexp"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
 )
@@ -36,19 +34,11 @@ func (f OutputFlags) Write(out io.Writer, message proto.Message, text string) er
 	return err
 }
 
-// EnumWord returns the name of an enum value in lower case, without its prefix.
-func EnumWord(value fmt.Stringer, prefix string) string {
-	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
-}
-
 // ServiceLabel formats a service ID for reading, such as "api [shop prod]".
 func ServiceLabel(id string) string {
 	s := entity.ParseService(id)
 	return strings.TrimSuffix(s.Name+" ["+Join(" ", s.Namespace, s.Environment)+"]", " []")
 }
-
-// FormatTime formats t in UTC and RFC 3339 format.
-func FormatTime(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
 var (
 	unitAnnotation = regexp.MustCompile(`\{.*?\}|^1\b`)

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
@@ -36,7 +37,7 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 		if a.GetEndTime() != nil {
 			state = "resolved"
 		}
-		t.Row(cli.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), d.GetTitle()+a.GetReason())
+		t.Row(incidentreport.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), d.GetTitle()+a.GetReason())
 	}
 	return t.Format("")
 }

@@ -35,12 +35,12 @@ func FormatDiagnosis(r *diagnosisv1.DiagnoseResponse) string {
 
 func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	t.Field("ID:", i.GetId())
-	t.Field("Start:", cli.FormatTime(i.GetStartTime()))
+	t.Field("Start:", incidentreport.FormatTime(i.GetStartTime()))
 	t.Field("Duration:", duration(i))
 	t.Field("Acknowledged:", formatUserAction(i.GetAcknowledgement()))
 	t.Field("Resolved:", formatUserAction(i.GetManualResolution()))
 	if m := i.GetMute(); m != nil {
-		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
+		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
 	}
 	t.Field("Severity:", incidentreport.EnumWord(i.GetSeverity()))
 	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
@@ -62,7 +62,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Propagation:", serviceLabels(path, " -> "))
 	}
 	for _, c := range i.GetChanges() {
-		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
+		subject := fmt.Sprintf("%s %s (%s)", incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
 	t.Field("Next steps:", first.GetNextSteps()...)
@@ -120,7 +120,7 @@ func rejected(causes []*diagnosisv1.RejectedCause) (t cli.Table) {
 
 func timeline(events []*diagnosisv1.TimelineEvent) (t cli.Table) {
 	for _, e := range events {
-		t.Row(cli.FormatTime(e.GetTime()), e.GetDescription())
+		t.Row(incidentreport.FormatTime(e.GetTime()), e.GetDescription())
 	}
 	return t
 }

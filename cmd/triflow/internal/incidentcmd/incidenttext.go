@@ -26,7 +26,7 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
 			title += "; " + formatFeedback(f)
 		}
-		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), confidence, title)
+		t.Row(i.GetId(), incidentreport.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), confidence, title)
 	}
 	return t.Format("")
 }
@@ -38,7 +38,7 @@ func formatChanges(changes []*diagnosisv1.Change) string {
 	}
 	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
-		t.Row(cli.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
+		t.Row(incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
 	}
 	return t.Format("")
 }
@@ -50,7 +50,7 @@ func formatMutes(mutes ...*diagnosisv1.Mute) string {
 	}
 	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
 	for _, m := range mutes {
-		t.Row(m.GetId(), cmp.Or(m.GetService(), "*"), cmp.Or(m.GetNamespace(), "*"), cli.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
+		t.Row(m.GetId(), cmp.Or(m.GetService(), "*"), cmp.Or(m.GetNamespace(), "*"), incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
 	}
 	return t.Format("")
 }
@@ -115,7 +115,7 @@ func formatUserAction(a *diagnosisv1.UserAction) string {
 	if a == nil {
 		return ""
 	}
-	return cli.SingleLine(cli.Join(": ", "by "+a.GetActor()+" at "+cli.FormatTime(a.GetTime()), a.GetComment()))
+	return cli.SingleLine(cli.Join(": ", "by "+a.GetActor()+" at "+incidentreport.FormatTime(a.GetTime()), a.GetComment()))
 }
 
 func duration(i *diagnosisv1.Incident) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -71,5 +72,5 @@ func (c endMuteCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("end mute: %w", err)
 	}
-	return c.Write(out, resp.Msg, "The mute ended at "+cli.FormatTime(resp.Msg.GetMute().GetEndTime())+".\n")
+	return c.Write(out, resp.Msg, "The mute ended at "+incidentreport.FormatTime(resp.Msg.GetMute().GetEndTime())+".\n")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
@@ -152,9 +153,9 @@ func (c Trace) Run(ctx context.Context, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TIME\tSERVICE\tSPAN\tMETHOD\tCONFIDENCE\tBODY")
 	for _, m := range resp.Msg.GetMatches() {
-		r, method := m.GetLog(), strings.TrimPrefix(m.GetMethod().String(), "MATCH_METHOD_")
+		r := m.GetLog()
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.2f\t%q\n", r.GetTime().AsTime().Format("15:04:05.000Z"),
-			cli.ServiceLabel(r.GetServiceId()), m.GetSpanId(), strings.ToLower(method), m.GetConfidence(), r.GetBody())
+			cli.ServiceLabel(r.GetServiceId()), m.GetSpanId(), incidentreport.EnumWord(m.GetMethod()), m.GetConfidence(), r.GetBody())
 	}
 	for _, warning := range resp.Msg.GetWarnings() {
 		fmt.Fprintln(w, "Warning:", warning)

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/remediation/hook"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -89,7 +90,7 @@ func analyze(path string) ([]*diagnosisv1.Incident, error) {
 }
 
 func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnosisv1.Incident) (r incidentResult, err error) {
-	r = incidentResult{Bundle: path, Title: incident.GetTitle(), Verdict: cli.EnumWord(incident.GetVerdict(), "VERDICT_")}
+	r = incidentResult{Bundle: path, Title: incident.GetTitle(), Verdict: incidentreport.EnumWord(incident.GetVerdict())}
 	cause := playbook.CauseOf(incident)
 	for _, m := range set.Explain(c.Tenant, incident, cause) {
 		if m.Matched {
@@ -111,7 +112,7 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 
 func newPlaybookResult(m playbook.Match) playbookResult {
 	r := playbookResult{
-		Name: m.Name, Mode: cli.EnumWord(m.Mode, "MODE_"), Matched: m.Matched, Reason: m.Reason, Verification: m.Verification.GetDescription(),
+		Name: m.Name, Mode: incidentreport.EnumWord(m.Mode), Matched: m.Matched, Reason: m.Reason, Verification: m.Verification.GetDescription(),
 	}
 	for _, s := range m.Steps {
 		for name, value := range s.GetParameters() {
@@ -119,7 +120,7 @@ func newPlaybookResult(m playbook.Match) playbookResult {
 				s.Parameters[name] = hook.Redact(value)
 			}
 		}
-		r.Steps = append(r.Steps, stepResult{cli.EnumWord(s.GetKind(), "ACTION_KIND_"), s.GetParameters()})
+		r.Steps = append(r.Steps, stepResult{incidentreport.EnumWord(s.GetKind()), s.GetParameters()})
 	}
 	return r
 }

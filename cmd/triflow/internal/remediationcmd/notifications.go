@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
 )
@@ -66,7 +67,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 	for _, r := range receivers {
 		last, status := "-", "-"
 		if at := r.GetLastSuccessTime(); at != nil {
-			last, status = cli.FormatTime(at), "ok"
+			last, status = incidentreport.FormatTime(at), "ok"
 		}
 		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, cmp.Or(r.GetError(), status))
 	}

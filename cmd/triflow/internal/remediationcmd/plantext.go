@@ -8,7 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -20,7 +23,7 @@ func FormatPlans(r *remediationv1.ListRemediationsResponse) string {
 	}
 	t := cli.Table{{"PLAN", "CREATED", "STATE", "INCIDENT", "PLAYBOOK", "TITLE"}}
 	for _, p := range r.GetRemediations() {
-		t.Row(p.GetId(), cli.FormatTime(p.GetCreateTime()), formatState(p), p.GetIncidentId(), p.GetPlaybook(), p.GetTitle())
+		t.Row(p.GetId(), incidentreport.FormatTime(p.GetCreateTime()), formatState(p), p.GetIncidentId(), p.GetPlaybook(), p.GetTitle())
 	}
 	if reason != "" {
 		return t.Format("") + "No further plan: " + reason + "\n"
@@ -37,7 +40,7 @@ func formatState(p *remediationv1.Remediation) string {
 	case planned && p.GetMode() == remediationv1.Mode_MODE_RECOMMEND:
 		return "recommended"
 	}
-	return words(p.GetState(), "REMEDIATION_STATE_")
+	return words(p.GetState())
 }
 
 // formatPlan returns a plan with its steps, guards, verification and audit trail.
@@ -45,11 +48,11 @@ func formatPlan(r *remediationv1.GetRemediationResponse) string {
 	p := r.GetRemediation()
 	sections := []string{cli.Section(p.GetTitle(), summary(p))}
 	for n, s := range p.GetSteps() {
-		sections = append(sections, cli.Section(fmt.Sprintf("Step %d: %s", n+1, words(s.GetKind(), "ACTION_KIND_")), step(s)))
+		sections = append(sections, cli.Section(fmt.Sprintf("Step %d: %s", n+1, words(s.GetKind())), step(s)))
 	}
 	var trail cli.Table
 	for _, e := range r.GetAudit() {
-		trail.Row(cli.FormatTime(e.GetTime()), e.GetEvent(), e.GetActor(), e.GetDetail())
+		trail.Row(incidentreport.FormatTime(e.GetTime()), e.GetEvent(), e.GetActor(), e.GetDetail())
 	}
 	return cli.Join("\n", append(sections,
 		cli.Section("Guards", guards(p)),
@@ -64,7 +67,7 @@ func formatAudit(entries []*remediationv1.AuditEntry) string {
 	}
 	t := cli.Table{{"SEQUENCE", "TIME", "PLAN", "EVENT", "ACTOR", "DETAIL"}}
 	for _, e := range entries {
-		t.Row(strconv.FormatUint(e.GetSequence(), 10), cli.FormatTime(e.GetTime()), cmp.Or(e.GetRemediationId(), "-"), e.GetEvent(), e.GetActor(), e.GetDetail())
+		t.Row(strconv.FormatUint(e.GetSequence(), 10), incidentreport.FormatTime(e.GetTime()), cmp.Or(e.GetRemediationId(), "-"), e.GetEvent(), e.GetActor(), e.GetDetail())
 	}
 	return t.Format("")
 }
@@ -77,7 +80,7 @@ func summary(p *remediationv1.Remediation) (t cli.Table) {
 	t.Field("Playbook:", p.GetPlaybook())
 	t.Field("Decided by:", p.GetDecidedBy())
 	if s := p.GetState(); s == remediationv1.RemediationState_REMEDIATION_STATE_PLANNED || s == remediationv1.RemediationState_REMEDIATION_STATE_APPROVED {
-		t.Field("Expires:", cli.FormatTime(p.GetExpireTime()))
+		t.Field("Expires:", incidentreport.FormatTime(p.GetExpireTime()))
 	}
 	t.Field("Plan hash:", p.GetPlanHash())
 	return t
@@ -101,7 +104,7 @@ func step(s *remediationv1.Step) (t cli.Table) {
 	t.Field("Blast radius:", blastRadius(s.GetBlastRadius())...)
 	t.Field(undoLabel, s.GetUndo())
 	t.Field("Warnings:", s.GetWarnings()...)
-	t.Field("State:", words(s.GetState(), "STEP_STATE_"), s.GetResult())
+	t.Field("State:", words(s.GetState()), s.GetResult())
 	t.Field("Error:", s.GetError())
 	return t
 }
@@ -165,14 +168,14 @@ func verification(v *remediationv1.Verification) (t cli.Table) {
 		if s.Current != nil {
 			text += ", latest " + format(s.GetCurrent())
 		}
-		t.Field("Signal:", cli.Join(", ", text, words(s.GetRecovery(), "RECOVERY_")))
+		t.Field("Signal:", cli.Join(", ", text, words(s.GetRecovery())))
 	}
 	return t
 }
 
 // words returns an enum value as lower-case words, or "" if it is unspecified.
-func words(value fmt.Stringer, prefix string) string {
-	return strings.ReplaceAll(strings.TrimSuffix(cli.EnumWord(value, prefix), "unspecified"), "_", " ")
+func words(value protoreflect.Enum) string {
+	return strings.ReplaceAll(incidentreport.EnumWord(value), "_", " ")
 }
 
 // prefixed returns prefix followed by s, or "" if s is empty.

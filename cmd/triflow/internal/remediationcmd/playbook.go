@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
@@ -38,7 +39,7 @@ func (c listPlaybooksCmd) Run(ctx context.Context, out io.Writer) error {
 	var text strings.Builder
 	w := newTable(&text, "PLAYBOOK\tMODE\tRECOVERED\tNOT RECOVERED\tINCONCLUSIVE\tFAILED\tSUCCESS RATE")
 	for _, p := range resp.Msg.GetPlaybooks() {
-		mode, rate := cli.EnumWord(p.GetMode(), "MODE_"), "-"
+		mode, rate := incidentreport.EnumWord(p.GetMode()), "-"
 		if p.GetDemoted() {
 			mode += " (now requires approval)"
 		}
@@ -66,7 +67,7 @@ func (c validateCmd) Run(out io.Writer) error {
 	}
 	w := newTable(out, "PLAYBOOK\tMODE\tSOURCE\tDESCRIPTION")
 	for _, p := range set.Playbooks() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, cli.EnumWord(p.Mode, "MODE_"), p.Source, cli.SingleLine(p.Description))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, incidentreport.EnumWord(p.Mode), p.Source, cli.SingleLine(p.Description))
 	}
 	return w.Flush()
 }

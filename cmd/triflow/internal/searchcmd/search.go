@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -58,7 +59,7 @@ func (f *Flags) start() *timestamppb.Timestamp {
 }
 
 func (f *Flags) warnEmpty(stderr io.Writer, items string) {
-	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, cli.FormatTime(f.start())))
+	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, incidentreport.FormatTime(f.start())))
 }
 
 // Traces searches traces.
@@ -97,7 +98,7 @@ func (c *Traces) lookUp(ctx context.Context, out io.Writer) error {
 func (c *Traces) print(out io.Writer, all *assemblyv1.SearchTracesResponse) error {
 	table := cli.Table{{"START", "TRACE ID", "DURATION", "SPANS", "ERRORS", "SERVICE", "OPERATION"}}
 	for _, t := range all.GetTraces() {
-		table.Row(cli.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
+		table.Row(incidentreport.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
 			strconv.Itoa(int(t.GetSpanCount())), strconv.Itoa(int(t.GetErrorCount())), t.GetRootService(), t.GetRootOperation())
 	}
 	return c.Write(out, all, table.Format(""))

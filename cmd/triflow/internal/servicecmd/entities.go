@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -29,9 +30,9 @@ func (c Entities) Run(ctx context.Context, out io.Writer) error {
 	for _, e := range all.GetEntities() {
 		var relations []string
 		for _, r := range e.GetRelations() {
-			relations = append(relations, cli.EnumWord(r.GetKind(), "RELATION_KIND_")+" "+r.GetEntityId())
+			relations = append(relations, incidentreport.EnumWord(r.GetKind())+" "+r.GetEntityId())
 		}
-		t.Row(e.GetId(), strings.Join(e.GetSignals(), ","), cli.FormatTime(e.GetFirstSeenTime()), cli.FormatTime(e.GetLastSeenTime()), strings.Join(relations, "; "))
+		t.Row(e.GetId(), strings.Join(e.GetSignals(), ","), incidentreport.FormatTime(e.GetFirstSeenTime()), incidentreport.FormatTime(e.GetLastSeenTime()), strings.Join(relations, "; "))
 	}
 	return c.Write(out, all, t.Format(""))
 }

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/ingestion/v1/ingestionv1connect"
 )
@@ -53,7 +54,7 @@ func printLedger(out io.Writer, ledger *ingestionv1.GetLedgerResponse) error {
 }
 
 func printSignalLedger(w io.Writer, s *ingestionv1.SignalLedger) {
-	signal, o := cli.EnumWord(s.GetSignal(), "SIGNAL_"), s.GetOutcomes()
+	signal, o := incidentreport.EnumWord(s.GetSignal()), s.GetOutcomes()
 	row := func(outcome string, n uint64) {
 		if n > 0 {
 			fmt.Fprintf(w, "%s\t%s\t%d\n", signal, outcome, n)

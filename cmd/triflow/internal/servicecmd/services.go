@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -66,8 +67,8 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	t := cli.Table{append(redHeader("SERVICE", "KIND"), "CURRENT STATE", "REASON")}
 	for _, s := range resp.Msg.GetServices() {
 		state := byID[s.GetId()]
-		health := cli.EnumWord(cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN), "HEALTH_STATE_")
-		t.Row(append(redCells(s.GetRed(), s.GetId(), cli.EnumWord(s.GetKind(), "NODE_KIND_")), health, state.GetReason())...)
+		health := incidentreport.EnumWord(cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN))
+		t.Row(append(redCells(s.GetRed(), s.GetId(), incidentreport.EnumWord(s.GetKind())), health, state.GetReason())...)
 	}
 	return c.Write(out, resp.Msg, t.Format(""))
 }

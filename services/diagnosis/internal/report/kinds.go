@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -38,8 +39,5 @@ func FaultType(k diagnosisv1.CauseKind) knowledge.Kind {
 
 // ChangeType returns the change kind of an API kind, or "".
 func ChangeType(k diagnosisv1.ChangeKind) evidence.ChangeKind {
-	if k == diagnosisv1.ChangeKind_CHANGE_KIND_UNSPECIFIED {
-		return ""
-	}
-	return evidence.ChangeKind(strings.ToLower(strings.TrimPrefix(diagnosisv1.ChangeKind_name[int32(k)], "CHANGE_KIND_")))
+	return evidence.ChangeKind(incidentreport.EnumWord(k))
 }
