@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/gateway/fanout"
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
@@ -65,8 +66,13 @@ func (f discoveryFlags) isConfigured(service string) bool {
 
 func consulName(service string) string { return "triflow-" + service }
 
-// connect sets p.conn and p.members. Connections are established on first use.
-func (p *process) connect(n discoveryFlags, agent *api.Client) error {
+// connect sets p.conn and p.members, and returns the result of consulClient. Connections are
+// established on first use.
+func (p *process) connect(n discoveryFlags) (*api.Client, error) {
+	agent, err := n.consulClient()
+	if err != nil {
+		return nil, err
+	}
 	resolvers := []resolver.Builder{discovery.NewStaticBuilder()}
 	if agent != nil {
 		resolvers = append(resolvers, discovery.NewConsulBuilder(agent, p.log))
@@ -76,7 +82,7 @@ func (p *process) connect(n discoveryFlags, agent *api.Client) error {
 	for _, service := range serviceNames() {
 		conn, err := rpc.Dial(n.target(service), rpcTimeout, options...)
 		if err != nil {
-			return fmt.Errorf("peer %s: %w", service, err)
+			return nil, fmt.Errorf("peer %s: %w", service, err)
 		}
 		p.closers = append(p.closers, conn.Close)
 		conns[service] = conn
@@ -84,18 +90,22 @@ func (p *process) connect(n discoveryFlags, agent *api.Client) error {
 	conns["anomaly"] = p.connectToActive("anomaly", conns["anomaly"], conns["sampling"])
 	p.conn = func(service string) grpc.ClientConnInterface { return conns[service] }
 	p.members = func(service string) (*discovery.Members, error) {
-		return discovery.Watch(n.target(service), resolvers...)
+		members, err := discovery.Watch(n.target(service), resolvers...)
+		if err != nil {
+			return nil, fmt.Errorf("peer %s: %w", service, err)
+		}
+		p.closers = append(p.closers, members.Close)
+		return members, nil
 	}
-	return nil
+	return agent, nil
 }
 
 // enableIngestionFanout makes calls to ingestion query all instances and merge their responses.
 func (p *process) enableIngestionFanout() error {
 	members, err := p.members("ingestion")
 	if err != nil {
-		return fmt.Errorf("peer ingestion: %w", err)
+		return err
 	}
-	p.closers = append(p.closers, members.Close)
 	direct := p.conn
 	merged := fanout.New(direct("ingestion"), func() []string { addresses, _ := members.Addresses(); return addresses }, p.dialAddress)
 	p.closers = append(p.closers, merged.Close)
@@ -194,10 +204,7 @@ func keepRegistered(ctx context.Context, agent *api.Client, registration discove
 			}
 		}
 		cancel()
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		_ = ctxtime.Sleep(ctx, wait) // the loop checks ctx
 	}
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTimeout)
 	defer cancel()

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // stage orders shutdown. Sources of work stop first, and their dependencies afterwards.
@@ -65,7 +66,12 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 			})
 		}
 	}
-	p.waitReady(ctx, started)
+	for range ctxtime.TicksFromNow(ctx, readyPollInterval) {
+		if p.ready() == nil {
+			started(ctx)
+			break
+		}
+	}
 	<-ctx.Done()
 	p.log.Info("shutting down")
 	start := time.Now()
@@ -76,19 +82,5 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 		}
 	}
 	p.log.Info("shutdown complete", "duration", time.Since(start).Round(time.Millisecond))
-	return errors.Join(slices.Concat(errs)...)
-}
-
-// waitReady calls started once all components are ready, unless ctx is canceled first.
-func (p *process) waitReady(ctx context.Context, started func(context.Context)) {
-	tick := time.NewTicker(readyPollInterval)
-	defer tick.Stop()
-	for p.ready() != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-	started(ctx)
+	return errors.Join(errs...)
 }

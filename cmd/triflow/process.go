@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -66,7 +65,7 @@ type process struct {
 	redis        *redis.Client  // nil if not configured
 	clickhouse   *clickhouse.DB // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
-	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
+	members      func(service string) (*discovery.Members, error) // nil in "triflow all"
 	rpcAddress   func() (string, error)                           // host:port at which peers reach this instance; nil in "triflow all"
 	listen       func(address string) (net.Listener, error)       // nil uses TCP
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
@@ -185,7 +184,6 @@ func (p *process) dir(service string) (string, error) {
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }
 func (p *process) meter(service string) metric.Meter  { return p.metrics.Meter(service) }
 func now() time.Time                                  { return time.Now() }
-func random() uint32                                  { return rand.Uint32() }
 
 // publishChange notifies connected web UI clients.
 func (p *process) publishChange(tenant, kind, id string) {
@@ -220,7 +218,7 @@ func (p *process) serveMetrics(w http.ResponseWriter, r *http.Request) {
 }
 
 // admin returns the handler for health checks and metrics.
-func (p *process) admin(metrics http.Handler) http.Handler {
+func (p *process) admin(metrics http.Handler) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "ok\n")
@@ -240,39 +238,26 @@ func (p *process) admin(metrics http.Handler) http.Handler {
 	return mux
 }
 
-// withPprof adds the pprof endpoints if --profiles is set.
-func (p *process) withPprof(admin http.Handler) http.Handler {
-	if !p.flags.Profiles {
-		return admin
-	}
-	mux := http.NewServeMux()
-	mux.Handle("/", admin)
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
-	return mux
-}
-
 // serveAdmin adds the admin server, which shuts down last.
 func (p *process) serveAdmin(address string) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("admin: %w", err)
 	}
-	server := &http.Server{Handler: p.guard.Handler(p.withPprof(p.admin(http.HandlerFunc(p.serveMetrics)))), ReadHeaderTimeout: rpcTimeout}
+	mux := p.admin(http.HandlerFunc(p.serveMetrics))
+	if p.flags.Profiles {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
+	server := &http.Server{Handler: p.guard.Handler(mux), ReadHeaderTimeout: rpcTimeout}
 	p.add(stageAdmin, "admin", func(ctx context.Context) error {
-		served := make(chan error, 1)
-		go func() { served <- server.Serve(listener) }()
-		select {
-		case err := <-served:
+		stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the result
+		defer stop()
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			return err
-		case <-ctx.Done():
 		}
-		err := server.Close()
-		if serveErr := <-served; !errors.Is(serveErr, http.ErrServerClosed) {
-			err = errors.Join(err, serveErr)
-		}
-		return err
+		return nil
 	}, nil)
 	return nil
 }

@@ -106,9 +106,8 @@ func (c *assemblyCmd) Run(ctx context.Context) error {
 		}
 		members, err := p.members("assembly")
 		if err != nil {
-			return nil, fmt.Errorf("peer assembly: %w", err)
+			return nil, err
 		}
-		p.closers = append(p.closers, members.Close)
 		return p.assembly(c.Assembly, members)
 	})
 }
@@ -179,9 +178,8 @@ func (c *ingestionCmd) Run(ctx context.Context) error {
 func (p *process) remoteConsumer(service string, signal handoffv1.Signal) (handoff.Consumer, error) {
 	members, err := p.members(service)
 	if err != nil {
-		return nil, fmt.Errorf("peer %s: %w", service, err)
+		return nil, err
 	}
-	p.closers = append(p.closers, members.Close)
 	r := partition.New(partition.Config{
 		Name: fmt.Sprintf("%.64s-%08x", hostname(), crc32.ChecksumIEEE([]byte(p.flags.Data))), Signal: signal, Members: members,
 		Store: partition.NewRaftStore(p.conn("sampling"), service), Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", service),
@@ -197,11 +195,7 @@ func (c *gatewayCmd) Run(ctx context.Context, k *kong.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	agent, err := c.consulClient()
-	if err != nil {
-		return err
-	}
-	if err := p.connect(c.discoveryFlags, agent); err != nil {
+	if _, err := p.connect(c.discoveryFlags); err != nil {
 		return err
 	}
 	if err := p.enableIngestionFanout(); err != nil {
@@ -234,11 +228,8 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	agent, err := f.consulClient()
+	agent, err := p.connect(f.discoveryFlags)
 	if err != nil {
-		return err
-	}
-	if err := p.connect(f.discoveryFlags, agent); err != nil {
 		return err
 	}
 	listener, err := p.internalTLS.Listen(f.Listen)

@@ -173,7 +173,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (rpcService, error) {
 	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
 		s, err := remediation.New(cfg, remediation.Deps{
-			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: random,
+			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: rand.Uint32,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
 			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
 			Damage: p.damagedControlState(), CountDamagedStores: p.countDamagedStores,

@@ -234,9 +234,4 @@ func verdictLabel(keep bool) string {
 	return "drop"
 }
 
-func policyLabel(policy string) string {
-	if policy == "" {
-		return "(none)"
-	}
-	return policy
-}
+func policyLabel(policy string) string { return cmp.Or(policy, "(none)") }
