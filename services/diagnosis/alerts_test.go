@@ -29,12 +29,12 @@ func newAlertHarness(t *testing.T) *harness {
 }
 
 func (h *harness) receive(entries ...*alertEntry) {
-	_, err := h.alerts.ReceiveAlerts(h.t.Context(), &diagnosisv1.ReceiveAlertsRequest{Version: "4", Alerts: entries})
+	_, err := h.server.ReceiveAlerts(h.t.Context(), &diagnosisv1.ReceiveAlertsRequest{Version: "4", Alerts: entries})
 	require.NoError(h.t, err)
 }
 
 func (h *harness) alertsByName() map[string]*diagnosisv1.Alert {
-	out, err := h.alerts.ListAlerts(h.t.Context(), &diagnosisv1.ListAlertsRequest{})
+	out, err := h.server.ListAlerts(h.t.Context(), &diagnosisv1.ListAlertsRequest{})
 	require.NoError(h.t, err)
 	byName := map[string]*diagnosisv1.Alert{}
 	for _, a := range out.GetAlerts() {
@@ -152,7 +152,7 @@ func TestFailedAlertAnalysisIsRepeated(t *testing.T) {
 func TestInvalidAlertsAreRejected(t *testing.T) {
 	h := newAlertHarness(t)
 	for _, in := range []*diagnosisv1.ReceiveAlertsRequest{{Version: "5"}, {Version: "4", Alerts: []*alertEntry{{}}}} {
-		_, err := h.alerts.ReceiveAlerts(t.Context(), in)
+		_, err := h.server.ReceiveAlerts(t.Context(), in)
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 	}
 }

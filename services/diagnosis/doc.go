@@ -10,9 +10,9 @@
 //   - monitor: runs the analyses that schedule selects and stores the result of reconcile
 //   - source: builds the input of an analysis from collect and store
 //   - analysis: runs package rca on an input and encodes inputs as bundles
-//   - report, health: convert results to API messages
+//   - report: converts results to API messages
 //   - anomalies: links incidents to the anomalies of the streaming detector
 //   - alerts: diagnoses the alerts of other systems
 //   - store: incidents, their bundles, reported changes and alerts
-//   - api, export: gRPC handlers
+//   - api: gRPC handlers
 package diagnosis

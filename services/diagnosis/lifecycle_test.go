@@ -168,7 +168,7 @@ func TestRemediationKeepsTheCauseAndIsLearned(t *testing.T) {
 	}
 	h.crash()
 	require.Equal(t, 3, strings.Count(h.latest().String(), "KIND_REMEDIATION"))
-	exported, err := h.exporter.ExportEvidence(t.Context(), &diagnosisv1.ExportEvidenceRequest{})
+	exported, err := h.server.ExportEvidence(t.Context(), &diagnosisv1.ExportEvidenceRequest{})
 	require.NoError(t, err)
 	in, err := analysis.Decode(exported.GetBundle())
 	require.NoError(t, err)

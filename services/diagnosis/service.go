@@ -14,6 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/alerts"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
@@ -46,17 +48,18 @@ type Stores = collect.Clients
 
 // NewStores returns the clients for the given connections.
 func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
-	return collect.NewClients(anomaly, assembly, logs)
+	return Stores{
+		Series: evidencev1.NewSeriesEvidenceServiceClient(anomaly), Traces: evidencev1.NewTraceEvidenceServiceClient(assembly),
+		Logs: evidencev1.NewLogEvidenceServiceClient(logs), Templates: logsv1.NewLogsServiceClient(logs),
+	}
 }
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
 	store     *store.Store
 	monitor   *monitor.Monitor
-	server    diagnosisv1.DiagnosisServiceServer
-	exporter  diagnosisv1.EvidenceServiceServer
+	server    api.Server
 	diagnoser *alerts.Diagnoser
-	alerts    diagnosisv1.AlertServiceServer
 }
 
 // New opens the store. Call Run to start the analysis.
@@ -83,8 +86,8 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, errors.Join(err, db.Close())
 	}
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
-	apiDeps := api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base}
-	return &Service{store: db, monitor: m, server: api.NewServer(apiDeps), exporter: api.NewEvidenceServer(inputs, db), diagnoser: diagnoser, alerts: api.NewAlertServer(apiDeps)}, nil
+	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
+	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -95,8 +98,8 @@ func APIs() []*grpc.ServiceDesc {
 // Register registers the services of APIs with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
-	diagnosisv1.RegisterEvidenceServiceServer(r, s.exporter)
-	diagnosisv1.RegisterAlertServiceServer(r, s.alerts)
+	diagnosisv1.RegisterEvidenceServiceServer(r, s.server)
+	diagnosisv1.RegisterAlertServiceServer(r, s.server)
 }
 
 // Run analyzes telemetry and alerts until ctx is canceled, then closes the store.

@@ -172,7 +172,7 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	h.send(0, 10)
 	h.expect("cart 5-7 RESOLVED")
 	examples := func(name string) []rank.Example {
-		exported, err := h.exporter.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
+		exported, err := h.server.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
 		require.NoError(t, err)
 		in, err := analysis.Decode(exported.GetBundle())
 		require.NoError(t, err)
@@ -238,7 +238,7 @@ func TestBundleReproducesIncident(t *testing.T) {
 
 	h.expired = at(12)
 	req := &diagnosisv1.ExportEvidenceRequest{IncidentId: want.GetId()}
-	exported, err := h.exporter.ExportEvidence(t.Context(), req)
+	exported, err := h.server.ExportEvidence(t.Context(), req)
 	require.NoError(t, err)
 	got, err := AnalyzeBundle(Config{}, exported.GetBundle())
 	require.NoError(t, err)
@@ -247,9 +247,9 @@ func TestBundleReproducesIncident(t *testing.T) {
 	anomalies.Link(got[0])
 	require.Equal(t, want.String(), got[0].String())
 
-	_, err = h.exporter.DeleteEvidence(t.Context(), &diagnosisv1.DeleteEvidenceRequest{})
+	_, err = h.server.DeleteEvidence(t.Context(), &diagnosisv1.DeleteEvidenceRequest{})
 	require.NoError(t, err)
-	_, err = h.exporter.ExportEvidence(t.Context(), req)
+	_, err = h.server.ExportEvidence(t.Context(), req)
 	require.Equal(t, codes.NotFound, status.Code(err))
 }
 

@@ -27,9 +27,6 @@ import (
 
 const maxLabels, maxLabelBytes = 64, 256
 
-// NewAlertServer returns an AlertService.
-func NewAlertServer(deps Deps) diagnosisv1.AlertServiceServer { return &server{Deps: deps} }
-
 func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAlertsRequest) (*diagnosisv1.ReceiveAlertsResponse, error) {
 	if in.GetVersion() != "4" {
 		return nil, rpc.InvalidArgument("version", fmt.Sprintf(`must be "4", as in the webhook of Alertmanager, got %.20q`, in.GetVersion()))

@@ -14,22 +14,10 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-type evidenceServer struct {
-	diagnosisv1.UnimplementedEvidenceServiceServer
-	source *source.Source
-	store  *store.Store
-}
-
-// NewEvidenceServer returns an EvidenceService.
-func NewEvidenceServer(inputs *source.Source, db *store.Store) diagnosisv1.EvidenceServiceServer {
-	return &evidenceServer{source: inputs, store: db}
-}
-
-func (srv *evidenceServer) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
+func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
 	if in.GetIncidentId() != "" {
 		return srv.exportIncident(ctx, in)
 	}
@@ -38,13 +26,13 @@ func (srv *evidenceServer) ExportEvidence(ctx context.Context, in *diagnosisv1.E
 		return nil, err
 	}
 	out := new(diagnosisv1.ExportEvidenceResponse)
-	return out, srv.source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
+	return out, srv.Source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
 		out.Bundle, err = input.Encode()
 		return err
 	})
 }
 
-func (srv *evidenceServer) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
+func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
 	if in.GetStartTime() != nil || in.GetEndTime() != nil {
 		return nil, rpc.InvalidArgument("incident_id", "cannot be combined with start_time or end_time")
 	}
@@ -59,12 +47,12 @@ func (srv *evidenceServer) exportIncident(ctx context.Context, in *diagnosisv1.E
 }
 
 // incidentBundle returns the stored input of an incident with that incident as its subject.
-func (srv *evidenceServer) incidentBundle(tenant, id string) ([]byte, error) {
-	record, err := srv.store.Get(tenant, id)
+func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
+	record, err := srv.Store.Get(tenant, id)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := srv.store.Bundle(tenant, id)
+	stored, err := srv.Store.Bundle(tenant, id)
 	if err != nil {
 		return nil, err
 	}
@@ -77,41 +65,36 @@ func (srv *evidenceServer) incidentBundle(tenant, id string) ([]byte, error) {
 	return in.Encode()
 }
 
-func (srv *evidenceServer) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {
-	if err := srv.store.Redact(tenant.FromContext(ctx)); err != nil {
+func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {
+	if err := srv.Store.Redact(tenant.FromContext(ctx)); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return &diagnosisv1.DeleteEvidenceResponse{}, nil
 }
 
-func (srv *evidenceServer) parseRange(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (evidence.Range, error) {
-	r, err := srv.source.Extent(ctx)
+func (srv *server) parseRange(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (evidence.Range, error) {
+	r, err := srv.Source.Extent(ctx)
 	if err != nil {
 		return r, status.Convert(err).Err()
 	}
 	var violations rpc.Violations
-	start, end := in.GetStartTime(), in.GetEndTime()
-	if start != nil {
-		violations.Check("start_time", start.CheckValid())
-		r.Start = evidence.TimeOf(start.AsTime())
+	given := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
+	if in.GetStartTime() != nil {
+		r.Start = given.start
 		r.End = max(r.Start, r.End)
 	}
-	if end != nil {
-		violations.Check("end_time", end.CheckValid())
-		r.End = evidence.TimeOf(end.AsTime())
+	if in.GetEndTime() != nil {
+		r.End = given.end
 		r.Start = min(r.Start, r.End)
-	}
-	if start != nil && end != nil && !end.AsTime().After(start.AsTime()) {
-		violations.Add("end_time", "must be after start_time")
 	}
 	return r, violations.Err()
 }
 
-func (srv *evidenceServer) ExportTables(context.Context, *diagnosisv1.ExportTablesRequest) (*diagnosisv1.ExportTablesResponse, error) {
-	tables, err := srv.store.Export()
+func (srv *server) ExportTables(context.Context, *diagnosisv1.ExportTablesRequest) (*diagnosisv1.ExportTablesResponse, error) {
+	tables, err := srv.Store.Export()
 	return &diagnosisv1.ExportTablesResponse{Tables: tables}, err
 }
 
-func (srv *evidenceServer) RestoreTables(_ context.Context, in *diagnosisv1.RestoreTablesRequest) (*diagnosisv1.RestoreTablesResponse, error) {
-	return new(diagnosisv1.RestoreTablesResponse), srv.store.Restore(in.GetTables())
+func (srv *server) RestoreTables(_ context.Context, in *diagnosisv1.RestoreTablesRequest) (*diagnosisv1.RestoreTablesResponse, error) {
+	return new(diagnosisv1.RestoreTablesResponse), srv.Store.Restore(in.GetTables())
 }

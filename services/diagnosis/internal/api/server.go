@@ -1,4 +1,4 @@
-// Package api implements the DiagnosisService and AlertService gRPC APIs.
+// Package api implements the DiagnosisService, EvidenceService and AlertService gRPC APIs.
 package api
 
 import (
@@ -51,12 +51,20 @@ type Deps struct {
 
 type server struct {
 	diagnosisv1.UnimplementedDiagnosisServiceServer
+	diagnosisv1.UnimplementedEvidenceServiceServer
 	diagnosisv1.UnimplementedAlertServiceServer
 	Deps
 }
 
-// NewServer returns a DiagnosisService.
-func NewServer(deps Deps) diagnosisv1.DiagnosisServiceServer { return &server{Deps: deps} }
+// Server implements the three APIs.
+type Server interface {
+	diagnosisv1.DiagnosisServiceServer
+	diagnosisv1.EvidenceServiceServer
+	diagnosisv1.AlertServiceServer
+}
+
+// NewServer returns a Server.
+func NewServer(deps Deps) Server { return &server{Deps: deps} }
 
 func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
 	var violations rpc.Violations

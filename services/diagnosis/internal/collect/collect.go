@@ -36,14 +36,6 @@ type Clients struct {
 	Templates TemplateClient
 }
 
-// NewClients returns the clients for the given connections.
-func NewClients(anomaly, assembly, logs grpc.ClientConnInterface) Clients {
-	return Clients{
-		evidencev1.NewSeriesEvidenceServiceClient(anomaly), evidencev1.NewTraceEvidenceServiceClient(assembly),
-		evidencev1.NewLogEvidenceServiceClient(logs), logsv1.NewLogsServiceClient(logs),
-	}
-}
-
 // Collector builds snapshots. It is safe for concurrent use.
 type Collector struct {
 	clients   Clients
