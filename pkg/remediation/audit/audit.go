@@ -26,37 +26,24 @@ func Hash(e *remediationv1.AuditEntry) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Verifier checks a log page by page, latest first. The zero value is ready to use.
-type Verifier struct {
-	started bool
-	first   uint64
+// Verify returns an error if an entry is modified, missing or out of order. log must have all retained
+// entries, latest first.
+func Verify(log *remediationv1.ListAuditEntriesResponse) error {
 	// The sequence number and hash that the next entry must have.
-	sequence uint64
-	hash     string
-}
-
-// Add returns an error if an entry of the next page is modified, missing or out of order.
-func (v *Verifier) Add(page *remediationv1.ListAuditEntriesResponse) error {
-	if !v.started {
-		v.started, v.sequence, v.hash = true, page.GetLastSequence(), page.GetLastHash()
-	}
-	v.first = page.GetFirstSequence() // retention can advance it between pages
-	for _, e := range page.GetEntries() {
+	sequence := log.GetLastSequence()
+	hash := log.GetLastHash()
+	for _, e := range log.GetEntries() {
 		switch {
-		case e.GetSequence() != v.sequence:
-			return fmt.Errorf("found entry %d, expected entry %d", e.GetSequence(), v.sequence)
-		case e.GetHash() != v.hash || Hash(e) != v.hash:
-			return fmt.Errorf("hash mismatch in entry %d", v.sequence)
+		case e.GetSequence() != sequence:
+			return fmt.Errorf("found entry %d, expected entry %d", e.GetSequence(), sequence)
+		case e.GetHash() != hash || Hash(e) != hash:
+			return fmt.Errorf("hash mismatch in entry %d", sequence)
 		}
-		v.sequence, v.hash = v.sequence-1, e.GetPreviousHash()
+		sequence--
+		hash = e.GetPreviousHash()
 	}
-	return nil
-}
-
-// Finish returns an error if the oldest entries are missing.
-func (v *Verifier) Finish() error {
-	if v.sequence >= max(1, v.first) {
-		return fmt.Errorf("entries %d to %d are missing", max(1, v.first), v.sequence)
+	if first := max(1, log.GetFirstSequence()); sequence >= first {
+		return fmt.Errorf("entries %d to %d are missing", first, sequence)
 	}
 	return nil
 }

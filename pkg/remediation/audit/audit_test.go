@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"slices"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 
 type page = remediationv1.ListAuditEntriesResponse
 
-// verify changes a log of three entries and verifies it in two pages.
+// verify changes a log of three entries and verifies it.
 func verify(change func(*page)) error {
 	log := &page{FirstSequence: 1, LastSequence: 3}
 	for i := range log.LastSequence {
@@ -25,14 +24,11 @@ func verify(change func(*page)) error {
 		log.Entries, log.LastHash = slices.Insert(log.Entries, 0, e), e.Hash
 	}
 	change(log)
-	rest := &page{FirstSequence: log.FirstSequence, Entries: log.Entries[1:]}
-	log.Entries = log.Entries[:1]
-	var v Verifier
-	return cmp.Or(v.Add(log), v.Add(rest), v.Finish())
+	return Verify(log)
 }
 
-func TestVerifier(t *testing.T) {
-	require.NoError(t, new(Verifier).Finish())
+func TestVerify(t *testing.T) {
+	require.NoError(t, Verify(new(page)))
 	require.NoError(t, verify(func(*page) {}))
 	require.NoError(t, verify(func(p *page) { p.FirstSequence, p.Entries = 2, p.Entries[:2] }), "retention")
 	for i := range 3 {

@@ -1,7 +1,6 @@
 package remediationcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -68,8 +67,7 @@ func (c verifyCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var v audit.Verifier
-	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
+	if err := audit.Verify(log); err != nil {
 		return fmt.Errorf("audit log is invalid: %w", err)
 	}
 	entries := log.GetEntries()

@@ -152,8 +152,7 @@ func (s *simulation) finish() {
 func (s *simulation) checkAudit() {
 	s.restart()
 	page, _, err := s.store.Audit(tenant.Default, "", 1000)
-	var v audit.Verifier
-	require.NoError(s.t, cmp.Or(err, v.Add(page), v.Finish()))
+	require.NoError(s.t, cmp.Or(err, audit.Verify(page)))
 	count := func(id, event, detail string) (n int) {
 		for _, e := range page.GetEntries() {
 			if e.GetRemediationId() == id && e.GetEvent() == event && strings.HasPrefix(e.GetDetail(), detail) {

@@ -51,8 +51,7 @@ func (s *Store) load(tenant string) error {
 			t.trails[e.GetRemediationId()] = append(trail, e.GetSequence())
 		}
 	}
-	var v audit.Verifier
-	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
+	if err := audit.Verify(log); err != nil {
 		s.damage = append(s.damage, fmt.Sprintf("audit log of tenant %s: %v", tenant, err))
 	}
 	if err := checkHashes(t.plans, log.GetEntries()); err != nil {
