@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/storage/table"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -60,7 +60,7 @@ type Deps struct {
 type Service struct {
 	cfg       Config
 	deps      Deps
-	metrics   metrics
+	events    metric.Int64Counter
 	playbooks *planner.PlaybookSource
 	actions   action.Set
 	webhook   *webhook.Action
@@ -77,7 +77,10 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		return nil, err
 	}
 	s = &Service{cfg: cfg, deps: deps}
-	if s.metrics, err = newMetrics(deps.Meter); err != nil {
+	inst := instrument.NewSet(deps.Meter, "triflow.remediation.")
+	s.events = inst.Counter("events", "{event}", "Audit entries, such as state changes of plans and steps, by tenant and event.")
+	failedPolls := inst.Counter("polls.failed", "{poll}", "Incident polls that failed.")
+	if err := inst.Err(); err != nil {
 		return nil, err
 	}
 	if s.playbooks, err = planner.OpenPlaybooks(cfg.Playbooks, deps.Playbooks, deps.Log); err != nil {
@@ -103,7 +106,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		AllowsNamespace: cfg.Kube.AllowsNamespace, Diagnosis: diagnosis, Graph: assemblyv1.NewAssemblyServiceClient(deps.Assembly),
 	})
 	s.watcher = watch.New(watch.Deps{
-		Log: deps.Log, Now: deps.Now, FailedPolls: s.metrics.failedPolls, Diagnosis: diagnosis,
+		Log: deps.Log, Now: deps.Now, FailedPolls: failedPolls, Diagnosis: diagnosis,
 		Tenants: s.activeTenants, Plans: s.store.Plans, Reconcile: s.planner.Reconcile,
 		Notify: s.notifier.Observe, NotifyPlans: s.notifier.ObservePlans,
 	})
@@ -175,7 +178,7 @@ func (s *Service) damage() (d notify.Damage) {
 
 // activeTenants returns the tenants with alerts or unfinished plans, possibly with duplicates.
 func (s *Service) activeTenants() []string {
-	tenants := slices.Clone(s.notifier.Tenants())
+	tenants := s.notifier.Tenants()
 	for _, p := range s.store.Unfinished() {
 		tenants = append(tenants, p.GetTenant())
 	}
@@ -191,7 +194,7 @@ func (s *Service) handleChange(p *remediationv1.Remediation, e *remediationv1.Au
 		return
 	}
 	s.runner.Wake()
-	s.metrics.events.Add(context.Background(), 1, metric.WithAttributes(attribute.String("event", e.GetEvent())))
+	s.events.Add(context.Background(), 1, metric.WithAttributes(attribute.String("event", e.GetEvent())))
 	s.deps.Log.Info("remediation event", "event", e.GetEvent(), "tenant", e.GetTenant(), "incident", p.GetIncidentId(),
 		"plan", p.GetId(), "playbook", p.GetPlaybook(), "actor", e.GetActor(), "detail", e.GetDetail())
 }

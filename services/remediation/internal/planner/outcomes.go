@@ -44,8 +44,7 @@ func (pl *Planner) outcomes(tenant, name string) *remediationv1.Playbook {
 		}
 	}
 	if n := out.Recovered + out.NotRecovered + out.Failed; n > 0 {
-		rate := float64(out.Recovered) / float64(n)
-		out.SuccessRate = &rate
+		out.SuccessRate = new(float64(out.Recovered) / float64(n))
 	}
 	return out
 }
