@@ -16,8 +16,6 @@
 package align
 
 import (
-	"slices"
-
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/order"
@@ -115,11 +113,7 @@ func buildCallTree(t Trace, names map[nodeName]int32) *callTree {
 	type nodeKey struct{ parent, name int32 }
 	known := make(map[nodeKey]int32)
 	at := make([]int32, len(t.Tree.Spans))
-	stack := slices.Clone(t.Tree.Tops)
-	for slices.Reverse(stack); len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], t.Tree.Children(i)...)
-		slices.Reverse(stack[len(stack)-len(t.Tree.Children(i)):])
+	for i := range t.Tree.PreOrder(t.Tree.Tops...) {
 		parent := int32(0)
 		if p := t.Tree.Parent[i]; p != tree.None {
 			parent = at[p]

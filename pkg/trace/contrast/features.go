@@ -2,7 +2,6 @@ package contrast
 
 import (
 	"iter"
-	"slices"
 	"strconv"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -68,9 +67,7 @@ func (c *Contrast) Add(set Set, t Trace) {
 	var measured tree.Workload
 	measured.Measure(t.Tree)
 	paths := make([]path, len(t.Tree.Spans))
-	for stack := slices.Clone(t.Tree.Tops); len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], t.Tree.Children(i)...)
+	for i := range t.Tree.PreOrder(t.Tree.Tops...) {
 		above := path{feature: none}
 		if p := t.Tree.Parent[i]; p != tree.None {
 			above = paths[p]

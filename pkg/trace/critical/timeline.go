@@ -68,13 +68,9 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 func (ti *timeline) addTree(top, rank int32) int32 {
 	t := ti.tree
 	ti.last[top] = tree.None
-	for stack := []int32{top}; len(stack) > 0; rank++ {
-		i := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		for _, c := range slices.Backward(t.Children(i)) {
-			stack = append(stack, c)
-		}
+	for i := range t.PreOrder(top) {
 		ti.top[i], ti.rank[i] = top, rank
+		rank++
 		ti.clip(i)
 		if !t.Timed(i) || t.Background(i) {
 			continue
@@ -252,9 +248,7 @@ func (ti *timeline) latest(top int32, now uint64) int32 {
 // byEnd returns the timed spans of a tree by descending end.
 func (ti *timeline) byEnd(top int32) []int32 {
 	var all []int32
-	for stack := []int32{top}; len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], ti.tree.Children(i)...)
+	for i := range ti.tree.PreOrder(top) {
 		if ti.tree.Timed(i) && !ti.tree.Background(i) {
 			all = append(all, i)
 		}

@@ -47,9 +47,7 @@ type nodeKey struct{ parent, frame int32 }
 func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) {
 	attributed := AttributeTime(t)
 	at := make([]int32, len(t.Spans))
-	for stack := slices.Clone(t.Tops); len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], t.Children(i)...)
+	for i := range t.PreOrder(t.Tops...) {
 		parent := tree.None
 		if p := t.Parent[i]; p != tree.None {
 			parent = at[p]

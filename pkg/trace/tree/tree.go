@@ -20,6 +20,7 @@ package tree
 import (
 	"cmp"
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -91,6 +92,24 @@ type Tree struct {
 
 // Children returns the children of i, sorted by start and then ID.
 func (t *Tree) Children(i int32) []int32 { return t.child[t.first[i]:t.first[i+1]] }
+
+// PreOrder yields the given spans, each followed by its descendants in the order of Children.
+func (t *Tree) PreOrder(spans ...int32) iter.Seq[int32] {
+	return func(yield func(int32) bool) {
+		stack := slices.Clone(spans)
+		slices.Reverse(stack)
+		for len(stack) > 0 {
+			i := stack[len(stack)-1]
+			if !yield(i) {
+				return
+			}
+			stack = stack[:len(stack)-1]
+			for _, child := range slices.Backward(t.Children(i)) {
+				stack = append(stack, child)
+			}
+		}
+	}
+}
 
 // Timed reports whether span i has a timestamp.
 func (t *Tree) Timed(i int32) bool { return t.Spans[i].Start != 0 }

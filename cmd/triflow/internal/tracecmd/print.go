@@ -136,32 +136,22 @@ func (p *tracePrinter) flame(profile flame.Profile) {
 func (p *tracePrinter) spans(t *recording.Trace) {
 	var work tree.Workload
 	work.Measure(t.Tree)
-	type row struct {
-		span  int32
-		depth int
-	}
-	rows := make([]row, 0, len(t.Spans))
-	var stack []row
-	push := func(spans []int32, depth int) {
-		for _, i := range slices.Backward(spans) {
-			stack = append(stack, row{i, depth})
+	rows := slices.Collect(t.Tree.PreOrder(t.Tree.Tops...))
+	depths := make([]int, len(t.Spans))
+	for _, i := range rows {
+		if parent := t.Tree.Parent[i]; parent != tree.None {
+			depths[i] = depths[parent] + 1
 		}
-	}
-	for push(t.Tree.Tops, 0); len(stack) > 0; {
-		r := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		rows = append(rows, r)
-		push(t.Tree.Children(r.span), r.depth+1)
 	}
 	places := t.Tree.Positions()
 	p.table("spans", "START\tDURATION\tSELF\tSPAN", len(rows), func(i int) string {
-		at := rows[i].span
+		at := rows[i]
 		after := "?"
 		if t.Tree.Timed(at) {
 			after = formatNanos(t.Tree.Spans[at].Start - t.Tree.Start)
 		}
 		text := fmt.Sprintf("%s\t%s\t%s\t%s%s", after, formatNanos(t.Tree.Duration(at)), formatNanos(work.Self[at]),
-			strings.Repeat("  ", min(rows[i].depth, maxIndent)), t.Frame(at))
+			strings.Repeat("  ", min(depths[at], maxIndent)), t.Frame(at))
 		if t.Tree.Spans[at].Error {
 			text += " [error]"
 		}
