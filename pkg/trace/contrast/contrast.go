@@ -92,9 +92,8 @@ type Contrast struct {
 	key   []byte
 }
 
-// size holds a set's trace count, sum of weights and sum of squared weights.
+// size holds a set's sum of weights and sum of squared weights.
 type size struct {
-	traces         int
 	weight, square float64
 }
 
@@ -125,7 +124,6 @@ func New() *Contrast {
 // begin starts a new trace.
 func (c *Contrast) begin(set Set, weight float64) {
 	s := &c.sets[set]
-	s.traces++
 	s.weight += weight
 	s.square += weight * weight
 	c.trace.begin(set, weight)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"gonum.org/v1/gonum/stat/combin"
 )
 
 // proportion is an estimated fraction and its effective sample size.
@@ -67,10 +69,7 @@ func fisherExact(a, n, b, m int) (p, minP float64) {
 }
 
 // logChoose returns the logarithm of the binomial coefficient.
-func logChoose(n, k int) float64 {
-	lg := func(x int) float64 { v, _ := math.Lgamma(float64(x + 1)); return v }
-	return lg(n) - lg(k) - lg(n-k)
-}
+func logChoose(n, k int) float64 { return combin.LogGeneralizedBinomial(float64(n), float64(k)) }
 
 // rank holds the probability that a value from a sample of size n exceeds one from a sample of size
 // m.

@@ -137,11 +137,11 @@ func TestWeightedMedian(t *testing.T) {
 }
 
 func TestEffectiveSampleSize(t *testing.T) {
-	same := size{traces: 50, weight: 500, square: 5000}
+	same := size{weight: 500, square: 5000}
 	require.InDelta(t, 50, same.proportion(100, 1000).size, 1e-9, "equal weights must not change the size")
 	require.InDelta(t, 50, same.proportion(0, 0).size, 1e-9)
 	// A single trace is one observation regardless of its weight.
-	one := size{traces: 1001, weight: 1100, square: 11000}.proportion(100, 10000)
+	one := size{weight: 1100, square: 11000}.proportion(100, 10000)
 	hits, _ := one.count()
 	require.Equal(t, 1, hits)
 }

@@ -40,6 +40,7 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 		tree: t, positions: t.Positions(), from: times[:n], until: times[n : 2*n], treeStart: times[2*n:], warnings: make([]Warning, n),
 		top: indexes[:n], last: indexes[n : 2*n], rank: indexes[2*n:], linked: make([]bool, n),
 		to: make([]uint64, n), waiter: make([]int32, n), indirect: make(map[int32][]int32),
+		causes: make(map[int32][]int32), unmeasuredSince: make(map[int32]uint64), cursors: make(map[int32]*treeCursor),
 	}
 	for _, i := range guessed {
 		s.warnings[i] = Skewed
@@ -136,9 +137,6 @@ func (ti *timeline) link(links []order.Link) {
 		if !ti.tree.Timed(l.From) || !ti.tree.Timed(l.To) || ti.compareStarts(l.From, l.To) >= 0 {
 			continue
 		}
-		if ti.causes == nil {
-			ti.causes = make(map[int32][]int32)
-		}
 		ti.causes[l.To] = append(ti.causes[l.To], l.From)
 		if x, y := ti.top[l.From], ti.top[l.To]; x != y {
 			ti.linked[x], ti.linked[y] = true, true
@@ -176,9 +174,6 @@ func (ti *timeline) markUnmeasured() {
 		since := ti.from[f.Span]
 		if f.Kind == tree.NoStart {
 			since = 0
-		}
-		if ti.unmeasuredSince == nil {
-			ti.unmeasuredSince = make(map[int32]uint64)
 		}
 		if before, ok := ti.unmeasuredSince[p]; !ok || since < before {
 			ti.unmeasuredSince[p] = since
@@ -227,9 +222,6 @@ func (ti *timeline) latest(top int32, now uint64) int32 {
 	}
 	p := ti.cursors[top]
 	if p == nil {
-		if ti.cursors == nil {
-			ti.cursors = make(map[int32]*treeCursor)
-		}
 		p = &treeCursor{ended: ti.byEnd(top), first: tree.None}
 		ti.cursors[top] = p
 	}

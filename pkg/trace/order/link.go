@@ -45,33 +45,22 @@ func MessageOf(attr func(keys ...string) string) string {
 // Messages infers links from each producer to the consumers of its message. message returns a
 // span's unique message key, or "" if unknown.
 func Messages(t *tree.Tree, message func(span int32) string) []Link {
-	var sent map[string]int32
+	sent := make(map[string]int32)
+	for _, i := range slices.Backward(t.Order) { // the earliest producer wins over retransmissions
+		if t.Spans[i].Kind == tree.Producer {
+			sent[message(i)] = i
+		}
+	}
+	delete(sent, "")
 	var all []Link
-	each := func(kind tree.Kind, do func(i int32, m string)) {
-		for _, i := range t.Order {
-			if t.Spans[i].Kind == kind {
-				if m := message(i); m != "" {
-					do(i, m)
-				}
-			}
+	for _, i := range t.Order {
+		if t.Spans[i].Kind != tree.Consumer {
+			continue
 		}
-	}
-	each(tree.Producer, func(i int32, m string) {
-		if sent == nil {
-			sent = make(map[string]int32)
-		}
-		if _, seen := sent[m]; !seen { // ignore retransmissions
-			sent[m] = i
-		}
-	})
-	if sent == nil {
-		return nil
-	}
-	each(tree.Consumer, func(i int32, m string) {
-		if from, ok := sent[m]; ok && t.Parent[i] != from {
+		if from, ok := sent[message(i)]; ok && t.Parent[i] != from {
 			all = append(all, Link{From: from, To: i})
 		}
-	})
+	}
 	return all
 }
 
