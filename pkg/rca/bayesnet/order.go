@@ -1,7 +1,6 @@
 package bayesnet
 
 import (
-	"container/heap"
 	"maps"
 	"math"
 	"slices"
@@ -15,29 +14,12 @@ const none Variable = -1
 // clique per variable, in elimination order: the variable followed by its remaining neighbors.
 func (n *Network) cliques(last Variable) ([][]Variable, error) {
 	g := newMoralGraph(n)
-	var queue candidates
-	push := func(v Variable) {
-		if v != last {
-			heap.Push(&queue, candidate{v, g.logSize[v]})
-		}
-	}
-	for v := range n.states {
-		push(Variable(v))
-	}
 	cliques := make([][]Variable, 0, len(n.states))
-	for len(queue) > 0 {
-		c := heap.Pop(&queue).(candidate)
-		if g.neighbors[c.variable] == nil || c.logSize != g.logSize[c.variable] {
-			continue // superseded by a later entry
-		}
-		if c.logSize > math.Log2(MaxTableSize)+1e-6 {
+	for v := g.smallest(last); v != none; v = g.smallest(last) {
+		if g.logSize[v] > math.Log2(MaxTableSize)+1e-6 {
 			return nil, ErrTooComplex
 		}
-		neighbors := g.eliminate(c.variable)
-		for _, v := range neighbors {
-			push(v)
-		}
-		cliques = append(cliques, append([]Variable{c.variable}, neighbors...))
+		cliques = append(cliques, append([]Variable{v}, g.eliminate(v)...))
 	}
 	if last != none {
 		cliques = append(cliques, []Variable{last})
@@ -88,21 +70,13 @@ func (g *moralGraph) eliminate(v Variable) []Variable {
 	return neighbors
 }
 
-type candidate struct {
-	variable Variable
-	logSize  float64
-}
-
-// candidates implements heap.Interface.
-type candidates []candidate
-
-func (c candidates) Len() int           { return len(c) }
-func (c candidates) Less(i, j int) bool { return c[i].logSize < c[j].logSize }
-func (c candidates) Swap(i, j int)      { c[i], c[j] = c[j], c[i] }
-func (c *candidates) Push(x any)        { *c = append(*c, x.(candidate)) }
-
-func (c *candidates) Pop() any {
-	last := (*c)[len(*c)-1]
-	*c = (*c)[:len(*c)-1]
-	return last
+// smallest returns the remaining variable with the smallest table, or none.
+func (g *moralGraph) smallest(except Variable) Variable {
+	best := none
+	for v := range Variable(len(g.neighbors)) {
+		if v != except && g.neighbors[v] != nil && (best == none || g.logSize[v] < g.logSize[best]) {
+			best = v
+		}
+	}
+	return best
 }
