@@ -53,5 +53,5 @@ func selectTraces(s *evidence.Snapshot, w symptom.Window) func(evidence.Time) bo
 }
 
 func inBaseline(w symptom.Window, t evidence.Time) bool {
-	return !w.Fault.Contains(t) && slices.ContainsFunc(w.Baseline, func(r evidence.Range) bool { return r.Contains(t) })
+	return !w.Fault.Contains(t) && w.InBaseline(t)
 }

@@ -170,7 +170,7 @@ func (f *finder) slowShare(entity, operation string, w symptom.Window) float64 {
 		case w.Fault.Contains(t.Start):
 			during = append(during, t.Spans[i].Duration.Seconds())
 			weights = append(weights, max(t.Weight, 1))
-		case !t.Spans[i].Failed && slices.ContainsFunc(w.Baseline, func(r evidence.Range) bool { return r.Contains(t.Start) }):
+		case !t.Spans[i].Failed && w.InBaseline(t.Start):
 			before = append(before, t.Spans[i].Duration.Seconds())
 		}
 	}

@@ -174,7 +174,7 @@ func (a *analysis) sampleCalls(caller, callee *node) *calls {
 		}
 		if a.window.Fault.Contains(t.Start) {
 			c.count(&c.during, t)
-		} else if a.inBaseline(t.Start) && c.count(&c.before, t) && !fault.Contains(t.Start) {
+		} else if a.window.InBaseline(t.Start) && c.count(&c.before, t) && !fault.Contains(t.Start) {
 			normal = append(normal, h.duration)
 		}
 	}
@@ -185,10 +185,6 @@ func (a *analysis) sampleCalls(caller, callee *node) *calls {
 	}
 	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.duration <= longHoldFactor*usual })
 	return c
-}
-
-func (a *analysis) inBaseline(t evidence.Time) bool {
-	return slices.ContainsFunc(a.window.Baseline, func(r evidence.Range) bool { return r.Contains(t) })
 }
 
 // count adds a trace to counts and reports whether it has a call.

@@ -18,11 +18,10 @@ func (c *checker) windows(entity string, source evidence.Source) (times []eviden
 	for i := range c.Snapshot.Series {
 		s := &c.Snapshot.Series[i]
 		if s.Signal == evidence.Items && (entity == "" || s.Entity == entity) && (source == "" || s.Source == source) {
-			times = append(times, s.Times...)
+			times = evidence.Union(times, s.Times)
 		}
 	}
-	slices.Sort(times)
-	return slices.Compact(times)
+	return times
 }
 
 // silences returns, for each source, the time by which the telemetry of an entity is overdue. It has

@@ -26,8 +26,6 @@ type Prepared struct {
 	Ratio bool
 	// Effect is the smallest deviation that matters.
 	Effect baseline.Effect
-	// Origin is the series of the snapshot, or the first of several that were combined.
-	Origin *evidence.Series
 	// Started is the first time of an instance that started after others, or 0.
 	Started evidence.Time
 
@@ -81,7 +79,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 }
 
 func fromSpans(s *evidence.Series) Prepared {
-	p := Prepared{Series: *s, Origin: s}
+	p := Prepared{Series: *s}
 	p.Harmful = semantics.Up
 	p.Client = s.Peer != ""
 	switch s.Signal {
@@ -112,7 +110,7 @@ const (
 )
 
 func fromMetric(s *evidence.Series) Prepared {
-	p := Prepared{Series: *s, Origin: s, Meaning: *s.MetricMeaning()}
+	p := Prepared{Series: *s, Meaning: *s.MetricMeaning()}
 	p.Client = p.Client || s.Peer != ""
 	if p.Unit == "" || p.Unit == "1" && p.Properties.Unit != "" {
 		p.Unit = p.Properties.Unit
@@ -154,27 +152,20 @@ func (p *Prepared) kind() symptom.Kind {
 	case p.Class == semantics.Errors && p.Client:
 		return symptom.CallErrors
 	}
-	switch p.Class {
-	case semantics.Latency:
-		return symptom.Latency
-	case semantics.Errors:
-		return symptom.Errors
-	case semantics.Traffic:
-		return symptom.TrafficUp
-	case semantics.CPU:
-		return symptom.CPU
-	case semantics.Memory:
-		return symptom.Memory
-	case semantics.Disk:
-		return symptom.Disk
-	case semantics.Network:
-		return symptom.Network
-	case semantics.Pool:
-		return symptom.PoolWait
-	case semantics.Lag:
-		return symptom.Lag
-	}
-	return symptom.Metric
+	return cmp.Or(classKinds[p.Class], symptom.Metric)
+}
+
+// classKinds has the symptom of each class that is more specific than symptom.Metric.
+var classKinds = map[semantics.Class]symptom.Kind{
+	semantics.Latency: symptom.Latency,
+	semantics.Errors:  symptom.Errors,
+	semantics.Traffic: symptom.TrafficUp,
+	semantics.CPU:     symptom.CPU,
+	semantics.Memory:  symptom.Memory,
+	semantics.Disk:    symptom.Disk,
+	semantics.Network: symptom.Network,
+	semantics.Pool:    symptom.PoolWait,
+	semantics.Lag:     symptom.Lag,
 }
 
 // isCumulative reports whether a gauge that is named like a counter is one. If its meaning is a guess,

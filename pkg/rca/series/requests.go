@@ -103,10 +103,8 @@ type requestTotals struct {
 func sumRequests(group []*Prepared) requestTotals {
 	var t requestTotals
 	for i := range group {
-		t.times = append(t.times, group[i].Times...)
+		t.times = evidence.Union(t.times, group[i].Times)
 	}
-	slices.Sort(t.times)
-	t.times = slices.Compact(t.times)
 	t.intervalSeconds = baseline.Interval(t.times).Seconds()
 	n := len(t.times)
 	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)

@@ -2,7 +2,11 @@
 // incident detection and ranking.
 package symptom
 
-import "github.com/triflow/triflow/pkg/rca/evidence"
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
 
 // Kind names a symptom. The knowledge base refers to symptoms by these names.
 type Kind string
@@ -63,6 +67,11 @@ type Window struct {
 	Fault evidence.Range `json:"fault"`
 	// Baseline is sorted and excludes other incidents.
 	Baseline []evidence.Range `json:"baseline"`
+}
+
+// InBaseline reports whether t is in the baseline of w.
+func (w Window) InBaseline(t evidence.Time) bool {
+	return slices.ContainsFunc(w.Baseline, func(r evidence.Range) bool { return r.Contains(t) })
 }
 
 // Observation is the result of testing for a symptom in a Window. A symptom that was measured and is

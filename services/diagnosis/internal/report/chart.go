@@ -91,8 +91,7 @@ func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
 	out := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)}).chart(harm)
 	var sum, n float64
 	for _, p := range out.GetPoints() {
-		at := evidence.TimeOf(p.GetTime().AsTime())
-		if slices.ContainsFunc(in.Window.Baseline, func(r evidence.Range) bool { return r.Contains(at) }) {
+		if in.Window.InBaseline(evidence.TimeOf(p.GetTime().AsTime())) {
 			sum += p.GetValue()
 			n++
 		}

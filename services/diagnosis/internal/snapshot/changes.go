@@ -236,10 +236,9 @@ func redeploys(group []*process) (out []evidence.Change) {
 // windows returns the sorted ends of the windows in which p has telemetry.
 func (p *process) windows() (times []evidence.Time) {
 	for _, s := range p.items {
-		times = append(times, s.Times...)
+		times = evidence.Union(times, s.Times)
 	}
-	slices.Sort(times)
-	return slices.Compact(times)
+	return times
 }
 
 // pauses returns the unusually long ranges between two windows of p.
