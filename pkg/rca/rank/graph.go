@@ -111,10 +111,6 @@ func assumedPropagation(cause, n *node) float64 {
 	if cause.Kind == evidence.Host || slices.Contains(cause.descendants(), n) {
 		return 0
 	}
-	// Traces show both the callers of the cause and that the errors of n begin in n.
-	if cause.traced() && cause.connected() && n.has(symptom.ErrorOrigin) {
-		return 0
-	}
 	// Requests that fail at their usual latency do not wait for the cause.
 	if n.has(failureKinds...) && n.lacks(slowKinds...) && cause.lacks(failureKinds...) && !cause.has(symptom.CodePath, symptom.ErrorLogs, symptom.Silence) {
 		return 0
