@@ -60,8 +60,7 @@ type Node struct {
 
 // Compare aligns two traces.
 func Compare(a, b Trace) Comparison {
-	names := make(map[nodeName]int32)
-	before, after := buildCallTree(a, names), buildCallTree(b, names)
+	before, after := buildCallTree(a), buildCallTree(b)
 	match(before, after)
 	var c Comparison
 	merged := merge(before, after)
@@ -97,9 +96,10 @@ type callTree struct {
 }
 
 type node struct {
-	name, parent int32
-	depth        int
-	children     []int32
+	name     nodeName
+	parent   int32
+	depth    int
+	children []int32
 	// spans is ordered by parent and then start time.
 	spans []int32
 	// partner is the matching node in the other trace, or tree.None.
@@ -107,10 +107,13 @@ type node struct {
 	merged  int32
 }
 
-// buildCallTree groups spans into nodes. names interns node names across both traces.
-func buildCallTree(t Trace, names map[nodeName]int32) *callTree {
-	s := &callTree{trace: t, nodes: []node{{name: tree.None, parent: tree.None, partner: tree.None}}}
-	type nodeKey struct{ parent, name int32 }
+// buildCallTree groups spans into nodes.
+func buildCallTree(t Trace) *callTree {
+	s := &callTree{trace: t, nodes: []node{{parent: tree.None, partner: tree.None}}}
+	type nodeKey struct {
+		parent int32
+		name   nodeName
+	}
 	known := make(map[nodeKey]int32)
 	at := make([]int32, len(t.Tree.Spans))
 	for i := range t.Tree.PreOrder(t.Tree.Tops...) {
@@ -123,17 +126,12 @@ func buildCallTree(t Trace, names map[nodeName]int32) *callTree {
 			s.nodes[parent].spans = append(s.nodes[parent].spans, i)
 			continue
 		}
-		key := nodeName{t.Frame(i), t.Tree.Spans[i].Kind}
-		number, interned := names[key]
-		if !interned {
-			number = int32(len(names))
-			names[key] = number
-		}
-		n, ok := known[nodeKey{parent, number}]
+		name := nodeName{t.Frame(i), t.Tree.Spans[i].Kind}
+		n, ok := known[nodeKey{parent, name}]
 		if !ok {
 			n = int32(len(s.nodes))
-			known[nodeKey{parent, number}] = n
-			s.nodes = append(s.nodes, node{name: number, parent: parent, depth: s.nodes[parent].depth + 1, partner: tree.None})
+			known[nodeKey{parent, name}] = n
+			s.nodes = append(s.nodes, node{name: name, parent: parent, depth: s.nodes[parent].depth + 1, partner: tree.None})
 			s.nodes[parent].children = append(s.nodes[parent].children, n)
 		}
 		at[i] = n

@@ -13,7 +13,7 @@ func match(before, after *callTree) {
 	for queue := []int32{0}; len(queue) > 0; queue = queue[1:] {
 		a := queue[0]
 		b := before.nodes[a].partner
-		byName := make(map[int32]int32, len(after.nodes[b].children))
+		byName := make(map[nodeName]int32, len(after.nodes[b].children))
 		for _, d := range after.nodes[b].children {
 			byName[after.nodes[d].name] = d
 		}
@@ -31,10 +31,10 @@ func match(before, after *callTree) {
 // returns the newly matched nodes of the first tree.
 func matchMoved(before, after *callTree, a int32, join func(a, b int32)) (joined []int32) {
 	b := before.nodes[a].partner
-	var byName map[int32][]int32
+	var byName map[nodeName][]int32
 	for c := range before.unmatched(a) {
 		if byName == nil {
-			byName = make(map[int32][]int32)
+			byName = make(map[nodeName][]int32)
 			for d := range after.unmatched(b) {
 				byName[after.nodes[d].name] = append(byName[after.nodes[d].name], d)
 			}

@@ -45,7 +45,7 @@ func (m *merged) add(s *callTree, n *node) int32 {
 	if n.parent != tree.None {
 		parent := s.nodes[n.parent].merged
 		m.children[parent] = append(m.children[parent], at)
-		created.Frame, created.Kind = s.trace.Frame(n.spans[0]), s.trace.Tree.Spans[n.spans[0]].Kind
+		created.Frame, created.Kind = n.name.Frame, n.name.kind
 		created.Depth = m.nodes[parent].Depth + 1
 	}
 	m.nodes, m.children = append(m.nodes, created), append(m.children, nil)

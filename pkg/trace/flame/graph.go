@@ -31,7 +31,6 @@ func (f Frame) String() string { return f.Service + " " + f.Operation }
 type Graph struct {
 	nodes  []node
 	index  map[nodeKey]int32
-	frames map[Frame]int32 // interned frames
 	weight float64
 }
 
@@ -41,7 +40,10 @@ type node struct {
 }
 
 // nodeKey identifies a node. parent is tree.None at the top level.
-type nodeKey struct{ parent, frame int32 }
+type nodeKey struct {
+	parent int32
+	frame  Frame
+}
 
 // Add adds a trace with adjusted count weight, using frame to name its spans.
 func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) {
@@ -71,14 +73,9 @@ func (g *Graph) child(parent int32, f Frame) int32 {
 		}
 	}
 	if g.index == nil {
-		g.index, g.frames = make(map[nodeKey]int32), make(map[Frame]int32)
+		g.index = make(map[nodeKey]int32)
 	}
-	number, known := g.frames[f]
-	if !known {
-		number = int32(len(g.frames))
-		g.frames[f] = number
-	}
-	key := nodeKey{parent, number}
+	key := nodeKey{parent, f}
 	at, known := g.index[key]
 	if !known {
 		at = int32(len(g.nodes))

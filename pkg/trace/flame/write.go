@@ -28,26 +28,19 @@ func (p Profile) stacks(visit func(n *Node, stack []int)) {
 // baseline and current.
 func (p Profile) Folded(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	names := make([]string, len(p.Nodes))
 	clean := strings.NewReplacer(";", ":", "\n", " ", "\r", " ")
-	for i := range p.Nodes {
-		names[i] = clean.Replace(p.Nodes[i].String())
-	}
-	p.stacks(func(n *Node, stack []int) {
+	var names []string // of the current stack
+	for _, n := range p.Nodes {
+		names = append(names[:n.Depth], clean.Replace(n.String()))
 		if ns(n.Self) == 0 && ns(n.BaselineSelf) == 0 {
-			return
+			continue
 		}
-		for k, i := range stack {
-			if k > 0 {
-				fmt.Fprint(out, ";")
-			}
-			fmt.Fprint(out, names[i])
-		}
+		fmt.Fprint(out, strings.Join(names, ";"))
 		if p.Compared {
 			fmt.Fprintf(out, " %d", ns(n.BaselineSelf))
 		}
 		fmt.Fprintf(out, " %d\n", ns(n.Self))
-	})
+	}
 	return out.Flush()
 }
 

@@ -147,16 +147,12 @@ func (o *Order) Shift(span int32) time.Duration { return time.Duration(o.shift[s
 
 // addSiblings initializes siblings and returns them sorted by earliest start.
 func (o *Order) addSiblings(siblings []int32, findings []tree.FindingKind) []int32 {
-	sorted := true
-	for k, i := range siblings {
+	for _, i := range siblings {
 		o.correctTimes(i, findings[i])
 		o.setAncestors(i)
-		sorted = sorted && (k == 0 || o.early[siblings[k-1]] <= o.early[i])
 	}
-	if !sorted {
-		siblings = slices.Clone(siblings)
-		slices.SortStableFunc(siblings, func(x, y int32) int { return cmp.Compare(o.early[x], o.early[y]) })
-	}
+	siblings = slices.Clone(siblings)
+	slices.SortStableFunc(siblings, func(x, y int32) int { return cmp.Compare(o.early[x], o.early[y]) })
 	for k, i := range siblings {
 		o.rank[i] = int32(k)
 		o.trimOverlap(i, siblings[k+1:])
