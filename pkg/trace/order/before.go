@@ -32,11 +32,6 @@ func (o *Order) Before(a, b Moment) bool {
 	return o.implied(a, b) || o.links != nil && o.time(a) <= o.time(b) && o.linked(a, b)
 }
 
-// Concurrent reports whether the starts of two distinct spans are unordered.
-func (o *Order) Concurrent(i, j int32) bool {
-	return i != j && !o.Before(Start(i), Start(j)) && !o.Before(Start(j), Start(i))
-}
-
 // time returns the corrected time of m, clamped to its span.
 func (o *Order) time(m Moment) int64 {
 	switch m.At {

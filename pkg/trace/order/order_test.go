@@ -25,6 +25,11 @@ func span(n, parent uint64, kind tree.Kind, start, end uint64) tree.Span {
 
 func build(spans ...tree.Span) *tree.Tree { return new(tree.Builder).Build(spans) }
 
+// concurrent reports whether the starts of two spans are unordered.
+func concurrent(o *Order, i, j int32) bool {
+	return !o.Before(Start(i), Start(j)) && !o.Before(Start(j), Start(i))
+}
+
 func TestBeforeFollowsForksAndJoins(t *testing.T) {
 	o := New(build(
 		span(1, 0, tree.Server, 0, 100),
@@ -55,8 +60,8 @@ func TestBeforeFollowsForksAndJoins(t *testing.T) {
 	} {
 		require.Equal(t, c.want, o.Before(c.a, c.b), c.name)
 	}
-	require.True(t, o.Concurrent(2, 3))
-	require.False(t, o.Concurrent(1, 2))
+	require.True(t, concurrent(o, 2, 3))
+	require.False(t, concurrent(o, 1, 2))
 }
 
 func TestLinksOrderSeparateTrees(t *testing.T) {
@@ -65,10 +70,10 @@ func TestLinksOrderSeparateTrees(t *testing.T) {
 		span(3, 0, tree.Consumer, 20, 30), span(4, 3, tree.Internal, 22, 23),
 	)
 	o := New(tr, nil)
-	require.True(t, o.Concurrent(0, 3))
+	require.True(t, concurrent(o, 0, 3))
 	o = New(tr, []Link{{0, 2}, {3, 1}})
 	require.True(t, o.Before(Start(0), End(3)))
-	require.True(t, o.Concurrent(1, 3))
+	require.True(t, concurrent(o, 1, 3))
 	require.Equal(t, []Link{{3, 1}}, o.Rejected)
 }
 
