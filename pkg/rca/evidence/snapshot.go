@@ -69,6 +69,18 @@ type Snapshot struct {
 	Parameters []byte `json:"parameters,omitempty"`
 }
 
+// Windows returns the sorted ends of the windows in which an entity sent telemetry of a source. An
+// empty argument matches all.
+func (s *Snapshot) Windows(entity string, source Source) (times []Time) {
+	for i := range s.Series {
+		items := &s.Series[i]
+		if items.Signal == Items && (entity == "" || items.Entity == entity) && (source == "" || items.Source == source) {
+			times = Union(times, items.Times)
+		}
+	}
+	return times
+}
+
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
 // and the onsets of incidents that began before it.
 type Earlier struct {

@@ -15,16 +15,13 @@ import (
 // belong to no trace.
 func observeErrorLogs(s *evidence.Snapshot, w symptom.Window) (observations []symptom.Observation) {
 	// Windows with only spans count, because some systems log nothing but errors.
-	var times []evidence.Time
+	times := evidence.Union(s.Windows("", evidence.Spans), s.Windows("", evidence.Logs))
 	traffic := map[string]totals{}
 	rates := map[[2]string]*evidence.Series{}
 	for i := range s.Series {
 		series := &s.Series[i]
 		if series.Signal == evidence.LogRecords {
 			rates[[2]string{series.Entity, series.Name}] = series
-		}
-		if series.Signal == evidence.Items && series.Source != evidence.Metrics {
-			times = evidence.Union(times, series.Times)
 		}
 		if series.Signal == evidence.Items && series.Source == evidence.Spans {
 			traffic[series.Entity] = traffic[series.Entity].plus(w, series.Times, series.Values)

@@ -13,22 +13,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/series"
 )
 
-// windows returns the sorted ends of the windows with telemetry. An empty argument matches all.
-func (c *checker) windows(entity string, source evidence.Source) (times []evidence.Time) {
-	for i := range c.Snapshot.Series {
-		s := &c.Snapshot.Series[i]
-		if s.Signal == evidence.Items && (entity == "" || s.Entity == entity) && (source == "" || s.Source == source) {
-			times = evidence.Union(times, s.Times)
-		}
-	}
-	return times
-}
-
 // silences returns, for each source, the time by which the telemetry of an entity is overdue. It has
 // points only while some entity sends that source.
 func (c *checker) silences(entity string) (all []*measure) {
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
-		own, grid := c.windows(entity, source), c.windows("", source)
+		own, grid := c.Snapshot.Windows(entity, source), c.Snapshot.Windows("", source)
 		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid})}
 		m.Effect = baseline.Effect{Factor: series.LatencyFactor, Increase: eventtime.Step.Seconds()}
 		m.Series = evidence.Series{Entity: entity, Source: source, Name: "time without " + string(source), Unit: "s"}
@@ -65,12 +54,12 @@ func (c *checker) errorLogs(entity string) (all []*measure) {
 // narrowest telemetry that was regular before the fault.
 func (c *checker) logWindows(entity string) []evidence.Time {
 	const maxInterval = 15 * time.Second
-	for _, times := range [][]evidence.Time{c.windows(entity, evidence.Logs), c.windows(entity, "")} {
+	for _, times := range [][]evidence.Time{c.Snapshot.Windows(entity, evidence.Logs), c.Snapshot.Windows(entity, "")} {
 		if n, _ := slices.BinarySearch(times, c.Window.Fault.Start); n > baseline.MinPoints && baseline.Interval(times[:n]) <= maxInterval {
 			return times
 		}
 	}
-	return c.windows("", "")
+	return c.Snapshot.Windows("", "")
 }
 
 func logRate(entity string, grid []evidence.Time, rates ...*evidence.Series) *measure {

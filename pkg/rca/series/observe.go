@@ -22,8 +22,11 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 	prepared := Prepare(snapshot)
 	o := observer{
 		window: window,
-		clocks: clocksOf(snapshot),
+		clocks: make(map[evidence.Source]clock),
 		growth: make(map[string]float64),
+	}
+	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
+		o.clocks[source] = snapshot.Windows("", source)
 	}
 	groups := groupBy(pointers(prepared), (*Prepared).topic)
 	var observations []symptom.Observation

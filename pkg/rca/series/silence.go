@@ -26,16 +26,6 @@ const (
 // so that an interruption of all telemetry, such as the end of a replay, is not a silence.
 type clock []evidence.Time
 
-func clocksOf(snapshot *evidence.Snapshot) map[evidence.Source]clock {
-	clocks := make(map[evidence.Source]clock)
-	for i := range snapshot.Series {
-		if s := &snapshot.Series[i]; s.Signal == evidence.Items {
-			clocks[s.Source] = evidence.Union(clocks[s.Source], s.Times)
-		}
-	}
-	return clocks
-}
-
 // ticksUntil returns the number of ticks up to and including t.
 func (c clock) ticksUntil(t evidence.Time) int {
 	n, _ := slices.BinarySearch(c, t+1)
