@@ -118,9 +118,13 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Inc
 // diagnosis is configurable, so the settings of a server cannot forward telemetry or run playbooks.
 func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
 	all := settings.Defaults[allCmd]()
-	all.Diagnosis, all.LogLevel, all.Ingestion.Durability = cfg, "error", "none"
+	all.Diagnosis = cfg
+	all.LogLevel = "error"
+	all.Ingestion.Durability = "none"
 	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
-	all.Sampling.OpAMP, all.Sampling.RemoteGRPC, all.Sampling.RemoteHTTP = "", "", ""
+	all.Sampling.OpAMP = ""
+	all.Sampling.RemoteGRPC = ""
+	all.Sampling.RemoteHTTP = ""
 	p, err := newProcess("all", all.commonFlags, stderr)
 	if err != nil {
 		return err

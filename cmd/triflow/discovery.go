@@ -196,10 +196,12 @@ func keepRegistered(ctx context.Context, agent *api.Client, registration discove
 		// Registering again would restart the health check.
 		if !registered || discovery.IsUnregistered(attemptCtx, agent, registration.ID) {
 			deregister, err := discovery.Register(attemptCtx, agent, registration)
-			if registered = err == nil; registered {
+			registered = err == nil
+			if registered {
 				retry.Reset()
 				cleanup = deregister
-			} else if wait = retry.NextBackOff(); ctx.Err() == nil {
+			} else if ctx.Err() == nil {
+				wait = retry.NextBackOff()
 				log.Warn("Consul registration failed, retrying", "error", err, "delay", wait)
 			}
 		}

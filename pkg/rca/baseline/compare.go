@@ -68,7 +68,10 @@ func (t *Track) onset(from, to int, threshold float64) (onset evidence.Time) {
 		}
 		if t.Values[i] <= threshold {
 			surplus--
-		} else if surplus++; surplus > best {
+			continue
+		}
+		surplus++
+		if surplus > best {
 			onset = t.Times[start]
 			best = surplus
 		}

@@ -103,7 +103,9 @@ func (m *countModel) follow(from int) Run {
 		case m.followsGap(i):
 			r.Open = false
 		case support > 0 && m.abnormal(i):
-			inside, after, r.To = inside.plus(after), tally{}, i+1
+			inside = inside.plus(after)
+			after = tally{}
+			r.To = i + 1
 		case i+1-r.To >= m.Points(recoveryTime):
 			// The required evidence falls with time, so that a mild run does not reach the next fault. A
 			// long run has more chances of a pause.
@@ -128,7 +130,9 @@ func (m *countModel) changePoint(r Run) (from int, rate float64) {
 	for i := r.To - 1; i >= r.From; i-- {
 		suffix = suffix.plus(m.at(i))
 		if e := m.evidence(suffix, max(suffix.rate(), m.minRate())); e > best && m.abnormal(i) {
-			best, from, rate = e, i, suffix.rate()
+			best = e
+			from = i
+			rate = suffix.rate()
 		}
 	}
 	return from, rate

@@ -138,7 +138,9 @@ func (m *levelModel) autocorrelation(baseline []int) float64 {
 	var products, squares, previous float64
 	for _, i := range baseline {
 		z := max(-stayScore, min(stayScore, (m.logs[i]-m.center)/m.spread))
-		products, squares, previous = products+z*previous, squares+z*z, z
+		products += z * previous
+		squares += z * z
+		previous = z
 	}
 	return max(0, min(maxCorrelation, products/max(squares, float64(len(baseline)))))
 }
@@ -176,7 +178,9 @@ func (m *levelModel) follow(from int) Run {
 			break
 		}
 		if m.score(i) >= stayScore && m.excess(i) > max(m.minExcess()/2, size/RegimeFactor) {
-			logSum, elevated, r.To = logSum+math.Log(m.excess(i)), elevated+1, i+1
+			logSum += math.Log(m.excess(i))
+			elevated++
+			r.To = i + 1
 		}
 	}
 	r.Open = i == len(m.Times) && i-r.To < m.Points(recoveryTime)

@@ -93,7 +93,9 @@ func Interval(times []evidence.Time) time.Duration {
 // downsample replaces the points of each window with their mean.
 func (t *Track) downsample() {
 	raw := *t
-	t.Times, t.Values, t.Counts = nil, nil, nil
+	t.Times = nil
+	t.Values = nil
+	t.Counts = nil
 	var sum, count float64
 	for i, at := range raw.Times {
 		sum += raw.Values[i] * raw.count(i)

@@ -78,7 +78,8 @@ func (n *Network) eliminate(e Evidence, last Variable) ([]bucket, float64, error
 	total := 0.0
 	for i := range buckets {
 		b := &buckets[i]
-		if b.message = n.sum(b.table, b.table.variables[1:]); len(b.message.variables) > 0 {
+		b.message = n.sum(b.table, b.table.variables[1:])
+		if len(b.message.variables) > 0 {
 			b.parent = place(b.message)
 		} else {
 			total += b.message.logs[0]

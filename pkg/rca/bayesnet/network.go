@@ -42,7 +42,8 @@ func (n *Network) Add(parents []Variable, table [][]float64) (Variable, error) {
 		if !n.has(p) || slices.Contains(parents[:i], p) {
 			return 0, fmt.Errorf("parent %d is unknown or repeated", p)
 		}
-		if rows *= n.states[p]; rows > MaxTableSize {
+		rows *= n.states[p]
+		if rows > MaxTableSize {
 			return 0, ErrTooComplex
 		}
 	}
@@ -57,7 +58,8 @@ func (n *Network) Add(parents []Variable, table [][]float64) (Variable, error) {
 		}
 		f.logs = appendLogs(f.logs, row)
 	}
-	n.states, n.factors = append(n.states, states), append(n.factors, f)
+	n.states = append(n.states, states)
+	n.factors = append(n.factors, f)
 	return v, nil
 }
 

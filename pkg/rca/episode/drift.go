@@ -60,7 +60,8 @@ func driftsOf(t *baseline.Track) []baseline.Run {
 		from, reached := i, false
 		for ; i < n && level(i) > elevated; i += block {
 			if !reached {
-				rise, reached = append(rise, level(i)), level(i) >= gross
+				rise = append(rise, level(i))
+				reached = level(i) >= gross
 			}
 		}
 		if to := min(i, n); reached && len(rise)*block >= t.Points(minDrift) && isSteady(rise) {

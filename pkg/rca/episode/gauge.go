@@ -80,7 +80,9 @@ func rampEnd(load *evidence.Series) evidence.Time {
 	if end < baseline.MinPoints {
 		return 0
 	}
-	first, second, third := baseline.Median(load.Values[:end/3]), baseline.Median(load.Values[end/3:2*end/3]), baseline.Median(load.Values[2*end/3:end])
+	first := baseline.Median(load.Values[:end/3])
+	second := baseline.Median(load.Values[end/3 : 2*end/3])
+	third := baseline.Median(load.Values[2*end/3 : end])
 	if second <= minLoadGrowth*first || third <= minLoadGrowth*second {
 		return 0
 	}

@@ -155,10 +155,14 @@ func (q quantity) mean(p *series.Prepared, r evidence.Range) (mean, requests flo
 func withoutPeriodic(t *baseline.Track, runs []baseline.Run) []baseline.Run {
 	periodic := make([]bool, len(runs))
 	for i := 2; i < len(runs); i++ {
-		a, b, c := runs[i-2], runs[i-1], runs[i]
+		a := runs[i-2]
+		b := runs[i-1]
+		c := runs[i]
 		similar := max(a.During, b.During, c.During) <= 2*min(a.During, b.During, c.During)
 		if similar && isScheduled(t.Range(a), t.Range(b), t.Range(c), t.Step) {
-			periodic[i-2], periodic[i-1], periodic[i] = true, true, true
+			periodic[i-2] = true
+			periodic[i-1] = true
+			periodic[i] = true
 		}
 	}
 	var kept []baseline.Run

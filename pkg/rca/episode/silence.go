@@ -130,7 +130,8 @@ func (f *finder) activeDuring(source evidence.Source, gap evidence.Range, step t
 		if t.Sub(previous) > max(baseline.Staleness, pauseFactor*step) && !slices.ContainsFunc(f.known, spansPause) {
 			break
 		}
-		length, previous = length+min(t.Sub(previous), 2*step), t
+		length += min(t.Sub(previous), 2*step)
+		previous = t
 	}
 	return evidence.Range{Start: gap.Start, End: previous}, length
 }

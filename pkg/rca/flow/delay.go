@@ -215,7 +215,10 @@ func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observat
 		part := slices.MaxFunc(own, byExcess).observe()
 		part.Strength *= min(1, share/fullShare)
 		whole := part
-		whole.Kind, whole.Entity, whole.Peer, whole.Score = symptom.CriticalPath, owner, "", share
+		whole.Kind = symptom.CriticalPath
+		whole.Entity = owner
+		whole.Peer = ""
+		whole.Score = share
 		whole.Statement = fmt.Sprintf("%s accounts for %.0f%% of the time added to the critical paths of traces.", nameOf(owner), 100*share)
 		observations = append(observations, whole, part)
 	}
@@ -224,11 +227,15 @@ func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observat
 
 func (d *delay) observe() symptom.Observation {
 	o := d.observation(d.kind, d.entity, d.peer)
-	o.Before, o.During, o.Unit = d.usual.Seconds(), d.slow.Seconds(), "s"
+	o.Before = d.usual.Seconds()
+	o.During = d.slow.Seconds()
+	o.Unit = "s"
 	o.Score = float64(d.slow-d.usual) / float64(max(d.spread, d.usual/spreadDivisor, minSpread))
 	reference := "before"
 	if d.byPeers {
-		o.Strength, o.Onset, reference = min(o.Strength, peerStrength), 0, "between other services"
+		o.Strength = min(o.Strength, peerStrength)
+		o.Onset = 0
+		reference = "between other services"
 	}
 	o.Statement = fmt.Sprintf("The %s is about %s in %d of %d sampled traces, compared with %s %s.",
 		d.component, formatDuration(d.slow), d.during.hits, d.during.n, formatDuration(d.usual), reference)
@@ -237,7 +244,9 @@ func (d *delay) observe() symptom.Observation {
 		o.Instances = d.confinedTo()
 	}
 	if d.owner == d.entity && d.onEdge() {
-		o.Kind, o.Peer, o.Query = symptom.Transit, "", ""
+		o.Kind = symptom.Transit
+		o.Peer = ""
+		o.Query = ""
 		o.Statement += fmt.Sprintf(" A comparison with other calls locates the delay at %s.", nameOf(d.owner))
 	}
 	return o

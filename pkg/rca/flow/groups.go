@@ -18,7 +18,9 @@ func (g *groups[K, V]) at(key K) *[]V {
 			g.positions = map[K]int{}
 		}
 		i = len(g.keys)
-		g.positions[key], g.keys, g.values = i, append(g.keys, key), append(g.values, nil)
+		g.positions[key] = i
+		g.keys = append(g.keys, key)
+		g.values = append(g.values, nil)
 	}
 	return &g.values[i]
 }

@@ -179,7 +179,8 @@ func (x *index) addTrace(t *evidence.Trace) {
 		if startsRequest(t, s) {
 			r := &request{Span: s, trace: t}
 			p.link(r)
-			p, requests = placement{request: r}, append(requests, r)
+			p = placement{request: r}
+			requests = append(requests, r)
 		}
 		places[i] = x.addSpan(p, s)
 	}

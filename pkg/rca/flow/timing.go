@@ -121,7 +121,8 @@ func (r *request) selfTime() time.Duration {
 	self, covered := r.Duration, r.Offset
 	for _, c := range r.calls {
 		if from, to := max(covered, c.Offset), min(end(c.Span), end(r.Span)); to > from {
-			self, covered = self-(to-from), to
+			self -= to - from
+			covered = to
 		}
 	}
 	return self

@@ -27,7 +27,8 @@ func Discover(series [][]float64, maxLag int, falseDiscoveryRate float64) ([]Lin
 		return nil, err
 	}
 	// Keep at least half of the observations as degrees of freedom.
-	if maxLag = min(maxLag, (len(series[0])-3)/(2*len(series)+1)); maxLag < 1 {
+	maxLag = min(maxLag, (len(series[0])-3)/(2*len(series)+1))
+	if maxLag < 1 {
 		return nil, ErrTooShort
 	}
 	usable, indexes := prepare(series, maxLag)
@@ -37,7 +38,8 @@ func Discover(series [][]float64, maxLag int, falseDiscoveryRate float64) ([]Lin
 	for effect, f := range fits {
 		for cause := range fits {
 			if r, err := f.test(cause*lag, (cause+1)*lag); err == nil && cause != effect {
-				links, pValues = append(links, Link{Cause: indexes[cause], Effect: indexes[effect], Lag: lag}), append(pValues, r.P)
+				links = append(links, Link{Cause: indexes[cause], Effect: indexes[effect], Lag: lag})
+				pValues = append(pValues, r.P)
 			}
 		}
 	}
@@ -56,7 +58,8 @@ func prepare(series [][]float64, maxLag int) (usable [][]float64, indexes []int)
 			s = difference(s)
 		}
 		if _, err := newDesign(lagged(append(usable, s), 1, maxLag)); err == nil {
-			usable, indexes = append(usable, s), append(indexes, i)
+			usable = append(usable, s)
+			indexes = append(indexes, i)
 		}
 	}
 	return usable, indexes
@@ -77,7 +80,9 @@ func selectLag(series [][]float64, maxLag int) (bestLag int, best []*fit) {
 			aic += fits[i].aic()
 		}
 		if aic < lowest {
-			lowest, bestLag, best = aic, lag, fits
+			lowest = aic
+			bestLag = lag
+			best = fits
 		}
 	}
 	return bestLag, best

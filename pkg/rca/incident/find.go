@@ -149,7 +149,8 @@ func (f *finder) usualEntities(r evidence.Range) (entities []string) {
 func (in Input) knownRanges() []evidence.Range {
 	ranges := make([]evidence.Range, len(in.Known))
 	for i, k := range in.Known {
-		if ranges[i] = k.Window.Fault; k.Ongoing {
+		ranges[i] = k.Window.Fault
+		if k.Ongoing {
 			ranges[i].End = max(ranges[i].End, in.Snapshot.Range.Start)
 		}
 	}

@@ -278,7 +278,9 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 			return location(e) != primary && slices.Contains(d.Causes[0].Affected, location(e))
 		})...)
 		part.cause, part.opening = cause, g.fault
-		g.episodes, g.cause, split = rest, primary, append(split, part)
+		g.episodes = rest
+		g.cause = primary
+		split = append(split, part)
 	}
 	// If another fault accounts for the last symptoms, g ends with those of its own cause.
 	if slices.ContainsFunc(split, func(part *group) bool { return g.fault.End.Sub(part.fault.End) <= g.tolerance() }) {

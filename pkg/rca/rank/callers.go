@@ -67,7 +67,10 @@ func (a *analysis) blameCaller(caller, callee *node) {
 	for _, f := range callee.present() {
 		if f.isShare() {
 			o := derived(caller, f.Kind, "Calls to %s are affected only if they come from %s.", callee.name(), caller.cohortName())
-			o.Score, o.ErrorText, o.Query, o.TraceIDs = f.Score, f.ErrorText, f.Query, f.TraceIDs
+			o.Score = f.Score
+			o.ErrorText = f.ErrorText
+			o.Query = f.Query
+			o.TraceIDs = f.TraceIDs
 			a.addFinding(caller, o)
 		}
 	}

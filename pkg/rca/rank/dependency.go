@@ -108,7 +108,10 @@ func (a *analysis) blameRejections(c *calls) {
 	origin := c.caller.find(symptom.ErrorOrigin)
 	o := derived(c.callee, symptom.ErrorOrigin, "%s rejects a call with %s in %d of %d sampled traces in which %s fails.",
 		c.callee.name(), c.during.response, c.during.failedAndRejected, c.during.failed, c.caller.name())
-	o.Score, o.Onset, o.TraceIDs, o.ErrorText = origin.Score, origin.Onset, origin.TraceIDs, c.during.response
+	o.Score = origin.Score
+	o.Onset = origin.Onset
+	o.TraceIDs = origin.TraceIDs
+	o.ErrorText = c.during.response
 	a.addFinding(c.callee, o)
 	c.callee.doubt = "Check whether the rejected requests are valid, for example whether their credentials have expired."
 	c.caller.dismiss(symptom.ErrorOrigin, symptom.OwnErrors, symptom.CodePath)

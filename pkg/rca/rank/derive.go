@@ -66,7 +66,10 @@ func (a *analysis) deriveAmplification(n *node) {
 		return
 	}
 	o := traffic.Observation
-	o.Kind, o.Entity, o.Peer, o.Instances = amplification, n.ID, callee.ID, nil
+	o.Kind = amplification
+	o.Entity = n.ID
+	o.Peer = callee.ID
+	o.Instances = nil
 	a.addFinding(n, o)
 }
 

@@ -29,7 +29,8 @@ func (a *analysis) derivePrecedence() {
 	var tested []*finding
 	for _, n := range a.candidates[:min(len(a.candidates), grangerCandidates)] {
 		for _, f := range n.testableFindings() {
-			owners, tested = append(owners, n), append(tested, f)
+			owners = append(owners, n)
+			tested = append(tested, f)
 		}
 	}
 	columns := align(tested, a.window.Fault)

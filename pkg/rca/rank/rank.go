@@ -149,7 +149,9 @@ func sanitize(observations []symptom.Observation) []symptom.Observation {
 	for i := range observations {
 		o := &observations[i]
 		o.Strength = max(0, min(bound(o.Strength), 1))
-		o.Score, o.Before, o.During = max(0, bound(o.Score)), bound(o.Before), bound(o.During)
+		o.Score = max(0, bound(o.Score))
+		o.Before = bound(o.Before)
+		o.During = bound(o.During)
 		o.Effect = bound(o.Effect)
 	}
 	return observations

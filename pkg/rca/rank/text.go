@@ -68,7 +68,10 @@ func (a *analysis) matchText(source symptom.Observation) {
 			continue
 		}
 		o := derived(n, definition.Name, "%s reports %s.", n.name(), definition.Description)
-		o.ErrorText, o.Template, o.TraceIDs, o.Onset = source.ErrorText, source.Template, source.TraceIDs, source.Onset
+		o.ErrorText = source.ErrorText
+		o.Template = source.Template
+		o.TraceIDs = source.TraceIDs
+		o.Onset = source.Onset
 		a.addFinding(n, o)
 	}
 }

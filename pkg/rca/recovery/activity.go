@@ -43,7 +43,8 @@ func (c *checker) errorLogs(entity string) (all []*measure) {
 	grid := c.logWindows(entity)
 	for i := range c.Snapshot.Series {
 		if s := &c.Snapshot.Series[i]; s.Signal == evidence.LogRecords && s.Entity == entity && isError[s.Name] {
-			rates, all = append(rates, s), append(all, logRate(entity, grid, s))
+			rates = append(rates, s)
+			all = append(all, logRate(entity, grid, s))
 		}
 	}
 	// The sum is first, so that it wins a tie and a different error is not a recovery.

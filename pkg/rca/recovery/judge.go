@@ -97,7 +97,9 @@ func (r reference) forRegression() reference {
 	if r.Ratio {
 		r.normal = min(r.normal, (1+r.baseline)/2)
 	}
-	r.abnormal, r.required, r.intermittent = r.normal, 0, false
+	r.abnormal = r.normal
+	r.required = 0
+	r.intermittent = false
 	return r
 }
 

@@ -81,7 +81,8 @@ func (m *measure) sample(ranges ...evidence.Range) (merged points) {
 		if !m.counted {
 			p = point{end, slices.MaxFunc(rest[from:], byValue).value, 1}
 		}
-		merged, rest = append(merged, p), rest[:from]
+		merged = append(merged, p)
+		rest = rest[:from]
 	}
 	slices.Reverse(merged)
 	return merged

@@ -213,7 +213,9 @@ func (c *checker) hasTraffic(entity string, source evidence.Source, r evidence.R
 	for _, p := range c.prepared[Subject{Kind: symptom.TrafficUp, Entity: entity}] {
 		// Sources have different export intervals, so another one may have no point in r.
 		if !p.Client && (p.Source == source || p.Source == evidence.Spans) {
-			usual, faulty, current = usual+meanRate(p, baseline), faulty+meanRate(p, c.Window.Fault), current+meanRate(p, r)
+			usual += meanRate(p, baseline)
+			faulty += meanRate(p, c.Window.Fault)
+			current += meanRate(p, r)
 		}
 	}
 	return current >= minShare*min(usual, cmp.Or(faulty, usual))

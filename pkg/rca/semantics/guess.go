@@ -66,7 +66,8 @@ func (v *vocabulary) guess(s Series, labels map[string]string) *Meaning {
 		m.Failed = m.Failed || failed
 		m.HasOutcome = m.HasOutcome || known
 	}
-	if m.Class = v.classOf(name); m.Class == Unknown {
+	m.Class = v.classOf(name)
+	if m.Class == Unknown {
 		m.Class = v.classOf(all)
 	}
 	if SecondsPer(s.Unit) > 0 && (m.Class == Traffic || m.Class == Unknown && s.Distribution) {

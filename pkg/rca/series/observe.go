@@ -208,7 +208,11 @@ func reciprocal(v float64, column []float64) float64 {
 // joined returns p during the fault of w, preceded by reference during the baseline.
 func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 	j := *p
-	j.Times, j.Values, j.Counts, j.P50, j.P90 = nil, nil, nil, nil, nil
+	j.Times = nil
+	j.Values = nil
+	j.Counts = nil
+	j.P50 = nil
+	j.P90 = nil
 	add := func(s *Prepared, r evidence.Range) {
 		from, to := s.Bounds(r)
 		j.Times = append(j.Times, s.Times[from:to]...)

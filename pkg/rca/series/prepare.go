@@ -84,7 +84,10 @@ func fromSpans(s *evidence.Series) Prepared {
 	p.Client = s.Peer != ""
 	switch s.Signal {
 	case evidence.Requests:
-		p.Class, p.Harmful, p.Unit, p.Rate = semantics.Traffic, semantics.Either, perSecond, true
+		p.Class = semantics.Traffic
+		p.Harmful = semantics.Either
+		p.Unit = perSecond
+		p.Rate = true
 	case evidence.Errors, evidence.OwnErrors, evidence.ConnectErrors:
 		p.Class, p.Ratio = semantics.Errors, true
 	default:
@@ -116,7 +119,9 @@ func fromMetric(s *evidence.Series) Prepared {
 		p.Unit = p.Properties.Unit
 	}
 	if p.recordsAggregates() {
-		p.Counts, p.P50, p.P90 = nil, nil, nil
+		p.Counts = nil
+		p.P50 = nil
+		p.P90 = nil
 	}
 	if p.Counter && !p.Rate && len(p.Counts) == 0 && p.isCumulative() {
 		p.differentiate()
@@ -217,7 +222,9 @@ func (p *Prepared) filter(keep func(i int) bool) {
 			kept = append(kept, i)
 		}
 	}
-	p.Times, p.Values, p.Counts = pick(p.Times, kept), pick(p.Values, kept), pick(p.Counts, kept)
+	p.Times = pick(p.Times, kept)
+	p.Values = pick(p.Values, kept)
+	p.Counts = pick(p.Counts, kept)
 	p.P50, p.P90 = pick(p.P50, kept), pick(p.P90, kept)
 }
 
@@ -243,7 +250,11 @@ func (p *Prepared) toErrorRatio() {
 	for i, v := range p.Values {
 		ratios[i] = min(1, max(0, 1-v/full))
 	}
-	p.Values, p.Unit, p.Class, p.Harmful, p.Ratio = ratios, "", semantics.Errors, semantics.Up, true
+	p.Values = ratios
+	p.Unit = ""
+	p.Class = semantics.Errors
+	p.Harmful = semantics.Up
+	p.Ratio = true
 }
 
 // subject identifies the requests or calls that a series describes.

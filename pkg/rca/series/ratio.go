@@ -84,7 +84,10 @@ func (p *Prepared) divideBy(requests []float64) {
 			ratios[i] = min(1, failed/requests[i])
 		}
 	}
-	p.Values, p.Unit, p.Rate, p.Ratio = ratios, "", false, true
+	p.Values = ratios
+	p.Unit = ""
+	p.Rate = false
+	p.Ratio = true
 }
 
 func isFractional(v float64) bool { return v != math.Trunc(v) }

@@ -63,7 +63,9 @@ func byOperation(group []*Prepared) (all []Prepared) {
 func (t *requestTotals) outcomes(group []*Prepared) (all []Prepared) {
 	if t.hasStatus {
 		errors := t.perRequest(*group[0], t.failed)
-		errors.Class, errors.Unit, errors.Ratio = semantics.Errors, "", true
+		errors.Class = semantics.Errors
+		errors.Unit = ""
+		errors.Ratio = true
 		errors.MinChange = 0
 		all = append(all, errors)
 	}
@@ -107,7 +109,9 @@ func sumRequests(group []*Prepared) requestTotals {
 	}
 	t.intervalSeconds = baseline.Interval(t.times).Seconds()
 	n := len(t.times)
-	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)
+	t.requests = make([]float64, n)
+	t.failed = make([]float64, n)
+	t.duration = make([]float64, n)
 	for i := range group {
 		t.add(group[i])
 	}
@@ -139,8 +143,15 @@ func (t *requestTotals) add(p *Prepared) {
 }
 
 func (t *requestTotals) traffic(p Prepared) Prepared {
-	p.Times, p.Values, p.Counts, p.P50, p.P90, p.Attributes = t.times, t.requests, nil, nil, nil, nil
-	p.Class, p.Harmful, p.Rate = semantics.Traffic, semantics.Either, true
+	p.Times = t.times
+	p.Values = t.requests
+	p.Counts = nil
+	p.P50 = nil
+	p.P90 = nil
+	p.Attributes = nil
+	p.Class = semantics.Traffic
+	p.Harmful = semantics.Either
+	p.Rate = true
 	p.MinChange = 0
 	p.rescale(1/t.intervalSeconds, perSecond)
 	return p
@@ -148,7 +159,12 @@ func (t *requestTotals) traffic(p Prepared) Prepared {
 
 // perRequest returns p with totals divided by the number of requests.
 func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
-	p.Times, p.Values, p.Counts, p.P50, p.P90, p.Attributes = t.times, totals, t.requests, nil, nil, nil
+	p.Times = t.times
+	p.Values = totals
+	p.Counts = t.requests
+	p.P50 = nil
+	p.P90 = nil
+	p.Attributes = nil
 	p.Harmful, p.Rate = semantics.Up, false
 	p.filter(func(i int) bool { return t.requests[i] > 0 })
 	for i := range p.Values {

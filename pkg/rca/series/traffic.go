@@ -66,8 +66,13 @@ func sum(parts []*Prepared) *Prepared {
 	for _, p := range parts[1:] {
 		total.Times = evidence.Union(total.Times, p.Times)
 	}
-	total.Values, total.Counts, total.P50, total.P90 = make([]float64, len(total.Times)), nil, nil, nil
-	total.Instance, total.Operation, total.Attributes = "", "", nil
+	total.Values = make([]float64, len(total.Times))
+	total.Counts = nil
+	total.P50 = nil
+	total.P90 = nil
+	total.Instance = ""
+	total.Operation = ""
+	total.Attributes = nil
 	for _, p := range parts {
 		// A value is held until the next one, allowing for jitter.
 		hold := baseline.Interval(p.Times) * 3 / 2

@@ -104,7 +104,8 @@ func (l *layer) add(at location, e entry) {
 		}
 	}
 	l.configure(at, e, r)
-	l.rules, l.base = append(l.rules, r), slices.DeleteFunc(l.base, sameName)
+	l.rules = append(l.rules, r)
+	l.base = slices.DeleteFunc(l.base, sameName)
 }
 
 // changesWorkload reports whether s changes the workload of the cause. All dry runs precede the first

@@ -44,7 +44,8 @@ func compileTemplate(text string) (template, error) {
 		if _, err := formatValue(example); example != nil && err != nil {
 			return t, fmt.Errorf("${%s} %w", source, err)
 		}
-		t.expressions, text = append(t.expressions, e), after
+		t.expressions = append(t.expressions, e)
+		text = after
 	}
 }
 
@@ -74,7 +75,8 @@ func (t template) expand(f facts) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("${%s}: %w", e.source, err)
 		}
-		if b.WriteString(value + t.literals[i+1]); b.Len() > maxValueBytes {
+		b.WriteString(value + t.literals[i+1])
+		if b.Len() > maxValueBytes {
 			return "", fmt.Errorf("value exceeds %d bytes", maxValueBytes)
 		}
 	}

@@ -48,7 +48,8 @@ func (m *merged) add(s *callTree, n *node) int32 {
 		created.Frame, created.Kind = n.name.Frame, n.name.kind
 		created.Depth = m.nodes[parent].Depth + 1
 	}
-	m.nodes, m.children = append(m.nodes, created), append(m.children, nil)
+	m.nodes = append(m.nodes, created)
+	m.children = append(m.children, nil)
 	return at
 }
 
@@ -87,10 +88,13 @@ func (c Comparison) TopDifferences(limit int) []Node {
 	if len(c.Nodes) <= limit {
 		return c.Nodes
 	}
-	order, caller, above := make([]int, len(c.Nodes)), make([]int, len(c.Nodes)), []int{}
+	order := make([]int, len(c.Nodes))
+	caller := make([]int, len(c.Nodes))
+	above := []int{}
 	for i, n := range c.Nodes {
 		order[i], caller[i] = i, -1
-		if above = append(above[:n.Depth], i); n.Depth > 0 {
+		above = append(above[:n.Depth], i)
+		if n.Depth > 0 {
 			caller[i] = above[n.Depth-1]
 		}
 	}
@@ -104,7 +108,8 @@ func (c Comparison) TopDifferences(limit int) []Node {
 		for ; i >= 0 && !listed[i]; i = caller[i] {
 			added = append(added, i)
 		}
-		if limit -= len(added); limit < 0 {
+		limit -= len(added)
+		if limit < 0 {
 			break
 		}
 		for _, i := range added {

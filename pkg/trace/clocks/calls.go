@@ -40,7 +40,8 @@ func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] 
 				continue
 			}
 			c.setTimes(&t.Spans[parent], &t.Spans[i])
-			if left--; !yield(&c) || left == 0 {
+			left--
+			if !yield(&c) || left == 0 {
 				return
 			}
 		}
@@ -117,7 +118,8 @@ func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
 			if from < 0 {
 				from, next = to, reached{c.Client, next.Negate(), c.client}
 			}
-			if next.Offset = all[from].Add(next.Offset); next.Status != skew.Unknown {
+			next.Offset = all[from].Add(next.Offset)
+			if next.Status != skew.Unknown {
 				all = append(all, next)
 			}
 		}

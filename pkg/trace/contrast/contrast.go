@@ -141,7 +141,8 @@ func (c *Contrast) record(parent int32, kind Kind, service string, rest ...[]byt
 	c.key = key
 	i, known := c.index[string(key)]
 	if !known {
-		if i = c.admit(key, prefix); i == none {
+		i = c.admit(key, prefix)
+		if i == none {
 			return none, false
 		}
 		c.features[i].parent = parent

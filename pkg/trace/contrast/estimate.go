@@ -144,7 +144,8 @@ func adjustFDR(hypotheses []*hypothesis, rate float64) (compared int, z float64)
 	lowest, accepted := 1.0, 0
 	for i, t := range slices.Backward(hypotheses) {
 		lowest = min(lowest, t.p*float64(compared)*harmonic/float64(i+1))
-		if t.adjusted = lowest; lowest <= rate {
+		t.adjusted = lowest
+		if lowest <= rate {
 			accepted = max(accepted, i+1)
 		}
 	}

@@ -44,7 +44,9 @@ type resource struct {
 
 func (s *traceState) begin(set Set, weight float64) {
 	s.number++
-	s.set, s.weight, s.hash = set, weight, splitMix64(uint64(s.number))
+	s.set = set
+	s.weight = weight
+	s.hash = splitMix64(uint64(s.number))
 	if s.usage == nil {
 		s.usage, s.resources = make(map[int32]*operationUsage), make(map[resource]bool)
 	}

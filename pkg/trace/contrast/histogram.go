@@ -48,7 +48,8 @@ func (h histogram) size(set Set) (s size) {
 func (h histogram) median(set Set) float64 {
 	below, half := 0.0, h.size(set).weight/2
 	for i := range h {
-		if below += h[i].weight[set]; below >= half && h[i].weight[set] > 0 {
+		below += h[i].weight[set]
+		if below >= half && h[i].weight[set] > 0 {
 			return h[i].value[set] / h[i].weight[set]
 		}
 	}

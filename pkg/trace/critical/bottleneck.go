@@ -49,7 +49,8 @@ func (ag *Aggregator[K]) Add(p Path, weight float64, isSlow bool, key func(span 
 		i, known := ag.index[k]
 		if !known {
 			i = len(ag.groups)
-			ag.index[k], ag.groups = i, append(ag.groups, group[K]{key: k})
+			ag.index[k] = i
+			ag.groups = append(ag.groups, group[K]{key: k})
 		}
 		if ag.groups[i].current == 0 {
 			seen = append(seen, i)
@@ -97,7 +98,9 @@ func (ag *Aggregator[K]) List() []Bottleneck[K] {
 		b := Bottleneck[K]{Key: ag.groups[i].key, Slow: ag.all[slow].contribution(g[slow].time), Rest: ag.all[rest].contribution(g[rest].time)}
 		both := total{weight: ag.all[slow].weight + ag.all[rest].weight, time: ag.all[slow].time + ag.all[rest].time}
 		b.All = both.contribution(g[slow].time + g[rest].time)
-		b.Difference, b.Low, b.High = b.Slow.Share-b.Rest.Share, -1, 1
+		b.Difference = b.Slow.Share - b.Rest.Share
+		b.Low = -1
+		b.High = 1
 		if n := min(ag.all[slow].size(), ag.all[rest].size()); n >= 2 {
 			half := studentQuantile(n-1) * math.Sqrt(ag.all[slow].variance(g[slow])+ag.all[rest].variance(g[rest]))
 			b.Low, b.High = max(b.Difference-half, -1), min(b.Difference+half, 1)

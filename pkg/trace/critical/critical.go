@@ -99,7 +99,8 @@ func (w *walk) run() {
 		if c == tree.None {
 			c = w.waitedFor(at, next, now)
 		}
-		if descended = c != tree.None; descended {
+		descended = c != tree.None
+		if descended {
 			now = w.addSelfTime(at, w.until[c], now)
 			if w.message == tree.None && w.consumesFrom(c, at) {
 				w.message = c

@@ -92,8 +92,12 @@ func (ti *timeline) addTree(top, rank int32) int32 {
 // clip computes the interval of span i. Its ancestors must already be clipped.
 func (ti *timeline) clip(i int32) {
 	t := ti.tree
-	span, p, waiter := &t.Spans[i], t.Parent[i], findWaiter(t, i)
-	ti.from[i], ti.to[i], ti.waiter[i] = span.Start, span.End, waiter
+	span := &t.Spans[i]
+	p := t.Parent[i]
+	waiter := findWaiter(t, i)
+	ti.from[i] = span.Start
+	ti.to[i] = span.End
+	ti.waiter[i] = waiter
 	if p != tree.None {
 		ti.warnings[i] |= ti.warnings[p]
 		ti.from[i] = max(span.Start, ti.from[p])

@@ -52,7 +52,8 @@ func (s *sweep) begin(i int32) {
 		s.activate(i)
 	}
 	if p := s.tree.Parent[i]; p != tree.None {
-		if s.runningChildren[p]++; s.runningChildren[p] == 1 && s.running[p] {
+		s.runningChildren[p]++
+		if s.runningChildren[p] == 1 && s.running[p] {
 			s.deactivate(p)
 		}
 	}
@@ -65,7 +66,8 @@ func (s *sweep) end(i int32) {
 	}
 	s.running[i] = false
 	if p := s.tree.Parent[i]; p != tree.None {
-		if s.runningChildren[p]--; s.runningChildren[p] == 0 && s.running[p] {
+		s.runningChildren[p]--
+		if s.runningChildren[p] == 0 && s.running[p] {
 			s.activate(p)
 		}
 	}

@@ -68,7 +68,8 @@ func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) 
 func (g *Graph) child(parent int32, f Frame) int32 {
 	depth := 0
 	if parent != tree.None {
-		if depth = g.nodes[parent].Depth + 1; depth == MaxDepth {
+		depth = g.nodes[parent].Depth + 1
+		if depth == MaxDepth {
 			return parent
 		}
 	}
@@ -118,7 +119,9 @@ func (g *Graph) Diff(baseline *Graph) Profile {
 	at := make([]int32, max(len(g.nodes), len(baseline.nodes)))
 	for i, n := range g.nodes {
 		at[i] = both.copy(n, at)
-		both.nodes[at[i]].Self, both.nodes[at[i]].Transit, both.nodes[at[i]].Spans = n.Self, n.Transit, n.Spans
+		both.nodes[at[i]].Self = n.Self
+		both.nodes[at[i]].Transit = n.Transit
+		both.nodes[at[i]].Spans = n.Spans
 	}
 	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)

@@ -58,7 +58,9 @@ func (p Profile) PProf(w io.Writer) error {
 			id := uint64(len(locations) + 1)
 			f := &profile.Function{ID: id, Name: n.String(), SystemName: n.String(), Filename: n.Service}
 			location = &profile.Location{ID: id, Line: []profile.Line{{Function: f}}}
-			locations[n.Frame], out.Function, out.Location = location, append(out.Function, f), append(out.Location, location)
+			locations[n.Frame] = location
+			out.Function = append(out.Function, f)
+			out.Location = append(out.Location, location)
 		}
 		at[stack[len(stack)-1]] = location
 		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.BaselineSelf)}}
@@ -121,7 +123,8 @@ func (p Profile) Speedscope(w io.Writer) error {
 		at, known := numbers[n.Frame]
 		if !known {
 			at = len(frames)
-			numbers[n.Frame], frames = at, append(frames, speedscopeFrame{n.String(), n.Service})
+			numbers[n.Frame] = at
+			frames = append(frames, speedscopeFrame{n.String(), n.Service})
 		}
 		events.Events = append(events.Events, speedscopeEvent{"O", at, ns(now)})
 		open = append(open, at)

@@ -50,13 +50,15 @@ func (o *Order) implied(a, b Moment) bool {
 		return a.At < b.At
 	}
 	if o.depth[i] < o.depth[j] {
-		if j = o.ancestorAt(j, o.depth[i]+1); o.tree.Parent[j] == i {
+		j = o.ancestorAt(j, o.depth[i]+1)
+		if o.tree.Parent[j] == i {
 			return o.forks(a, j)
 		}
 		j = o.tree.Parent[j]
 	}
 	if o.depth[i] > o.depth[j] {
-		if i = o.ancestorAt(i, o.depth[j]+1); o.tree.Parent[i] == j {
+		i = o.ancestorAt(i, o.depth[j]+1)
+		if o.tree.Parent[i] == j {
 			return o.depth[o.joinsAt[a.Span]] <= o.depth[j] && o.joins(i, b)
 		}
 		i = o.tree.Parent[i]

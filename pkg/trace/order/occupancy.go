@@ -49,7 +49,8 @@ func ComputeLoadWithin[K comparable](from, to uint64, intervals []Interval[K]) [
 		at, known := index[s.Key]
 		if !known {
 			at = len(groups)
-			index[s.Key], groups = at, append(groups, nil)
+			index[s.Key] = at
+			groups = append(groups, nil)
 		}
 		groups[at] = append(groups[at], s)
 	}
@@ -80,7 +81,10 @@ func measure[K comparable](intervals []Interval[K], window float64) Load[K] {
 	slices.Sort(lengths)
 	slices.Sort(last)
 	rank := func(percent int) uint64 { return lengths[(n*percent+99)/100-1] }
-	l.P50, l.P90, l.P99, l.Max = rank(50), rank(90), rank(99), lengths[n-1]
+	l.P50 = rank(50)
+	l.P90 = rank(90)
+	l.P99 = rank(99)
+	l.Max = lengths[n-1]
 	ended := 0
 	for i, s := range intervals {
 		for last[ended] < s.Start {
@@ -89,7 +93,9 @@ func measure[K comparable](intervals []Interval[K], window float64) Load[K] {
 		l.Peak = max(l.Peak, i+1-ended)
 	}
 	if window > 0 {
-		l.Rate, l.Mean, l.Busy = float64(n)*1e9/window, sum/window, min(busy/window, 1)
+		l.Rate = float64(n) * 1e9 / window
+		l.Mean = sum / window
+		l.Busy = min(busy/window, 1)
 	}
 	return l
 }

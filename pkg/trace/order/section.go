@@ -81,7 +81,9 @@ func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 				shape = Parallel
 			}
 		}
-		begun, running, until = max(begun, from), max(running, to), max(until, o.late[c])
+		begun = max(begun, from)
+		running = max(running, to)
+		until = max(until, o.late[c])
 		if o.joinsAt[c] == c {
 			until = never
 		}

@@ -11,7 +11,9 @@ import (
 // awaited reports whether span i joins its parent even if its corrected end is later. It compares
 // uncorrected timestamps, so the clocks must be the same or, for a call, not known to differ.
 func (o *Order) awaited(i int32) bool {
-	t, p, clock := o.tree, o.tree.Parent[i], o.clock(i)
+	t := o.tree
+	p := o.tree.Parent[i]
+	clock := o.clock(i)
 	if p == tree.None || !t.EndsWithin(i, p) {
 		return false
 	}

@@ -37,7 +37,8 @@ func (r *Recording) Add(b []byte) error {
 	if err := otlpfile.Walk(b, visitor); err != nil {
 		return err
 	}
-	r.Requests, r.Rejected = append(r.Requests, next.Requests...), append(r.Rejected, next.Rejected...)
+	r.Requests = append(r.Requests, next.Requests...)
+	r.Rejected = append(r.Rejected, next.Rejected...)
 	return nil
 }
 
@@ -87,13 +88,15 @@ func (r *Recording) request(b []byte, marks []otlp.ItemError) error {
 	if err := in.Scan(otlp.SignalTraces, b, marks); err != nil {
 		return err
 	}
-	if r.remaining -= len(b); r.remaining < 0 {
+	r.remaining -= len(b)
+	if r.remaining < 0 {
 		return otlpfile.ErrTooLarge
 	}
 	view := new(otlp.Traces)
 	if err := view.Scan(in.Sanitized(), otlp.LevelFraming); err != nil {
 		return err
 	}
-	r.Requests, r.Rejected = append(r.Requests, view), append(r.Rejected, in.Rejections()...)
+	r.Requests = append(r.Requests, view)
+	r.Rejected = append(r.Rejected, in.Rejections()...)
 	return nil
 }

@@ -132,7 +132,8 @@ func (r *Recording) Traces() []*Trace {
 			t := traces[s.Trace]
 			if t == nil {
 				t = &Trace{ID: s.Trace}
-				traces[s.Trace], all = t, append(all, t)
+				traces[s.Trace] = t
+				all = append(all, t)
 			}
 			from := resources[s.Resource]
 			span := Span{s, request, from.Service.Name, from.ServiceID, spanclass.Instance(request, &s, from.Instance)}
@@ -140,7 +141,8 @@ func (r *Recording) Traces() []*Trace {
 			at, duplicate := seen[key]
 			switch {
 			case !duplicate:
-				seen[key], t.Spans = len(t.Spans), append(t.Spans, span)
+				seen[key] = len(t.Spans)
+				t.Spans = append(t.Spans, span)
 				continue
 			case s.End > t.Spans[at].End:
 				t.Spans[at] = span

@@ -69,7 +69,8 @@ func (est *Estimator) Host(name []byte, now time.Time) (h Host, ok bool) {
 		return h, true
 	}
 	if len(est.ids) >= est.limits.Hosts {
-		if est.sweep(now); len(est.ids) >= est.limits.Hosts {
+		est.sweep(now)
+		if len(est.ids) >= est.limits.Hosts {
 			est.rejected++
 			return 0, false
 		}
@@ -77,7 +78,8 @@ func (est *Estimator) Host(name []byte, now time.Time) (h Host, ok bool) {
 	if n := len(est.free); n > 0 {
 		h, est.free = est.free[n-1], est.free[:n-1]
 	} else {
-		h, est.hosts = Host(len(est.hosts)), append(est.hosts, host{})
+		h = Host(len(est.hosts))
+		est.hosts = append(est.hosts, host{})
 	}
 	est.hosts[h] = host{string(name), now}
 	est.ids[est.hosts[h].name] = h
@@ -95,7 +97,8 @@ func (est *Estimator) Observe(c *Call, now time.Time) {
 	l := est.pairs[key]
 	if l == nil {
 		if len(est.pairs) >= est.limits.Pairs {
-			if est.sweep(now); len(est.pairs) >= est.limits.Pairs {
+			est.sweep(now)
+			if len(est.pairs) >= est.limits.Pairs {
 				est.rejected++
 				return
 			}

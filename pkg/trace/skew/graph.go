@@ -74,7 +74,9 @@ func propagate(n int, edges []edge, from Host) []Offset {
 		changed = false
 		reach := func(a, b Host, o Offset) {
 			if combined := at[a].Add(o); b != from && combined.better(at[b]) {
-				at[b], via[b], changed = combined, a, true
+				at[b] = combined
+				via[b] = a
+				changed = true
 			}
 		}
 		for _, e := range edges {

@@ -138,7 +138,8 @@ func number(v otlp.Value) int {
 
 func parseNumber(text []byte) (n int) {
 	for _, c := range text {
-		if n = 10*n + int(c-'0'); c < '0' || c > '9' || n > maxNumber {
+		n = 10*n + int(c-'0')
+		if c < '0' || c > '9' || n > maxNumber {
 			return 0
 		}
 	}

@@ -78,13 +78,17 @@ func (a *attributes) describePeer(p *Peer) {
 			p.Location = a.dbNamespace
 		}
 	case a.broker != nil:
-		p.Kind, p.System, p.Location = Queue, a.broker, a.destinationName()
+		p.Kind = Queue
+		p.System = a.broker
+		p.Location = a.destinationName()
 	default:
 		p.Location = a.peerService
 	}
 	if p.Location == nil {
 		if host, port := a.hostPort(); len(host) > 0 {
-			p.Location, p.Port, p.IsHost = bytes.TrimSuffix(host, []byte(".")), uint16(port), true
+			p.Location = bytes.TrimSuffix(host, []byte("."))
+			p.Port = uint16(port)
+			p.IsHost = true
 		}
 	}
 	if p.Kind == NoPeer && p.Location != nil {
@@ -108,7 +112,8 @@ func (a *attributes) hostPort() (host []byte, port int) {
 	if address == nil {
 		address, _ = splitURL(a.url)
 	}
-	if host, port = splitHostPort(address); len(host) == 0 {
+	host, port = splitHostPort(address)
+	if len(host) == 0 {
 		host, port = a.socketAddress, a.socketPort
 	}
 	return host, cmp.Or(a.port, port)
@@ -132,7 +137,8 @@ func splitHostPort(address []byte) (host []byte, port int) {
 		return host, parseNumber(bytes.TrimPrefix(rest, []byte(":")))
 	}
 	if colon := bytes.IndexByte(address, ':'); colon >= 0 {
-		if port = parseNumber(address[colon+1:]); port != 0 {
+		port = parseNumber(address[colon+1:])
+		if port != 0 {
 			return address[:colon], port
 		}
 	}

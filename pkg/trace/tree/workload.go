@@ -25,9 +25,12 @@ type Workload struct {
 
 // Measure fills w from t.
 func (w *Workload) Measure(t *Tree) {
-	w.Self, w.RequestOf, w.Requests = w.Self[:0], w.RequestOf[:0], w.Requests[:0]
+	w.Self = w.Self[:0]
+	w.RequestOf = w.RequestOf[:0]
+	w.Requests = w.Requests[:0]
 	for i := range t.Spans {
-		w.Self, w.RequestOf = append(w.Self, t.selfTime(int32(i))), append(w.RequestOf, unknown)
+		w.Self = append(w.Self, t.selfTime(int32(i)))
+		w.RequestOf = append(w.RequestOf, unknown)
 	}
 	for _, i := range t.Order {
 		if t.LocalRoot(i) {
@@ -64,7 +67,9 @@ func (w *Workload) assign(t *Tree, i int32) {
 
 // accumulate applies span i to the request that waited for it, if any. It must be called in Order.
 func (w *Workload) accumulate(t *Tree, i int32) {
-	request, s, p := w.RequestOf[i], &t.Spans[i], t.Parent[i]
+	request := w.RequestOf[i]
+	s := &t.Spans[i]
+	p := t.Parent[i]
 	if request != None && (s.Kind.Sends() || s.Connect) {
 		r := &w.Requests[request]
 		r.subtractWait(t, s)

@@ -117,11 +117,14 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 			isValue = !isBool[arg] && !strings.Contains(arg, "=") && (arg[1] == '-' || len(arg) == 2)
 			line.rest = append(line.rest, arg)
 		case isValue:
-			line.rest, isValue = append(line.rest, arg), false
+			line.rest = append(line.rest, arg)
+			isValue = false
 		case child != nil:
-			line.command, line.names = child, append(line.names, arg)
+			line.command = child
+			line.names = append(line.names, arg)
 		default:
-			line.rest, line.positional = append(line.rest, args[i:]...), arg
+			line.rest = append(line.rest, args[i:]...)
+			line.positional = arg
 			return line
 		}
 	}

@@ -57,7 +57,8 @@ func FormatMeasurement(name, unit string, value float64) string {
 	case unit == "By" || unit == "By/s":
 		unit = "B" + unit[2:]
 	}
-	if unit = unitAnnotation.ReplaceAllString(unit, ""); unit != "" && unit[0] != '/' {
+	unit = unitAnnotation.ReplaceAllString(unit, "")
+	if unit != "" && unit[0] != '/' {
 		unit = " " + unit
 	}
 	if size := math.Abs(value); size >= 1e3 && size < 1e12 {

@@ -114,7 +114,9 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 			down += time.Duration(float64(o.covered.within(part)) * min(1, outage.downtime.Seconds()/outage.until.Sub(outage.from).Seconds()))
 		}
 		n, observed := len(all[service]), o.covered.within(lifetime)
-		availability, mtbf, mttr := "-", "-", "-"
+		availability := "-"
+		mtbf := "-"
+		mttr := "-"
 		if observed > 0 {
 			fraction := unavailability(observed-down, down)
 			availability = formatAvailability(fraction)

@@ -73,7 +73,9 @@ func (r *record) isBareTrace() bool { return bytes.HasPrefix(r.text, []byte("Tra
 func (r *record) add(n int, line []byte) {
 	switch {
 	case len(r.text) == 0:
-		r.text, r.firstLine, r.indent = append(r.text, line...), n, indent(line)
+		r.text = append(r.text, line...)
+		r.firstLine = n
+		r.indent = indent(line)
 	case len(r.text) < maxBytes:
 		r.text = append(append(r.text, '\n'), line...)
 	}

@@ -41,7 +41,8 @@ func (c Parse) Run(ctx context.Context, k *kong.Context) error {
 	for _, path := range c.Files {
 		add := func(line int, text string) error {
 			miner.Add(drain.Line{Text: text})
-			if records++; records%parseBatchRecords == 0 {
+			records++
+			if records%parseBatchRecords == 0 {
 				miner.Changed()
 			}
 			if records%parseProgressRecords == 0 {

@@ -105,7 +105,8 @@ func (in *Input) add(path string, content []byte) error {
 	invalid, example := 0, ""
 	for _, r := range requests {
 		for _, rejection := range r.Rejected {
-			invalid, example = invalid+rejection.Items, cmp.Or(example, rejection.Path+": "+rejection.Text)
+			invalid += rejection.Items
+			example = cmp.Or(example, rejection.Path+": "+rejection.Text)
 		}
 		parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
 		if err != nil {

@@ -35,7 +35,8 @@ func readAudit(ctx context.Context, f cli.ClientFlags) (*remediationv1.ListAudit
 		}
 		all.FirstSequence = resp.Msg.GetFirstSequence()
 		all.Entries = append(all.Entries, resp.Msg.GetEntries()...)
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
+		req.PageToken = resp.Msg.GetNextPageToken()
+		if req.GetPageToken() == "" {
 			return all, nil
 		}
 	}

@@ -67,7 +67,8 @@ func (c testPlaybookCmd) Run(out io.Writer) error {
 		}
 		for _, incident := range incidents {
 			r, err := c.match(set, path, incident)
-			results, failures = append(results, r), append(failures, err)
+			results = append(results, r)
+			failures = append(failures, err)
 		}
 	}
 	return errors.Join(c.write(out, results), errors.Join(failures...))
@@ -100,7 +101,8 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 		}
 		confirmed := incident.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED && !cause.GetTied()
 		if m.Matched && m.Mode == remediationv1.Mode_MODE_AUTOMATIC && !confirmed {
-			m.Mode, m.Reason = remediationv1.Mode_MODE_APPROVAL, m.Reason+"; approval is required because the cause is not confirmed"
+			m.Mode = remediationv1.Mode_MODE_APPROVAL
+			m.Reason += "; approval is required because the cause is not confirmed"
 		}
 		r.Playbooks = append(r.Playbooks, newPlaybookResult(m))
 	}

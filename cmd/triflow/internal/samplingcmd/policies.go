@@ -176,9 +176,11 @@ func countOutcomes(baseline, candidate []assembly.SimulatedTrace) (list []*outco
 		c := counts[key]
 		if c == nil {
 			c = &outcomeCount{outcomePair: key, example: t.ID.String()}
-			counts[key], list = c, append(list, c)
+			counts[key] = c
+			list = append(list, c)
 		}
-		c.traces, c.spans = c.traces+1, c.spans+t.Spans
+		c.traces++
+		c.spans += t.Spans
 		c.adjustedCount += t.Decision.GetAdjustedCount()
 	}
 	slices.SortStableFunc(list, func(a, b *outcomeCount) int { return cmp.Compare(b.traces, a.traces) })
@@ -213,10 +215,12 @@ func printTotals(out io.Writer, counts []*outcomeCount, withBaseline bool) error
 	for _, c := range counts {
 		traces += c.traces
 		if c.oldKeep {
-			baseline, baselineSpans = baseline+c.traces, baselineSpans+c.spans
+			baseline += c.traces
+			baselineSpans += c.spans
 		}
 		if c.newKeep {
-			candidate, candidateSpans = candidate+c.traces, candidateSpans+c.spans
+			candidate += c.traces
+			candidateSpans += c.spans
 		}
 	}
 	text := fmt.Sprintf("kept: %d of %d traces, %d spans", candidate, traces, candidateSpans)

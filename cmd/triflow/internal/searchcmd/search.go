@@ -77,7 +77,8 @@ func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
 		if err != nil {
 			return fmt.Errorf("search traces: %w", err)
 		}
-		all.Traces, req.PageToken = append(all.Traces, page.Msg.GetTraces()...), page.Msg.GetNextPageToken()
+		all.Traces = append(all.Traces, page.Msg.GetTraces()...)
+		req.PageToken = page.Msg.GetNextPageToken()
 	}
 	all.Traces = all.Traces[:min(len(all.Traces), c.Limit)]
 	if len(all.GetTraces()) == 0 {
@@ -117,14 +118,17 @@ func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
 		return c.follow(ctx, k, req)
 	}
 	client := logsv1connect.NewLogsServiceClient(c.AnalysisClient(), c.Server)
-	req.StartTime, req.EndTime, req.PageSize = c.start(), cli.TimestampOrNil(c.End), int32(min(c.Limit, pageSize))
+	req.StartTime = c.start()
+	req.EndTime = cli.TimestampOrNil(c.End)
+	req.PageSize = int32(min(c.Limit, pageSize))
 	var all []*logsv1.LogRecord
 	for more := true; more; more = req.GetPageToken() != "" && len(all) < c.Limit {
 		page, err := client.SearchLogs(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("search logs: %w", err)
 		}
-		all, req.PageToken = append(all, page.Msg.GetLogs()...), page.Msg.GetNextPageToken()
+		all = append(all, page.Msg.GetLogs()...)
+		req.PageToken = page.Msg.GetNextPageToken()
 	}
 	all = all[:min(len(all), c.Limit)]
 	if len(all) == 0 {

@@ -251,7 +251,8 @@ func (p *tracePrinter) compareSets(current, baseline []*recording.Trace) {
 		columns := fmt.Sprintf("%.1f%%\t%.1f%%\t%.1f%%\t", 100*f.Selected, 100*f.Baseline, 100*max(f.Difference.Low, -f.Difference.High))
 		for i, fact := range f.Features {
 			rows = append(rows, columns+fact.String())
-			if columns = "\t\t\tand "; i == 0 && len(f.Complement) > 0 {
+			columns = "\t\t\tand "
+			if i == 0 && len(f.Complement) > 0 {
 				rows[len(rows)-1] += ", instead of " + f.Complement[0].String()
 			}
 			if i == 0 && f.Others > 0 {

@@ -83,7 +83,8 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 	}
 	for _, a := range batch {
 		a.AnalysisTime, a.Diagnosis = timestamppb.New(now), nil
-		if a.ServiceId, a.Reason = findEntity(entities, a.GetLabels()); a.GetServiceId() != "" {
+		a.ServiceId, a.Reason = findEntity(entities, a.GetLabels())
+		if a.GetServiceId() != "" {
 			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId())
 		}
 	}
@@ -108,7 +109,8 @@ func (d *Diagnoser) analyze(ctx context.Context, r evidence.Range) (entities []e
 	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
 	defer cancel()
 	extent, err := d.Source.Extent(ctx)
-	if r.End = min(r.End, extent.End); err != nil || r.End <= r.Start {
+	r.End = min(r.End, extent.End)
+	if err != nil || r.End <= r.Start {
 		return nil, nil, err
 	}
 	err = d.Source.AdHoc(ctx, r, "", func(in analysis.Input) (err error) {

@@ -56,7 +56,8 @@ func (in Input) Encode() ([]byte, error) {
 
 // Decode is the inverse of Encode. A bundle without parameters has the default model.
 func Decode(bundle []byte) (in Input, err error) {
-	if in.Snapshot, err = evidence.Read(bytes.NewReader(bundle)); err != nil || len(in.Snapshot.Parameters) == 0 {
+	in.Snapshot, err = evidence.Read(bytes.NewReader(bundle))
+	if err != nil || len(in.Snapshot.Parameters) == 0 {
 		return in, err
 	}
 	if err := json.Unmarshal(in.Snapshot.Parameters, &in); err != nil {

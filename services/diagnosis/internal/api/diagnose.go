@@ -46,7 +46,8 @@ func DiagnosisRange(in *diagnosisv1.DiagnoseRequest, defaultEnd evidence.Time) (
 	if in.GetEndTime() != nil {
 		r.End = evidence.TimeOf(in.GetEndTime().AsTime())
 	}
-	if r.Start = r.End.Add(-defaultRange); in.GetStartTime() != nil {
+	r.Start = r.End.Add(-defaultRange)
+	if in.GetStartTime() != nil {
 		r.Start = evidence.TimeOf(in.GetStartTime().AsTime())
 	}
 	if r.Start >= r.End || r.Start < r.End.Add(-maxRange) {

@@ -62,7 +62,10 @@ func (c *cache) get(key cacheKey) cacheEntry {
 
 // put stores a value that is current at the given revision.
 func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
-	e.value, e.sizeBytes, e.revision, e.used = value, sizeBytes+entryBytes, revision, c.now()
+	e.value = value
+	e.sizeBytes = sizeBytes + entryBytes
+	e.revision = revision
+	e.used = c.now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.byKey[e.key]; old != nil {
@@ -72,7 +75,8 @@ func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
 		return
 	}
 	c.byKey[e.key] = c.byUse.PushBack(e)
-	for c.sizeBytes += e.sizeBytes; c.sizeBytes > c.maxBytes; {
+	c.sizeBytes += e.sizeBytes
+	for c.sizeBytes > c.maxBytes {
 		c.remove(c.byUse.Front())
 	}
 }

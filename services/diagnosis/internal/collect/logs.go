@@ -22,7 +22,8 @@ func (c *collection) readTemplates(ctx context.Context) error {
 	for req := (&logsv1.ListTemplatesRequest{PageSize: templatePage}); len(c.input.Templates) < maxTemplates; {
 		page, err := call(ctx, "list log templates", c.clients.Templates.ListTemplates, req)
 		c.input.Templates = append(c.input.Templates, page.GetTemplates()...)
-		if req.PageToken = page.GetNextPageToken(); req.GetPageToken() == "" {
+		req.PageToken = page.GetNextPageToken()
+		if req.GetPageToken() == "" {
 			return err
 		}
 	}
@@ -44,7 +45,8 @@ func (c *collection) readEvents(ctx context.Context, strata map[evidence.Time]bo
 			}
 		}
 		c.cache.put(entry, out, 2*proto.Size(out), c.updates.GetRevision())
-		if c.input.Events = append(c.input.Events, out.GetEvents()...); out.GetTruncated() {
+		c.input.Events = append(c.input.Events, out.GetEvents()...)
+		if out.GetTruncated() {
 			c.input.Warnings = append(c.input.Warnings, "Kubernetes events are incomplete: the scan limit was reached.")
 		}
 	}

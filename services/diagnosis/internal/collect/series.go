@@ -91,13 +91,15 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 	}
 	byID := make(map[uint64]snapshot.Series, cmp.Or(len(old.byID), len(out.GetSeries())))
 	for id, s := range old.byID {
-		if s = s.Until(evidence.Time(req.GetAfter())); len(s.Times) > 0 {
+		s = s.Until(evidence.Time(req.GetAfter()))
+		if len(s.Times) > 0 {
 			byID[id] = s
 		}
 	}
 	for _, s := range out.GetSeries() {
 		series := snapshot.NewSeries(req.GetSource(), s).Overlay(byID[s.GetId()])
-		if series.Meaning = old.byID[s.GetId()].Meaning; series.Meaning == nil && series.Signal == "" {
+		series.Meaning = old.byID[s.GetId()].Meaning
+		if series.Meaning == nil && series.Signal == "" {
 			series.Meaning = series.Resolve(c.metrics)
 		}
 		byID[s.GetId()] = series

@@ -80,7 +80,8 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace
 	if st.quota != s.quota ||
 		s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) ||
 		s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) {
-		if st = s.read(ctx, r); s.traceErr != nil || s.logErr != nil {
+		st = s.read(ctx, r)
+		if s.traceErr != nil || s.logErr != nil {
 			return st.traces
 		}
 	}

@@ -118,11 +118,13 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 			}
 		}
 		if r.Partial {
-			h.Healthy, h.Unknown = 0, h.Unknown+h.Healthy
+			h.Unknown += h.Healthy
+			h.Healthy = 0
 			s.Reason = cmp.Or(s.GetReason(), "Traces or logs are unavailable.")
 		}
 		s.Posterior = &diagnosisv1.StatePosterior{Healthy: h.Healthy, Degraded: h.Degraded, Failing: h.Failing, Unknown: h.Unknown}
-		if s.State = mostProbable(h); s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
+		s.State = mostProbable(h)
+		if s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
 			s.Reason = ""
 		}
 		states[n] = s

@@ -126,7 +126,9 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 		r.extend(old, after)
 	case contradicts(after, before) && r.hold(old):
 	default:
-		after.Id, after.Anomalies, next.CreateTime = before.GetId(), before.GetAnomalies(), old.GetCreateTime()
+		after.Id = before.GetId()
+		after.Anomalies = before.GetAnomalies()
+		next.CreateTime = old.GetCreateTime()
 		after.Acknowledgement = before.GetAcknowledgement()
 		if !r.isRewritten(old) || r.Provisional || r.isEstablished(old) {
 			report.RecordRevisions(after, before) // omitted for the intermediate results of a replay
@@ -222,7 +224,8 @@ func (r *reconciler) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
 	after.Live = before.GetLive() || r.isLive(after, before)
 	after.Restored = before.GetRestored() && (report.IsOpen(before) || !report.IsOpen(after)) // reopening is reported
-	if after.UpdateTime = before.GetUpdateTime(); !proto.Equal(before, after) {
+	after.UpdateTime = before.GetUpdateTime()
+	if !proto.Equal(before, after) {
 		after.UpdateTime = timestamppb.New(r.Now)
 	}
 	if !proto.Equal(u.Old, u.New) {

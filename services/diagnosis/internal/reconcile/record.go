@@ -28,7 +28,8 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 	}
 	remaining := baselineLength
 	for _, r := range slices.Backward(f.Window.Baseline) {
-		if r.Start = max(r.Start, r.End.Add(-remaining)); r.Start < r.End {
+		r.Start = max(r.Start, r.End.Add(-remaining))
+		if r.Start < r.End {
 			record.Baseline = slices.Insert(record.GetBaseline(), 0, toProto(r))
 			remaining -= r.Duration()
 		}

@@ -62,7 +62,8 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 		out.Causes = append(out.Causes, v.cause(c))
 	}
 	if len(d.Causes) > 0 {
-		if out.Title = d.Causes[0].Title; d.Verdict == rank.Inconclusive {
+		out.Title = d.Causes[0].Title
+		if d.Verdict == rank.Inconclusive {
 			out.Title = "Possible cause: " + out.GetTitle()
 		}
 		setServices(out, d.Causes[0].Affected)
@@ -151,7 +152,9 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 
 // Summary removes the details that a list omits from i, and returns it.
 func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
-	i.Anomalies, i.RejectedCauses, i.Timeline = nil, nil, nil
+	i.Anomalies = nil
+	i.RejectedCauses = nil
+	i.Timeline = nil
 	if i.GetImpact() != nil {
 		i.Impact.Chart = nil
 	}
@@ -164,7 +167,9 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 // Redact removes everything from i that may quote a span or log record.
 func Redact(i *diagnosisv1.Incident) {
 	for _, c := range i.GetCauses() {
-		c.Explanation, c.ErrorText, c.WhyChain = c.GetTitle(), "", nil
+		c.Explanation = c.GetTitle()
+		c.ErrorText = ""
+		c.WhyChain = nil
 		c.Evidence = slices.DeleteFunc(c.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
 			return e.GetChart() == nil || e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
 		})

@@ -89,7 +89,8 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 		return near
 	})
 	j.chunk = retryChunk(max(0, j.failures-1))
-	if j.replay = j.Duration() > maxLive; j.replay {
+	j.replay = j.Duration() > maxLive
+	if j.replay {
 		j.due = earlier(now.Add(quietTime), j.deadline)
 	} else {
 		j.due = earlier(q.nextLive, j.deadline)
@@ -209,7 +210,8 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 			q.nextLive = t.started.Add(minInterval)
 		}
 	}
-	if j.chunk = min(2*j.chunk, maxChunk); !o.Sparse {
+	j.chunk = min(2*j.chunk, maxChunk)
+	if !o.Sparse {
 		j.chunk = MinChunk
 	}
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool { return other.Start >= other.End })

@@ -58,7 +58,9 @@ func workloadResource(name, pod, namespace string, scope entity.Service) entity.
 func (s *Series) subject() entity.Resource {
 	m := cmp.Or(s.Meaning, &semantics.Meaning{})
 	sender := s.resource.WithMeaning(m)
-	name, pod, host := m.Subject[semantics.Service], m.Subject[semantics.Pod], m.Subject[semantics.Host]
+	name := m.Subject[semantics.Service]
+	pod := m.Subject[semantics.Pod]
+	host := m.Subject[semantics.Host]
 	if caller := s.attr("client", "caller"); m.Guessed() && caller != "" && s.attr("server", "callee") != "" {
 		name = caller
 	} else if m.Guessed() && !sender.IsUnnamed() {

@@ -95,7 +95,8 @@ func processes(in *Input) map[string][]*process {
 		p := byKey[key]
 		if p == nil {
 			p = &process{processKey: key, seen: seen}
-			byKey[key], byEntity[s.Entity] = p, append(byEntity[s.Entity], p)
+			byKey[key] = p
+			byEntity[s.Entity] = append(byEntity[s.Entity], p)
 		}
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, s)

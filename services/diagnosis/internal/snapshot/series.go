@@ -52,7 +52,11 @@ func (s Series) SizeBytes() int {
 func (s Series) Until(t evidence.Time) Series {
 	_, n := s.Bounds(evidence.Range{End: t})
 	head := func(column []float64) []float64 { return column[:min(n, len(column))] }
-	s.Times, s.Values, s.Counts, s.P50, s.P90 = s.Times[:n], head(s.Values), head(s.Counts), head(s.P50), head(s.P90)
+	s.Times = s.Times[:n]
+	s.Values = head(s.Values)
+	s.Counts = head(s.Counts)
+	s.P50 = head(s.P50)
+	s.P90 = head(s.P90)
 	return s
 }
 
@@ -60,7 +64,9 @@ func (s Series) Until(t evidence.Time) Series {
 func (s Series) Overlay(base Series) Series {
 	from, to := base.Bounds(evidence.Range{Start: s.Times[0] - 1, End: s.Times[len(s.Times)-1]})
 	s.Times, s.Values = splice(base.Times, from, to, s.Times), splice(base.Values, from, to, s.Values)
-	s.Counts, s.P50, s.P90 = splice(base.Counts, from, to, s.Counts), splice(base.P50, from, to, s.P50), splice(base.P90, from, to, s.P90)
+	s.Counts = splice(base.Counts, from, to, s.Counts)
+	s.P50 = splice(base.P50, from, to, s.P50)
+	s.P90 = splice(base.P90, from, to, s.P90)
 	return s
 }
 
@@ -81,16 +87,20 @@ func combine(parts []evidence.Series) evidence.Series {
 	values, counts := map[evidence.Time]float64{}, map[evidence.Time]float64{}
 	for _, s := range parts {
 		for i, t := range s.Times {
-			if counts[t] += s.Counts[i]; isRate {
+			counts[t] += s.Counts[i]
+			if isRate {
 				values[t] += s.Values[i]
 			} else {
 				values[t] += (s.Values[i] - values[t]) * s.Counts[i] / counts[t]
 			}
 		}
 	}
-	out.Times, out.Values, out.Counts = slices.Sorted(maps.Keys(counts)), nil, nil
+	out.Times = slices.Sorted(maps.Keys(counts))
+	out.Values = nil
+	out.Counts = nil
 	for _, t := range out.Times {
-		out.Values, out.Counts = append(out.Values, values[t]), append(out.Counts, counts[t])
+		out.Values = append(out.Values, values[t])
+		out.Counts = append(out.Counts, counts[t])
 	}
 	return out
 }

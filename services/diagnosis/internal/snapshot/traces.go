@@ -138,12 +138,14 @@ func distinctTraces(in *Input) (out []*Trace) {
 	seen := make(map[string]bool, len(in.Traces))
 	for i := range in.Traces {
 		if t := &in.Traces[i]; len(t.Spans) > 0 && t.Start <= in.Range.End && !seen[t.ID] {
-			out, seen[t.ID] = append(out, t), true
+			out = append(out, t)
+			seen[t.ID] = true
 		}
 	}
 	for i := range in.Traces {
 		if t := &in.Traces[i]; t.Start <= in.Complete && !seen[t.ID] {
-			out, seen[t.ID] = append(out, t), true
+			out = append(out, t)
+			seen[t.ID] = true
 		}
 	}
 	slices.SortFunc(out, func(a, b *Trace) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.ID, b.ID)) })

@@ -129,7 +129,8 @@ func trim(dir string, maxBytes int64) error {
 	}
 	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	for _, f := range files {
-		if maxBytes -= f.Size(); maxBytes < 0 {
+		maxBytes -= f.Size()
+		if maxBytes < 0 {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, f.Name())))
 		}
 	}

@@ -206,7 +206,8 @@ func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) err
 	}
 	rows := map[string]*diagnosisv1.IncidentRecord{}
 	for _, u := range updates {
-		if rows[u.ID()] = u.New; u.New == nil {
+		rows[u.ID()] = u.New
+		if u.New == nil {
 			if err := s.bundles.remove(tenant, u.ID()); err != nil {
 				return err
 			}

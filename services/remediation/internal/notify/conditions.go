@@ -75,7 +75,8 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 			n.deps.Log.Warn("notification failed", "receiver", r.Name, "condition", name, "error", err)
 			break
 		}
-		if received[name] = due[name]; due[name].Type == event.Recovered {
+		received[name] = due[name]
+		if due[name].Type == event.Recovered {
 			delete(received, name)
 		}
 	}

@@ -59,7 +59,8 @@ func (c Config) receivers() ([]receiver.Receiver, error) {
 			if id, rest, ok := strings.Cut(address, "="); ok && tenant.Validate(id) == nil {
 				r.Tenant, address = id, rest
 			}
-			if r.URL = parseHTTP(address); r.URL == nil {
+			r.URL = parseHTTP(address)
+			if r.URL == nil {
 				return nil, fmt.Errorf("remediation.notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
 			}
 			all = append(all, r)

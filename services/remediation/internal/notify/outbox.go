@@ -157,7 +157,8 @@ func (o *outbox) recordAttempt(name string, version int64, now time.Time, err er
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := o.statuses[name]
-	if s.err = err; err == nil {
+	s.err = err
+	if err == nil {
 		s.lastSuccess, s.version = now, version
 	}
 	o.statuses[name] = s

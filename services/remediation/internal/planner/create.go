@@ -49,7 +49,9 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	}
 	err := pl.dryRun(ctx, p, incident)
 	if errors.Is(err, action.ErrRefused) && !refusedBefore {
-		p.State, p.Reason, p.Title = plan.Refused, err.Error(), fmt.Sprintf("Playbook %s for %s", p.GetPlaybook(), p.GetService())
+		p.State = plan.Refused
+		p.Reason = err.Error()
+		p.Title = fmt.Sprintf("Playbook %s for %s", p.GetPlaybook(), p.GetService())
 		if _, err := pl.create(p, incident); err != nil {
 			return err
 		}

@@ -59,7 +59,9 @@ func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string, o
 			detail = fmt.Sprintf("overrode %s, with the reason: %s; %s", strings.Join(accepted, " and "), override.Reason, detail)
 		}
 		err := checkReady(next, plan.Planned)
-		next.State, next.DecidedBy, next.Reason = plan.Approved, actor, ""
+		next.State = plan.Approved
+		next.DecidedBy = actor
+		next.Reason = ""
 		return store.Event{Actor: actor, Detail: detail}, err
 	})
 }
@@ -67,7 +69,9 @@ func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string, o
 // Reject rejects p. It returns ErrPrecondition if p has started or ended.
 func (pl *Planner) Reject(p *remediationv1.Remediation, actor, reason string) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
-		next.State, next.DecidedBy, next.Reason = plan.Rejected, actor, reason
+		next.State = plan.Rejected
+		next.DecidedBy = actor
+		next.Reason = reason
 		return store.Event{Actor: actor, Detail: reason}, nil
 	})
 }
@@ -83,7 +87,9 @@ func (pl *Planner) end(p *remediationv1.Remediation, state remediationv1.Remedia
 func (pl *Planner) storeChecks(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
 		wasBlocked := guard.Err(next) != nil
-		next.Guards, next.Verification, next.Steps = p.GetGuards(), p.GetVerification(), p.GetSteps()
+		next.Guards = p.GetGuards()
+		next.Verification = p.GetVerification()
+		next.Steps = p.GetSteps()
 		if err := guard.Err(next); err != nil && !wasBlocked {
 			return store.Event{Name: "blocked", Detail: err.Error()}, nil
 		}

@@ -56,7 +56,8 @@ func (s *PlaybookSource) reload() {
 	next, err := s.load(old)
 	switch {
 	case err != nil:
-		if next = old; old.err == nil || old.err.Error() != err.Error() {
+		next = old
+		if old.err == nil || old.err.Error() != err.Error() {
 			s.log.Error("failed to reload playbooks; the previous version remains active", "error", err)
 		}
 	case next.set != old.set:

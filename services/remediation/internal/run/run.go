@@ -90,7 +90,8 @@ func (r *Runner) Run(ctx context.Context) {
 			if p.GetState() == plan.Planned {
 				continue
 			}
-			if current[p.GetId()] = true; !running[p.GetId()] {
+			current[p.GetId()] = true
+			if !running[p.GetId()] {
 				e := &execution{Deps: r.deps, plan: p, starting: r.starting.Get(p.GetTenant())}
 				wg.Go(func() { e.run(tenant.NewContext(ctx, p.GetTenant())) })
 			}

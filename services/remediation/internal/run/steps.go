@@ -167,7 +167,9 @@ func (e *execution) setStep(i int, event string, state remediationv1.StepState, 
 	detail := fmt.Sprintf("step %d: %s", i+1, cmp.Or(message, result, e.plan.GetSteps()[i].GetDryRun()))
 	return e.update(store.Event{Name: event, Detail: detail}, func(p *remediationv1.Remediation) {
 		s := p.GetSteps()[i]
-		s.State, s.Result, s.Error = state, cmp.Or(result, s.GetResult()), cmp.Or(message, s.GetError())
+		s.State = state
+		s.Result = cmp.Or(result, s.GetResult())
+		s.Error = cmp.Or(message, s.GetError())
 	})
 }
 

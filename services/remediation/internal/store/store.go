@@ -190,14 +190,17 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	}
 	p.UpdateTime, p.Reason = timestamppb.New(s.now()), limitText(p.GetReason())
 	for _, step := range p.GetSteps() {
-		step.Result, step.Error, step.DryRunError = limitText(step.GetResult()), limitText(step.GetError()), limitText(step.GetDryRunError())
+		step.Result = limitText(step.GetResult())
+		step.Error = limitText(step.GetError())
+		step.DryRunError = limitText(step.GetDryRunError())
 	}
 	entry := s.newEntry(tenant, p, event)
 	plans, rows := withPlan(t.plans, p)
 	if err := s.commit(tenant, rows, checkpoint{Head: cmp.Or(entry, t.Head), Stop: t.Stop, Damage: t.Damage}); err != nil {
 		return nil, nil, err
 	}
-	if t.plans = plans; entry != nil {
+	t.plans = plans
+	if entry != nil {
 		t.trails[id] = append(t.trails[id], entry.GetSequence())
 	}
 	for id, row := range rows {
@@ -214,7 +217,8 @@ func withPlan(old []*remediationv1.Remediation, p *remediationv1.Remediation) ([
 	finished := map[bool]int{} // by whether the plan started
 	for _, q := range old {
 		if started := q.GetStartTime() != nil; plan.IsFinal(q.GetState()) {
-			if finished[started]++; finished[started] > maxFinished {
+			finished[started]++
+			if finished[started] > maxFinished {
 				rows[q.GetId()] = nil
 			}
 		}

@@ -76,7 +76,8 @@ func (w *Watcher) schedule(ctx context.Context, open []*diagnosisv1.Incident) {
 		t.running, t.revision = true, current[id]
 		w.workers.Go(func() { w.reconcile(ctx, id, t) })
 	}
-	if w.tasks[name] = tasks; len(tasks) == 0 {
+	w.tasks[name] = tasks
+	if len(tasks) == 0 {
 		delete(w.tasks, name)
 	}
 }
@@ -88,7 +89,9 @@ func (w *Watcher) reconcile(ctx context.Context, id string, t *task) {
 	}
 	w.mu.Lock()
 	repeated := t.reason == reason
-	t.running, t.ended, t.reason = false, w.deps.Now(), reason
+	t.running = false
+	t.ended = w.deps.Now()
+	t.reason = reason
 	w.mu.Unlock()
 	if err != nil && !repeated && ctx.Err() == nil {
 		w.deps.Log.Warn("failed to plan", "tenant", tenant.FromContext(ctx), "incident", id, "error", err)

@@ -131,7 +131,8 @@ func (w *Watcher) list(ctx context.Context, state diagnosisv1.IncidentState, lim
 			return nil, fmt.Errorf("list incidents of tenant %s: %w", tenant.FromContext(ctx), err)
 		}
 		incidents = append(incidents, page.GetIncidents()...)
-		if in.PageToken = page.GetNextPageToken(); in.PageToken == "" || len(incidents) >= limit {
+		in.PageToken = page.GetNextPageToken()
+		if in.PageToken == "" || len(incidents) >= limit {
 			return incidents, nil
 		}
 	}

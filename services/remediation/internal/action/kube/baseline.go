@@ -138,7 +138,9 @@ func (t timeline) trigger() (trigger revision, ok bool) {
 	hasTelemetry := slices.ContainsFunc(t.activity, func(a activity) bool { return a.first.Before(until) })
 	for _, r := range t.history {
 		if at := t.firstRun(r.template); at.After(since) && !at.After(until) && (!hasTelemetry || len(t.activityOf(r.template)) > 0) {
-			trigger, since, ok = r, at, true
+			trigger = r
+			since = at
+			ok = true
 		}
 	}
 	return trigger, ok

@@ -92,7 +92,9 @@ func newClient(kubeconfig string) (*rest.RESTClient, error) {
 		return nil, err
 	}
 	cfg.UserAgent, cfg.WarningHandler = fieldManager, rest.NoWarnings{}
-	cfg.QPS, cfg.Burst, cfg.Timeout = 50, 100, 15*time.Second
+	cfg.QPS = 50
+	cfg.Burst = 100
+	cfg.Timeout = 15 * time.Second
 	return rest.UnversionedRESTClientFor(dynamic.ConfigFor(cfg))
 }
 
@@ -165,7 +167,9 @@ func list[T any](ctx context.Context, c *cluster, kind, namespace string, select
 		if err != nil {
 			return nil, err
 		}
-		if items, next = append(items, page.Items...), page.Metadata.Continue; next == "" {
+		items = append(items, page.Items...)
+		next = page.Metadata.Continue
+		if next == "" {
 			return items, nil
 		}
 	}

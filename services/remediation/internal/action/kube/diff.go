@@ -87,7 +87,8 @@ func itemKeys(items []any) []string {
 	keys, seen := make([]string, len(items)), sets.New("")
 	for i, item := range items {
 		object, _ := item.(map[string]any)
-		if keys[i], _ = object["name"].(string); seen.Has(keys[i]) {
+		keys[i], _ = object["name"].(string)
+		if seen.Has(keys[i]) {
 			keys[i] = strconv.Itoa(i)
 		}
 		seen.Insert(keys[i])

@@ -50,7 +50,8 @@ func desiredReplicas(current int32, parameters map[string]string) (int32, error)
 	if desired > float64(current) && float64(current) >= n["max_replicas"] {
 		return 0, refused("the workload already has %d replicas, and max_replicas is %.0f", current, n["max_replicas"])
 	}
-	if desired = min(desired, n["max_replicas"]); desired < 1 {
+	desired = min(desired, n["max_replicas"])
+	if desired < 1 {
 		return 0, refused("the resulting replica count must be at least 1")
 	}
 	return int32(desired), nil

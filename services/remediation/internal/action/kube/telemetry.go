@@ -52,7 +52,8 @@ func (c *cluster) listEntities(ctx context.Context, r action.Request, before tim
 		for _, e := range page.GetEntities() {
 			inv[e.GetId()] = e
 		}
-		if req.PageToken = page.GetNextPageToken(); req.PageToken == "" {
+		req.PageToken = page.GetNextPageToken()
+		if req.PageToken == "" {
 			return inv, nil
 		}
 	}

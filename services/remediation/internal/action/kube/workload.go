@@ -133,7 +133,8 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	if err != nil {
 		return nil, err
 	}
-	if s.SpecDigest, s.After = s.specDigest(w), a.edit.value(result); s.After == s.Before {
+	s.SpecDigest, s.After = s.specDigest(w), a.edit.value(result)
+	if s.After == s.Before {
 		return nil, refused("the step would not change %s", w.ref())
 	}
 	step.Parameters, step.Target = in.Parameters, w.ref().target(w.ref())

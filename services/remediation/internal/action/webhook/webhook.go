@@ -208,9 +208,13 @@ func (a *Action) send(ctx context.Context, c action.Call, phase hook.Phase) (str
 	}
 	address, r := s.URL, s.Request
 	r.Phase, r.IdempotencyKey = phase, c.Key()
-	r.RemediationID, r.Playbook, r.Step = c.Plan.GetId(), c.Plan.GetPlaybook(), c.Index+1
+	r.RemediationID = c.Plan.GetId()
+	r.Playbook = c.Plan.GetPlaybook()
+	r.Step = c.Index + 1
 	if phase == hook.Undo {
-		address, r.IdempotencyKey, r.ApplyKey = s.UndoURL, c.Key()+"/undo", c.Key()
+		address = s.UndoURL
+		r.IdempotencyKey = c.Key() + "/undo"
+		r.ApplyKey = c.Key()
 	}
 	_, result, err := a.post(ctx, address, r)
 	if err != nil {

@@ -86,7 +86,8 @@ func (r record) alerts(plans []*remediationv1.Remediation) []Alert {
 	for _, p := range plans {
 		a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)
 		for _, c := range classifyPlan(p) {
-			if a.Event.Type, a.Labels.Name = c.event, c.alert; c.alert != "" {
+			a.Event.Type, a.Labels.Name = c.event, c.alert
+			if c.alert != "" {
 				alerts = append(alerts, a)
 			}
 		}

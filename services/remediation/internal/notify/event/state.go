@@ -211,5 +211,6 @@ func classifyPlan(p *remediationv1.Remediation) (events []planEvent) {
 }
 
 func (t *Transition) emit(typ Type, in Incident, p Plan) {
-	t.Events, t.Changed = append(t.Events, Event{Type: typ, Time: t.now, Incident: in, Plan: p}), true
+	t.Events = append(t.Events, Event{Type: typ, Time: t.now, Incident: in, Plan: p})
+	t.Changed = true
 }

@@ -54,7 +54,9 @@ func (c Client) postAlerts(ctx context.Context, r Receiver, batch []postableAler
 }
 
 func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
-	m, l, now := c.newMessage(ctx, a.Event), a.Labels, c.Now().UTC()
+	m := c.newMessage(ctx, a.Event)
+	l := a.Labels
+	now := c.Now().UTC()
 	end := now.Add(event.AlertTTL)
 	if !a.EndTime.IsZero() {
 		end = a.EndTime.Add(-clockSkew)
