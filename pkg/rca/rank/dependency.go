@@ -108,7 +108,10 @@ func (a *analysis) blameRejections(c *calls) {
 	origin := c.caller.find(symptom.ErrorOrigin)
 	o := derived(c.callee, symptom.ErrorOrigin, "%s rejects a call with %s in %d of %d sampled traces in which %s fails.",
 		c.callee.name(), c.during.response, c.during.failedAndRejected, c.during.failed, c.caller.name())
-	o.Score, o.Onset, o.TraceIDs, o.ErrorText = origin.Score, origin.Onset, origin.TraceIDs, c.during.response
+	o.Score = origin.Score
+	o.Onset = origin.Onset
+	o.TraceIDs = origin.TraceIDs
+	o.ErrorText = c.during.response
 	a.addFinding(c.callee, o)
 	c.callee.doubt = "Check whether the rejected requests are valid, for example whether their credentials have expired."
 	c.caller.dismiss(symptom.ErrorOrigin, symptom.OwnErrors, symptom.CodePath)
@@ -174,7 +177,7 @@ func (a *analysis) sampleCalls(caller, callee *node) *calls {
 		}
 		if a.window.Fault.Contains(t.Start) {
 			c.count(&c.during, t)
-		} else if a.inBaseline(t.Start) && c.count(&c.before, t) && !fault.Contains(t.Start) {
+		} else if a.window.InBaseline(t.Start) && c.count(&c.before, t) && !fault.Contains(t.Start) {
 			normal = append(normal, h.duration)
 		}
 	}
@@ -185,10 +188,6 @@ func (a *analysis) sampleCalls(caller, callee *node) *calls {
 	}
 	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.duration <= longHoldFactor*usual })
 	return c
-}
-
-func (a *analysis) inBaseline(t evidence.Time) bool {
-	return slices.ContainsFunc(a.window.Baseline, func(r evidence.Range) bool { return r.Contains(t) })
 }
 
 // count adds a trace to counts and reports whether it has a call.

@@ -22,8 +22,11 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 	prepared := Prepare(snapshot)
 	o := observer{
 		window: window,
-		clocks: clocksOf(snapshot),
+		clocks: make(map[evidence.Source]clock),
 		growth: make(map[string]float64),
+	}
+	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
+		o.clocks[source] = snapshot.Windows("", source)
 	}
 	groups := groupBy(pointers(prepared), (*Prepared).topic)
 	var observations []symptom.Observation
@@ -61,7 +64,7 @@ func withoutBackgroundCalls(observations []symptom.Observation) []symptom.Observ
 // Deviation tests one series for a change in either direction, regardless of its meaning. It returns
 // false if the fault or the baseline has too few points.
 func Deviation(s *evidence.Series, window symptom.Window) (symptom.Observation, bool) {
-	p := &Prepared{Series: *s, Origin: s, Kind: symptom.Metric, Effect: baseline.Effect{Factor: LatencyFactor}}
+	p := &Prepared{Series: *s, Kind: symptom.Metric, Effect: baseline.Effect{Factor: LatencyFactor}}
 	o := observer{window: window}
 	r, ok := o.test(p, p, semantics.Either)
 	if !ok {
@@ -205,7 +208,11 @@ func reciprocal(v float64, column []float64) float64 {
 // joined returns p during the fault of w, preceded by reference during the baseline.
 func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 	j := *p
-	j.Times, j.Values, j.Counts, j.P50, j.P90 = nil, nil, nil, nil, nil
+	j.Times = nil
+	j.Values = nil
+	j.Counts = nil
+	j.P50 = nil
+	j.P90 = nil
 	add := func(s *Prepared, r evidence.Range) {
 		from, to := s.Bounds(r)
 		j.Times = append(j.Times, s.Times[from:to]...)

@@ -26,8 +26,6 @@ type Prepared struct {
 	Ratio bool
 	// Effect is the smallest deviation that matters.
 	Effect baseline.Effect
-	// Origin is the series of the snapshot, or the first of several that were combined.
-	Origin *evidence.Series
 	// Started is the first time of an instance that started after others, or 0.
 	Started evidence.Time
 
@@ -81,12 +79,15 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 }
 
 func fromSpans(s *evidence.Series) Prepared {
-	p := Prepared{Series: *s, Origin: s}
+	p := Prepared{Series: *s}
 	p.Harmful = semantics.Up
 	p.Client = s.Peer != ""
 	switch s.Signal {
 	case evidence.Requests:
-		p.Class, p.Harmful, p.Unit, p.Rate = semantics.Traffic, semantics.Either, perSecond, true
+		p.Class = semantics.Traffic
+		p.Harmful = semantics.Either
+		p.Unit = perSecond
+		p.Rate = true
 	case evidence.Errors, evidence.OwnErrors, evidence.ConnectErrors:
 		p.Class, p.Ratio = semantics.Errors, true
 	default:
@@ -112,13 +113,15 @@ const (
 )
 
 func fromMetric(s *evidence.Series) Prepared {
-	p := Prepared{Series: *s, Origin: s, Meaning: *s.MetricMeaning()}
+	p := Prepared{Series: *s, Meaning: *s.MetricMeaning()}
 	p.Client = p.Client || s.Peer != ""
 	if p.Unit == "" || p.Unit == "1" && p.Properties.Unit != "" {
 		p.Unit = p.Properties.Unit
 	}
 	if p.recordsAggregates() {
-		p.Counts, p.P50, p.P90 = nil, nil, nil
+		p.Counts = nil
+		p.P50 = nil
+		p.P90 = nil
 	}
 	if p.Counter && !p.Rate && len(p.Counts) == 0 && p.isCumulative() {
 		p.differentiate()
@@ -154,27 +157,20 @@ func (p *Prepared) kind() symptom.Kind {
 	case p.Class == semantics.Errors && p.Client:
 		return symptom.CallErrors
 	}
-	switch p.Class {
-	case semantics.Latency:
-		return symptom.Latency
-	case semantics.Errors:
-		return symptom.Errors
-	case semantics.Traffic:
-		return symptom.TrafficUp
-	case semantics.CPU:
-		return symptom.CPU
-	case semantics.Memory:
-		return symptom.Memory
-	case semantics.Disk:
-		return symptom.Disk
-	case semantics.Network:
-		return symptom.Network
-	case semantics.Pool:
-		return symptom.PoolWait
-	case semantics.Lag:
-		return symptom.Lag
-	}
-	return symptom.Metric
+	return cmp.Or(classKinds[p.Class], symptom.Metric)
+}
+
+// classKinds has the symptom of each class that is more specific than symptom.Metric.
+var classKinds = map[semantics.Class]symptom.Kind{
+	semantics.Latency: symptom.Latency,
+	semantics.Errors:  symptom.Errors,
+	semantics.Traffic: symptom.TrafficUp,
+	semantics.CPU:     symptom.CPU,
+	semantics.Memory:  symptom.Memory,
+	semantics.Disk:    symptom.Disk,
+	semantics.Network: symptom.Network,
+	semantics.Pool:    symptom.PoolWait,
+	semantics.Lag:     symptom.Lag,
 }
 
 // isCumulative reports whether a gauge that is named like a counter is one. If its meaning is a guess,
@@ -226,7 +222,9 @@ func (p *Prepared) filter(keep func(i int) bool) {
 			kept = append(kept, i)
 		}
 	}
-	p.Times, p.Values, p.Counts = pick(p.Times, kept), pick(p.Values, kept), pick(p.Counts, kept)
+	p.Times = pick(p.Times, kept)
+	p.Values = pick(p.Values, kept)
+	p.Counts = pick(p.Counts, kept)
 	p.P50, p.P90 = pick(p.P50, kept), pick(p.P90, kept)
 }
 
@@ -252,7 +250,11 @@ func (p *Prepared) toErrorRatio() {
 	for i, v := range p.Values {
 		ratios[i] = min(1, max(0, 1-v/full))
 	}
-	p.Values, p.Unit, p.Class, p.Harmful, p.Ratio = ratios, "", semantics.Errors, semantics.Up, true
+	p.Values = ratios
+	p.Unit = ""
+	p.Class = semantics.Errors
+	p.Harmful = semantics.Up
+	p.Ratio = true
 }
 
 // subject identifies the requests or calls that a series describes.

@@ -92,9 +92,8 @@ type Contrast struct {
 	key   []byte
 }
 
-// size holds a set's trace count, sum of weights and sum of squared weights.
+// size holds a set's sum of weights and sum of squared weights.
 type size struct {
-	traces         int
 	weight, square float64
 }
 
@@ -125,7 +124,6 @@ func New() *Contrast {
 // begin starts a new trace.
 func (c *Contrast) begin(set Set, weight float64) {
 	s := &c.sets[set]
-	s.traces++
 	s.weight += weight
 	s.square += weight * weight
 	c.trace.begin(set, weight)
@@ -143,7 +141,8 @@ func (c *Contrast) record(parent int32, kind Kind, service string, rest ...[]byt
 	c.key = key
 	i, known := c.index[string(key)]
 	if !known {
-		if i = c.admit(key, prefix); i == none {
+		i = c.admit(key, prefix)
+		if i == none {
 			return none, false
 		}
 		c.features[i].parent = parent

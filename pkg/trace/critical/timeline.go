@@ -40,6 +40,7 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 		tree: t, positions: t.Positions(), from: times[:n], until: times[n : 2*n], treeStart: times[2*n:], warnings: make([]Warning, n),
 		top: indexes[:n], last: indexes[n : 2*n], rank: indexes[2*n:], linked: make([]bool, n),
 		to: make([]uint64, n), waiter: make([]int32, n), indirect: make(map[int32][]int32),
+		causes: make(map[int32][]int32), unmeasuredSince: make(map[int32]uint64), cursors: make(map[int32]*treeCursor),
 	}
 	for _, i := range guessed {
 		s.warnings[i] = Skewed
@@ -68,13 +69,9 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 func (ti *timeline) addTree(top, rank int32) int32 {
 	t := ti.tree
 	ti.last[top] = tree.None
-	for stack := []int32{top}; len(stack) > 0; rank++ {
-		i := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		for _, c := range slices.Backward(t.Children(i)) {
-			stack = append(stack, c)
-		}
+	for i := range t.PreOrder(top) {
 		ti.top[i], ti.rank[i] = top, rank
+		rank++
 		ti.clip(i)
 		if !t.Timed(i) || t.Background(i) {
 			continue
@@ -95,8 +92,12 @@ func (ti *timeline) addTree(top, rank int32) int32 {
 // clip computes the interval of span i. Its ancestors must already be clipped.
 func (ti *timeline) clip(i int32) {
 	t := ti.tree
-	span, p, waiter := &t.Spans[i], t.Parent[i], findWaiter(t, i)
-	ti.from[i], ti.to[i], ti.waiter[i] = span.Start, span.End, waiter
+	span := &t.Spans[i]
+	p := t.Parent[i]
+	waiter := findWaiter(t, i)
+	ti.from[i] = span.Start
+	ti.to[i] = span.End
+	ti.waiter[i] = waiter
 	if p != tree.None {
 		ti.warnings[i] |= ti.warnings[p]
 		ti.from[i] = max(span.Start, ti.from[p])
@@ -140,9 +141,6 @@ func (ti *timeline) link(links []order.Link) {
 		if !ti.tree.Timed(l.From) || !ti.tree.Timed(l.To) || ti.compareStarts(l.From, l.To) >= 0 {
 			continue
 		}
-		if ti.causes == nil {
-			ti.causes = make(map[int32][]int32)
-		}
 		ti.causes[l.To] = append(ti.causes[l.To], l.From)
 		if x, y := ti.top[l.From], ti.top[l.To]; x != y {
 			ti.linked[x], ti.linked[y] = true, true
@@ -180,9 +178,6 @@ func (ti *timeline) markUnmeasured() {
 		since := ti.from[f.Span]
 		if f.Kind == tree.NoStart {
 			since = 0
-		}
-		if ti.unmeasuredSince == nil {
-			ti.unmeasuredSince = make(map[int32]uint64)
 		}
 		if before, ok := ti.unmeasuredSince[p]; !ok || since < before {
 			ti.unmeasuredSince[p] = since
@@ -231,9 +226,6 @@ func (ti *timeline) latest(top int32, now uint64) int32 {
 	}
 	p := ti.cursors[top]
 	if p == nil {
-		if ti.cursors == nil {
-			ti.cursors = make(map[int32]*treeCursor)
-		}
 		p = &treeCursor{ended: ti.byEnd(top), first: tree.None}
 		ti.cursors[top] = p
 	}
@@ -252,9 +244,7 @@ func (ti *timeline) latest(top int32, now uint64) int32 {
 // byEnd returns the timed spans of a tree by descending end.
 func (ti *timeline) byEnd(top int32) []int32 {
 	var all []int32
-	for stack := []int32{top}; len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], ti.tree.Children(i)...)
+	for i := range ti.tree.PreOrder(top) {
 		if ti.tree.Timed(i) && !ti.tree.Background(i) {
 			all = append(all, i)
 		}

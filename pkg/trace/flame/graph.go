@@ -31,7 +31,6 @@ func (f Frame) String() string { return f.Service + " " + f.Operation }
 type Graph struct {
 	nodes  []node
 	index  map[nodeKey]int32
-	frames map[Frame]int32 // interned frames
 	weight float64
 }
 
@@ -41,15 +40,16 @@ type node struct {
 }
 
 // nodeKey identifies a node. parent is tree.None at the top level.
-type nodeKey struct{ parent, frame int32 }
+type nodeKey struct {
+	parent int32
+	frame  Frame
+}
 
 // Add adds a trace with adjusted count weight, using frame to name its spans.
 func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) {
 	attributed := AttributeTime(t)
 	at := make([]int32, len(t.Spans))
-	for stack := slices.Clone(t.Tops); len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], t.Children(i)...)
+	for i := range t.PreOrder(t.Tops...) {
 		parent := tree.None
 		if p := t.Parent[i]; p != tree.None {
 			parent = at[p]
@@ -68,19 +68,15 @@ func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) 
 func (g *Graph) child(parent int32, f Frame) int32 {
 	depth := 0
 	if parent != tree.None {
-		if depth = g.nodes[parent].Depth + 1; depth == MaxDepth {
+		depth = g.nodes[parent].Depth + 1
+		if depth == MaxDepth {
 			return parent
 		}
 	}
 	if g.index == nil {
-		g.index, g.frames = make(map[nodeKey]int32), make(map[Frame]int32)
+		g.index = make(map[nodeKey]int32)
 	}
-	number, known := g.frames[f]
-	if !known {
-		number = int32(len(g.frames))
-		g.frames[f] = number
-	}
-	key := nodeKey{parent, number}
+	key := nodeKey{parent, f}
 	at, known := g.index[key]
 	if !known {
 		at = int32(len(g.nodes))
@@ -123,7 +119,9 @@ func (g *Graph) Diff(baseline *Graph) Profile {
 	at := make([]int32, max(len(g.nodes), len(baseline.nodes)))
 	for i, n := range g.nodes {
 		at[i] = both.copy(n, at)
-		both.nodes[at[i]].Self, both.nodes[at[i]].Transit, both.nodes[at[i]].Spans = n.Self, n.Transit, n.Spans
+		both.nodes[at[i]].Self = n.Self
+		both.nodes[at[i]].Transit = n.Transit
+		both.nodes[at[i]].Spans = n.Spans
 	}
 	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)

@@ -28,26 +28,19 @@ func (p Profile) stacks(visit func(n *Node, stack []int)) {
 // baseline and current.
 func (p Profile) Folded(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	names := make([]string, len(p.Nodes))
 	clean := strings.NewReplacer(";", ":", "\n", " ", "\r", " ")
-	for i := range p.Nodes {
-		names[i] = clean.Replace(p.Nodes[i].String())
-	}
-	p.stacks(func(n *Node, stack []int) {
+	var names []string // of the current stack
+	for _, n := range p.Nodes {
+		names = append(names[:n.Depth], clean.Replace(n.String()))
 		if ns(n.Self) == 0 && ns(n.BaselineSelf) == 0 {
-			return
+			continue
 		}
-		for k, i := range stack {
-			if k > 0 {
-				fmt.Fprint(out, ";")
-			}
-			fmt.Fprint(out, names[i])
-		}
+		fmt.Fprint(out, strings.Join(names, ";"))
 		if p.Compared {
 			fmt.Fprintf(out, " %d", ns(n.BaselineSelf))
 		}
 		fmt.Fprintf(out, " %d\n", ns(n.Self))
-	})
+	}
 	return out.Flush()
 }
 
@@ -65,7 +58,9 @@ func (p Profile) PProf(w io.Writer) error {
 			id := uint64(len(locations) + 1)
 			f := &profile.Function{ID: id, Name: n.String(), SystemName: n.String(), Filename: n.Service}
 			location = &profile.Location{ID: id, Line: []profile.Line{{Function: f}}}
-			locations[n.Frame], out.Function, out.Location = location, append(out.Function, f), append(out.Location, location)
+			locations[n.Frame] = location
+			out.Function = append(out.Function, f)
+			out.Location = append(out.Location, location)
 		}
 		at[stack[len(stack)-1]] = location
 		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.BaselineSelf)}}
@@ -128,7 +123,8 @@ func (p Profile) Speedscope(w io.Writer) error {
 		at, known := numbers[n.Frame]
 		if !known {
 			at = len(frames)
-			numbers[n.Frame], frames = at, append(frames, speedscopeFrame{n.String(), n.Service})
+			numbers[n.Frame] = at
+			frames = append(frames, speedscopeFrame{n.String(), n.Service})
 		}
 		events.Events = append(events.Events, speedscopeEvent{"O", at, ns(now)})
 		open = append(open, at)

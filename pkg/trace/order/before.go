@@ -32,11 +32,6 @@ func (o *Order) Before(a, b Moment) bool {
 	return o.implied(a, b) || o.links != nil && o.time(a) <= o.time(b) && o.linked(a, b)
 }
 
-// Concurrent reports whether the starts of two distinct spans are unordered.
-func (o *Order) Concurrent(i, j int32) bool {
-	return i != j && !o.Before(Start(i), Start(j)) && !o.Before(Start(j), Start(i))
-}
-
 // time returns the corrected time of m, clamped to its span.
 func (o *Order) time(m Moment) int64 {
 	switch m.At {
@@ -55,13 +50,15 @@ func (o *Order) implied(a, b Moment) bool {
 		return a.At < b.At
 	}
 	if o.depth[i] < o.depth[j] {
-		if j = o.ancestorAt(j, o.depth[i]+1); o.tree.Parent[j] == i {
+		j = o.ancestorAt(j, o.depth[i]+1)
+		if o.tree.Parent[j] == i {
 			return o.forks(a, j)
 		}
 		j = o.tree.Parent[j]
 	}
 	if o.depth[i] > o.depth[j] {
-		if i = o.ancestorAt(i, o.depth[j]+1); o.tree.Parent[i] == j {
+		i = o.ancestorAt(i, o.depth[j]+1)
+		if o.tree.Parent[i] == j {
 			return o.depth[o.joinsAt[a.Span]] <= o.depth[j] && o.joins(i, b)
 		}
 		i = o.tree.Parent[i]

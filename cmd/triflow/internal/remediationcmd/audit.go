@@ -1,7 +1,6 @@
 package remediationcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,7 +35,8 @@ func readAudit(ctx context.Context, f cli.ClientFlags) (*remediationv1.ListAudit
 		}
 		all.FirstSequence = resp.Msg.GetFirstSequence()
 		all.Entries = append(all.Entries, resp.Msg.GetEntries()...)
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
+		req.PageToken = resp.Msg.GetNextPageToken()
+		if req.GetPageToken() == "" {
 			return all, nil
 		}
 	}
@@ -68,8 +68,7 @@ func (c verifyCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var v audit.Verifier
-	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
+	if err := audit.Verify(log); err != nil {
 		return fmt.Errorf("audit log is invalid: %w", err)
 	}
 	entries := log.GetEntries()

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/remediation/hook"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -66,7 +67,8 @@ func (c testPlaybookCmd) Run(out io.Writer) error {
 		}
 		for _, incident := range incidents {
 			r, err := c.match(set, path, incident)
-			results, failures = append(results, r), append(failures, err)
+			results = append(results, r)
+			failures = append(failures, err)
 		}
 	}
 	return errors.Join(c.write(out, results), errors.Join(failures...))
@@ -89,7 +91,7 @@ func analyze(path string) ([]*diagnosisv1.Incident, error) {
 }
 
 func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnosisv1.Incident) (r incidentResult, err error) {
-	r = incidentResult{Bundle: path, Title: incident.GetTitle(), Verdict: cli.EnumWord(incident.GetVerdict(), "VERDICT_")}
+	r = incidentResult{Bundle: path, Title: incident.GetTitle(), Verdict: incidentreport.EnumWord(incident.GetVerdict())}
 	cause := playbook.CauseOf(incident)
 	for _, m := range set.Explain(c.Tenant, incident, cause) {
 		if m.Matched {
@@ -99,7 +101,8 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 		}
 		confirmed := incident.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED && !cause.GetTied()
 		if m.Matched && m.Mode == remediationv1.Mode_MODE_AUTOMATIC && !confirmed {
-			m.Mode, m.Reason = remediationv1.Mode_MODE_APPROVAL, m.Reason+"; approval is required because the cause is not confirmed"
+			m.Mode = remediationv1.Mode_MODE_APPROVAL
+			m.Reason += "; approval is required because the cause is not confirmed"
 		}
 		r.Playbooks = append(r.Playbooks, newPlaybookResult(m))
 	}
@@ -111,7 +114,7 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 
 func newPlaybookResult(m playbook.Match) playbookResult {
 	r := playbookResult{
-		Name: m.Name, Mode: cli.EnumWord(m.Mode, "MODE_"), Matched: m.Matched, Reason: m.Reason, Verification: m.Verification.GetDescription(),
+		Name: m.Name, Mode: incidentreport.EnumWord(m.Mode), Matched: m.Matched, Reason: m.Reason, Verification: m.Verification.GetDescription(),
 	}
 	for _, s := range m.Steps {
 		for name, value := range s.GetParameters() {
@@ -119,7 +122,7 @@ func newPlaybookResult(m playbook.Match) playbookResult {
 				s.Parameters[name] = hook.Redact(value)
 			}
 		}
-		r.Steps = append(r.Steps, stepResult{cli.EnumWord(s.GetKind(), "ACTION_KIND_"), s.GetParameters()})
+		r.Steps = append(r.Steps, stepResult{incidentreport.EnumWord(s.GetKind()), s.GetParameters()})
 	}
 	return r
 }

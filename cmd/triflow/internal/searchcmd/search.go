@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -58,7 +59,7 @@ func (f *Flags) start() *timestamppb.Timestamp {
 }
 
 func (f *Flags) warnEmpty(stderr io.Writer, items string) {
-	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, cli.FormatTime(f.start())))
+	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, incidentreport.FormatTime(f.start())))
 }
 
 // Traces searches traces.
@@ -76,7 +77,8 @@ func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
 		if err != nil {
 			return fmt.Errorf("search traces: %w", err)
 		}
-		all.Traces, req.PageToken = append(all.Traces, page.Msg.GetTraces()...), page.Msg.GetNextPageToken()
+		all.Traces = append(all.Traces, page.Msg.GetTraces()...)
+		req.PageToken = page.Msg.GetNextPageToken()
 	}
 	all.Traces = all.Traces[:min(len(all.Traces), c.Limit)]
 	if len(all.GetTraces()) == 0 {
@@ -97,7 +99,7 @@ func (c *Traces) lookUp(ctx context.Context, out io.Writer) error {
 func (c *Traces) print(out io.Writer, all *assemblyv1.SearchTracesResponse) error {
 	table := cli.Table{{"START", "TRACE ID", "DURATION", "SPANS", "ERRORS", "SERVICE", "OPERATION"}}
 	for _, t := range all.GetTraces() {
-		table.Row(cli.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
+		table.Row(incidentreport.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
 			strconv.Itoa(int(t.GetSpanCount())), strconv.Itoa(int(t.GetErrorCount())), t.GetRootService(), t.GetRootOperation())
 	}
 	return c.Write(out, all, table.Format(""))
@@ -116,14 +118,17 @@ func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
 		return c.follow(ctx, k, req)
 	}
 	client := logsv1connect.NewLogsServiceClient(c.AnalysisClient(), c.Server)
-	req.StartTime, req.EndTime, req.PageSize = c.start(), cli.TimestampOrNil(c.End), int32(min(c.Limit, pageSize))
+	req.StartTime = c.start()
+	req.EndTime = cli.TimestampOrNil(c.End)
+	req.PageSize = int32(min(c.Limit, pageSize))
 	var all []*logsv1.LogRecord
 	for more := true; more; more = req.GetPageToken() != "" && len(all) < c.Limit {
 		page, err := client.SearchLogs(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("search logs: %w", err)
 		}
-		all, req.PageToken = append(all, page.Msg.GetLogs()...), page.Msg.GetNextPageToken()
+		all = append(all, page.Msg.GetLogs()...)
+		req.PageToken = page.Msg.GetNextPageToken()
 	}
 	all = all[:min(len(all), c.Limit)]
 	if len(all) == 0 {

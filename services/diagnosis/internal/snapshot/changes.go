@@ -95,7 +95,8 @@ func processes(in *Input) map[string][]*process {
 		p := byKey[key]
 		if p == nil {
 			p = &process{processKey: key, seen: seen}
-			byKey[key], byEntity[s.Entity] = p, append(byEntity[s.Entity], p)
+			byKey[key] = p
+			byEntity[s.Entity] = append(byEntity[s.Entity], p)
 		}
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, s)
@@ -236,10 +237,9 @@ func redeploys(group []*process) (out []evidence.Change) {
 // windows returns the sorted ends of the windows in which p has telemetry.
 func (p *process) windows() (times []evidence.Time) {
 	for _, s := range p.items {
-		times = append(times, s.Times...)
+		times = evidence.Union(times, s.Times)
 	}
-	slices.Sort(times)
-	return slices.Compact(times)
+	return times
 }
 
 // pauses returns the unusually long ranges between two windows of p.
