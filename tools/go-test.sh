@@ -42,7 +42,8 @@ run() (
 	fi
 	[ -n "$packages" ] || exit 0
 	# "make lint" runs vet. Results are not cached, because tests depend on external programs.
-	go test -json -vet=off -count=1 $flags "$@" $packages
+	# GOGC saves CPU time in the compiler and the linker, and must not reach the tests.
+	GOGC=400 go test -exec 'env -u GOGC' -json -vet=off -count=1 $flags "$@" $packages
 )
 
 status=0
