@@ -59,6 +59,13 @@ func TestEarlierDecisionOverridesProposal(t *testing.T) {
 	}
 }
 
+// Assembly looks for the stored spans of a trace only if it is told of an earlier keep.
+func TestRepeatedKeepIsReported(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	require.Empty(t, propose(t, v.client, proposals(0, 10, keep)))
+	require.Len(t, propose(t, v.client, proposals(5, 10, keep)), 5)
+}
+
 func TestLateSpanFollowsDecision(t *testing.T) {
 	v := startSingle(t, t.TempDir(), nil)
 	p := proposals(0, 1, drop)

@@ -29,7 +29,7 @@ type SamplingClient interface {
 type DecidedTrace struct {
 	Trace    *livetraces.Trace
 	Decision *samplingv1.Decision
-	// Proposed is the local outcome if an earlier decision overrode it, and otherwise nil.
+	// Proposed is the local outcome if an earlier decision overrode it or kept the trace, and otherwise nil.
 	Proposed *samplingv1.Decision
 	// Provisional is the encoded proposal to reconcile later, or nil for a final decision.
 	Provisional []byte

@@ -103,8 +103,8 @@ type Earlier struct {
 
 // Result describes the effect of a command.
 type Result struct {
-	// Earlier lists the overridden proposals in order. Proposals equivalent to the existing
-	// decision are omitted.
+	// Earlier lists the overridden proposals in order. Proposals equivalent to an existing
+	// drop are omitted. An existing keep is always listed, because the trace may be stored.
 	Earlier []Earlier
 	// Kept, Dropped and Upgraded count new decisions. Kept includes Upgraded.
 	Kept, Dropped, Upgraded int

@@ -158,7 +158,7 @@ func TestStateMatchesModel(t *testing.T) {
 				_, err := right.Apply(term, decide.EncodeProposals(now, w.proposals()))
 				require.NoError(t, err)
 				existing, won := m.apply(w, term, now)
-				if !won && (existing.Cause == nil || normalizedCause(existing, w.outcome.Completeness) != (decide.Cause{Outcome: w.outcome, Epoch: w.epoch})) {
+				if !won && (existing.Cause == nil || existing.Keep || normalizedCause(existing, w.outcome.Completeness) != (decide.Cause{Outcome: w.outcome, Epoch: w.epoch})) {
 					earlier = append(earlier, decide.Earlier{Index: i, Decision: existing})
 				}
 			}

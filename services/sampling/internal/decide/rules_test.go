@@ -52,7 +52,10 @@ func TestProposalsAreIdempotent(t *testing.T) {
 	s := decide.New(1)
 	apply(t, s, 1, drop(1, "probabilistic"))
 	apply(t, s, 2, upgrade(keep(1, "error")))
-	require.Equal(t, decide.Result{}, apply(t, s, 3, upgrade(keep(1, "error"))), "retry after a lost response")
+	retry := apply(t, s, 3, upgrade(keep(1, "error"))) // after a lost response
+	require.Equal(t, decide.Result{Earlier: retry.Earlier}, retry, "nothing is decided again")
+	require.Len(t, retry.Earlier, 1)
+	require.True(t, retry.Earlier[0].Keep)
 }
 
 func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {

@@ -145,7 +145,7 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 		if p.found {
 			existing := s.table.decision(p.number)
 			if sec.kind != Upgrade || existing.Keep || !proposed.Keep {
-				if !existing.equivalent(proposed) {
+				if existing.Keep || !existing.equivalent(proposed) {
 					result.Earlier = append(result.Earlier, Earlier{from + i, existing})
 				}
 				continue

@@ -1110,7 +1110,8 @@ type DecideResponse struct {
 	Decisions []*Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	// The active epoch. A caller with an older epoch must reload the policies.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Proposals that were overridden. All others are binding as proposed.
+	// Proposals that were overridden, or whose trace had already been kept. All others are binding as
+	// proposed.
 	Earlier       []*EarlierDecision `protobuf:"bytes,3,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

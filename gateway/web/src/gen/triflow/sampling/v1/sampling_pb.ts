@@ -424,7 +424,8 @@ export type DecideResponse = Message<"triflow.sampling.v1.DecideResponse"> & {
   epoch: bigint;
 
   /**
-   * Proposals that were overridden. All others are binding as proposed.
+   * Proposals that were overridden, or whose trace had already been kept. All others are binding as
+   * proposed.
    *
    * @generated from field: repeated triflow.sampling.v1.EarlierDecision earlier = 3;
    */
