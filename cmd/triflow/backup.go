@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/incidentreport"
@@ -47,7 +48,7 @@ type restoreCmd struct {
 }
 
 // Run sends the file to the server, which verifies it.
-func (c restoreCmd) Run(ctx context.Context, out io.Writer) error {
+func (c restoreCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
 	file, err := os.ReadFile(c.File)
 	if err != nil {
 		return err
@@ -57,6 +58,7 @@ func (c restoreCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("restore backup: %w", err)
 	}
+	cli.Warn(k.Stderr, resp.Msg.GetWarnings()...)
 	_, err = fmt.Fprintf(out, "Restored the backup of %s.\nRemediation is stopped until you run \"triflow plans resume\".\n", incidentreport.FormatTime(resp.Msg.GetCreateTime()))
 	return err
 }

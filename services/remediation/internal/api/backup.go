@@ -80,9 +80,10 @@ func (s *BackupServer) RestoreBackup(ctx context.Context, in *remediationv1.Rest
 		return nil, status.Errorf(codes.Internal, "%v; empty the storage of remediation and restore again", err)
 	}
 	_, err = s.Diagnosis.RestoreTables(ctx, &diagnosisv1.RestoreTablesRequest{Tables: b.GetDiagnosisTables()})
+	out := &remediationv1.RestoreBackupResponse{CreateTime: b.GetCreateTime()}
 	for _, d := range b.GetDocuments() {
 		if err == nil {
-			err = s.restoreDocument(tenant.NewContext(ctx, d.GetTenant()), d.GetDocument())
+			err = s.restoreDocument(tenant.NewContext(ctx, d.GetTenant()), d.GetDocument(), out)
 		}
 	}
 	if err == nil { // the new reason makes Store.Restore refuse a repetition
@@ -91,16 +92,22 @@ func (s *BackupServer) RestoreBackup(ctx context.Context, in *remediationv1.Rest
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the restore is incomplete; repeat it before resuming remediation: %v", err)
 	}
-	return &remediationv1.RestoreBackupResponse{CreateTime: b.GetCreateTime()}, nil
+	return out, nil
 }
 
-// restoreDocument stores d as a new version, unless the current one has the same content.
-func (s *BackupServer) restoreDocument(ctx context.Context, d *samplingv1.Document) error {
+// restoreDocument stores d as a new version, unless the current one has the same content. If
+// this version rejects the content, a repetition would fail too, so it adds a warning to out instead.
+func (s *BackupServer) restoreDocument(ctx context.Context, d *samplingv1.Document, out *remediationv1.RestoreBackupResponse) error {
 	current, err := s.Documents.GetDocument(ctx, &samplingv1.GetDocumentRequest{Name: d.GetName()})
 	if status.Code(err) == codes.NotFound || err == nil && current.GetDocument().GetContent() != d.GetContent() {
 		_, err = s.Documents.UpdateDocument(ctx, &samplingv1.UpdateDocumentRequest{
 			Name: d.GetName(), Content: d.GetContent(), Author: d.GetAuthor(), Comment: d.GetComment(), Etag: current.GetDocument().GetEtag(),
 		})
+	}
+	if status.Code(err) == codes.InvalidArgument {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("document %s of tenant %s was not restored: %s. Its content is: %s",
+			d.GetName(), tenant.FromContext(ctx), status.Convert(err).Message(), d.GetContent()))
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("document %s of tenant %s: %w", d.GetName(), tenant.FromContext(ctx), err)

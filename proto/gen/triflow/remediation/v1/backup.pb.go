@@ -154,7 +154,10 @@ func (x *RestoreBackupRequest) GetBackup() []byte {
 type RestoreBackupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When the backup was created.
-	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// One for each document that this version rejects, with the reason and the content. The other
+	// documents are restored.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -196,6 +199,13 @@ func (x *RestoreBackupResponse) GetCreateTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *RestoreBackupResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_triflow_remediation_v1_backup_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_backup_proto_rawDesc = "" +
@@ -205,10 +215,11 @@ const file_triflow_remediation_v1_backup_proto_rawDesc = "" +
 	"\x14CreateBackupResponse\x12\x16\n" +
 	"\x06backup\x18\x01 \x01(\fR\x06backup\".\n" +
 	"\x14RestoreBackupRequest\x12\x16\n" +
-	"\x06backup\x18\x01 \x01(\fR\x06backup\"T\n" +
+	"\x06backup\x18\x01 \x01(\fR\x06backup\"p\n" +
 	"\x15RestoreBackupResponse\x12;\n" +
 	"\vcreate_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTime2\xa1\x02\n" +
+	"createTime\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings2\xa1\x02\n" +
 	"\rBackupService\x12\x84\x01\n" +
 	"\fCreateBackup\x12+.triflow.remediation.v1.CreateBackupRequest\x1a,.triflow.remediation.v1.CreateBackupResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/backup\x12\x88\x01\n" +
 	"\rRestoreBackup\x12,.triflow.remediation.v1.RestoreBackupRequest\x1a-.triflow.remediation.v1.RestoreBackupResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/restoreB\xee\x01\n" +
