@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -147,6 +148,9 @@ func (m *mask) search(v pcommon.Value, path string) (remove bool) {
 		v.Slice().RemoveIf(func(element pcommon.Value) bool { return m.search(element, path) })
 	case pcommon.ValueTypeStr, pcommon.ValueTypeBytes, pcommon.ValueTypeInt:
 		return m.matches(scalarText(v)) && m.hide(v)
+	case pcommon.ValueTypeDouble: // ParseJSON returns integers as doubles
+		x := v.Double()
+		return x == math.Trunc(x) && m.matches(strconv.FormatFloat(x, 'f', -1, 64)) && m.hide(v)
 	}
 	return false
 }

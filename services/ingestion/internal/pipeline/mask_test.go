@@ -49,6 +49,7 @@ func TestMaskKeysAndPatterns(t *testing.T) {
 		{"glob mismatch", pair("db.passwords", text("x")), pair("db.passwords", text("x")), pair("db.passwords", text("x"))},
 		{"pattern", pair("x", text("pay "+card)), pair("x", text("***")), nil},
 		{"pattern with a flag", pair("x", text("BEARER abc")), pair("x", text("***")), nil},
+		{"whole double", pair("x", &commonv1.AnyValue{Value: &commonv1.AnyValue_DoubleValue{DoubleValue: 4111111111111111}}), pair("x", text("***")), nil},
 		{"number", pair("x", number(4111111111111111)), pair("x", text("***")), nil},
 		{
 			"bytes", pair("x", &commonv1.AnyValue{Value: &commonv1.AnyValue_BytesValue{BytesValue: []byte(card)}}),
