@@ -26,6 +26,10 @@ const (
 // wideVerb matches a format verb that pads its value to an arbitrary width.
 var wideVerb = regexp.MustCompile(`%[-+# .\[\]\d]*(\d{3}|\*)`)
 
+// escapedSubmatch matches a reference to a submatch that was copied from a Collector's configuration.
+// It would be replaced with literal text.
+var escapedSubmatch = regexp.MustCompile(`\$\$[\d{]`)
+
 // functions returns the metered standard and extra functions that src may call.
 func functions[K any](src Source, extra []ottl.Factory[K]) map[string]ottl.Factory[K] {
 	all := ottlfuncs.StandardFuncs[K]()
@@ -117,6 +121,9 @@ func checkConstant[K any](name string, argument any) (instructions int, err erro
 		text, isLiteral := ottl.GetLiteralValue(arg)
 		if !isLiteral {
 			return 0, errors.New("must be a string literal")
+		}
+		if name == "Replacement" && escapedSubmatch.MatchString(text) {
+			return 0, errors.New("write $1 instead of $$1, which only the Collector's configuration files need")
 		}
 		if strings.HasSuffix(name, "Pattern") {
 			instructions = countInstructions(text)

@@ -66,6 +66,11 @@ func TestCompileRejectsUnboundedCost(t *testing.T) {
 	}
 }
 
+func TestCompileRejectsEscapedSubmatch(t *testing.T) {
+	_, err := ottlexpr.Compile(ottlexpr.Source{Statements: []string{`replace_pattern(name, "(a)", "$$1")`}}, ottlexpr.Span)
+	require.ErrorContains(t, err, "write $1 instead of $$1")
+}
+
 func TestLimitsOverrideErrorMode(t *testing.T) {
 	long := strings.Repeat("a", 100_000)
 	calls := 0
