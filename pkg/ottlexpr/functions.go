@@ -28,7 +28,7 @@ var wideVerb = regexp.MustCompile(`%[-+# .\[\]\d]*(\d{3}|\*)`)
 
 // escapedSubmatch matches a reference to a submatch that was copied from a Collector's configuration.
 // It would be replaced with literal text.
-var escapedSubmatch = regexp.MustCompile(`\$\$[\d{]`)
+var escapedSubmatch = regexp.MustCompile(`(^|[^$])\$\$[\d{]`)
 
 // functions returns the metered standard and extra functions that src may call.
 func functions[K any](src Source, extra []ottl.Factory[K]) map[string]ottl.Factory[K] {
