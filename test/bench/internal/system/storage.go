@@ -37,9 +37,9 @@ func (s *Storage) batches() uint64 {
 func (s *Storage) spans() uint64 { return s.batches() * loadgen.VariedBatchSpans }
 
 // startKeepingAll starts "triflow all" with a policy that keeps every trace. With the default memory
-// limit, the wait for late spans would limit the rate.
+// limits, the wait for late spans would limit the rate.
 func (s *Storage) startKeepingAll(ctx context.Context, flags ...string) (*triflow, error) {
-	t, err := startTriflow(ctx, s.Triflow, s.Dir, append(flags, "--assembly-max-pending-bytes=1073741824")...)
+	t, err := startTriflow(ctx, s.Triflow, s.Dir, append(flags, "--assembly-max-pending-bytes=1GiB", "--ingestion-in-flight-bytes=1GiB")...)
 	if err != nil {
 		return nil, err
 	}
