@@ -180,9 +180,12 @@ func notCaughtUp() error {
 	return rpc.Unavailable(retryAfter, raftgroup.ErrNoPolicies.Error())
 }
 
-// commitOrForward commits a valid request, or forwards it to the leader.
+// commitOrForward validates a request and commits it, or forwards it to the leader.
 func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in In, call func(*peerClient, context.Context, In, ...grpc.CallOption) (Out, error)) (Out, error) {
 	var none Out
+	if err := validateChange(in); err != nil {
+		return none, err
+	}
 	result, err := s.documents(ctx).Change(in)
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, call)
@@ -195,6 +198,14 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, result.Response))
 	}
 	return out, nil
+}
+
+func validateChange(in proto.Message) error {
+	var violations rpc.Violations
+	for _, f := range document.Validate(in) {
+		violations.Add(f.Path, f.Text)
+	}
+	return violations.Err()
 }
 
 // normalizeContent validates documents with a known format and returns the content to store.

@@ -98,6 +98,9 @@ func (s *Server) putPolicySet(ctx context.Context, set *samplingv1.PolicySet, ch
 	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
 		return nil, err
 	}
+	if err := validateChange(change); err != nil {
+		return nil, err
+	}
 	result, err := s.documents(ctx).Change(change)
 	return result.Policies, err
 }

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/rpc"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
@@ -339,33 +338,28 @@ func TestValidateListsAllViolations(t *testing.T) {
 	long := string(bytes.Repeat([]byte("x"), 257))
 	for _, c := range []struct {
 		request proto.Message
-		want    [][2]string
+		want    []document.Violation
 	}{
-		{&samplingv1.UpdateDocumentRequest{Name: "a/b", Author: long, Comment: long, Content: string(make([]byte, 1<<20+1))}, [][2]string{
+		{&samplingv1.UpdateDocumentRequest{Name: "a/b", Author: long, Comment: long, Content: string(make([]byte, 1<<20+1))}, []document.Violation{
 			{"name", `invalid character '/' at offset 1; use a-z, 0-9, '-', '_' or '.'`},
 			{"content", "must be 0 to 1048576 bytes, got 1048577"},
 			{"author", "must be 0 to 256 bytes, got 257"},
 			{"comment", "must be 0 to 256 bytes, got 257"},
 		}},
-		{&samplingv1.DeleteDocumentRequest{}, [][2]string{
+		{&samplingv1.DeleteDocumentRequest{}, []document.Violation{
 			{"name", "must be 1 to 128 bytes, got 0"}, {"etag", "is required; use the etag of the current version"},
 		}},
-		{&samplingv1.RollbackDocumentRequest{Name: "a", Etag: "x"}, [][2]string{{"version", "is required"}}},
-		{&samplingv1.AcquireLeaseRequest{Name: "a", Ttl: durationpb.New(25 * time.Hour)}, [][2]string{
+		{&samplingv1.RollbackDocumentRequest{Name: "a", Etag: "x"}, []document.Violation{{"version", "is required"}}},
+		{&samplingv1.AcquireLeaseRequest{Name: "a", Ttl: durationpb.New(25 * time.Hour)}, []document.Violation{
 			{"holder", "must be 1 to 256 bytes, got 0"}, {"ttl", "must be between 1s and 24h0m0s, got 25h0m0s"},
 		}},
-		{&samplingv1.ReleaseLeaseRequest{Name: long, Holder: "b"}, [][2]string{{"name", "must be 1 to 256 bytes, got 257"}}},
+		{&samplingv1.ReleaseLeaseRequest{Name: long, Holder: "b"}, []document.Violation{{"name", "must be 1 to 256 bytes, got 257"}}},
 		{&samplingv1.ListLeasesRequest{}, nil},
 	} {
-		var want rpc.Violations
-		for _, v := range c.want {
-			want.Add(v[0], v[1])
-		}
-		err := document.Validate(c.request)
-		require.Equal(t, fmt.Sprint(want.Err()), fmt.Sprint(err))
-		if err != nil {
-			_, applyErr := document.New().Apply(1, encode(t, time.Unix(1, 0), c.request))
-			require.EqualError(t, applyErr, err.Error())
+		require.Equal(t, c.want, document.Validate(c.request))
+		if len(c.want) > 0 {
+			_, err := document.New().Apply(1, encode(t, time.Unix(1, 0), c.request))
+			require.Equal(t, errors.New(c.want[0].Path+": "+c.want[0].Text).Error(), err.Error())
 		}
 	}
 }

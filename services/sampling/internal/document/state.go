@@ -54,8 +54,8 @@ func (s *State) Apply(term uint64, command []byte) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := Validate(request); err != nil {
-		return nil, err
+	if violations := Validate(request); len(violations) > 0 {
+		return nil, fmt.Errorf("%s: %s", violations[0].Path, violations[0].Text)
 	}
 	s.advance(term, nanos)
 	switch r := request.(type) {

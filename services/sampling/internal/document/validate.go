@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/rpc"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -22,8 +21,11 @@ const (
 	nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789-_."
 )
 
-// Validate returns an InvalidArgument error with all violations in a document or lease request.
-func Validate(request proto.Message) error {
+// Violation describes an invalid request field.
+type Violation struct{ Path, Text string }
+
+// Validate returns all violations in a document or lease request.
+func Validate(request proto.Message) []Violation {
 	var c validator
 	switch r := request.(type) {
 	case *samplingv1.UpdateDocumentRequest:
@@ -52,13 +54,13 @@ func Validate(request proto.Message) error {
 		c.length("name", r.GetName(), 1, maxNoteBytes)
 		c.length("holder", r.GetHolder(), 1, maxNoteBytes)
 	}
-	return c.Err()
+	return c.violations
 }
 
-type validator struct{ rpc.Violations }
+type validator struct{ violations []Violation }
 
 func (v *validator) add(path, format string, args ...any) {
-	v.Add(path, fmt.Sprintf(format, args...))
+	v.violations = append(v.violations, Violation{path, fmt.Sprintf(format, args...)})
 }
 
 func (v *validator) name(name string) {

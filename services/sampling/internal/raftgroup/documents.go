@@ -27,12 +27,9 @@ func (t Tenant) IsLeader() bool { return t.replica.IsLeader() }
 // Configured reports whether the tenant has ever written a document or acquired a lease.
 func (t Tenant) Configured() bool { return t.replica.FSM.Configured(t.id) }
 
-// Change commits a document or lease request and returns its result. It returns the error of
-// document.Validate for an invalid request, and otherwise ErrNotLeader on followers.
+// Change commits a document or lease request and returns its result. Followers return
+// ErrNotLeader.
 func (t Tenant) Change(request proto.Message) (fsm.ChangeResult, error) {
-	if err := document.Validate(request); err != nil { // keep invalid commands out of the log
-		return fsm.ChangeResult{}, err
-	}
 	if !t.IsLeader() {
 		return fsm.ChangeResult{}, ErrNotLeader
 	}
@@ -42,7 +39,11 @@ func (t Tenant) Change(request proto.Message) (fsm.ChangeResult, error) {
 // PutDocument writes a new version of a document. etag must match the current version, or be empty
 // for a new document. Followers return ErrNotLeader.
 func (t Tenant) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
-	got, err := t.Change(&samplingv1.UpdateDocumentRequest{Name: name, Etag: etag, Content: content})
+	in := &samplingv1.UpdateDocumentRequest{Name: name, Etag: etag, Content: content}
+	if v := document.Validate(in); len(v) > 0 { // keep invalid commands out of the log
+		return nil, fmt.Errorf("%s: %s", v[0].Path, v[0].Text)
+	}
+	got, err := t.Change(in)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +52,10 @@ func (t Tenant) PutDocument(name, etag, content string) (*samplingv1.Document, e
 
 // Document returns the locally applied version of a document, or nil if it does not exist.
 func (t Tenant) Document(name string) *samplingv1.Document {
-	d, _ := fsm.ReadDocuments(t.replica.FSM, t.id, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
+	d, err := fsm.ReadDocuments(t.replica.FSM, t.id, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
+	if err != nil {
+		return nil
+	}
 	return d
 }
 
