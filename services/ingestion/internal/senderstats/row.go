@@ -14,7 +14,6 @@ import (
 	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/queue"
 )
 
 // String length limits, in bytes.
@@ -64,7 +63,7 @@ func appendText[T string | []byte](key []byte, text T) []byte {
 // newRow creates a row, copying all strings out of the request.
 func newRow(key string, now time.Time, b *Batch, s *otlp.Source, service entity.Service) *row {
 	r := &row{
-		key: key, signal: queue.ProtoSignal(b.Request.Signal), first: now, last: now,
+		key: key, signal: signalOf(b.Request), first: now, last: now,
 		tenant: truncate.Valid(b.Tenant, maxName), address: truncate.Valid(b.Address, maxName), credential: truncate.Valid(b.Credential, maxName),
 		streamName: ServiceOf(s),
 		service: entity.Service{
@@ -150,4 +149,16 @@ func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 		s.Rejected = append(s.Rejected, &ingestionv1.RejectedCount{Reason: reason, Items: r.rejected[reason]})
 	}
 	return s
+}
+
+func signalOf(r *otlp.Request) handoffv1.Signal {
+	switch r.Signal {
+	case otlp.SignalTraces:
+		return handoffv1.Signal_SIGNAL_TRACES
+	case otlp.SignalLogs:
+		return handoffv1.Signal_SIGNAL_LOGS
+	case otlp.SignalMetrics:
+		return handoffv1.Signal_SIGNAL_METRICS
+	}
+	return handoffv1.Signal_SIGNAL_UNSPECIFIED
 }
