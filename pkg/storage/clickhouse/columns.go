@@ -27,9 +27,8 @@ type Column struct {
 	rows int
 	// data holds the values, or for an array the number of elements up to the end of each row.
 	data []byte
-	// A dictionary column has the position of each row's value in distinct instead.
-	positions chproto.ColUInt32
-	distinct  chproto.ColStr
+	// A dictionary column has each distinct value in data once, and the position of each row's value.
+	positions []uint32
 	index     map[string]uint32
 }
 
@@ -72,9 +71,9 @@ func (c *Column) appendBytes(b []byte) {
 		if !known {
 			position = uint32(len(c.index))
 			c.index[string(b)] = position
-			c.distinct.AppendBytes(b)
+			c.data = codec.AppendBytes(c.data, b)
 		}
-		c.positions.Append(position)
+		c.positions = append(c.positions, position)
 	}
 }
 
@@ -92,22 +91,37 @@ func (c *Column) endArray() {
 }
 
 func (c *Column) encode(b *chproto.Buffer) {
+	if c.index != nil {
+		c.encodeDictionary(b)
+		return
+	}
 	b.PutRaw(c.data)
 	for _, element := range c.elements {
 		element.encode(b)
 	}
-	if c.index == nil {
+}
+
+func (c *Column) encodeDictionary(b *chproto.Buffer) {
+	// The block contains a dictionary, which replaces the previous one.
+	const hasDictionary = 1<<9 | 1<<10
+	if c.rows == 0 {
 		return
 	}
-	raw := chproto.ColLowCardinalityRaw{Index: &c.distinct, Key: chproto.KeyUInt32, Keys32: c.positions}
+	key := chproto.KeyUInt32
 	if len(c.index) <= math.MaxUint8 {
-		raw.Key = chproto.KeyUInt8
-		raw.Keys8 = make(chproto.ColUInt8, c.rows)
-		for i, position := range c.positions {
-			raw.Keys8[i] = uint8(position)
+		key = chproto.KeyUInt8
+	}
+	b.PutInt64(hasDictionary | int64(key))
+	b.PutInt64(int64(len(c.index)))
+	b.PutRaw(c.data)
+	b.PutInt64(int64(c.rows))
+	for _, position := range c.positions {
+		if key == chproto.KeyUInt8 {
+			b.PutUInt8(uint8(position))
+		} else {
+			b.PutUInt32(position)
 		}
 	}
-	raw.EncodeColumn(b)
 }
 
 // Columns is a list of columns.
@@ -168,8 +182,7 @@ func (cs Columns) Reset() {
 	for _, c := range cs {
 		c.rows = 0
 		c.data = c.data[:0]
-		c.positions.Reset()
-		c.distinct.Reset()
+		c.positions = c.positions[:0]
 		clear(c.index)
 		c.elements.Reset()
 	}
