@@ -55,7 +55,7 @@ func (s BackupSet) Restore(all []*backupv1.Table, edit func(proto.Message)) erro
 
 func (t *Table[T]) export(name, tenant string) (*backupv1.Table, error) {
 	rows, prefix := map[string][]byte{}, key(tenant, "")
-	err := t.scan(prefix, key(tenant, maxID), func(key, value []byte) (bool, error) {
+	err := t.store.scan(prefix, key(tenant, maxID), func(key, value []byte) (bool, error) {
 		rows[string(key[len(prefix):])] = slices.Clone(value)
 		return true, nil
 	})

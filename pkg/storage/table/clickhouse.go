@@ -18,11 +18,6 @@ const (
 	keyClaimed, keyComplete = "#claimed", "#complete"
 )
 
-type change struct {
-	value   string
-	deleted bool
-}
-
 // remote is one epoch of a table in ClickHouse.
 //
 // Each process that opens the table claims a higher epoch, copies the rows of the last complete one,
@@ -33,7 +28,7 @@ type remote struct {
 	*Shared
 	name  string
 	epoch uint64
-	// Table.mu guards the fields below.
+	// pebbleStore.mu guards the fields below.
 	sequence   uint64
 	superseded error
 }
@@ -129,7 +124,7 @@ func (r *remote) insert(ctx context.Context, changes map[string]change) error {
 	}
 	defer batch.Close()
 	for key, c := range changes {
-		if err := batch.Append(r.epoch, key, r.sequence, c.deleted, c.value); err != nil {
+		if err := batch.Append(r.epoch, key, r.sequence, c.deleted, string(c.value)); err != nil {
 			return err
 		}
 	}

@@ -35,14 +35,22 @@ type Shared struct {
 }
 
 // OpenShared is like Open, but keeps the rows in the ClickHouse table with the given name, which must
-// be an SQL identifier. It reads from a local copy next to dir. If shared is nil, it calls Open.
+// be an SQL identifier. It reads from a local copy next to dir. If shared is nil, it is equivalent to Open.
 //
 // The table contains every successful commit of the process that opened it before, whose later
 // commits fail with ErrSuperseded. A commit that fails has no effect, with one exception: if the
 // process ends before ClickHouse is reachable again, the next process may see all of that commit.
 func OpenShared[T proto.Message](shared *Shared, name, dir string, limit int, newMessage func() T) (*Table[T], error) {
+	s, err := openStore(shared, name, dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Table[T]{store: s, newMessage: newMessage, limit: limit}, nil
+}
+
+func openStore(shared *Shared, name, dir string) (store, error) {
 	if shared == nil {
-		return Open(dir, limit, newMessage)
+		return openLocal(dir, nil)
 	}
 	r := &remote{Shared: shared, name: name}
 	if err := r.open(); err != nil {
@@ -52,29 +60,30 @@ func OpenShared[T proto.Message](shared *Shared, name, dir string, limit int, ne
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("open table %s: %w", name, err)
 	}
-	t, err := open(dir, limit, newMessage, func(db *pebble.DB) error {
-		return r.read(func(key, value string) error { return db.Set([]byte(key), []byte(value), pebble.NoSync) })
-	})
+	s, err := openLocal(dir, r)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
-	t.remote, t.stopWorkers = r, func() { cancel(); workers.Wait() }
+	s.stopWorkers = func() {
+		cancel()
+		workers.Wait()
+	}
 	workers.Go(func() { r.dropOldEpochs(ctx) })
 	workers.Go(func() {
 		for range ctxtime.Ticks(ctx, revertInterval) {
-			t.mu.Lock()
-			_ = t.revert() // the failed commit has reported the outage
-			t.mu.Unlock()
+			s.mu.Lock()
+			_ = s.revert() // the failed commit has reported the outage
+			s.mu.Unlock()
 		}
 	})
-	return t, nil
+	return s, nil
 }
 
-// commitShared writes a batch to ClickHouse and then to the local copy. The caller holds t.mu.
-func (t *Table[T]) commitShared(batch *pebble.Batch) error {
-	if err := t.revert(); err != nil {
+// commitShared writes a batch to ClickHouse and then to the local copy. The caller holds s.mu.
+func (s *pebbleStore) commitShared(batch *pebble.Batch) error {
+	if err := s.revert(); err != nil {
 		return err
 	}
 	changes := map[string]change{}
@@ -86,34 +95,34 @@ func (t *Table[T]) commitShared(batch *pebble.Batch) error {
 		if !ok {
 			break
 		}
-		changes[string(key)] = change{value: string(value), deleted: kind == pebble.InternalKeyKindDelete}
+		changes[string(key)] = change{value: value, deleted: kind == pebble.InternalKeyKindDelete}
 	}
-	err := t.remote.commit(changes)
+	err := s.remote.commit(changes)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)
 	}
 	if err != nil {
 		for key := range changes {
-			t.uncertain = append(t.uncertain, key)
+			s.uncertain = append(s.uncertain, key)
 		}
 	}
 	return err
 }
 
 // revert overwrites the keys of the last failed commit, which ClickHouse may have stored or may yet
-// store, with their local values. The caller holds t.mu.
-func (t *Table[T]) revert() error {
+// store, with their local values. The caller holds s.mu.
+func (s *pebbleStore) revert() error {
 	changes := map[string]change{}
-	for _, key := range t.uncertain {
-		value, err := t.get([]byte(key))
-		if err != nil && !errors.Is(err, pebble.ErrNotFound) {
+	for _, key := range s.uncertain {
+		value, err := s.get([]byte(key))
+		if err != nil && !errors.Is(err, ErrNotFound) {
 			return err
 		}
-		changes[key] = change{value: string(value), deleted: err != nil}
+		changes[key] = change{value: value, deleted: err != nil}
 	}
-	err := t.remote.commit(changes)
+	err := s.remote.commit(changes)
 	if err == nil {
-		t.uncertain = nil
+		s.uncertain = nil
 	}
 	return err
 }
