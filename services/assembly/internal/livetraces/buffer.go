@@ -1,6 +1,7 @@
 package livetraces
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -64,18 +65,23 @@ func New(limits Limits, deps Deps) *Buffer {
 
 // CloseDue moves due traces to the waiting list, shard by shard starting at from, until at least
 // target have closed. It returns their number and the shard at which to continue.
+//
+// A batch has spans in every shard, and its memory is freed only after all of them are committed. Under
+// memory pressure, CloseDue therefore visits all remaining shards and orders their traces by arrival.
 func (buf *Buffer) CloseDue(from, target int) (closed, next int) {
 	now, before := buf.deps.Now().UnixNano(), len(buf.waiting)
 	used, p := buf.memory.usage()
 	if buf.delayed(now) && used <= buf.limits.MaxPendingBytes/2 && p == pressureNone {
 		return 0, len(buf.shards)
 	}
-	for next = from; next < len(buf.shards) && len(buf.waiting)-before < target; next++ {
-		// Hold waitingMu so that a reader finds each trace in the shard or in the list.
-		buf.waitingMu.Lock()
+	buf.waitingMu.Lock() // so that a reader finds each trace in the shard or in the list
+	for next = from; next < len(buf.shards) && (p != pressureNone || len(buf.waiting)-before < target); next++ {
 		buf.waiting = buf.shards[next].close(now, &buf.limits, p, buf.waiting)
-		buf.waitingMu.Unlock()
 	}
+	if p != pressureNone {
+		slices.SortFunc(buf.waiting[before:], func(a, b *Trace) int { return cmp.Compare(a.firstPush, b.firstPush) })
+	}
+	buf.waitingMu.Unlock()
 	buf.Advance(buf.waiting[before:], control.EventCreateSpan)
 	return len(buf.waiting) - before, next
 }

@@ -59,3 +59,32 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 		})
 	}
 }
+
+func TestMemoryPressureFreesOldestBatchFirst(t *testing.T) {
+	const batches, tracesPerBatch = 10, 100
+	now, ledger := BaseTime(), checkpoint.NewLedger(tracestore.Recovered{})
+	b := New(
+		Limits{TraceIdleTimeout: 2 * time.Second, TraceMaxWait: 30 * time.Second, MaxTraceSpans: 10, MaxTraceBytes: 1 << 20, MaxPendingBytes: 1 << 30},
+		Deps{Ledger: ledger, Spans: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
+	)
+	require.NoError(t, b.memory.acquire(t.Context(), 1<<30/4*3+1))
+	var acknowledged []uint64
+	for n := range uint64(batches) {
+		var spans []*tracev1.Span
+		for i := range uint64(tracesPerBatch) {
+			spans = append(spans, NewSpan(1+tracesPerBatch*n+i, 1, 0, "work", KindServer, 0, 1))
+		}
+		done := func() { acknowledged = append(acknowledged, n+1) }
+		require.NoError(t, b.Push(t.Context(), handoff.Batch{Position: n + 1, Items: tracesPerBatch, Payload: EncodeRequest(t, ServiceSpans("api", spans...)), Done: done}))
+		now = now.Add(time.Second)
+	}
+
+	b.CloseDue(0, tracesPerBatch)
+	round := slices.Clone(b.Waiting()[:tracesPerBatch])
+	var outcomes []checkpoint.Outcome
+	for _, tr := range round {
+		outcomes = append(outcomes, checkpoint.Outcome{Trace: tr.ID, Parts: tr.Parts, Kept: 1})
+	}
+	b.Release(round, ledger.Apply(new(tracestore.Commit), outcomes))
+	require.Equal(t, []uint64{1}, acknowledged)
+}
