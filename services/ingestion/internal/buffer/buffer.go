@@ -9,9 +9,20 @@ import (
 )
 
 const (
-	minClass = 12 // size classes are powers of two
-	maxClass = 26 // twice the largest allowed request
+	minBytes = 4 << 10
+	maxBytes = 64 << 20 // twice the largest allowed request
+	// Each power of two is divided into 1<<stepBits size classes. Assembly holds a request for seconds,
+	// so the unused end of a buffer would be a large part of the heap with fewer classes.
+	stepBits = 3
 )
+
+// sizeClass returns the index and the capacity of the smallest class that holds n bytes.
+func sizeClass(n int) (class, capacity int) {
+	last := max(n, minBytes) - 1
+	shift := bits.Len(uint(last)) - 1 - stepBits
+	steps := last>>shift + 1
+	return shift<<stepBits + steps, steps << shift
+}
 
 // Buffer is a reference-counted byte slice. The last Release returns it to its pool.
 type Buffer struct {
@@ -26,19 +37,19 @@ type Buffer struct {
 type Pool struct {
 	OnFree func([]byte) // optional test hook, called on the last Release
 
-	free [maxClass + 1]sync.Pool // of *Buffer, by size class
+	free [32 << stepBits]sync.Pool // of *Buffer, by size class
 }
 
 // Get returns an empty buffer with capacity for at least n bytes. The caller must release it.
 func (p *Pool) Get(n int) *Buffer {
-	class := max(bits.Len(uint(max(n, 1)-1)), minClass)
-	if class > maxClass {
+	if n > maxBytes {
 		return p.Adopt(make([]byte, 0, n))
 	}
+	class, capacity := sizeClass(n)
 	if b, ok := p.free[class].Get().(*Buffer); ok {
 		return p.acquire(b)
 	}
-	return p.Adopt(make([]byte, 0, 1<<class))
+	return p.Adopt(make([]byte, 0, capacity))
 }
 
 // Adopt returns a buffer that takes ownership of data. The caller must release it.
@@ -60,13 +71,13 @@ func (b *Buffer) Release() {
 	if b == nil || b.refs.Add(-1) > 0 {
 		return
 	}
-	p, size := b.pool, int64(cap(b.Bytes))
+	p := b.pool
 	if p.OnFree != nil {
 		p.OnFree(b.Bytes)
 	}
 	b.Bytes = b.Bytes[:0]
-	class := bits.Len64(uint64(size)) - 1
-	if class >= minClass && class <= maxClass && size == 1<<class {
+	class, capacity := sizeClass(cap(b.Bytes))
+	if capacity == cap(b.Bytes) && capacity <= maxBytes {
 		p.free[class].Put(b)
 	}
 }

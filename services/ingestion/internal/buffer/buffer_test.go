@@ -2,6 +2,7 @@ package buffer
 
 import (
 	"bytes"
+	"cmp"
 	"runtime"
 	"testing"
 	"weak"
@@ -50,4 +51,18 @@ func TestGrowPreservesContents(t *testing.T) {
 	b = b.Grow(1)
 	require.GreaterOrEqual(t, cap(b.Bytes), 4097)
 	require.Equal(t, bytes.Repeat([]byte{7}, 4096), b.Bytes)
+}
+
+func TestSizeClassesWasteAtMostAnEighth(t *testing.T) {
+	capacities := map[int]int{}
+	for n := minBytes; n <= maxBytes; n += 1 + n/1000 {
+		class, capacity := sizeClass(n)
+		require.GreaterOrEqual(t, capacity, n)
+		require.LessOrEqual(t, capacity, n+n/8)
+		require.Less(t, class, len(Pool{}.free))
+		require.Equal(t, cmp.Or(capacities[class], capacity), capacity, "a class has one capacity")
+		capacities[class] = capacity
+		released, _ := sizeClass(capacity)
+		require.Equal(t, class, released)
+	}
 }
