@@ -58,10 +58,10 @@ testbed-record: testbed-packages ## Record testbed faults and their true causes 
 	go -C $(TESTBED) build -o $(BIN)/testbed-record ./cmd/record
 	@exec $(BIN)/testbed-record -session $(TESTBED)/sessions/$(or $(SESSION),basic).yaml -out "$(RECORD)"
 
-# Fewer garbage collections in the compiler save about 7 % of the CPU time of a first build.
+# Collecting the compiler's garbage only near a memory limit saves a fifth of the CPU time of a first build.
 .PHONY: build
 build: web ## Build .bin/triflow with the web UI embedded
-	GOGC=400 go build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
+	GOGC=off GOMEMLIMIT=1GiB go build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
 
 .PHONY: web
 web: $(WEB_DEPS) ## Build the web UI

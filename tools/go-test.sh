@@ -21,7 +21,8 @@ fi
 
 # run MODULE [FLAG...]
 run() (
-	cd "$1" || exit
+	module=$1
+	cd "$module" || exit
 	shift
 	packages=$(go list ./...) || exit
 	if [ "$suite" = integration ]; then
@@ -42,8 +43,10 @@ run() (
 	fi
 	[ -n "$packages" ] || exit 0
 	# "make lint" runs vet. Results are not cached, because tests depend on external programs.
-	# GOGC saves CPU time in the compiler and the linker, and must not reach the tests.
-	GOGC=400 go test -exec 'env -u GOGC' -json -vet=off -count=1 $flags "$@" $packages
+	# GOGC saves CPU time in the compiler. In the workspace, the test module reuses the packages that
+	# were compiled for the binary. These settings must not reach the tests.
+	[ "$module" != test ] || export GOWORK="${PWD%/*}/go.work"
+	GOGC=off GOMEMLIMIT=1GiB go test -exec 'env -u GOGC -u GOMEMLIMIT GOWORK=off' -json -vet=off -count=1 $flags "$@" $packages
 )
 
 status=0
