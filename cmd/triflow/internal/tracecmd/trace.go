@@ -246,6 +246,9 @@ func (p *tracePrinter) compareSets(current, baseline []*recording.Trace) {
 	const falseDiscoveryRate = 0.05
 	r := c.Report(falseDiscoveryRate)
 	p.line("baseline traces: %d; features compared: %d", len(baseline), r.Compared)
+	if r.Full {
+		p.line("some features were not compared, because the traces have too many")
+	}
 	var rows []string
 	for _, f := range r.Findings {
 		columns := fmt.Sprintf("%.1f%%\t%.1f%%\t%.1f%%\t", 100*f.Selected, 100*f.Baseline, 100*max(f.Difference.Low, -f.Difference.High))

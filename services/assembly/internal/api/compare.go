@@ -103,7 +103,7 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 			resp.Times = append(resp.Times, timeShift(s))
 		}
 	}
-	resp.More = len(r.Findings)+len(r.Shifts) > len(resp.GetFacts())+len(resp.GetTimes())+len(resp.GetCalls())
+	resp.More = r.Full || len(r.Findings)+len(r.Shifts) > len(resp.GetFacts())+len(resp.GetTimes())+len(resp.GetCalls())
 }
 
 func timeShift(s contrast.Shift) *assemblyv1.TimeShift {

@@ -114,7 +114,7 @@ type CompareTracesResponse struct {
 	// Number of hypotheses tested. Facts that always occur together count once; facts too rare to be
 	// significant are not tested.
 	Compared uint32 `protobuf:"varint,7,opt,name=compared,proto3" json:"compared,omitempty"`
-	// Whether any list was truncated.
+	// Whether any list was truncated, or the traces have more facts than could be tested.
 	More bool `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
 	// High-cardinality facts, such as IDs, for which only the most frequent values were tested.
 	Partial       []*Fact `protobuf:"bytes,9,rep,name=partial,proto3" json:"partial,omitempty"`

@@ -71,7 +71,7 @@ export type CompareTracesResponse = Message<"triflow.assembly.v1.CompareTracesRe
   compared: number;
 
   /**
-   * Whether any list was truncated.
+   * Whether any list was truncated, or the traces have more facts than could be tested.
    *
    * @generated from field: bool more = 8;
    */
