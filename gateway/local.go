@@ -18,12 +18,15 @@ const resyncInterval = 5 * time.Second
 
 // Kinds of pubsub.Change. Any other kind triggers a resync.
 const (
+	ChangedAnomaly     = "anomaly"
 	ChangedIncident    = "incident"
 	ChangedRemediation = "remediation"
 )
 
 func changeKind(c pubsub.Change) gatewayv1.ChangeKind {
 	switch c.Kind {
+	case ChangedAnomaly:
+		return gatewayv1.ChangeKind_CHANGE_KIND_ANOMALY
 	case ChangedIncident:
 		return gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT
 	case ChangedRemediation:

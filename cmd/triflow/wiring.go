@@ -67,7 +67,7 @@ func (p *process) anomalyDeps() (anomaly.Deps, error) {
 	dir, err := p.dir("anomaly")
 	return anomaly.Deps{
 		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Now: now, Dir: dir,
-		Logs: logsv1.NewLogsServiceClient(p.conn("logs")),
+		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), OnChange: p.publishChange,
 	}, err
 }
 

@@ -1,11 +1,13 @@
 package system
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,7 +70,13 @@ func (s *system) awaitAnomaly(series string, beyond time.Time) (id string) {
 func TestLocalizesMetricAndSpanAnomalies(t *testing.T) {
 	t.Parallel()
 	s, start := startAll(t, tempPath(t, "data")), time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
+	live, err := (&http.Client{Timeout: 2 * diagnosisTimeout}).Get(s.rest + "/api/v1/live")
+	require.NoError(t, err)
+	defer live.Body.Close()
 	s.sendZoneFault(start)
+	for events := bufio.NewScanner(live.Body); !strings.Contains(events.Text(), "CHANGE_KIND_ANOMALY"); {
+		require.True(t, events.Scan(), "no anomaly in the live stream: %v", events.Err())
+	}
 	cli := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), binaryPath, append([]string{"anomalies", "--server", s.rest}, args...)...).CombinedOutput()
 		require.NoError(t, err, "%s", out)

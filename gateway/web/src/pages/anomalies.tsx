@@ -39,7 +39,7 @@ export function AnomaliesPage() {
       anomaly
         .listAnomalies({ ...page, service, active, pageSize: 100 }, { signal })
         .then((r) => ({ rows: r.anomalies, token: r.nextPageToken })),
-    { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
+    { refreshOn: ChangeKind.ANOMALY, intervalMillis: 10_000 },
   );
   const tabs = [
     { id: "all", label: "All", href: withQuery({ active: undefined }) },

@@ -33,6 +33,7 @@ const (
 	ChangeKind_CHANGE_KIND_RESYNC      ChangeKind = 1
 	ChangeKind_CHANGE_KIND_INCIDENT    ChangeKind = 2
 	ChangeKind_CHANGE_KIND_REMEDIATION ChangeKind = 3
+	ChangeKind_CHANGE_KIND_ANOMALY     ChangeKind = 4
 )
 
 // Enum value maps for ChangeKind.
@@ -42,12 +43,14 @@ var (
 		1: "CHANGE_KIND_RESYNC",
 		2: "CHANGE_KIND_INCIDENT",
 		3: "CHANGE_KIND_REMEDIATION",
+		4: "CHANGE_KIND_ANOMALY",
 	}
 	ChangeKind_value = map[string]int32{
 		"CHANGE_KIND_UNSPECIFIED": 0,
 		"CHANGE_KIND_RESYNC":      1,
 		"CHANGE_KIND_INCIDENT":    2,
 		"CHANGE_KIND_REMEDIATION": 3,
+		"CHANGE_KIND_ANOMALY":     4,
 	}
 )
 
@@ -275,7 +278,7 @@ func (*WatchRequest) Descriptor() ([]byte, []int) {
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ChangeKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.gateway.v1.ChangeKind" json:"kind,omitempty"`
-	// ID of the incident or plan; empty for RESYNC.
+	// ID of the incident, plan or anomaly; empty for RESYNC.
 	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -457,13 +460,14 @@ const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12%\n" +
-	"\x0ecluster_access\x18\x04 \x01(\bR\rclusterAccess*x\n" +
+	"\x0ecluster_access\x18\x04 \x01(\bR\rclusterAccess*\x91\x01\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_RESYNC\x10\x01\x12\x18\n" +
 	"\x14CHANGE_KIND_INCIDENT\x10\x02\x12\x1b\n" +
-	"\x17CHANGE_KIND_REMEDIATION\x10\x032\x81\x01\n" +
+	"\x17CHANGE_KIND_REMEDIATION\x10\x03\x12\x17\n" +
+	"\x13CHANGE_KIND_ANOMALY\x10\x042\x81\x01\n" +
 	"\rConfigService\x12p\n" +
 	"\tGetConfig\x12$.triflow.gateway.v1.GetConfigRequest\x1a%.triflow.gateway.v1.GetConfigResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/config2s\n" +
 	"\vLiveService\x12d\n" +
