@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -179,4 +181,26 @@ func TestLinkToUnknownTraceIsReported(t *testing.T) {
 	require.Len(t, got.GetFindings(), 1)
 	require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_MISSING_LINKED_TRACE, got.GetFindings()[0].GetKind())
 	require.Equal(t, "worker batch: linked trace "+TraceID(99).String()+" was never seen", got.GetFindings()[0].GetDetail())
+}
+
+// Summaries and spans are two sources of the same counts. Both use the times that the spans report.
+func TestTimeBucketsAgreeUnderClockSkew(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, skewedTrace(1, 5000)...)
+	h.wait(3 * time.Second)
+	buckets := func(keys ...tracestore.GroupKey) map[string]float64 {
+		by := tracestore.Grouping{Keys: append([]tracestore.GroupKey{{Field: tracestore.ByTime}}, keys...), Step: time.Second}
+		table, err := h.store.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, by)
+		require.NoError(t, err)
+		rows, _ := table.Top(10)
+		counts := map[string]float64{}
+		for _, r := range rows {
+			counts[strings.TrimRight(r.Key, "\x00")] = r.Count
+		}
+		return counts
+	}
+	fromSpans := buckets(tracestore.GroupKey{Field: tracestore.BySpan, Attribute: "absent"})
+	require.Len(t, fromSpans, 2)
+	require.Equal(t, fromSpans, buckets())
 }

@@ -58,7 +58,7 @@ func (tv *TraceView) Align(c clocks.Clocks) (guessed []int32) {
 
 // SetClocks records the clock offsets of the trace and corrects its start and duration for
 // skew. The offsets in stored, which may be nil, win unless they cover fewer hosts,
-// because they were estimated closer to the time of the trace.
+// because they were estimated closer to the time of the trace. ts must be the result of Summarize for tv.
 func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummary, tv *TraceView, now time.Time) {
 	ts.Proto.Clocks = nil
 	for _, r := range clocks.Estimate(estimator, tv.ClockTrace(), now) {
@@ -67,7 +67,11 @@ func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummar
 	if stored != nil && len(stored.Proto.GetClocks()) >= len(ts.Proto.GetClocks()) {
 		ts.Proto.Clocks = stored.Proto.GetClocks()
 	}
+	recorded := ts.Start()
 	ts.CorrectTimes(tv)
+	if !ts.Start().Equal(recorded) {
+		ts.Outline = tv.outline(ts) // its times are relative to the start
+	}
 }
 
 // CorrectTimes guesses the clock offsets that are not recorded, replacing earlier guesses, and adjusts
