@@ -3,6 +3,7 @@ package search
 import (
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -142,7 +143,8 @@ func ParseLogs(text string) (Logs, error) {
 		case filter.TraceID:
 			out.Trace, _ = id.ParseTrace(t.value)
 		case textField:
-			if len(t.value) > len(out.Text) {
+			// The lower case of some other letters, such as İ, does not match them.
+			if len(t.value) > len(out.Text) && !strings.ContainsFunc(t.value, func(r rune) bool { return r > unicode.MaxASCII }) {
 				out.Text = strings.ToLower(t.value)
 			}
 		}

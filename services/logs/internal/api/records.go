@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/fold"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -100,7 +101,7 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	}
 	violations.Check("service", checkLength(in.GetService(), maxService))
 	violations.Check("contains", checkLength(in.GetContains(), maxContains))
-	q.Contains = strings.ToLower(in.GetContains())
+	q.Contains = fold.Lower(in.GetContains())
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
 	violations.Check("query", addSearch(&q, in.GetQuery()))
 	q.From, err = parseTime(in.GetStartTime())

@@ -1,7 +1,24 @@
 // Package fold implements fast ASCII case folding for case-insensitive search.
 package fold
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"strings"
+	"unicode"
+)
+
+// Lower returns text in lower case, except for letters such as İ, whose lower case is ASCII. Append
+// does not change those, so a search for their lower case would not find them.
+func Lower(text string) string { return strings.Map(LowerRune, text) }
+
+// LowerRune is like Lower for one character.
+func LowerRune(r rune) rune {
+	lower := unicode.ToLower(r)
+	if r > unicode.MaxASCII && lower <= unicode.MaxASCII {
+		return r
+	}
+	return lower
+}
 
 // IsASCII reports whether text is pure ASCII, in which case Append suffices to match it.
 func IsASCII(text string) bool {

@@ -209,7 +209,7 @@ type Query struct {
 	Without []Attribute
 	// Filter must be satisfied by the record. Its severity number is SeverityRank.
 	Filter filter.Expr
-	// Contains is a lower-case substring of the body, matched case-insensitively.
+	// Contains is a substring of the body after fold.Lower, matched case-insensitively.
 	Contains string
 	// FilterText is a lower-case string that Filter requires in the body or in a string attribute of the
 	// record, in any case. It only speeds up the search.

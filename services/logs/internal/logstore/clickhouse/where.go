@@ -98,17 +98,14 @@ func bodyContains(text string) clickhouse.SQL {
 	if fold.IsASCII(text) {
 		return clickhouse.Bind("lower("+bodyExpression+") LIKE ?", "%"+strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(text)+"%")
 	}
-	// lowerUTF8 differs from strings.ToLower for some letters, so the pattern lists the cases of each.
+	// lowerUTF8 differs from fold.Lower for some letters, so the pattern lists the cases of each.
 	var pattern []byte
 	for _, r := range text {
 		pattern = fmt.Appendf(pattern, `[\x{%x}`, r)
 		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
-			if unicode.ToLower(other) == r {
+			if fold.LowerRune(other) == r {
 				pattern = fmt.Appendf(pattern, `\x{%x}`, other)
 			}
-		}
-		if r == 'i' { // İ has this lower case, but does not fold to it
-			pattern = append(pattern, "İ"...)
 		}
 		pattern = append(pattern, ']')
 	}

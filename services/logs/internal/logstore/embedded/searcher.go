@@ -129,10 +129,10 @@ func (s *searcher) bodyContains(value []byte) bool {
 		s.text = fold.Append(s.text[:0], text)
 		return bytes.Contains(s.text, s.contains)
 	case ok:
-		return strings.Contains(strings.ToLower(string(text)), s.query.Contains)
+		return strings.Contains(fold.Lower(string(text)), s.query.Contains)
 	}
 	var b commonv1.AnyValue
-	return proto.Unmarshal(value, &b) == nil && strings.Contains(strings.ToLower(body.Text(&b)), s.query.Contains)
+	return proto.Unmarshal(value, &b) == nil && strings.Contains(fold.Lower(body.Text(&b)), s.query.Contains)
 }
 
 // textOf returns the string form of v. String values are not copied.

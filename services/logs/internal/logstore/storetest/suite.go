@@ -26,6 +26,7 @@ func Run(t *testing.T, newEngine func(t *testing.T) Engine) {
 	for name, check := range map[string]func(t *testing.T, s logstore.Store, reopen func() logstore.Store){
 		"filters":       testFilters,
 		"typed filters": testTypedFilters,
+		"letter case":   testLetterCase,
 		"round trip":    testRoundTrip,
 		"pagination":    testPagination,
 		"recovery":      testRecovery,

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/filter"
+	"github.com/triflow/triflow/services/logs/internal/fold"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -94,6 +95,12 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 	}
 	RequireCount(t, s, logstore.Query{Contains: "é'?"}, 1)
 	RequireCount(t, s, logstore.Query{Contains: `"b":"x"`}, 2)
+}
+
+func testLetterCase(t *testing.T, s logstore.Store, _ func() logstore.Store) {
+	commitRecords(t, s, []*otlplogsv1.LogRecord{{Body: text("İZMİR")}, {Body: text("KÖLN")}})
+	RequireCount(t, s, logstore.Query{Contains: fold.Lower("İzmİr")}, 1)
+	RequireCount(t, s, logstore.Query{Contains: fold.Lower("Köln")}, 1)
 }
 
 func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
