@@ -28,7 +28,7 @@ type aggregate struct {
 // groupKey identifies the items that are merged. Fields that do not apply are zero.
 type groupKey struct {
 	parent      string // see parentID
-	content     string // in Go syntax, which sorts the keys of maps
+	content     string // the values to compare, with maps and arrays as hashes
 	start, time pcommon.Timestamp
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/xpdata/xhash"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/ottlexpr"
@@ -54,7 +55,7 @@ func (l *logMerger) apply(r *run, e *entry) outcome {
 		key.time = at / pcommon.Timestamp(l.window)
 	}
 	if len(l.by) == 0 {
-		key.content = fmt.Sprintf("%d %q %q %#v %#v", record.SeverityNumber(), record.SeverityText(), record.EventName(), record.Body().AsRaw(), record.Attributes().AsRaw())
+		key.content = fmt.Sprintf("%d %q %q %x %x", record.SeverityNumber(), record.SeverityText(), record.EventName(), xhash.ValueHash(record.Body()), xhash.MapHash(record.Attributes()))
 	}
 	for _, p := range l.by {
 		value, out := r.evaluate(p, &e.item)
@@ -62,9 +63,11 @@ func (l *logMerger) apply(r *run, e *entry) outcome {
 		case nil:
 			return out // a record without the value is not aggregated
 		case pcommon.Map:
-			value = v.AsRaw()
+			value = xhash.MapHash(v)
 		case pcommon.Slice:
-			value = v.AsRaw()
+			array := pcommon.NewValueSlice()
+			v.CopyTo(array.Slice())
+			value = xhash.ValueHash(array)
 		}
 		key.content += fmt.Sprintf("%T %#[1]v,", value)
 	}

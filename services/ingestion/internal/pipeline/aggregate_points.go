@@ -2,11 +2,11 @@ package pipeline
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/xpdata/xhash"
 
 	"github.com/triflow/triflow/pkg/ottlexpr"
 )
@@ -66,7 +66,8 @@ func (p *pointMerger) apply(r *run, e *entry) outcome {
 	remaining := pcommon.NewMap()
 	point.Attributes().CopyTo(remaining)
 	remaining.RemoveIf(func(name string, _ pcommon.Value) bool { return p.keys.contains(name) != p.keep })
-	key.content = fmt.Sprintf("%#v", remaining.AsRaw())
+	hash := xhash.MapHash(remaining)
+	key.content = string(hash[:])
 	g := r.groups[key]
 	switch {
 	case g == nil:

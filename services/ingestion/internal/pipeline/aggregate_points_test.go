@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -221,4 +222,14 @@ func TestMergeUsesWidestZeroBucket(t *testing.T) {
 	require.Equal(t, 1.0, got.ZeroThreshold)
 	require.Equal(t, (&side{Offset: 0, BucketCounts: []uint64{1, 0, 1, 0, 1}}).String(), got.Positive.String())
 	require.Nil(t, got.Negative)
+}
+
+func TestPointsWithAttributesOfDifferentTypesStaySeparate(t *testing.T) {
+	var points []*metricsv1.NumberDataPoint
+	for _, v := range []*commonv1.AnyValue{number(1), {Value: &commonv1.AnyValue_DoubleValue{DoubleValue: 1}}, text("1"), number(1)} {
+		p := intPoint(1)
+		p.Attributes = []*commonv1.KeyValue{pair("shard", v)}
+		points = append(points, p)
+	}
+	require.Len(t, aggregatePoints(t, "sum", points...), 3)
 }
