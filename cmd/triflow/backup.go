@@ -47,7 +47,7 @@ type restoreCmd struct {
 	File string `arg:"" type:"path" help:"File that \"triflow backup\" wrote."`
 }
 
-// Run sends the file to the server, which verifies it.
+// Run sends the file to the server, which verifies it. It fails if a document was not restored.
 func (c restoreCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
 	file, err := os.ReadFile(c.File)
 	if err != nil {
@@ -60,5 +60,8 @@ func (c restoreCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) err
 	}
 	cli.Warn(k.Stderr, resp.Msg.GetWarnings()...)
 	_, err = fmt.Fprintf(out, "Restored the backup of %s.\nRemediation is stopped until you run \"triflow plans resume\".\n", incidentreport.FormatTime(resp.Msg.GetCreateTime()))
+	if skipped := len(resp.Msg.GetWarnings()); err == nil && skipped > 0 {
+		return fmt.Errorf("documents that were not restored: %d; correct them and apply them again", skipped)
+	}
 	return err
 }
