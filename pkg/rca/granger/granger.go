@@ -27,21 +27,6 @@ type Result struct {
 	DF1, DF2 int
 }
 
-// Test tests the hypothesis that x Granger-causes y, given the past of y and of the conditions. It
-// returns ErrTooShort if len(y) <= (3+len(conditions))*lag+1, ErrSingular, or an error for invalid
-// arguments.
-func Test(x, y []float64, lag int, conditions ...[]float64) (Result, error) {
-	series := slices.Concat([][]float64{x, y}, conditions)
-	if err := validate(series, lag); err != nil {
-		return Result{}, err
-	}
-	d, err := newDesign(lagged(series, lag, lag))
-	if err != nil {
-		return Result{}, err
-	}
-	return d.fit(y[lag:]).test(0, lag)
-}
-
 func validate(series [][]float64, lag int) error {
 	if lag < 1 {
 		return fmt.Errorf("lag must be at least 1, got %d", lag)

@@ -62,7 +62,7 @@ func TestFTestMatchesReference(t *testing.T) {
 		if want.Differences {
 			x, y = difference(x), difference(y)
 		}
-		got, err := Test(x, y, want.Lag)
+		got, err := testPair(x, y, want.Lag)
 		require.NoError(t, err)
 		require.Equal(t, [2]int{want.DF1, want.DF2}, [2]int{got.DF1, got.DF2})
 		require.InEpsilon(t, want.F, got.F, 1e-9)
@@ -94,15 +94,15 @@ func TestAdjustFDRMatchesReference(t *testing.T) {
 
 func TestDegenerateInput(t *testing.T) {
 	s := load(t).Series
-	_, err := Test(make([]float64, len(s.Egg)), s.Egg, 2)
+	_, err := testPair(make([]float64, len(s.Egg)), s.Egg, 2)
 	require.ErrorIs(t, err, ErrSingular)
-	_, err = Test(s.Egg, s.Egg, 2)
+	_, err = testPair(s.Egg, s.Egg, 2)
 	require.ErrorIs(t, err, ErrSingular)
-	_, err = Test(s.Egg[:7], s.Chicken[:7], 2)
+	_, err = testPair(s.Egg[:7], s.Chicken[:7], 2)
 	require.ErrorIs(t, err, ErrTooShort)
-	_, err = Test([]float64{1, math.NaN()}, []float64{1, 2}, 1)
+	_, err = testPair([]float64{1, math.NaN()}, []float64{1, 2}, 1)
 	require.ErrorContains(t, err, "value 1 of series 0 must be finite")
-	got, err := Test(s.Egg[1:], s.Egg[:len(s.Egg)-1], 1)
+	got, err := testPair(s.Egg[1:], s.Egg[:len(s.Egg)-1], 1)
 	require.NoError(t, err)
 	require.Equal(t, Result{F: math.Inf(1), DF1: 1, DF2: 49}, got)
 }
@@ -121,7 +121,7 @@ func TestDiscoverOmitsIndirectAndSpuriousLinks(t *testing.T) {
 		s[otherWalk][i] = s[otherWalk][i-1] + 1 + random.NormFloat64()
 		s[constant][i-2], s[constant][i], s[duplicate][i] = 0.1, 0.1, 2*s[a][i]
 	}
-	pairwise, err := Test(s[a], s[c], 3)
+	pairwise, err := testPair(s[a], s[c], 3)
 	require.NoError(t, err)
 	require.Less(t, pairwise.P, 1e-6)
 
@@ -132,4 +132,19 @@ func TestDiscoverOmitsIndirectAndSpuriousLinks(t *testing.T) {
 		got = append(got, [3]int{l.Cause, l.Effect, l.Lag})
 	}
 	require.Equal(t, [][3]int{{a, b, 2}, {b, c, 2}}, got)
+}
+
+// testPair tests the hypothesis that x Granger-causes y, given the past of y and of the conditions. It
+// returns ErrTooShort if len(y) <= (3+len(conditions))*lag+1, ErrSingular, or an error for invalid
+// arguments.
+func testPair(x, y []float64, lag int, conditions ...[]float64) (Result, error) {
+	series := slices.Concat([][]float64{x, y}, conditions)
+	if err := validate(series, lag); err != nil {
+		return Result{}, err
+	}
+	d, err := newDesign(lagged(series, lag, lag))
+	if err != nil {
+		return Result{}, err
+	}
+	return d.fit(y[lag:]).test(0, lag)
 }

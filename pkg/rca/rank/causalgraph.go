@@ -8,7 +8,6 @@ import (
 	"gonum.org/v1/gonum/graph"
 	"gonum.org/v1/gonum/graph/path"
 	"gonum.org/v1/gonum/graph/simple"
-	"gonum.org/v1/gonum/graph/topo"
 )
 
 // causalEdge is a direct influence with a strength in (0, 1].
@@ -21,13 +20,12 @@ type causalEdge struct {
 type causalGraph struct {
 	names    []string                      // sorted; an index is a node ID
 	reversed *simple.WeightedDirectedGraph // from effect to cause, weighted by -log(strength)
-	roots    map[int64]bool
 }
 
 // newCausalGraph returns the graph of the edges. It ignores self-loops and edges without a positive strength,
 // and keeps the strongest of parallel edges.
 func newCausalGraph(edges []causalEdge) *causalGraph {
-	g := &causalGraph{reversed: simple.NewWeightedDirectedGraph(0, math.Inf(1)), roots: map[int64]bool{}}
+	g := &causalGraph{reversed: simple.NewWeightedDirectedGraph(0, math.Inf(1))}
 	edges = slices.DeleteFunc(slices.Clone(edges), func(e causalEdge) bool { return e.Cause == e.Effect || !(e.Strength > 0) })
 	for _, e := range edges {
 		g.names = append(g.names, e.Cause, e.Effect)
@@ -38,12 +36,6 @@ func newCausalGraph(edges []causalEdge) *causalGraph {
 	for _, e := range edges {
 		cost := hopCost - math.Log(min(e.Strength, 1))
 		g.reversed.SetWeightedEdge(simple.WeightedEdge{F: g.node(e.Effect), T: g.node(e.Cause), W: cost})
-	}
-	for _, component := range topo.TarjanSCC(g.reversed) {
-		root := !g.hasOutsideCause(component)
-		for _, n := range component {
-			g.roots[n.ID()] = root
-		}
 	}
 	return g
 }
@@ -59,27 +51,9 @@ func (g *causalGraph) node(name string) graph.Node {
 	return nil
 }
 
-func (g *causalGraph) hasOutsideCause(component []graph.Node) bool {
-	members := make(map[graph.Node]bool, len(component))
-	for _, n := range component {
-		members[n] = true
-	}
-	for _, n := range component {
-		for causes := g.reversed.From(n.ID()); causes.Next(); {
-			if !members[causes.Node()] {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // graphCause is a node that influences an effect, directly or indirectly.
 type graphCause struct {
 	Name string
-	// Root is true if the node has no cause, or is in a cycle that has no cause outside it. Other
-	// nodes are mediators.
-	Root bool
 	// Path is the strongest path from the node to the effect, including both.
 	Path []string
 	// Strength is the product of the strengths along Path.
@@ -87,11 +61,11 @@ type graphCause struct {
 }
 
 // Causes returns effect itself and all nodes from which it can be reached, strongest first and then by
-// name. At least one is a root. It uses the algorithms of Dijkstra (1959) and Tarjan (1972).
+// name. The graph may have cycles. It uses the algorithm of Dijkstra (1959).
 func (g *causalGraph) Causes(effect string) []graphCause {
 	start := g.node(effect)
 	if start == nil {
-		return []graphCause{{Name: effect, Root: true, Path: []string{effect}, Strength: 1}}
+		return []graphCause{{Name: effect, Path: []string{effect}, Strength: 1}}
 	}
 	shortest := path.DijkstraFrom(start, g.reversed)
 	var causes []graphCause
@@ -100,7 +74,7 @@ func (g *causalGraph) Causes(effect string) []graphCause {
 		if math.IsInf(shortest.WeightTo(id), 1) {
 			continue
 		}
-		c := graphCause{Name: name, Root: g.roots[id], Path: []string{name}, Strength: math.Exp(-shortest.WeightTo(id))}
+		c := graphCause{Name: name, Path: []string{name}, Strength: math.Exp(-shortest.WeightTo(id))}
 		for id != start.ID() {
 			id = g.next(&shortest, id)
 			c.Path = append(c.Path, g.names[id])
