@@ -34,13 +34,15 @@ type Shared struct {
 	OnSuperseded func(error)
 }
 
-// OpenShared is like Open, but keeps the rows in the ClickHouse table with the given name, which must
-// be an SQL identifier. It reads from a local copy next to dir. If shared is nil, it is equivalent to Open.
+// Open opens or creates a table in dir. limit is the maximum row count per tenant and must be positive.
 //
-// The table contains every successful commit of the process that opened it before, whose later
+// Unless shared is nil, the rows are kept in the ClickHouse table with the given name, which must be an
+// SQL identifier, and are read from a local copy next to dir.
+//
+// That table contains every successful commit of the process that opened it before, whose later
 // commits fail with ErrSuperseded. A commit that fails has no effect, with one exception: if the
 // process ends before ClickHouse is reachable again, the next process may see all of that commit.
-func OpenShared[T proto.Message](shared *Shared, name, dir string, limit int, newMessage func() T) (*Table[T], error) {
+func Open[T proto.Message](shared *Shared, name, dir string, limit int, newMessage func() T) (*Table[T], error) {
 	s, err := openStore(shared, name, dir)
 	if err != nil {
 		return nil, err

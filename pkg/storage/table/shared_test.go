@@ -25,7 +25,7 @@ func newShared(t *testing.T, server *clickhousetest.Server) *table.Shared {
 // sharedOpener uses an empty directory each time.
 func sharedOpener(t *testing.T, shared *table.Shared) opener {
 	return func(limit int) *incidents {
-		tb, err := table.OpenShared(shared, "incidents", filepath.Join(t.TempDir(), "incidents"), limit, newIncident)
+		tb, err := table.Open(shared, "incidents", filepath.Join(t.TempDir(), "incidents"), limit, newIncident)
 		require.NoError(t, err)
 		return tb
 	}
@@ -80,7 +80,7 @@ func TestIntegrationOutageFailsCommitsButNotReads(t *testing.T) {
 	server.SetReachable(false)
 	require.ErrorIs(t, tb.Put("shop", "b", newIncident()), table.ErrUnavailable)
 	require.Equal(t, []string{"first"}, list(t, tb))
-	_, err := table.OpenShared(shared, "other", t.TempDir(), 1, newIncident)
+	_, err := table.Open(shared, "other", t.TempDir(), 1, newIncident)
 	require.ErrorIs(t, err, table.ErrUnavailable)
 	server.SetReachable(true)
 	put(t, tb, "c", "second")

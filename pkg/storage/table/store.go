@@ -154,7 +154,7 @@ func (s *pebbleStore) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.remote != nil {
-		_ = s.revert() // see OpenShared for the effect of a failure
+		_ = s.revert() // see Open for the effect of a failure
 	}
 	s.closeMu.Lock()
 	defer s.closeMu.Unlock()

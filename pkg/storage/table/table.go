@@ -36,12 +36,6 @@ type Table[T proto.Message] struct {
 	limit      int
 }
 
-// Open opens or creates the table in dir. limit is the maximum row count per tenant and must be
-// positive.
-func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T], error) {
-	return OpenShared(nil, "", dir, limit, newMessage)
-}
-
 // Tenants returns the sorted tenants that have rows.
 func (t *Table[T]) Tenants() []string { return t.store.tenants() }
 

@@ -32,7 +32,7 @@ func TestEmbedded(t *testing.T) {
 	testConformance(t, func(t *testing.T) opener {
 		dir := t.TempDir()
 		return func(limit int) *incidents {
-			tb, err := table.Open(dir, limit, newIncident)
+			tb, err := table.Open(nil, "", dir, limit, newIncident)
 			require.NoError(t, err)
 			return tb
 		}

@@ -55,11 +55,11 @@ type Store struct {
 // Open opens a store for up to limit anomalies per tenant. Unless shared is nil, everything but the
 // snapshot is kept there. onChange is called after a change is durable.
 func Open(dir string, shared *table.Shared, limit int, onChange func(tenant, id string)) (*Store, error) {
-	t, err := table.OpenShared(shared, "anomaly_records", filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
+	t, err := table.Open(shared, "anomaly_records", filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
 	if err != nil {
 		return nil, err
 	}
-	charts, err := table.OpenShared(shared, "anomaly_charts", filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse {
+	charts, err := table.Open(shared, "anomaly_charts", filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse {
 		return &anomalyv1.GetAnomalyResponse{}
 	})
 	if err != nil {

@@ -35,7 +35,7 @@ func openBundles(shared *table.Shared, dir string) (bundleStore, error) {
 	if shared == nil {
 		return bundleDir(dir), nil
 	}
-	t, err := table.OpenShared(shared, "diagnosis_bundles", dir, maxSharedBundles, func() *wrapperspb.BytesValue { return new(wrapperspb.BytesValue) })
+	t, err := table.Open(shared, "diagnosis_bundles", dir, maxSharedBundles, func() *wrapperspb.BytesValue { return new(wrapperspb.BytesValue) })
 	return bundleTable{t}, err
 }
 

@@ -58,7 +58,7 @@ func (s *Store) ChangesUntil(tenant string, t evidence.Time, limit int) ([]*diag
 }
 
 func openAlerts(shared *table.Shared, dir string) (*table.Table[*diagnosisv1.Alert], error) {
-	return table.OpenShared(shared, "diagnosis_alerts", filepath.Join(dir, "alerts"), MaxAlerts, func() *diagnosisv1.Alert { return new(diagnosisv1.Alert) })
+	return table.Open(shared, "diagnosis_alerts", filepath.Join(dir, "alerts"), MaxAlerts, func() *diagnosisv1.Alert { return new(diagnosisv1.Alert) })
 }
 
 // MergeAlerts atomically stores the results of merge, which must not modify its arguments. stored is

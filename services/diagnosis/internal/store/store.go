@@ -73,15 +73,15 @@ type Store struct {
 // Open opens or creates a store that keeps limit incidents per tenant. onChange is called for each
 // incident that is written or withdrawn, and must not block. shared may be nil.
 func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
-	incidents, err := table.OpenShared(shared, "diagnosis_incidents", filepath.Join(dir, "records"), limit, func() *diagnosisv1.IncidentRecord { return new(diagnosisv1.IncidentRecord) })
+	incidents, err := table.Open(shared, "diagnosis_incidents", filepath.Join(dir, "records"), limit, func() *diagnosisv1.IncidentRecord { return new(diagnosisv1.IncidentRecord) })
 	if err != nil {
 		return nil, err
 	}
-	changes, err := table.OpenShared(shared, "diagnosis_changes", filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
+	changes, err := table.Open(shared, "diagnosis_changes", filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close())
 	}
-	mutes, err := table.OpenShared(shared, "diagnosis_mutes", filepath.Join(dir, "mutes"), maxMutes, func() *diagnosisv1.Mute { return new(diagnosisv1.Mute) })
+	mutes, err := table.Open(shared, "diagnosis_mutes", filepath.Join(dir, "mutes"), maxMutes, func() *diagnosisv1.Mute { return new(diagnosisv1.Mute) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close())
 	}

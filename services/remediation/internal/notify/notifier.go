@@ -91,7 +91,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	for range receivers {
 		n.wake = append(n.wake, make(chan struct{}, 1))
 	}
-	if n.table, err = table.OpenShared(deps.Shared, "remediation_notifications", deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
+	if n.table, err = table.Open(deps.Shared, "remediation_notifications", deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
 		return nil, err
 	}
 	for _, id := range n.table.Tenants() {

@@ -83,11 +83,11 @@ type state struct {
 
 // Open calls New with the tables in shared or, if it is nil, in dir. It creates them if necessary.
 func Open(shared *table.Shared, dir string, now func() time.Time, onChange ChangeFunc) (*Store, error) {
-	plans, err := table.OpenShared(shared, "remediation_plans", filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} })
+	plans, err := table.Open(shared, "remediation_plans", filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} })
 	if err != nil {
 		return nil, err
 	}
-	entries, err := table.OpenShared(shared, "remediation_audit", filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
+	entries, err := table.Open(shared, "remediation_audit", filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
 	if err != nil {
 		return nil, errors.Join(err, plans.Close())
 	}
