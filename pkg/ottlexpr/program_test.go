@@ -69,6 +69,8 @@ func TestCompileRejectsUnboundedCost(t *testing.T) {
 func TestCompileRejectsEscapedSubmatch(t *testing.T) {
 	_, err := ottlexpr.Compile(ottlexpr.Source{Statements: []string{`replace_pattern(name, "(a)", "$$1")`}}, ottlexpr.Span)
 	require.ErrorContains(t, err, "write $1 instead of $$1")
+	_, err = ottlexpr.Compile(ottlexpr.Source{Statements: []string{`replace_pattern(name, "(a)", "$$$1")`}}, ottlexpr.Span)
+	require.NoError(t, err, "a dollar sign before a submatch")
 }
 
 func TestLimitsOverrideErrorMode(t *testing.T) {
