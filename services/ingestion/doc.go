@@ -13,7 +13,7 @@
 //
 //   - In-flight requests: in-flight-bytes. Package receiver lists the exceptions.
 //   - Newest WAL records: 32 MiB per signal.
-//   - Unacknowledged batches: max-unacked-bytes per signal, in the consumer's process. They also
+//   - Unacknowledged batches: in-flight-bytes per signal, in the consumer's process. They also
 //     stay in this process if a pipeline modified them; otherwise a retry rereads the WAL.
 //   - Attestation: 32 MiB of queued requests, and attestation-batches receipts per instance.
 //   - Windowed aggregation: 16 MiB per destination.
