@@ -99,7 +99,9 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	}
 	from, to := float64(s.Start)+r.moved[i], float64(s.End)+r.moved[i]
 	known := s.Start != 0 && s.End >= s.Start
-	within := p >= 0 && known && s.Kind == tree.Server && spans[p].Kind == tree.Client && !math.IsInf(r.to[p], 1) && to-from <= r.to[p]-r.from[p]
+	sameClock := math.Abs(by) <= uncertainty
+	call := p >= 0 && known && s.Kind == tree.Server && spans[p].Kind == tree.Client
+	within := call && !math.IsInf(r.to[p], 1) && to-from <= r.to[p]-r.from[p]
 	if within {
 		for from+by < r.from[p] {
 			by++
@@ -119,11 +121,16 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	if s.End == 0 || s.End < s.Start {
 		to = math.Inf(1)
 	}
+	// A server span that its client span encloses is awaited, unless their clocks are known to differ.
+	// This holds even if the correction has shortened the client span.
+	if call && s.Start >= t.Spans[p].Start && s.End <= t.Spans[p].End && sameClock {
+		within, to = true, math.Min(to, r.to[p])
+	}
 	r.from[i] = math.Max(from, earliest)
 	r.to[i] = math.Max(to, r.from[i])
 	r.early[i], r.late[i] = math.Max(r.from[i]-uncertainty, earliest), r.to[i]+uncertainty
 	if within {
-		r.late[i] = math.Min(r.late[i], r.to[p])
+		r.late[i] = math.Max(math.Min(r.late[i], r.to[p]), r.to[i])
 	}
 }
 
