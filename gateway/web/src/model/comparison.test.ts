@@ -3,12 +3,27 @@ import { DurationSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
 import {
   AlignedSpansSchema,
+  CompareTracesResponseSchema,
   CompareTwoTracesResponseSchema,
   FactKind,
   FactSchema,
 } from "../gen/triflow/assembly/v1/compare_pb";
-import { differenceText, differingSpans, factCondition, factText, withEarlierBaseline } from "./comparison";
+import {
+  comparisonSummary,
+  differenceText,
+  differingSpans,
+  factCondition,
+  factText,
+  withEarlierBaseline,
+} from "./comparison";
 import { duration, millis, timestamp } from "./time";
+
+test("reports an incomplete comparison", () => {
+  const summary = (more: boolean) =>
+    comparisonSummary(create(CompareTracesResponseSchema, { selected: { traces: 1 }, baseline: { traces: 2 }, more }));
+  expect(summary(false)).toBe("1 trace vs. 2 baseline traces");
+  expect(summary(true)).toBe("1 trace vs. 2 baseline traces; the list is incomplete");
+});
 
 test("formats each fact kind", () => {
   const format = (f: MessageInitShape<typeof FactSchema>) => factText(create(FactSchema, { serviceId: "cart", ...f }));

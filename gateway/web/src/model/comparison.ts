@@ -6,16 +6,26 @@ import { SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_p
 import {
   type AlignedSpans,
   type CallShift,
+  type CompareTracesResponse,
   type CompareTwoTracesResponse,
   type Difference,
   type Fact,
   FactKind,
   type TimeShift,
 } from "../gen/triflow/assembly/v1/compare_pb";
+import { pluralize } from "./labels";
 import { formatPercent, formatShort, formatSigned } from "./number";
 import { anySpan } from "./search";
 import { parseServiceId, serviceLabel } from "./service";
 import { durationMillis, formatDuration, millis, timestamp } from "./time";
+
+/** Describes the compared sets, and whether the server omitted differences. */
+export function comparisonSummary({ selected, baseline, duration, more }: CompareTracesResponse): string {
+  const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, "baseline trace")}`;
+  return [sets, duration && `duration ${shiftText(duration)}`, more && "the list is incomplete"]
+    .filter(Boolean)
+    .join("; ");
+}
 
 /** Formats a fact without its service name. */
 export function factText(f: Fact): string {

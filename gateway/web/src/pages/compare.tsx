@@ -14,6 +14,7 @@ import type {
 } from "../gen/triflow/assembly/v1/compare_pb";
 import {
   callText,
+  comparisonSummary,
   differenceText,
   durationDelta,
   factCondition,
@@ -53,7 +54,7 @@ export function Comparison({ name, search }: { name: string; search: Search }) {
     <Section
       title="Comparison"
       flush
-      note={compared.data && compareNote(compared.data)}
+      note={compared.data && comparisonSummary(compared.data)}
       actions={
         <label class="select">
           <span class="sr-only">Baseline</span>
@@ -72,11 +73,6 @@ export function Comparison({ name, search }: { name: string; search: Search }) {
       </QueryView>
     </Section>
   );
-}
-
-function compareNote({ selected, baseline, duration }: CompareTracesResponse): string {
-  const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, "baseline trace")}`;
-  return duration ? `${sets}; duration ${shiftText(duration)}` : sets;
 }
 
 function ComparisonResults({ data }: { data: CompareTracesResponse }) {
