@@ -274,3 +274,24 @@ func TestBacklogOfCELPipelinesIsNotForwardedUnmasked(t *testing.T) {
 	documents.put("routes", `pipelines: [{name: p, signal: traces, stages: [{mask: {patterns: [secret]}}]}]`)
 	require.Contains(t, string((<-sink.Got).Payload), "a ***")
 }
+
+func TestSpansThatWaitForRoutesAreMaskedAfterRestarts(t *testing.T) {
+	t.Parallel()
+	dir, sink, documents := t.TempDir(), ingesttest.NewSink(), newDocumentServer()
+	close(sink.Open)
+	cfg := largeWALConfig()
+	start(t, cfg, dir, sink).stop() // the history begins with a version without pipelines
+
+	cfg.Routes = "document:routes"
+	for i := range 2 {
+		r := startWith(t, cfg, dir, sink, noop.Meter{}, documents.connect(t))
+		_, err := r.Export(t, ingesttest.Request(t, namedSpan("a secret", byte(i+1))))
+		require.NoError(t, err)
+		r.stop()
+	}
+	documents.put("routes", `pipelines: [{name: p, signal: traces, stages: [{mask: {patterns: [secret]}}]}]`)
+	startWith(t, cfg, dir, sink, noop.Meter{}, documents.connect(t))
+	for range 2 {
+		require.Contains(t, string((<-sink.Got).Payload), "a ***")
+	}
+}

@@ -32,8 +32,8 @@ type versionHistory struct {
 	file  string // empty disables persistence
 	walID uint64 // WAL that the positions refer to
 	log   *slog.Logger
-	// lost describes the restored versions that no longer compile and still have WAL records. The
-	// next version replaces them. It is guarded by the Router's mutex.
+	// lost describes the restored versions that are unknown, or that no longer compile and still have
+	// WAL records. The next version replaces them. It is guarded by the Router's mutex.
 	lost *lostVersions
 
 	mu       sync.Mutex         // guards the fields below
@@ -58,11 +58,14 @@ type savedVersion struct {
 	Destinations []string `json:"destinations"`
 	Pipelines    string   `json:"pipelines"` // YAML, for all signals
 	Enabled      bool     `json:"enabled"`   // whether this signal has a pipeline
+	// Unknown marks the records that were accepted while no routes were loaded.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // restore loads the persisted history, which applies to WAL positions up to last. All
-// destinations have passed released.
-func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, lookup lookupFunc) {
+// destinations have passed released. If no routes are loaded, it records that later positions wait
+// for them, so that another restart does not assign those to an earlier version.
+func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, lookup lookupFunc, loaded bool) {
 	text, err := os.ReadFile(h.file)
 	if errors.Is(err, os.ErrNotExist) {
 		return
@@ -74,6 +77,10 @@ func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, look
 	if err == nil && file.WALID != h.walID {
 		return // the WAL was replaced
 	}
+	if n := len(file.Versions); !loaded && n > 0 && !file.Versions[n-1].Unknown {
+		file.Versions = append(file.Versions, savedVersion{From: last + 1, Unknown: true})
+		h.write(file)
+	}
 	for i, saved := range file.Versions {
 		end := last
 		if i+1 < len(file.Versions) {
@@ -82,7 +89,7 @@ func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, look
 		r := &config{pipelinesYAML: []byte(saved.Pipelines), names: saved.Destinations, lookup: lookup}
 		r.hasPipelines[signal] = saved.Enabled
 		e, compileErr := r.compile(signal)
-		if compileErr != nil && end > released && h.lost == nil {
+		if h.lost == nil && (saved.Unknown || compileErr != nil && end > released) {
 			err = compileErr
 			h.lost = &lostVersions{from: saved.From}
 		}
@@ -108,8 +115,14 @@ func (h *versionHistory) save() {
 	}
 	file := historyFile{WALID: h.walID}
 	for _, e := range h.versions {
-		file.Versions = append(file.Versions, savedVersion{e.from, e.config.names, string(e.config.pipelinesYAML), len(e.sets) > 0})
+		file.Versions = append(file.Versions, savedVersion{
+			From: e.from, Destinations: e.config.names, Pipelines: string(e.config.pipelinesYAML), Enabled: len(e.sets) > 0,
+		})
 	}
+	h.write(file)
+}
+
+func (h *versionHistory) write(file historyFile) {
 	text, err := json.Marshal(file)
 	if err = errors.Join(err, atomicfile.Write(h.file, text)); err != nil {
 		h.log.Warn("failed to save pipeline history", "error", err)

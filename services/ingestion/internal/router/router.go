@@ -56,7 +56,7 @@ func New(opts Options) *Router {
 // Open connects each signal's queue to its consuming service.
 func (r *Router) Open(queues [3]*queue.Queue, consumers [3]handoff.Consumer) error {
 	for i, q := range queues {
-		st, err := newStream(&r.opts, otlp.Signal(i), q, consumers[i])
+		st, err := newStream(&r.opts, otlp.Signal(i), q, consumers[i], r.initial != nil)
 		if err != nil {
 			return fmt.Errorf("route %s: %w", otlp.Signal(i), err)
 		}

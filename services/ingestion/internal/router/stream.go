@@ -37,14 +37,14 @@ type Stream struct {
 // sentCounts holds the dispatched requests of one tenant, measured before any pipeline.
 type sentCounts struct{ items, bytes atomic.Uint64 }
 
-func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Consumer) (_ *Stream, err error) {
+func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Consumer, loaded bool) (_ *Stream, err error) {
 	log := q.WAL()
 	st := &Stream{
 		Signal: signal, opts: opts, queue: q, wal: log, consumer: to,
 		sent:    tenant.NewMap(func() *sentCounts { return new(sentCounts) }),
 		history: versionHistory{file: filepath.Join(opts.Dir, signal.String()+".pipelines.json"), walID: log.ID(), log: opts.Log},
 	}
-	st.history.restore(st.minCheckpoint(), log.Stats().Position, signal, opts.LookupEnv)
+	st.history.restore(st.minCheckpoint(), log.Stats().Position, signal, opts.LookupEnv, loaded)
 	st.ledger = newLedger(log, func() wal.CheckpointStats { return log.Checkpoints()[0] })
 	st.ledger.onRelease = func(last time.Time) { opts.Senders.RecordDelivery(queue.ProtoSignal(signal), opts.Now().Sub(last)) }
 	st.dispatched.Store(st.ledger.doneAtStart)
