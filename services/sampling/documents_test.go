@@ -325,4 +325,8 @@ func TestStoredCELPolicyLosesNothing(t *testing.T) {
 	updated, err := v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: set.GetEtag()})
 	require.NoError(t, err)
 	require.Empty(t, updated.GetPolicySet().GetErrors())
+	_, err = v.documents.RollbackDocument(t.Context(), &samplingv1.RollbackDocumentRequest{
+		Name: document.Policies, Version: 2, Etag: updated.GetPolicySet().GetEtag(),
+	})
+	require.ErrorContains(t, err, "replace expression with ottl_condition")
 }

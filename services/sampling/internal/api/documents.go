@@ -87,8 +87,15 @@ func (s *Server) DeleteDocument(ctx context.Context, in *samplingv1.DeleteDocume
 	return commitOrForward(ctx, s, in, (*peerClient).DeleteDocument)
 }
 
-// RollbackDocument stores the content of an earlier version as a new version.
+// RollbackDocument stores the content of an earlier version as a new version, if it is still valid.
 func (s *Server) RollbackDocument(ctx context.Context, in *samplingv1.RollbackDocumentRequest) (*samplingv1.RollbackDocumentResponse, error) {
+	// A follower may not have the version yet. The leader repeats this check and reports a missing one.
+	old, err := readDocuments(ctx, s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(in.GetName(), in.GetVersion()) })
+	if err == nil && !old.GetDeleted() {
+		if _, err := normalizeContent(in.GetName(), old.GetContent()); err != nil {
+			return nil, err
+		}
+	}
 	return commitOrForward(ctx, s, in, (*peerClient).RollbackDocument)
 }
 
