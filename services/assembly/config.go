@@ -14,7 +14,7 @@ import (
 type Config struct {
 	TraceIdleTimeout  time.Duration `name:"trace-idle-timeout" default:"6s" help:"Time without new spans after which a trace with a root span is decided (100ms to 1m)."`
 	TraceMaxWait      time.Duration `name:"trace-max-wait" default:"30s" help:"Maximum time from the first span of a trace to its decision (trace-idle-timeout to 50s)."`
-	MaxPendingBytes   int64         `name:"max-pending-bytes" type:"bytes" default:"256MiB" help:"Memory limit for undecided spans (at least 1MiB). Ingestion is backpressured at the limit."`
+	MaxPendingBytes   int64         `name:"max-pending-bytes" type:"bytes" default:"256MiB" help:"Memory limit for undecided spans (at least 1MiB). Near the limit, traces are decided early, possibly before their errors arrive. At the limit, ingestion is backpressured."`
 	Retention         time.Duration `name:"retention" default:"3d" help:"Retention period for kept traces, counted from when they are stored (at least 1m)."`
 	MaxStoreBytes     int64         `name:"max-store-bytes" type:"bytes" default:"20GiB" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1MiB). The oldest are deleted first. Does not apply to ClickHouse."`
 	MaxJournalBytes   int64         `name:"max-journal-bytes" type:"bytes" default:"1GiB" help:"Disk space for matching late and repeated spans in span metrics (1MiB to 8GiB), at most 5% of the volume. A quarter as much buffers metrics while the anomaly service is down."`

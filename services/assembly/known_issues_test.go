@@ -2,7 +2,9 @@ package assembly
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -206,12 +208,17 @@ func collectMetrics(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 func TestEarlyDecisionStatesReason(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
 	defer h.close()
+	var logged strings.Builder
+	h.log = slog.New(slog.NewTextHandler(&logged, nil))
+	h.crash()
 	h.push(1, ShopTrace(1)...)
 	h.wait(time.Second)
 	require.Contains(t, h.sampler.decisions[TraceID(1)].GetReason(), "; decided early: trace size limit reached")
+	require.NotContains(t, logged.String(), "memory pressure")
 	h.push(2, ServiceSpans("big", WithAttrs(NewSpan(2, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))))
 	h.wait(time.Second)
 	require.Contains(t, h.sampler.decisions[TraceID(2)].GetReason(), "; decided early: memory pressure")
+	require.Contains(t, logged.String(), "increase --assembly-max-pending-bytes")
 	h.push(3, ServiceSpans("cart", NewSpan(3, 3, 1, "small", KindInternal, 0, 10)))
 	h.wait(31 * time.Second)
 	require.NotContains(t, h.sampler.decisions[TraceID(3)].GetReason(), "early")

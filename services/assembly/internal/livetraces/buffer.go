@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/time/rate"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
@@ -50,6 +51,7 @@ type Buffer struct {
 	parsers  sync.Pool // of *batchParser
 	entities entity.Cache
 	delay    closeDelay
+	warning  rate.Sometimes // about memory pressure
 
 	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
 	waiting   []*Trace   // oldest first
@@ -59,6 +61,7 @@ type Buffer struct {
 func New(limits Limits, deps Deps) *Buffer {
 	return &Buffer{
 		deps: deps, limits: limits, memory: newMemoryLimiter(limits.MaxPendingBytes),
+		warning: rate.Sometimes{Interval: time.Minute},
 		parsers: sync.Pool{New: func() any { return new(batchParser) }},
 	}
 }
@@ -82,6 +85,12 @@ func (buf *Buffer) CloseDue(from, target int) (closed, next int) {
 		slices.SortFunc(buf.waiting[before:], func(a, b *Trace) int { return cmp.Compare(a.firstPush, b.firstPush) })
 	}
 	buf.waitingMu.Unlock()
+	if p != pressureNone && len(buf.waiting) > before {
+		buf.warning.Do(func() {
+			buf.deps.Log.Warn("traces are decided early because of memory pressure, so policies may miss their later spans; increase --assembly-max-pending-bytes",
+				"pending_bytes", used, "limit_bytes", buf.limits.MaxPendingBytes)
+		})
+	}
 	buf.Advance(buf.waiting[before:], control.EventCreateSpan)
 	return len(buf.waiting) - before, next
 }
