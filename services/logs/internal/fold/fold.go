@@ -13,7 +13,7 @@ func Lower(text string) string { return strings.Map(LowerRune, text) }
 
 // LowerRune is like Lower for one character.
 func LowerRune(r rune) rune {
-	lower := unicode.ToLower(r)
+	lower := unicode.ToLower(unicode.ToUpper(r)) // σ and ς have the same upper case
 	if r > unicode.MaxASCII && lower <= unicode.MaxASCII {
 		return r
 	}

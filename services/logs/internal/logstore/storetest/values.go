@@ -98,9 +98,10 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 }
 
 func testLetterCase(t *testing.T, s logstore.Store, _ func() logstore.Store) {
-	commitRecords(t, s, []*otlplogsv1.LogRecord{{Body: text("İZMİR")}, {Body: text("KÖLN")}})
+	commitRecords(t, s, []*otlplogsv1.LogRecord{{Body: text("İZMİR")}, {Body: text("KÖLN")}, {Body: text("ΟΔΟΣ")}, {Body: text("οδος")}})
 	RequireCount(t, s, logstore.Query{Contains: fold.Lower("İzmİr")}, 1)
 	RequireCount(t, s, logstore.Query{Contains: fold.Lower("Köln")}, 1)
+	RequireCount(t, s, logstore.Query{Contains: fold.Lower("οδος")}, 2)
 }
 
 func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
