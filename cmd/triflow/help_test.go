@@ -1,13 +1,13 @@
 package main
 
 import (
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/internal/loopback"
 )
 
 func TestServerHelpIsShort(t *testing.T) {
@@ -64,12 +64,12 @@ func TestUsageErrorsNameTheFullCommand(t *testing.T) {
 }
 
 func TestUnreachableServerHasHint(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
-	require.NoError(t, listener.Close())
-	code, _, stderr := triflow("--server", "http://"+listener.Addr().String(), "plans", "-o", "json", "show", "1")
+	address := "127.0.0.1:" + ports[0]
+	code, _, stderr := triflow("--server", "http://"+address, "plans", "-o", "json", "show", "1")
 	require.Equal(t, cli.ExitFailed, code, stderr)
-	require.Contains(t, stderr, "cannot connect to "+listener.Addr().String())
+	require.Contains(t, stderr, "cannot connect to "+address)
 	require.Contains(t, stderr, "Start a server with `triflow all`")
 }
 

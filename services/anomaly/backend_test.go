@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/loopback"
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -36,10 +36,9 @@ type backend struct {
 
 func startBackend(t *testing.T, program string, args ...string) *backend {
 	path, dir := testenv.Program(t, program), t.TempDir()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
-	b := &backend{program, &url.URL{Scheme: "http", Host: listener.Addr().String()}}
-	require.NoError(t, listener.Close())
+	b := &backend{program, &url.URL{Scheme: "http", Host: "127.0.0.1:" + ports[0]}}
 	ready := "/health"
 	if program == prometheus {
 		ready = "/-/ready"
