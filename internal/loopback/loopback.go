@@ -7,6 +7,7 @@
 package loopback
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -51,13 +52,15 @@ func Ports(n int) ([]string, error) {
 
 // reserve locks port, or returns EADDRINUSE if it is reserved or a server listens on it.
 func reserve(port int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
 	// The lock has a different number, because servers such as Consul also use their port for UDP.
-	lock, err := net.ListenPacket("udp", address(port-portCount))
+	lock, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address(port-portCount))
 	if err != nil {
 		return err
 	}
 	// Probe by connecting. A concurrent fork would keep a probing listener open until its exec.
-	if conn, err := net.DialTimeout("tcp", address(port), time.Second); err == nil {
+	if conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(port)); err == nil {
 		return errors.Join(syscall.EADDRINUSE, conn.Close(), lock.Close())
 	}
 	locks.Lock()
