@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
@@ -178,18 +179,21 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 	}
 	requireEqualResponses(t, want, got)
 
-	flow, err := reference.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
-	require.NoError(t, err)
-	flows, err := merged.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
-	require.NoError(t, err)
-	for _, f := range []*ingestionv1.GetDataFlowResponse{flow, flows} {
-		for _, e := range f.GetEdges() {
-			e.ItemsPerSecond, e.BytesPerSecond = 0, 0 // instances start measuring at different times
+	// A batch is counted in the data flow after Push returns, which can be after its acknowledgment.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		flow, err := reference.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
+		require.NoError(c, err)
+		flows, err := merged.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
+		require.NoError(c, err)
+		for _, f := range []*ingestionv1.GetDataFlowResponse{flow, flows} {
+			for _, e := range f.GetEdges() {
+				e.ItemsPerSecond, e.BytesPerSecond = 0, 0 // instances start measuring at different times
+			}
+			slices.SortFunc(f.GetNodes(), func(a, b *ingestionv1.FlowNode) int { return cmp.Compare(a.GetId(), b.GetId()) })
+			slices.SortFunc(f.GetEdges(), func(a, b *ingestionv1.FlowEdge) int { return cmp.Compare(a.GetFrom()+a.GetTo(), b.GetFrom()+b.GetTo()) })
 		}
-		slices.SortFunc(f.GetNodes(), func(a, b *ingestionv1.FlowNode) int { return cmp.Compare(a.GetId(), b.GetId()) })
-		slices.SortFunc(f.GetEdges(), func(a, b *ingestionv1.FlowEdge) int { return cmp.Compare(a.GetFrom()+a.GetTo(), b.GetFrom()+b.GetTo()) })
-	}
-	requireEqualResponses(t, flow, flows)
+		requireEqualResponses(c, flow, flows)
+	}, time.Minute, 5*time.Millisecond)
 
 	to, err := reference.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
 	require.NoError(t, err)
@@ -272,9 +276,8 @@ func rounded(v *float64) *float64 {
 func requireEqualResponses[A interface {
 	proto.Message
 	GetCoverage() *ingestionv1.Coverage
-}](t *testing.T, want, got A,
+}](t require.TestingT, want, got A,
 ) {
-	t.Helper()
 	clear := func(m proto.Message) proto.Message {
 		m = proto.Clone(m)
 		m.ProtoReflect().Clear(m.ProtoReflect().Descriptor().Fields().ByName("coverage"))
