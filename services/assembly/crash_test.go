@@ -18,7 +18,6 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
-	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/decision"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -162,9 +161,6 @@ func (sim *simulation) run() {
 func (sim *simulation) checkPending() {
 	n := sim.Service.live.OpenSpans() + sim.ledger.Balance().Malformed
 	for _, t := range sim.Service.live.Waiting() {
-		if t.State != control.StateCreate {
-			continue // accounted for, but its commit failed
-		}
 		for _, p := range t.Parts {
 			n += p.Spans
 		}

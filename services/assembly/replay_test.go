@@ -32,6 +32,24 @@ func TestRepeatedBatchWaitsForCommit(t *testing.T) {
 	require.Equal(t, uint64(4), h.checkLedger().GetReceived())
 }
 
+func TestSpansArePendingUntilCommitted(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	counts := func() []uint64 {
+		l := h.checkLedger()
+		return []uint64{l.GetPending(), l.GetKept(), l.GetTracesOpen(), l.GetTracesKept()}
+	}
+	h.faulty.down = true
+	h.push(1, ShopTrace(7)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(t.Context()), errDisk)
+	require.Equal(t, []uint64{4, 0, 1, 0}, counts())
+
+	h.faulty.down = false
+	h.wait(time.Second)
+	require.Equal(t, []uint64{0, 4, 0, 1}, counts())
+}
+
 // Ingestion pipelines may transform a request differently on replay.
 func TestReplayedBatchMayDiffer(t *testing.T) {
 	open := func(trace uint64, spans int) *tracev1.ResourceSpans {

@@ -9,9 +9,11 @@ import (
 
 // account holds the counts of one tenant. It is guarded by Ledger.mu.
 type account struct {
-	totals   tracestore.Totals
-	received uint64
-	changed  bool // totals differs from the last commit
+	totals     tracestore.Totals // includes the commit in progress
+	committed  tracestore.Totals
+	committing uint64 // spans in the commit in progress
+	received   uint64
+	changed    bool // totals differs from committed
 }
 
 func (l *Ledger) account(tenant string) *account {
@@ -26,6 +28,7 @@ func (l *Ledger) account(tenant string) *account {
 // restore loads committed totals. No spans are pending after a restart.
 func (a *account) restore(t tracestore.Totals) {
 	addTotals(&a.totals, t)
+	a.committed = t
 	a.received = t.Kept + t.Duplicates
 	for _, n := range t.Dropped {
 		a.received += n
@@ -58,20 +61,38 @@ func addTotals(to *tracestore.Totals, t tracestore.Totals) {
 	}
 }
 
-// changedTotals returns copies of the totals that changed since the last call. The caller holds mu.
+// snapshot returns a copy of the totals.
+func (a *account) snapshot() tracestore.Totals {
+	t := a.totals
+	t.Dropped = maps.Clone(t.Dropped)
+	return t
+}
+
+// changedTotals returns the totals that changed since the last commit. The caller holds mu.
 func (l *Ledger) changedTotals() map[string]tracestore.Totals {
 	changed := make(map[string]tracestore.Totals)
 	for tenant, a := range l.accounts {
 		if a.changed {
-			t := a.totals
-			t.Dropped = maps.Clone(t.Dropped)
-			changed[tenant], a.changed = t, false
+			changed[tenant] = a.snapshot()
 		}
 	}
 	return changed
 }
 
-// Balance is a consistent snapshot of the ledger.
+// MarkCommitted records that the result of the last Apply is durable. Its spans are no longer pending.
+func (l *Ledger) MarkCommitted() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range l.accounts {
+		if a.changed {
+			a.committed = a.snapshot()
+			a.committing, a.changed = 0, false
+		}
+	}
+}
+
+// Balance is a consistent snapshot of the ledger. Spans are pending until their outcome is committed,
+// so kept spans can be read from the store.
 type Balance struct {
 	tracestore.Totals
 	Received, Pending uint64
@@ -110,7 +131,9 @@ func (l *Ledger) balance(received uint64, selected func(*account) bool) Balance 
 	b := Balance{Totals: tracestore.Totals{Dropped: make(map[string]uint64)}, Received: received, Malformed: pending(l.malformed)}
 	for _, a := range l.accounts {
 		if selected(a) {
-			addTotals(&b.Totals, a.totals)
+			addTotals(&b.Totals, a.committed)
+			b.Pending += a.committing
+			b.Malformed += a.totals.Dropped[ReasonMalformed] - a.committed.Dropped[ReasonMalformed]
 		}
 	}
 	for _, s := range l.senders {

@@ -189,6 +189,7 @@ func (l *Ledger) EndMalformed(b *Batch) {
 func (l *Ledger) finishGroups(b *Batch, groups int, spans uint64) {
 	b.groups -= groups
 	b.pending -= spans
+	b.account.committing += spans
 	if b.groups > 0 {
 		return
 	}
@@ -215,7 +216,7 @@ type Outcome struct {
 }
 
 // Apply records the outcomes of a flush round and adds totals, offsets and markers to c. It returns
-// the batches to release once c is committed.
+// the batches to release once c is committed. The caller must call MarkCommitted before the next Apply.
 func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()

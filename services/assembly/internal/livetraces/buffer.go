@@ -188,6 +188,7 @@ func (buf *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
 	}
 	buf.waiting = slices.DeleteFunc(buf.waiting, func(t *Trace) bool { return t.released })
 	buf.waitingMu.Unlock()
+	buf.deps.Ledger.MarkCommitted()
 	for _, t := range traces {
 		buf.shardOf(&t.ID).slots.recycle(t)
 	}

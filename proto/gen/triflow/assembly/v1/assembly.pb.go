@@ -4859,7 +4859,7 @@ type GetLedgerResponse struct {
 	Dropped []*DroppedCount `protobuf:"bytes,3,rep,name=dropped,proto3" json:"dropped,omitempty"`
 	// Spans received more than once.
 	Duplicates uint64 `protobuf:"varint,4,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
-	// Spans in live traces and in batches being processed. Counted independently of the other fields.
+	// Spans whose outcome is not committed yet. Counted independently of the other fields.
 	Pending uint64 `protobuf:"varint,5,opt,name=pending,proto3" json:"pending,omitempty"`
 	// Traces kept, dropped and open.
 	TracesKept    uint64 `protobuf:"varint,6,opt,name=traces_kept,json=tracesKept,proto3" json:"traces_kept,omitempty"`

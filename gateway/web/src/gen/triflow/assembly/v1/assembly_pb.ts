@@ -2409,7 +2409,7 @@ export type GetLedgerResponse = Message<"triflow.assembly.v1.GetLedgerResponse">
   duplicates: bigint;
 
   /**
-   * Spans in live traces and in batches being processed. Counted independently of the other fields.
+   * Spans whose outcome is not committed yet. Counted independently of the other fields.
    *
    * @generated from field: uint64 pending = 5;
    */
