@@ -165,15 +165,12 @@ func TestAcceptedIsFinalAfterClose(t *testing.T) {
 		for range producers {
 			offering.Go(func() {
 				n := 0
-				for r.Offer(n) && n < 100 {
+				for n < 100 && r.Offer(n) {
 					n++
 				}
 				mu.Lock()
 				defer mu.Unlock()
 				accepted += n
-				if n == 100 {
-					accepted++
-				}
 			})
 		}
 		r.Close()
