@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/test/disk"
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 // A 200 MiB volume is filled first by another program and then by Triflow itself.
@@ -115,9 +116,9 @@ func (l *diskLoad) requireReadOnly() {
 func (l *diskLoad) requireRecovery() {
 	l.gateway.await(time.Minute, "an accepted batch", l.sendBatch)
 	sum := func(query string) int {
-		return int(reportCheck{
+		return int(l.measure(restcheck.Check{
 			Get: "/prometheus/api/v1/query", Query: map[string]string{"query": query}, Items: "data.result.*.value.1", Reduce: "sum",
-		}.measure(l.system))
+		}))
 	}
 	l.gateway.await(2*time.Minute, "all acknowledged data", func() bool {
 		return l.ledger().Kept == uint64(len(l.traces)) && sum("last_over_time(batch[1h])") == l.points &&

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 // The only match is older than more traces than the gateway reads for one search.
@@ -39,13 +41,14 @@ func TestSearchesFindRareTrace(t *testing.T) {
 	resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		reportCheck{Get: "/api/v1/aggregate", Items: "groups.*.kept", Reduce: "sum", Equals: len(spans)}.verify(c, s)
+		kept := restcheck.Check{Get: "/api/v1/aggregate", Items: "groups.*.kept", Reduce: "sum", Equals: float64(len(spans))}
+		assert.NoError(c, kept.Verify(t.Context(), s.rest))
 	}, 2*time.Minute, 250*time.Millisecond)
 
 	check := func(path, parameter, value, items string) {
 		var response any
 		require.Equal(t, http.StatusOK, s.get(path+parameter+"="+url.QueryEscape(value), &response), value)
-		require.Equal(t, []any{fmt.Sprintf("f%031x", 0)}, selectPath(response, items), value)
+		require.Equal(t, []any{fmt.Sprintf("f%031x", 0)}, restcheck.Select(response, items), value)
 	}
 	for _, q := range []string{
 		`{span.http.response.status_code>=500}`,
@@ -62,8 +65,9 @@ func TestSearchesFindRareTrace(t *testing.T) {
 	check("/api/v1/traces?", "filter", `span.user != "bob"`, "traces.*.traceId")
 
 	// The time range of a Jaeger search applies to the matching span.
-	for operation, want := range map[string]int{"process": 1, "enqueue": 0} {
+	for operation, want := range map[string]float64{"process": 1, "enqueue": 0} {
 		query := map[string]string{"service": "web", "operation": operation, "lookback": "9m"}
-		reportCheck{What: operation, Get: "/jaeger/api/traces", Query: query, Items: "data.*", Reduce: "count", Equals: want}.verify(t, s)
+		traces := restcheck.Check{What: operation, Get: "/jaeger/api/traces", Query: query, Items: "data.*", Reduce: "count", Equals: want}
+		assert.NoError(t, traces.Verify(t.Context(), s.rest))
 	}
 }

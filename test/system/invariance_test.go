@@ -21,6 +21,8 @@ import (
 	metricspb "go.opentelemetry.io/proto/otlp/metrics/v1"
 	resourcepb "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 // Property: the series depend only on the telemetry, not on how it is delivered. One instance
@@ -36,8 +38,8 @@ func TestIntegrationDeliveryChangesNoSeries(t *testing.T) {
 
 	reference := startAll(t, t.TempDir(), flags...)
 	reference.deliver(batchItems(w.items, func() int { return 200 }))
-	requests := reportCheck{Get: "/api/v1/services/web", Query: w.timeRange(), Items: "service.red.requests", Reduce: "sum"}
-	reference.gateway.await(time.Minute, "all requests", func() bool { return requests.measure(reference) == w.requests })
+	requests := restcheck.Check{Get: "/api/v1/services/web", Query: w.timeRange(), Items: "service.red.requests", Reduce: "sum"}
+	reference.gateway.await(time.Minute, "all requests", func() bool { return reference.measure(requests) == w.requests })
 
 	for trial := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, trial+1))
@@ -204,10 +206,10 @@ func (w *workload) snapshot(t assert.TestingT, s *system) map[string]string {
 		"query": {`{__name__=~".+"}`}, "start": {timeRange["start_time"]}, "end": {timeRange["end_time"]}, "step": {"55"},
 	}.Encode(), &samples))
 	for _, name := range []string{"jobs_total", "tasks_total", "queue_depth", "triflow_log_records_total", "traces_service_graph_request_total"} {
-		assert.True(t, slices.Contains(selectPath(samples, "data.result.*.metric.__name__"), any(name)), "%s is missing", name)
+		assert.True(t, slices.Contains(restcheck.Select(samples, "data.result.*.metric.__name__"), any(name)), "%s is missing", name)
 	}
-	for _, series := range selectPath(samples, "data.result.*") {
-		flattenJSON(values, fmt.Sprint(selectPath(series, "metric")), series)
+	for _, series := range restcheck.Select(samples, "data.result.*") {
+		flattenJSON(values, fmt.Sprint(restcheck.Select(series, "metric")), series)
 	}
 	for _, path := range []string{"services", "services/api", "graph", "series"} {
 		var response any

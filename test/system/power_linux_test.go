@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/test/disk"
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 func TestIntegrationPowerCutLosesNoAcknowledgedMetricPoint(t *testing.T) {
@@ -25,10 +26,10 @@ func TestIntegrationPowerCutLosesNoAcknowledgedMetricPoint(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	data, start, points := filepath.Join(d.Dir, "data"), time.Now().Add(-time.Minute), 0
 	awaitPoints := func(s *system) {
-		check := reportCheck{
+		check := restcheck.Check{
 			Get: "/prometheus/api/v1/query", Query: map[string]string{"query": "count_over_time(power[1h])"}, Items: "data.result.*.value.1", Reduce: "sum",
 		}
-		s.gateway.await(time.Minute, strconv.Itoa(points)+" points", func() bool { return int(check.measure(s)) == points })
+		s.gateway.await(time.Minute, strconv.Itoa(points)+" points", func() bool { return int(s.measure(check)) == points })
 	}
 	s := startAll(t, data)
 	for range 2 { // a new TSDB, and a reopened one

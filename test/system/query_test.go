@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 func TestSearchQueries(t *testing.T) {
@@ -43,7 +45,7 @@ func TestSearchQueries(t *testing.T) {
 			`root.service=db service=web`:                                       2,
 		} {
 			_, response := search(query)
-			assert.Equal(c, []any{fmt.Sprintf("%032x", trace)}, selectPath(response, "traces.*.traceId"), query)
+			assert.Equal(c, []any{fmt.Sprintf("%032x", trace)}, restcheck.Select(response, "traces.*.traceId"), query)
 		}
 	}, time.Minute, 100*time.Millisecond)
 

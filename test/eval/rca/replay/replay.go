@@ -29,8 +29,8 @@ const (
 // Server is a running "triflow all" with the default configuration and a temporary data directory.
 type Server struct {
 	*program.Program
-	gatewayURL string
-	otlpURL    string
+	GatewayURL string
+	OTLPURL    string // OTLP/HTTP
 	// exporting serializes cases, because the server analyzes a slow sender repeatedly.
 	exporting sync.Mutex
 }
@@ -46,7 +46,7 @@ func Start(ctx context.Context, binary string) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, p.Stop())
 	}
-	return &Server{Program: p, gatewayURL: match[0], otlpURL: match[1]}, nil
+	return &Server{Program: p, GatewayURL: match[0], OTLPURL: match[1]}, nil
 }
 
 // Tenant is a client for one tenant, which isolates a case from the others on the same server.
@@ -59,7 +59,7 @@ func (t Tenant) export(ctx context.Context, requests []dataset.Request) error {
 	t.Server.exporting.Lock()
 	defer t.Server.exporting.Unlock()
 	for _, r := range requests {
-		if _, err := t.call(ctx, http.MethodPost, t.Server.otlpURL+"/v1/"+r.Signal.String(), r.ContentType, r.Body); err != nil {
+		if _, err := t.call(ctx, http.MethodPost, t.Server.OTLPURL+"/v1/"+r.Signal.String(), r.ContentType, r.Body); err != nil {
 			return err
 		}
 	}
@@ -141,7 +141,7 @@ func (t Tenant) get(ctx context.Context, path string, query url.Values, response
 }
 
 func (t Tenant) fetch(ctx context.Context, path string, query url.Values) ([]byte, error) {
-	return t.call(ctx, http.MethodGet, t.Server.gatewayURL+path+"?"+query.Encode(), "application/json", nil)
+	return t.call(ctx, http.MethodGet, t.Server.GatewayURL+path+"?"+query.Encode(), "application/json", nil)
 }
 
 // call returns the body of the response, and retries while the server is busy.

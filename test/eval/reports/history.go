@@ -1,26 +1,27 @@
-package system
+package reports
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/stretchr/testify/require"
+	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/restcheck"
 )
 
 // historyEntry is an abbreviated OTLP request that recurs in the past of a report. Attributes are
-// objects, IDs are names, "ms" has the times of a span, and {"from", "to", "noise"} is a number that
+// objects, IDs are names, "ms" has the times of a span or event, and {"from", "to", "noise"} is a number that
 // moves during a period.
 type historyEntry struct {
 	// During has periods in seconds from the start of the test.
@@ -39,38 +40,57 @@ type historyCopy struct {
 	body              map[string]any
 }
 
-// sendHistory sends the entries in time order, waits for their analysis and returns their end.
-func sendHistory(s *system, entries []historyEntry) time.Time {
-	end := time.Now().Truncate(time.Second)
+// copiesPerRequest is the number of copies whose telemetry is sent together.
+const copiesPerRequest = 100
+
+// sendHistory sends the entries in time order, so that they end at end, and waits for their analysis.
+func sendHistory(ctx context.Context, target Target, entries []historyEntry, end time.Time) error {
 	if len(entries) == 0 {
-		return end
+		return nil
 	}
-	for batch := range slices.Chunk(historyCopies(entries, end), 100) {
-		for field, signal := range map[string]string{"resourceSpans": "traces", "resourceMetrics": "metrics", "resourceLogs": "logs"} {
-			var resources []any
-			for _, c := range batch {
-				own, _ := c.expand(c.body[field], field).([]any)
-				resources = append(resources, own...)
-			}
-			if len(resources) == 0 {
-				continue
-			}
-			body, err := json.Marshal(map[string]any{field: resources})
-			require.NoError(s.t, err)
-			resp, err := http.Post(s.otlpHTTP+"/v1/"+signal, "application/json", bytes.NewReader(body))
-			require.NoError(s.t, err)
-			resp.Body.Close()
-			require.Equal(s.t, http.StatusOK, resp.StatusCode)
+
+	for batch := range slices.Chunk(historyCopies(entries, end), copiesPerRequest) {
+		if err := sendCopies(ctx, target, batch); err != nil {
+			return err
 		}
 	}
+
 	// Some checks show that no incident appeared, so all data must have been analyzed.
 	sent := time.Now()
-	require.Eventually(s.t, func() bool {
+	for {
 		var incidents struct{ AnalyzedTime time.Time }
-		s.get("/api/v1/incidents", &incidents)
-		return incidents.AnalyzedTime.After(sent)
-	}, 5*time.Minute, 250*time.Millisecond)
-	return end
+		queryErr := restcheck.Get(ctx, target.Gateway+"/api/v1/incidents", &incidents)
+		if incidents.AnalyzedTime.After(sent) {
+			return nil
+		}
+		if err := program.Sleep(ctx, pollInterval); err != nil {
+			return fmt.Errorf("wait for the analysis: %w", errors.Join(err, queryErr))
+		}
+	}
+}
+
+// sendCopies sends one request per signal.
+func sendCopies(ctx context.Context, target Target, copies []historyCopy) error {
+	signals := map[string]string{"resourceSpans": "traces", "resourceMetrics": "metrics", "resourceLogs": "logs"}
+	for field, signal := range signals {
+		var resources []any
+		for _, c := range copies {
+			own, _ := c.expand(c.body[field], field).([]any)
+			resources = append(resources, own...)
+		}
+		if len(resources) == 0 {
+			continue
+		}
+
+		body, err := json.Marshal(map[string]any{field: resources})
+		if err != nil {
+			return err
+		}
+		if err := post(ctx, target.OTLPHTTP+"/v1/"+signal, body); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func historyCopies(entries []historyEntry, end time.Time) (copies []historyCopy) {
@@ -83,7 +103,8 @@ func historyCopies(entries []historyEntry, end time.Time) (copies []historyCopy)
 					name: fmt.Sprint(i, t), since: end.Add(-24 * time.Hour), at: at(t), stretch: 1,
 					progress: (t - period[0]) / (period[1] - period[0]), random: random, body: e.JSON,
 				}
-				if t += e.Interval; e.Rate > 0 {
+				t += e.Interval
+				if e.Rate > 0 {
 					c.stretch = math.Exp(0.25 * random.NormFloat64())
 					t += random.ExpFloat64() / e.Rate
 				}
@@ -129,18 +150,20 @@ func (c historyCopy) expandObject(object map[string]any, key string) any {
 		}
 		return number
 	}
-	nanos := func(t time.Time) string { return strconv.FormatInt(t.UnixNano(), 10) }
 	out := map[string]any{}
 	for name, value := range object {
 		out[name] = c.expand(value, name)
 	}
-	if times, ok := object["ms"].([]any); ok {
-		delete(out, "ms")
-		for i, name := range []string{"startTimeUnixNano", "endTimeUnixNano"} {
-			milliseconds, _ := times[i].(float64)
-			out[name] = nanos(c.at.Add(time.Duration(milliseconds * c.stretch * float64(time.Millisecond))))
-		}
+
+	delete(out, "ms")
+	switch ms := object["ms"].(type) {
+	case []any: // a span
+		out["startTimeUnixNano"] = c.timeAt(ms[0])
+		out["endTimeUnixNano"] = c.timeAt(ms[1])
+	case float64: // a span event
+		out["timeUnixNano"] = c.timeAt(ms)
 	}
+
 	if key == "dataPoints" {
 		out["startTimeUnixNano"] = nanos(c.since)
 	}
@@ -149,6 +172,14 @@ func (c historyCopy) expandObject(object map[string]any, key string) any {
 	}
 	return out
 }
+
+// timeAt returns the OTLP timestamp at an offset in milliseconds from the time of the copy.
+func (c historyCopy) timeAt(offset any) string {
+	milliseconds, _ := offset.(float64)
+	return nanos(c.at.Add(time.Duration(milliseconds * c.stretch * float64(time.Millisecond))))
+}
+
+func nanos(t time.Time) string { return strconv.FormatInt(t.UnixNano(), 10) }
 
 func objectAttributes(attributes map[string]any) (out []any) {
 	for _, key := range slices.Sorted(maps.Keys(attributes)) {
