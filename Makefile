@@ -186,10 +186,9 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
 
 .PHONY: eval
-eval: ## Score log mining, anomaly detection and diagnosis, fit the ranking, and update docs/accuracy.md (DATA=dir)
-	@test -d "$(DATA)" || { echo 'DATA must be a directory that contains logs/, anomaly/ or rca/'; exit 1; }
+eval: ## Score diagnosis on the reports and recordings in the repository (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md and the ranking's weights)
 	go build -o $(BIN)/triflow-eval ./cmd/triflow
-	go -C test run ./eval -data "$(abspath $(DATA))" -binary $(BIN)/triflow-eval -out ../docs/accuracy.md
+	GOWORK=$(CURDIR)/go.work go -C test run ./eval -binary $(BIN)/triflow-eval $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
 
 ##### Static checks
 

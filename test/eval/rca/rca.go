@@ -52,32 +52,38 @@ type caseResult struct {
 	told map[string][]grade.Outcome
 }
 
-// Run returns the report for dataDir/rca, or "" if it has no cases.
-func Run(ctx context.Context, dataDir, binary string) (markdown string, err error) {
-	dir := filepath.Join(dataDir, "rca")
-	var sets []setResult
-	found := dataset.Find(dir)
-	if len(found) > 0 {
-		// The recordings in this repository, relative to the module test.
-		found = append(found, dataset.Recordings("testbed", "../examples/incidents", "eval/rca/testdata"))
+// Run returns the report for the recordings in this repository and, unless dataDir is empty, the
+// cases in dataDir/rca. With enough data sets, it also returns the weights of the ranking that fit
+// them, and otherwise nil.
+func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted rank.Weights, err error) {
+	var found []dataset.Set
+	var edges string
+	if dataDir != "" {
+		found = dataset.Find(filepath.Join(dataDir, "rca"))
+		edges, err = grangerReport(filepath.Join(dataDir, "rca", "synthetic-var"))
+		if err != nil {
+			return "", nil, err
+		}
 	}
+
+	// The paths of the recordings are relative to the module test.
+	found = append(found, dataset.Recordings("testbed", "../examples/incidents", "eval/rca/testdata"))
+
+	var sets []setResult
 	for _, set := range found {
 		fmt.Fprintf(os.Stderr, "  %s: %d cases\n", set.Name, len(set.Cases))
 		results, err := runSet(ctx, binary, set)
 		if err != nil {
-			return "", fmt.Errorf("%s: %w", set.Name, err)
+			return "", nil, fmt.Errorf("%s: %w", set.Name, err)
 		}
 		sets = append(sets, setResult{set, results})
 	}
-	edges, err := grangerReport(filepath.Join(dir, "synthetic-var"))
-	if err != nil || len(sets) == 0 && edges == "" {
-		return "", err
-	}
-	validation, err := validate(sets)
+
+	validation, fitted, err := validate(sets)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
-	return "## Root cause analysis\n" + validation + report(sets) + edges, nil
+	return "## Root cause analysis\n" + validation + report(sets) + edges, fitted, nil
 }
 
 func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, error) {

@@ -23,9 +23,6 @@ no units or span kinds, graph adds service graph metrics, and history adds a fau
 traces and logs before the case. The later tables exclude them.`
 
 func report(sets []setResult) string {
-	if len(sets) == 0 {
-		return ""
-	}
 	main := slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Variant })
 	return incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + ablationTable(main) + wrongTable(main)
 }

@@ -1,8 +1,6 @@
 package rca
 
 import (
-	"encoding/json"
-	"os"
 	"runtime"
 	"slices"
 	"time"
@@ -16,21 +14,17 @@ import (
 	"github.com/triflow/triflow/test/eval/rca/perturb"
 )
 
-const (
-	// weightsFile is relative to the module test.
-	weightsFile = "../pkg/rca/rank/weights.json"
-	// minSets keeps a run on a few data sets from replacing the weights.
-	minSets = 8
-)
+// minSets keeps a run on a few data sets from replacing the weights.
+const minSets = 8
 
 const validationText = `Each case is analyzed without the fault time, with weights that were fitted without its data set and
 without any other case of its application. The features and the rules that derive symptoms were
 developed on all these sets, so expect lower figures on other systems. Confirmed also counts duplicate
 and false incidents. Wrong counts the confirmed incidents with a wrong entity or type.`
 
-// validate fits the weights of the ranking, writes them to weightsFile, and returns the scores with
-// each system left out.
-func validate(sets []setResult) (string, error) {
+// validate fits the weights of the ranking. It returns the scores with each system left out, and the
+// weights for all systems. With fewer than minSets data sets, it returns neither.
+func validate(sets []setResult) (string, rank.Weights, error) {
 	var cases []fit.Case
 	var names []string
 	for _, s := range sets {
@@ -43,14 +37,11 @@ func validate(sets []setResult) (string, error) {
 	}
 	names = slices.Compact(names)
 	if len(names) < minSets {
-		return "", nil
+		return "", nil, nil
 	}
 	fitted, err := fit.Validate(cases, forEach(cases, func(i int) []fit.Example { return cases[i].Examples() }))
 	if err != nil {
-		return "", err
-	}
-	if err := writeWeights(fitted.Weights); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	results := forEach(cases, func(i int) grade.Result {
 		return cases[i].Truth.Match(fit.Incidents(cases[i].Snapshot, fitted.LeftOut[i]))
@@ -66,15 +57,7 @@ func validate(sets []setResult) (string, error) {
 		t.scores(name, own)
 	}
 	t.scores("all", results)
-	return t.String() + perturbationTable(cases, fitted.LeftOut), nil
-}
-
-func writeWeights(w rank.Weights) error {
-	text, err := json.MarshalIndent(w, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(weightsFile, append(text, '\n'), 0o644)
+	return t.String() + perturbationTable(cases, fitted.LeftOut), fitted.Weights, nil
 }
 
 func perturbationTable(cases []fit.Case, weights []rank.Weights) string {
