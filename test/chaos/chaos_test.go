@@ -47,7 +47,21 @@ func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 	}
 	selected, err := regexp.Compile(pattern)
 	require.NoError(t, err)
-	if faults := slices.DeleteFunc(allFaults(), func(f fault) bool { return !selected.MatchString(f.name) }); len(faults) > 0 {
+
+	var faults []fault
+	var names []string
+	for _, f := range allFaults() {
+		names = append(names, f.name)
+		if selected.MatchString(f.name) {
+			faults = append(faults, f)
+		}
+	}
+	measuresDetection := selected.MatchString("detection")
+	if len(faults) == 0 && !measuresDetection {
+		t.Fatalf("FAULTS=%q matches none of:\n%s\ndetection", pattern, strings.Join(names, "\n"))
+	}
+
+	if len(faults) > 0 {
 		var results [clusters][]*result
 		t.Run("faults", func(t *testing.T) {
 			for i, part := range slices.Collect(slices.Chunk(faults, (len(faults)+clusters-1)/clusters)) {
@@ -59,7 +73,7 @@ func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 		})
 		printTable(tableHeader, slices.Concat(results[:]...))
 	}
-	if selected.MatchString("detection") {
+	if measuresDetection {
 		t.Run("detection", func(t *testing.T) { measureDetection(newCluster(t, newNetwork(t, 0), 2)) })
 	}
 }
