@@ -50,14 +50,18 @@ type raftSettings struct {
 	Interval  string `json:"snapshot_interval"`
 }
 
-// TestIntegrationRaftCases runs the cases with signal "raft" in the TRIFLOW_CASES directory.
+// TestIntegrationRaftCases runs the cases with signal "raft" in testdata/cases and in the optional
+// directory TRIFLOW_CASES.
 func TestIntegrationRaftCases(t *testing.T) {
-	dir := os.Getenv("TRIFLOW_CASES")
-	if dir == "" {
-		t.Skip("TRIFLOW_CASES is not set")
-	}
-	paths, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	paths, err := filepath.Glob("testdata/cases/*.json")
 	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	if dir := os.Getenv("TRIFLOW_CASES"); dir != "" {
+		external, err := filepath.Glob(filepath.Join(dir, "*.json"))
+		require.NoError(t, err)
+		paths = append(paths, external...)
+	}
+
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -24,15 +24,13 @@ func TestMain(m *testing.M) {
 
 func TestBuiltinCases(t *testing.T) { runDir(t, "testdata") }
 
-// These cases run several assembly replicas, which requires ClickHouse.
-func TestIntegrationClusterCases(t *testing.T) { runDir(t, "testdata/cluster") }
-
-func TestIntegrationExternalCases(t *testing.T) {
-	dir := os.Getenv("TRIFLOW_CASES")
-	if dir == "" {
-		t.Skip("TRIFLOW_CASES is not set (optional directory of external cases)")
+// The cases in testdata/cluster run several assembly replicas, which requires ClickHouse.
+// TRIFLOW_CASES can name a directory of further cases of any type.
+func TestIntegrationCases(t *testing.T) {
+	runDir(t, "testdata/cluster")
+	if dir := os.Getenv("TRIFLOW_CASES"); dir != "" {
+		runDir(t, dir)
 	}
-	runDir(t, dir)
 }
 
 // runDir runs every case in dir. Valid OTLP/JSON trace requests are also sent as protobuf over HTTP
