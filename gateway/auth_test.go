@@ -28,9 +28,9 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -40,7 +40,7 @@ var tokens = map[string]string{"send": "send-0123456789abcdef", "read": "read-01
 // startWithAuth starts a gateway that requires tokens.
 func startWithAuth(t *testing.T, with ...func(*gateway.Deps)) (base string) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority.WriteFile(t, path, []byte("tokens: [{name: s, role: send, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
+	testca.WriteFile(t, path, []byte("tokens: [{name: s, role: send, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
 	control, err := auth.New(auth.Config{File: path}, auth.Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now,
 		LookupEnv: func(role string) (string, bool) { return tokens[role], true },

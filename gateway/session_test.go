@@ -24,9 +24,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
 )
@@ -95,7 +95,7 @@ func startReplicas(t *testing.T) *replicas {
 }
 
 func (r *replicas) configure(tokens, roles string) {
-	authority.WriteFile(r.t, r.file, fmt.Appendf(nil, `
+	testca.WriteFile(r.t, r.file, fmt.Appendf(nil, `
 tokens: %s
 issuers:
   - url: %s

@@ -19,20 +19,20 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/opamp"
 )
 
 func TestListenersUseTLSAndAuthentication(t *testing.T) {
-	dir, ca := t.TempDir(), authority.New(t, "any")
+	dir, ca := t.TempDir(), testca.New(t, "any")
 	ca.Issue(dir, "localhost")
 	in := func(name string) string { return filepath.Join(dir, name) }
-	authority.WriteFile(t, in("token"), []byte("a-long-random-text-of-a-collector"))
-	authority.WriteFile(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
-	authority.WriteFile(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
+	testca.WriteFile(t, in("token"), []byte("a-long-random-text-of-a-collector"))
+	testca.WriteFile(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
+	testca.WriteFile(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
 	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
 		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 
 func TestAgentReceivesOnlyDocumentsOfItsToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.yaml")
-	setTokens := func(list string) { authority.WriteFile(t, file, []byte("tokens: ["+list+"]")) }
+	setTokens := func(list string) { testca.WriteFile(t, file, []byte("tokens: ["+list+"]")) }
 	setTokens("{name: otelcol, role: send, env: otelcol, agent_documents: [agent.collector]}, {name: sdk, role: send, env: sdk}")
 	const suffix = "-0123456789abcdefgh"
 	deps := testDeps(t.TempDir())

@@ -21,7 +21,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/test/program"
 )
 
@@ -38,10 +38,10 @@ type secureServer struct {
 
 func startSecureServer(t *testing.T) *secureServer {
 	dir := t.TempDir()
-	a := authority.New(t, "acme")
+	a := testca.New(t, "acme")
 	a.Issue(dir, "triflow")
 	sum := sha256.Sum256([]byte(sendToken))
-	authority.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, tenant: acme, env: ANN}]"))
+	testca.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, tenant: acme, env: ANN}]"))
 	p, err := program.Start(binaryPath, []string{"ANN=" + readToken}, "all", "--data", filepath.Join(dir, "data"), "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--tls-cert-file", filepath.Join(dir, "cert.pem"), "--tls-key-file", filepath.Join(dir, "key.pem"), "--auth-file", filepath.Join(dir, "access.yaml"))

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/security/certificate"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 // services lists the services that have an internal gRPC API.
@@ -90,7 +90,7 @@ func startMicroservices(t *testing.T, data string, ports []string, args ...strin
 // internalTLSFlags writes mTLS certificates to dir and returns the flags that use them.
 func internalTLSFlags(t *testing.T, dir string) []string {
 	t.Helper()
-	authority.New(t, "internal").Issue(dir, certificate.PeerName)
+	testca.New(t, "internal").Issue(dir, certificate.PeerName)
 	return []string{
 		"--internal-tls-ca-file", filepath.Join(dir, "ca.pem"), "--internal-tls-cert-file", filepath.Join(dir, "cert.pem"),
 		"--internal-tls-key-file", filepath.Join(dir, "key.pem"),

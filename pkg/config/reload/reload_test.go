@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/config/reload"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 func TestReloadKeepsLastGoodValue(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
-	write := func(text string) { authority.WriteFile(t, file, []byte(text)) }
+	write := func(text string) { testca.WriteFile(t, file, []byte(text)) }
 	var warned []error
 	write("one")
 	v, err := reload.New(func(read reload.ReadFunc) (string, error) {
@@ -40,7 +40,7 @@ func TestReloadKeepsLastGoodValue(t *testing.T) {
 
 func TestCheckInterval(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
-	authority.WriteFile(t, file, []byte("one"))
+	testca.WriteFile(t, file, []byte("one"))
 	synctest.Test(t, func(t *testing.T) {
 		v, err := reload.New(func(read reload.ReadFunc) (string, error) {
 			text, err := read(file)
@@ -49,7 +49,7 @@ func TestCheckInterval(t *testing.T) {
 		require.NoError(t, err)
 		time.Sleep(time.Minute) // fake time
 		require.Equal(t, "one", v.Get())
-		authority.WriteFile(t, file, []byte("two"))
+		testca.WriteFile(t, file, []byte("two"))
 		time.Sleep(time.Minute - time.Nanosecond)
 		require.Equal(t, "one", v.Get())
 		time.Sleep(time.Nanosecond)

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 func deps(log slog.Handler) export.Deps {
@@ -35,7 +35,7 @@ func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			b := newBackend(t, scheme, nil)
 			path := filepath.Join(t.TempDir(), "token")
-			authority.WriteFile(t, path, []byte("first\n"))
+			testca.WriteFile(t, path, []byte("first\n"))
 			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Endpoints[0].Secrets = map[string]export.Secret{
 				"X-Key": {Env: "TOKEN"}, "Authorization": {File: path, Prefix: "Bearer "},
@@ -47,7 +47,7 @@ func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 				{"", "Bearer second"}, // partially written file
 				{"third", "Bearer third"},
 			} {
-				authority.WriteFile(t, path, []byte(c.content))
+				testca.WriteFile(t, path, []byte(c.content))
 				<-r.push(request(t, "one", 1), 1)
 				b.wait(t, func() bool { return b.header.Get("Authorization") == c.want && b.header.Get("X-Key") == "hunter2" })
 			}

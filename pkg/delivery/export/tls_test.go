@@ -11,12 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/delivery/export"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 // newTLSBackend starts a backend that requires mutual TLS.
-func newTLSBackend(t *testing.T, scheme string, a *authority.Authority, name string, protocols ...string) *backend {
+func newTLSBackend(t *testing.T, scheme string, a *testca.Authority, name string, protocols ...string) *backend {
 	b := &backend{
 		scheme: scheme, more: make(chan struct{}), traces: make(map[string]bool),
 		tls: serverTLSConfig(t, a, name, protocols...),
@@ -26,7 +26,7 @@ func newTLSBackend(t *testing.T, scheme string, a *authority.Authority, name str
 	return b
 }
 
-func serverTLSConfig(t *testing.T, a *authority.Authority, name string, protocols ...string) *tls.Config {
+func serverTLSConfig(t *testing.T, a *testca.Authority, name string, protocols ...string) *tls.Config {
 	pair, err := tls.X509KeyPair(a.Sign(name))
 	require.NoError(t, err)
 	pool := x509.NewCertPool()
@@ -37,7 +37,7 @@ func serverTLSConfig(t *testing.T, a *authority.Authority, name string, protocol
 }
 
 // clientTLSConfig issues a client certificate to dir and returns a configuration that uses it.
-func clientTLSConfig(a *authority.Authority, dir string, b *backend) export.Config {
+func clientTLSConfig(a *testca.Authority, dir string, b *backend) export.Config {
 	a.Issue(dir, "client")
 	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Endpoints[0].TLS = export.TLS{
@@ -58,7 +58,7 @@ func TestMutualTLS(t *testing.T) {
 		"HTTP/1.1": {"https", []string{"http/1.1"}, "HTTP/1.1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := authority.New(t, "acme")
+			a := testca.New(t, "acme")
 			b := newTLSBackend(t, c.scheme, a, "backend", c.protocols...)
 			r := run(t, clientTLSConfig(a, t.TempDir(), b))
 			<-r.push(request(t, "one", 1), 1)
@@ -69,9 +69,9 @@ func TestMutualTLS(t *testing.T) {
 }
 
 func TestUntrustedServerGetsNoData(t *testing.T) {
-	a, other := authority.New(t, "acme"), authority.New(t, "other")
+	a, other := testca.New(t, "acme"), testca.New(t, "other")
 	for _, scheme := range []string{"grpcs", "https"} {
-		for name, ca := range map[string]*authority.Authority{"backend": other, "someone": a} {
+		for name, ca := range map[string]*testca.Authority{"backend": other, "someone": a} {
 			t.Run(scheme+" "+name, func(t *testing.T) {
 				b := newTLSBackend(t, scheme, ca, name, "h2")
 				r := run(t, clientTLSConfig(a, t.TempDir(), b))
@@ -91,7 +91,7 @@ func TestUntrustedServerGetsNoData(t *testing.T) {
 func TestCertificateRotation(t *testing.T) {
 	for _, scheme := range []string{"grpcs", "https"} {
 		t.Run(scheme, func(t *testing.T) {
-			a, next := authority.New(t, "acme"), authority.New(t, "acme, a year later")
+			a, next := testca.New(t, "acme"), testca.New(t, "acme, a year later")
 			dir := t.TempDir()
 			b := newTLSBackend(t, scheme, a, "backend", "h2")
 			r := run(t, clientTLSConfig(a, dir, b))
@@ -109,13 +109,13 @@ func TestCertificateRotation(t *testing.T) {
 }
 
 func TestInvalidCertificateReloadKeepsPrevious(t *testing.T) {
-	a := authority.New(t, "acme")
+	a := testca.New(t, "acme")
 	dir := t.TempDir()
 	b := newTLSBackend(t, "https", a, "backend", "http/1.1")
 	r := run(t, clientTLSConfig(a, dir, b))
 	<-r.push(request(t, "one", 1), 1)
 	_, key := a.Sign("another")
-	authority.WriteFile(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
+	testca.WriteFile(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
 	b.kill()
 	b.start(t)
 	<-r.push(request(t, "two", 2), 1)
@@ -127,17 +127,17 @@ func TestInvalidCertificateReloadKeepsPrevious(t *testing.T) {
 }
 
 func TestInvalidCertificateFailsNew(t *testing.T) {
-	a := authority.New(t, "acme")
+	a := testca.New(t, "acme")
 	dir := t.TempDir()
 	cfg := clientTLSConfig(a, dir, &backend{scheme: "https", address: "127.0.0.1:1"})
 	for file, want := range map[string]string{"ca.pem": "certificate", "cert.pem": "certificate", "key.pem": "key"} {
 		content, err := os.ReadFile(filepath.Join(dir, file))
 		require.NoError(t, err)
-		authority.WriteFile(t, filepath.Join(dir, file), bytes.Repeat([]byte("x"), 10))
+		testca.WriteFile(t, filepath.Join(dir, file), bytes.Repeat([]byte("x"), 10))
 		_, err = export.New(cfg, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, "export to tempo: endpoints[0]: tls: read")
 		require.ErrorContains(t, err, want)
-		authority.WriteFile(t, filepath.Join(dir, file), content)
+		testca.WriteFile(t, filepath.Join(dir, file), content)
 	}
 	require.NoError(t, os.Remove(filepath.Join(dir, "ca.pem")))
 	_, err := export.New(cfg, deps(slog.DiscardHandler))

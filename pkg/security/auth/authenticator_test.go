@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -62,7 +62,7 @@ func hashed(token string) string {
 // withStaticTokens configures one token per role, each from a different source.
 func withStaticTokens(t *testing.T) *auth.Authenticator {
 	dir := t.TempDir()
-	authority.WriteFile(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
+	testca.WriteFile(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
 	return withAuthFile(t, `
 tokens:
   - {name: shop, role: send, tenant: acme, sha256: `+hashed(shopToken)+`}
@@ -73,7 +73,7 @@ tokens:
 
 func withAuthFile(t *testing.T, file string) *auth.Authenticator {
 	path := filepath.Join(t.TempDir(), "auth.yaml")
-	authority.WriteFile(t, path, []byte(file))
+	testca.WriteFile(t, path, []byte(file))
 	c, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 	require.NoError(t, err)
 	return c
@@ -168,7 +168,7 @@ func TestInvalidAuthFile(t *testing.T) {
 		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: read}, ca_file: /none}]": "ca_file: stat /none",
 	} {
 		path := filepath.Join(t.TempDir(), "auth.yaml")
-		authority.WriteFile(t, path, []byte(file))
+		testca.WriteFile(t, path, []byte(file))
 		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, want)
 	}
@@ -179,7 +179,7 @@ func TestAuthFileReload(t *testing.T) {
 	with := func(token string) []byte {
 		return []byte("tokens: [{name: a, role: read, sha256: " + hashed(token) + "}]")
 	}
-	authority.WriteFile(t, path, with(shopToken))
+	testca.WriteFile(t, path, with(shopToken))
 	synctest.Test(t, func(t *testing.T) {
 		log := new(logCounter)
 		c, err := auth.New(auth.Config{File: path}, deps(log))
@@ -189,11 +189,11 @@ func TestAuthFileReload(t *testing.T) {
 			return err == nil
 		}
 		require.True(t, accepts(shopToken))
-		authority.WriteFile(t, path, with(adminToken))
+		testca.WriteFile(t, path, with(adminToken))
 		time.Sleep(time.Second) // fake time
 		require.False(t, accepts(shopToken))
 		require.True(t, accepts(adminToken))
-		authority.WriteFile(t, path, []byte("tokens: [{"))
+		testca.WriteFile(t, path, []byte("tokens: [{"))
 		time.Sleep(time.Second)
 		require.True(t, accepts(adminToken))
 		time.Sleep(time.Second)
@@ -239,7 +239,7 @@ func dial(t *testing.T, c *auth.Authenticator, cfg *tls.Config) (*tls.Connection
 
 func TestCertificateReload(t *testing.T) {
 	dir := t.TempDir()
-	a := authority.New(t, "acme")
+	a := testca.New(t, "acme")
 	a.Issue(dir, "first")
 	log := new(logCounter)
 	c, err := auth.New(auth.Config{CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}, deps(log))
@@ -255,7 +255,7 @@ func TestCertificateReload(t *testing.T) {
 	require.Equal(t, "first", serverName())
 	a.Issue(dir, "second")
 	require.Equal(t, "second", serverName())
-	authority.WriteFile(t, filepath.Join(dir, "key.pem"), []byte("no key"))
+	testca.WriteFile(t, filepath.Join(dir, "key.pem"), []byte("no key"))
 	require.Equal(t, "second", serverName())
 	require.Equal(t, "second", serverName())
 	require.EqualValues(t, 1, log.n.Load(), "the failure is logged once")
@@ -265,7 +265,7 @@ func TestCertificateReload(t *testing.T) {
 
 func TestClientCertificateIsRequired(t *testing.T) {
 	dir := t.TempDir()
-	a, other := authority.New(t, "acme"), authority.New(t, "other")
+	a, other := testca.New(t, "acme"), testca.New(t, "other")
 	a.Issue(dir, "server")
 	c, err := auth.New(auth.Config{
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), ClientCAFile: filepath.Join(dir, "ca.pem"),
@@ -273,7 +273,7 @@ func TestClientCertificateIsRequired(t *testing.T) {
 	require.NoError(t, err)
 	trust := x509.NewCertPool()
 	trust.AddCert(a.Cert)
-	for name, ca := range map[string]*authority.Authority{"none": nil, "untrusted": other, "trusted": a} {
+	for name, ca := range map[string]*testca.Authority{"none": nil, "untrusted": other, "trusted": a} {
 		cfg := &tls.Config{RootCAs: trust, ServerName: "127.0.0.1"}
 		if ca != nil {
 			pair, err := tls.X509KeyPair(ca.Sign("client"))
@@ -295,7 +295,7 @@ func TestRejectsInvalidSessionAndAgentSettings(t *testing.T) {
 		"tokens: [{name: a, role: send, env: ADMIN, agent_documents: [otelcol]}]":    "tokens[0].agent_documents must be",
 	} {
 		path := filepath.Join(t.TempDir(), "auth.yaml")
-		authority.WriteFile(t, path, []byte(file))
+		testca.WriteFile(t, path, []byte(file))
 		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, want)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/security/certificate"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 func files(dir string) certificate.Files {
@@ -18,7 +18,7 @@ func files(dir string) certificate.Files {
 }
 
 // newPeer returns a PeerTLS with a certificate for name.
-func newPeer(t *testing.T, ca *authority.Authority, name string) *certificate.PeerTLS {
+func newPeer(t *testing.T, ca *testca.Authority, name string) *certificate.PeerTLS {
 	t.Helper()
 	dir := t.TempDir()
 	ca.Issue(dir, name)
@@ -71,7 +71,7 @@ func echoOnce(l net.Listener) error {
 }
 
 func TestPeersVerifyNameAndCA(t *testing.T) {
-	ours, theirs := authority.New(t, "ours"), authority.New(t, "theirs")
+	ours, theirs := testca.New(t, "ours"), testca.New(t, "theirs")
 	one, other := newPeer(t, ours, certificate.PeerName), newPeer(t, ours, certificate.PeerName)
 	require.NoError(t, roundTrip(t, one, other))
 	for name, untrusted := range map[string]*certificate.PeerTLS{
@@ -94,7 +94,7 @@ func TestNoFilesMeansPlaintext(t *testing.T) {
 }
 
 func TestCARotation(t *testing.T) {
-	dir, before, after := t.TempDir(), authority.New(t, "before"), authority.New(t, "after")
+	dir, before, after := t.TempDir(), testca.New(t, "before"), testca.New(t, "after")
 	before.Issue(dir, certificate.PeerName)
 	p, err := certificate.LoadPeerTLS(files(dir), nil)
 	require.NoError(t, err)

@@ -23,9 +23,9 @@ import (
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testca"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
@@ -37,13 +37,13 @@ const (
 // startSecure starts a receiver with TLS and token authentication, and returns a client TLS config.
 func startSecure(t *testing.T, sink *ingesttest.Sink) (*testReceiver, *tls.Config) {
 	dir := t.TempDir()
-	a := authority.New(t, "acme")
+	a := testca.New(t, "acme")
 	a.Issue(dir, "triflow")
 	hashed := func(token string) string {
 		sum := sha256.Sum256([]byte(token))
 		return hex.EncodeToString(sum[:])
 	}
-	authority.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sendToken)+"}, {name: b, role: read, sha256: "+hashed(readToken)+"}]"))
+	testca.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sendToken)+"}, {name: b, role: read, sha256: "+hashed(readToken)+"}]"))
 	control, err := auth.New(auth.Config{
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), File: filepath.Join(dir, "access.yaml"),
 	}, auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})

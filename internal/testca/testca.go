@@ -1,5 +1,5 @@
-// Package authority provides a certificate authority for tests.
-package authority
+// Package testca provides a certificate authority for tests.
+package testca
 
 import (
 	"crypto/ecdsa"
