@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -33,20 +34,34 @@ func fillStore(h *harness, n uint64) *embedded.Store {
 	return h.engine
 }
 
+// spanFileBytes returns the size of the files that hold spans.
+func spanFileBytes(h *harness) (total uint64) {
+	dir := filepath.Join(h.dir, "traces", "spans")
+	names, err := h.disk.List(dir)
+	require.NoError(h.t, err)
+
+	for _, name := range names {
+		info, err := h.disk.Stat(filepath.Join(dir, name))
+		require.NoError(h.t, err)
+		total += uint64(info.Size())
+	}
+	return total
+}
+
 func TestRetentionKeepsUpWithWrites(t *testing.T) {
 	testenv.SkipIfShort(t)
 	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
 			defer h.close()
-			s := fillStore(h, 30_000)
-			require.Greater(t, s.SizeBytes(), uint64(1<<20))
+			fillStore(h, 30_000)
+			require.Greater(t, spanFileBytes(h), uint64(1<<20))
 			h.clock.advance(after)
 			for range retentionInterval / livetraces.Tick {
 				h.flushOnce(context.Background())
 				h.clock.advance(livetraces.Tick)
 			}
-			require.LessOrEqual(t, s.SizeBytes(), uint64(1<<20), "after a second")
+			require.LessOrEqual(t, spanFileBytes(h), uint64(1<<20), "after a second")
 		})
 	}
 }
@@ -68,6 +83,6 @@ func TestRetainBoundsWorkPerCall(t *testing.T) {
 		}
 	}
 	require.Equal(t, traces, gone)
-	require.Zero(t, s.SizeBytes())
+	require.Zero(t, spanFileBytes(h))
 	require.Greater(t, sweeps, 1, "calls that only scanned chunks")
 }

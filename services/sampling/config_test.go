@@ -40,7 +40,7 @@ func TestValidateListsAllErrors(t *testing.T) {
 
 func TestNewReportsRaftPortInUse(t *testing.T) {
 	cfg := defaults()
-	cfg.Raft = startSingle(t, t.TempDir(), nil).node.Primary().Self().Raft
+	cfg.Raft = startSingle(t, t.TempDir(), nil).member(cfg.Node).Raft
 	_, err := New(cfg, testDeps(t.TempDir()))
 	require.ErrorContains(t, err, "sampling.raft: ")
 }

@@ -46,6 +46,12 @@ func votersOf(t *testing.T, v *voter) map[string]bool {
 	return votes
 }
 
+// member returns the named member of the primary group, as v knows it.
+func (v *voter) member(name string) transport.Member {
+	list, _ := raftgroup.Servers(v.node.Primary().Raft())
+	return transport.ParseMember(raftgroup.FindServer(list, name).Address)
+}
+
 func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	t.Parallel()
 	first, at := startJoining(t, "v1", "")
@@ -110,7 +116,7 @@ func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
 	out, err := c.voters[leader].client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
 	l.record(out.GetDecisions())
-	before := c.voters[lost].node.Primary().Self()
+	before := c.voters[leader].member(c.configs[lost].Node)
 	c.voters[lost].kill()
 	c.dirs[lost] = t.TempDir()
 	c.start(t, lost)
@@ -221,7 +227,7 @@ func TestNewVoterIsPromotedInEmptyGroups(t *testing.T) {
 	}
 	first := join("v1")
 	first.awaitReady(t)
-	join("v2", first.node.Primary().Self().Raft)
+	join("v2", first.member("v1").Raft)
 	require.Eventually(t, func() bool {
 		for _, r := range first.node.Replicas() {
 			list, _ := raftgroup.Servers(r.Raft())

@@ -12,7 +12,15 @@ func TestDefaultIsValidAndComplete(t *testing.T) {
 	b, err := Load(File{"default.yaml", defaultYAML})
 	require.NoError(t, err)
 	require.Equal(t, Default(), b)
-	for _, kind := range symptom.Kinds() {
+
+	builtIn := []symptom.Kind{
+		symptom.Latency, symptom.Errors, symptom.TrafficUp, symptom.TrafficDown, symptom.Silence, symptom.SelfTime,
+		symptom.OwnErrors, symptom.CPU, symptom.Memory, symptom.Disk, symptom.Lag, symptom.Metric, symptom.ErrorLogs,
+		symptom.CriticalPath, symptom.ErrorOrigin, symptom.CodePath, symptom.Network, symptom.LostContext,
+		symptom.CallLatency, symptom.CallErrors, symptom.Transit, symptom.PoolWait, symptom.Unanswered, symptom.Retries,
+		symptom.Stopped, symptom.NodeNotReady, symptom.FailedScrapes,
+	}
+	for _, kind := range builtIn {
 		require.NotNil(t, b.Symptom(kind), kind)
 	}
 	var kinds []Kind

@@ -83,7 +83,7 @@ type Weights map[Feature]float64
 //go:embed weights.json
 var fittedWeights []byte
 
-// DefaultWeights returns a new map with the weights that "make eval" has fitted. See
+// DefaultWeights returns a new map with the weights that test/eval has fitted. See
 // docs/decisions/0089-fitted-ranking.md.
 func DefaultWeights() Weights {
 	w := Weights{}

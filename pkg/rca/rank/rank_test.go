@@ -207,9 +207,18 @@ func TestHealth(t *testing.T) {
 	require.Equal(t, map[string]State{"web": Healthy, "api": Degraded, "pay": Failing, "db": Unknown}, states)
 }
 
+// symptomKinds returns all symptoms of the default knowledge base.
+func symptomKinds() []symptom.Kind {
+	var kinds []symptom.Kind
+	for _, s := range knowledge.Default().Symptoms {
+		kinds = append(kinds, s.Name)
+	}
+	return kinds
+}
+
 func TestInvariantsOnRandomSystems(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	kinds := symptom.Kinds()
+	kinds := symptomKinds()
 	for size := 1; size < 60; size += 1 + size/2 {
 		s := &scenario{}
 		for range 5 * size {
@@ -286,7 +295,8 @@ func TestExtremeValues(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	values := []float64{0, -1, 0.5, 1, 100, 1e-17, 1e-300, math.MaxFloat64, math.Inf(-1), math.NaN()}
 	value := func() float64 { return values[random.IntN(len(values))] }
-	kinds, subjects := symptom.Kinds(), []string{"a", "b", "c", "c>d", "d>c"}
+	kinds := symptomKinds()
+	subjects := []string{"a", "b", "c", "c>d", "d>c"}
 	for range 200 {
 		s := &scenario{}
 		for range random.IntN(60) {

@@ -53,15 +53,6 @@ const (
 	FailedScrapes Kind = "failed_scrapes"
 )
 
-// Kinds returns all kinds.
-func Kinds() []Kind {
-	return []Kind{
-		Latency, Errors, TrafficUp, TrafficDown, Silence, SelfTime, OwnErrors, CPU, Memory, Disk, Lag,
-		Metric, ErrorLogs, CriticalPath, ErrorOrigin, CodePath, Network, LostContext,
-		CallLatency, CallErrors, Transit, PoolWait, Unanswered, Retries, Stopped, NodeNotReady, FailedScrapes,
-	}
-}
-
 // Window is the time of a suspected fault and the normal time to compare it with.
 type Window struct {
 	Fault evidence.Range `json:"fault"`

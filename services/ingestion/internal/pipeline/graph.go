@@ -50,9 +50,6 @@ func (s *Set) Graph() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 	return g.nodes, g.edges
 }
 
-// Received returns the number of items of a signal passed to Run.
-func (s *Set) Received(signal otlp.Signal) uint64 { return s.received[signal].items.Load() }
-
 // node returns the node ID of stage i, or of DefaultDestination if i is past the last stage.
 func (p *pipeline) node(i int) string {
 	if i == len(p.stages) {

@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +9,16 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
+
+// receivedItems returns the number of items that left the source nodes of a graph.
+func receivedItems(edges []*ingestionv1.FlowEdge) (n uint64) {
+	for _, e := range edges {
+		if strings.HasPrefix(e.GetFrom(), "received/") {
+			n += e.GetItems()
+		}
+	}
+	return n
+}
 
 func TestGraphCountsItemsPerEdge(t *testing.T) {
 	s := otlp.SignalTraces
@@ -23,8 +34,8 @@ pipelines:
   - {name: last, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}]}
 `, "backend")
 	runValid(t, set, s, encode(t, message(s, nil, item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}, item{Name: "d"})))
-	require.EqualValues(t, 5, set.Received(s))
 	nodes, edges := set.Graph()
+	require.EqualValues(t, 5, receivedItems(edges))
 	known := map[string]int{}
 	for _, n := range nodes {
 		require.NotContains(t, known, n.Id)

@@ -15,8 +15,8 @@ type Set struct {
 	pipelines    []*pipeline
 	bySignal     [3][]*pipeline // in the order of the configuration
 	destinations []string       // DefaultDestination first
-	// Per signal: all items, and the items that matched no pipeline.
-	received, unmatched [3]counter
+	// unmatched counts the items of each signal that matched no pipeline.
+	unmatched [3]counter
 	// decodes is set for the signals that have a stage or condition that reads items.
 	decodes [3]bool
 }

@@ -66,7 +66,6 @@ type run struct {
 func (s *Set) Run(in Input, out *Output) (err error) {
 	*out = Output{Parts: out.Parts[:0], Counts: out.Counts[:0]}
 	if len(s.bySignal[in.Signal]) == 0 {
-		s.received[in.Signal].add(in.Items, len(in.Payload))
 		s.unmatched[in.Signal].add(in.Items, len(in.Payload))
 		out.passThrough(&in)
 		return nil
@@ -88,7 +87,6 @@ func (s *Set) Run(in Input, out *Output) (err error) {
 	}
 	r := s.newRun(in, out, len(items))
 	for i, it := range items {
-		s.received[in.Signal].add(1, it.SizeBytes)
 		r.assign(&entry{item: it, index: int32(i)})
 	}
 	for _, p := range s.pipelines {

@@ -36,11 +36,8 @@ func TestConcurrentRuns(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	received := uint64(0)
-	for _, s := range signals {
-		received += set.Received(s)
-	}
-	require.EqualValues(t, 3*(3+8*60), received)
+	_, edges := set.Graph()
+	require.EqualValues(t, 3*(3+8*60), receivedItems(edges))
 }
 
 // fanOut returns a chain of n levels that each duplicate all items, giving 2^n paths.

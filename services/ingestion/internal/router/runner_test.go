@@ -203,7 +203,12 @@ func TestLedgerConservesItems(t *testing.T) {
 		require.Zero(t, d.GetBacklogItems())
 		received := uint64(0)
 		for _, set := range sets {
-			received += set.Received(otlp.SignalLogs)
+			_, edges := set.Graph()
+			for _, e := range edges {
+				if e.GetFrom() == "received/logs" {
+					received += e.GetItems()
+				}
+			}
 		}
 		require.EqualValues(t, j.processed, received, "each item is processed once despite retries and reloads")
 		if !j.skipped && !final {

@@ -94,9 +94,6 @@ func (r *Replica) Stopped() <-chan struct{} { return r.stopped }
 // Raft returns the current Raft instance, or nil if none has started.
 func (r *Replica) Raft() *raft.Raft { return r.node.Load() }
 
-// Self returns the identity of an opened replica.
-func (r *Replica) Self() transport.Member { return r.state.Load().self }
-
 // Idle reports whether no proposals are queued.
 func (r *Replica) Idle() bool { return len(r.queue) == 0 }
 

@@ -239,6 +239,3 @@ func parseTotals(b []byte) (tracestore.Totals, error) {
 	}
 	return t, corruptIf(r.Failed, "totals")
 }
-
-// SizeBytes returns the size of the stored spans.
-func (s *Store) SizeBytes() uint64 { return s.spans.Size() }

@@ -52,5 +52,5 @@ func TestRetainRetriesFailedRemoval(t *testing.T) {
 	disk.stuck = false
 	_, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.NoError(t, err)
-	require.Zero(t, s.SizeBytes())
+	require.Zero(t, s.spans.Size())
 }
