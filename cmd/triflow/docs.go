@@ -3,12 +3,18 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 )
+
+// minCommonFlagUses is the number of commands that must accept a flag for it to be listed as common.
+// It equals the number of commands that run a single service or the gateway.
+const minCommonFlagUses = 8
 
 // docsCmd generates the CLI reference from the command definitions.
 type docsCmd struct {
@@ -23,11 +29,14 @@ func (d docsCmd) Run(k *kong.Context) error {
 		"Flags override the environment, which overrides the file.\n" +
 		"In the file, `assembly: {retention: 7d}` corresponds to `--assembly-retention`.\n" +
 		"[Command line](../how-to/command-line.md) describes durations, sizes and shell completion.\n")
-	for _, command := range k.Model.Children {
-		if !command.Hidden {
-			describe(&b, command)
-		}
+
+	commands := listCommands(k.Model.Node)
+	ref := reference{w: &b, sections: map[string]string{}}
+	ref.writeCommonFlags(commands)
+	for _, command := range commands {
+		ref.writeCommand(command)
 	}
+
 	path := filepath.Join(d.Dir, "commands.md")
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		return fmt.Errorf("write reference: %w", err)
@@ -35,26 +44,98 @@ func (d docsCmd) Run(k *kong.Context) error {
 	return nil
 }
 
-func describe(w io.Writer, command *kong.Node) {
-	fmt.Fprintf(w, "\n## %s\n\n%s\n", command.FullPath(), command.Help)
+// reference writes the sections of the CLI reference. It describes each flag once, and later
+// sections link to that description.
+type reference struct {
+	w        io.Writer
+	sections map[string]string // the heading under which each table row was written
+}
+
+// writeCommonFlags describes the flags that at least minCommonFlagUses commands accept.
+func (r reference) writeCommonFlags(commands []*kong.Node) {
+	const heading = "Common flags"
+
+	var rows []string
+	uses := map[string]int{}
+	for _, command := range commands {
+		for _, flag := range visibleFlags(command) {
+			row := flagRow(flag)
+			uses[row]++
+			if uses[row] == minCommonFlagUses {
+				rows = append(rows, row)
+			}
+		}
+	}
+
+	fmt.Fprintf(r.w, "\n## %s\n\nEach command below lists those that it accepts.\n", heading)
+	r.writeTable(heading, rows)
+}
+
+func (r reference) writeCommand(command *kong.Node) {
+	fmt.Fprintf(r.w, "\n## %s\n\n%s\n", command.FullPath(), command.Help)
 	if len(command.Positional) > 0 {
-		fmt.Fprintf(w, "\n`%s`\n", command.FullPath()+strings.TrimPrefix(command.Summary(), command.Path()))
+		fmt.Fprintf(r.w, "\n`%s`\n", command.FullPath()+strings.TrimPrefix(command.Summary(), command.Path()))
 	}
-	for _, child := range command.Children {
-		describe(w, child)
+
+	var rows []string
+	described := map[string][]string{} // flag names by the heading of their description
+	for _, flag := range visibleFlags(command) {
+		row := flagRow(flag)
+		if heading, ok := r.sections[row]; ok {
+			described[heading] = append(described[heading], "`--"+flag.Name+"`")
+		} else {
+			rows = append(rows, row)
+		}
 	}
-	if len(command.Flags) == 0 {
+	r.writeTable(command.FullPath(), rows)
+
+	for _, heading := range slices.Sorted(maps.Keys(described)) {
+		anchor := strings.ReplaceAll(strings.ToLower(heading), " ", "-")
+		names := strings.Join(described[heading], ", ")
+		fmt.Fprintf(r.w, "\nFrom [%s](#%s): %s.\n", heading, anchor, names)
+	}
+}
+
+func (r reference) writeTable(heading string, rows []string) {
+	if len(rows) == 0 {
 		return
 	}
-	fmt.Fprint(w, "\n| Setting | Default | Description |\n|---|---|---|\n")
-	for _, flag := range command.Flags {
-		if flag.Hidden || flag.Name == "help" {
-			continue
-		}
-		value := ""
-		if flag.Default != "" {
-			value = "`" + flag.Default + "`"
-		}
-		fmt.Fprintf(w, "| `--%s`<br>`%s` | %s | %s |\n", flag.Name, strings.Join(flag.Envs, " "), value, strings.ReplaceAll(flag.Help, "|", "\\|"))
+
+	fmt.Fprint(r.w, "\n| Setting | Default | Description |\n|---|---|---|\n")
+	for _, row := range rows {
+		fmt.Fprintln(r.w, row)
+		r.sections[row] = heading
 	}
+}
+
+// listCommands returns the visible commands below parent, each followed by its subcommands.
+func listCommands(parent *kong.Node) []*kong.Node {
+	var commands []*kong.Node
+	for _, child := range parent.Children {
+		if !child.Hidden {
+			commands = append(commands, child)
+			commands = append(commands, listCommands(child)...)
+		}
+	}
+	return commands
+}
+
+func visibleFlags(command *kong.Node) []*kong.Flag {
+	var flags []*kong.Flag
+	for _, flag := range command.Flags {
+		if !flag.Hidden && flag.Name != "help" {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
+
+func flagRow(flag *kong.Flag) string {
+	value := ""
+	if flag.Default != "" {
+		value = "`" + flag.Default + "`"
+	}
+
+	help := strings.ReplaceAll(flag.Help, "|", "\\|")
+	return fmt.Sprintf("| `--%s`<br>`%s` | %s | %s |", flag.Name, strings.Join(flag.Envs, " "), value, help)
 }
