@@ -43,7 +43,7 @@ func MeasureNotification(ctx context.Context, env report.Environment, binary, di
 	text := fmt.Sprintf(`%v
 In each of %d rounds, a new process receives 5 minutes of spans of one service, which fails in the
 last minute. Times run from the first update time of the incident to the arrival of a signed webhook.
-The plan comes from the default playbooks. The target is 2 s.
+The plan comes from the default playbooks.
 
 | Notification | Median | Maximum |
 |---|--:|--:|
