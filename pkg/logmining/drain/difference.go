@@ -3,7 +3,7 @@ package drain
 import "strings"
 
 // The number of variants at which differing words become a parameter, by how likely they are to be
-// one. See decision 0056.
+// one. A merge cannot be undone, so uncertain cases need more variants.
 const (
 	never    = 0
 	certain  = 2

@@ -9,7 +9,7 @@ import (
 )
 
 // maxThrottle limits how long an append waits for the primary reader. With a shorter wait, many
-// concurrent senders still outrun the reader (decision 0020).
+// concurrent senders still outrun the reader.
 const maxThrottle = 50 * time.Millisecond
 
 // maxThrottleLag is the lag, in multiples of the cache size, above which throttling stops.

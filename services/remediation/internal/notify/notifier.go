@@ -3,7 +3,7 @@
 // Observe compares the state of a tenant with a durable record and appends the differences to the
 // tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
 // at least once. An Alertmanager instead receives all current alerts after each change and every
-// minute. See docs/decisions/0072-notifications.md.
+// minute, because it loses its alerts on restart.
 package notify
 
 import (

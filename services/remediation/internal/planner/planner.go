@@ -1,5 +1,5 @@
-// Package planner creates plans for incidents and manages them until they start. See
-// docs/decisions/0070-planning-and-guards.md.
+// Package planner creates plans for incidents and manages them until they start. An outdated plan
+// is voided and replaced rather than edited, so an approval applies only to the reviewed steps.
 package planner
 
 import (
