@@ -262,7 +262,8 @@ func TestClusterSearchMatchesSingleReplica(t *testing.T) {
 		q.Limit = rapid.IntRange(1, 7).Draw(t, "limit")
 		got, want := searchAllPages(t, s.anyReplica(t), q), searchAllPages(t, s.reference, q)
 		require.ElementsMatch(t, want, got)
-		if flushed && q.Service+q.Operation == "" && q.Attributes == nil && q.Status != assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
+		selectsSpans := q.Service+q.Operation != "" || q.Attributes != nil || q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR
+		if flushed && !selectsSpans {
 			require.Equal(t, want, got, "the newest start comes first")
 		}
 		all, some := searchAllPages(t, s.reference, tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond}), searchAllPages(t, s.anyReplica(t), tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond})

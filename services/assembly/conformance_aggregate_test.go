@@ -70,7 +70,8 @@ func (rt *refTrace) groupValue(key string) string {
 	if rt.failed() {
 		full.err = "any"
 	}
-	if key == "service" || key == "operation" || key == "status" || key == "time" {
+	switch key {
+	case "service", "operation", "status", "time":
 		return full.groupValue(key)
 	}
 	for _, s := range rt.spans { // root first
@@ -202,12 +203,19 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 		k := &all[i]
 		from, to := k.bounds()
 		matches := func(s refSpan) bool {
-			return (q.Service == "" || s.service == q.Service) && (q.Operation == "" || s.name == q.Operation)
+			matchesService := q.Service == "" || s.service == q.Service
+			matchesOperation := q.Operation == "" || s.name == q.Operation
+			return matchesService && matchesOperation
 		}
 		start := BaseTime().Add(time.Duration(from) * time.Millisecond)
-		if !k.has(matches) || time.Duration(to-from)*time.Millisecond < q.MinDuration ||
-			!q.From.IsZero() && (start.Before(q.From) || !start.Before(q.Until)) ||
-			len(q.Attributes) > 0 && (!k.has(func(s refSpan) bool { return s.user == "ann" }) || !k.has(func(s refSpan) bool { return s.err == "lost" })) {
+		isTooShort := time.Duration(to-from)*time.Millisecond < q.MinDuration
+		isOutOfRange := !q.From.IsZero() && (start.Before(q.From) || !start.Before(q.Until))
+		if !k.has(matches) || isTooShort || isOutOfRange {
+			continue
+		}
+		hasUser := k.has(func(s refSpan) bool { return s.user == "ann" })
+		hasError := k.has(func(s refSpan) bool { return s.err == "lost" })
+		if len(q.Attributes) > 0 && (!hasUser || !hasError) {
 			continue
 		}
 		if by.Traces {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -87,8 +86,17 @@ func (s *notifyingStore) Report(ctx context.Context) error {
 func (s *notifyingStore) acknowledge(name string, revision uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending[name] = slices.DeleteFunc(slices.Clone(s.pending[name]), func(e updates.Entry) bool { return e.Revision <= revision })
-	if len(s.pending[name]) == 0 {
-		delete(s.pending, name)
+
+	var remaining []updates.Entry
+	for _, e := range s.pending[name] {
+		if e.Revision > revision {
+			remaining = append(remaining, e)
+		}
 	}
+
+	if len(remaining) == 0 {
+		delete(s.pending, name)
+		return
+	}
+	s.pending[name] = remaining
 }

@@ -1,8 +1,6 @@
 package assembly
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -33,16 +31,26 @@ func SimulatePolicies(set *samplingv1.PolicySet, requests [][]byte, now time.Tim
 	if err != nil {
 		return nil, err
 	}
+
 	decided := decision.Simulate(set, traces, now)
 	results := make([]SimulatedTrace, len(traces))
-	byEnd := func(a, b model.Entry) int { return cmp.Compare(a.End, b.End) }
 	var view model.TraceView
 	for i, t := range traces {
 		t.Load(&view)
 		results[i] = SimulatedTrace{
 			ID: t.ID, Spans: len(t.Entries), Decision: decided[t.ID], SampledUpstream: view.Upstream().Threshold != 0,
-			EndSpread: time.Duration(slices.MaxFunc(t.Entries, byEnd).End - slices.MinFunc(t.Entries, byEnd).End),
+			EndSpread: endSpread(t.Entries),
 		}
 	}
 	return results, nil
+}
+
+// endSpread returns the time between the first and the last end of entries, which must not be empty.
+func endSpread(entries []model.Entry) time.Duration {
+	first, last := entries[0].End, entries[0].End
+	for i := range entries {
+		first = min(first, entries[i].End)
+		last = max(last, entries[i].End)
+	}
+	return time.Duration(last - first)
 }

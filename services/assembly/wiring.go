@@ -1,7 +1,6 @@
 package assembly
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,13 +58,17 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
 	}
-	cfg.tuning = cmp.Or(cfg.tuning, defaultTuning())
+
+	if cfg.tuning == nil {
+		cfg.tuning = defaultTuning()
+	}
 	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
 	for name, saved := range rec.Faults {
 		if err := faults.Get(name).Restore(saved); err != nil {
 			return nil, err
 		}
 	}
+
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
 		cfg: cfg, deps: deps, store: store, notifier: newNotifyingStore(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
@@ -77,12 +80,14 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		notifyTask:    periodic.Task{Name: "report stored traces"},
 		publishTask:   periodic.Task{Name: "publish span metrics"},
 	}
+
 	if deps.ClickHouse != nil {
 		s.connectErr.Store(new(errors.New("not yet connected to ClickHouse")))
 	}
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err
 	}
+
 	s.peers, err = fanout.New(fanout.Deps{
 		Members: deps.Members, Dial: deps.Dial, Node: deps.Node, Dir: deps.Dir, Log: deps.Log, Now: deps.Now,
 	})
@@ -100,12 +105,14 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if s.spanMetrics, err = openSpanMetrics(&cfg, &deps, fs); err != nil {
 		return nil, err
 	}
+
 	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
 		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
 	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling)
+
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
 		return nil, errors.Join(fmt.Errorf("create instruments: %w", err), s.spanMetrics.Close())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -37,18 +36,22 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	if !(minShare >= 0 && minShare <= 1) {
 		violations.Add("min_share", fmt.Sprintf("must be between 0 and 1, got %v", minShare))
 	}
+
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	found, err := srv.querier.Select(ctx, q, limit, nil)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	durations := make([]critical.Bottlenecks, len(found.Traces))
 	for i, t := range found.Traces {
 		durations[i] = critical.Bottlenecks{Duration: float64(t.Duration), Weight: t.Weight}
 	}
 	slow := critical.Slowest(durations, share)
+
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
 	var shares critical.Aggregator[pathGroup]
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
@@ -68,7 +71,15 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 		return nil, toStatus(err)
 	}
 	resp.Traces.More = found.More || !all
-	list := slices.DeleteFunc(shares.List(), func(b critical.Bottleneck[pathGroup]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
+
+	var list []critical.Bottleneck[pathGroup]
+	for _, b := range shares.List() {
+		if max(b.All.Share, b.Slow.Share) < minShare {
+			continue
+		}
+		list = append(list, b)
+	}
+
 	resp.More = len(list) > maxBottlenecks
 	for _, b := range list[:min(len(list), maxBottlenecks)] {
 		resp.Bottlenecks = append(resp.Bottlenecks, &assemblyv1.Bottleneck{
@@ -77,5 +88,6 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 			Difference: b.Difference, Low: b.Low, High: b.High, SlowTime: roundedDuration(b.Slow.Mean), RestTime: roundedDuration(b.Rest.Mean),
 		})
 	}
+
 	return resp, nil
 }

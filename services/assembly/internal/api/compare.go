@@ -72,11 +72,11 @@ func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTra
 
 // defaultBaseline returns the baseline query for a request that specifies none.
 func defaultBaseline(q tracestore.Query) tracestore.Query {
-	baseline := tracestore.Query{Service: q.Service, Operation: q.Operation}
-	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && !q.ReadsSpans() {
-		return tracestore.Query{}
+	filtersDuration := q.MinDuration != 0 || q.MaxDuration != 0
+	if q.Status != 0 || filtersDuration || q.ReadsSpans() {
+		return tracestore.Query{Service: q.Service, Operation: q.Operation}
 	}
-	return baseline
+	return tracestore.Query{}
 }
 
 // fillComparison copies a report into the response.
@@ -147,10 +147,15 @@ var factKinds = map[contrast.Kind]assemblyv1.FactKind{
 // interleave merges a and b proportionally and reports which elements came from a.
 func interleave(a, b []query.Selected) (both []query.Selected, first []bool) {
 	for i, j := 0, 0; i < len(a) || j < len(b); {
-		if i*len(b) <= j*len(a) && i < len(a) || j == len(b) {
-			both, first, i = append(both, a[i]), append(first, true), i+1
+		isTurnOfA := i < len(a) && i*len(b) <= j*len(a)
+		if isTurnOfA || j == len(b) {
+			both = append(both, a[i])
+			first = append(first, true)
+			i++
 		} else {
-			both, first, j = append(both, b[j]), append(first, false), j+1
+			both = append(both, b[j])
+			first = append(first, false)
+			j++
 		}
 	}
 	return both, first

@@ -25,18 +25,24 @@ func (srv *Server) AggregateTraces(ctx context.Context, req *assemblyv1.Aggregat
 	if err != nil {
 		return nil, err
 	}
+
 	table, err := srv.querier.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	rows, other := table.Top(groups)
 	resp := new(assemblyv1.AggregateTracesResponse)
 	for _, r := range rows {
 		resp.Groups = append(resp.Groups, aggregateGroup(r.Group, by.Values(r.Key)))
 	}
-	if at := slices.IndexFunc(by.Keys, func(k tracestore.GroupKey) bool { return k.Field == tracestore.ByTime }); at >= 0 {
-		slices.SortStableFunc(resp.Groups, func(a, b *assemblyv1.AggregateGroup) int { return cmp.Compare(a.GetValues()[at], b.GetValues()[at]) })
+
+	if at := by.KeyIndex(tracestore.ByTime); at >= 0 {
+		slices.SortStableFunc(resp.Groups, func(a, b *assemblyv1.AggregateGroup) int {
+			return cmp.Compare(a.GetValues()[at], b.GetValues()[at])
+		})
 	}
+
 	if other.Kept > 0 {
 		resp.Other = aggregateGroup(&other, nil)
 	}

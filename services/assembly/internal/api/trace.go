@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -107,21 +106,27 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 
 // spanNotes returns the derived information for each span, in span order.
 func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
-	tv, known := r.View, r.Summary.Clocks()
+	tv := r.View
+	known := r.Summary.Clocks()
 	timed := tv.ClockTrace()
+
 	all := make([]*assemblyv1.SpanNote, len(tv.Entries))
 	for i, place := range tv.Tree.Positions() {
 		at := int32(i)
-		e, received := &tv.Entries[i], tv.Sources[tv.Entries[i].Part].Received
+		e := &tv.Entries[i]
+		received := tv.Sources[e.Part].Received
+		eventTime := model.EventTime(e.Start, e.End, received)
 		n := &assemblyv1.SpanNote{
 			SpanId: e.ID.String(), Service: tv.Service(at), ServiceId: tv.ServiceID(at), Place: spanPlace(place),
-			EventTime: timestampOrNil(cmp.Or(e.Start, e.End, uint64(received))), ReceiveTime: timestampOrNil(uint64(received)),
+			EventTime: timestampOrNil(uint64(eventTime)), ReceiveTime: timestampOrNil(uint64(received)),
 			Duration: durationpb.New(model.Duration(tv.Tree.Duration(at))), QualityFlags: qualityFlags(tv, at),
 			Host: timed.HostName(at),
 		}
+
 		if o := known[n.Host]; o.Status == skew.Known && e.Start != 0 {
 			ahead, uncertainty := o.Midpoint()
-			n.CorrectedStartTime, n.ClockUncertainty = timestamppb.New(model.Time(e.Start).Add(-ahead)), durationpb.New(uncertainty)
+			n.CorrectedStartTime = timestamppb.New(model.Time(e.Start).Add(-ahead))
+			n.ClockUncertainty = durationpb.New(uncertainty)
 		}
 		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None {
 			parent := uint32(parentIndex)

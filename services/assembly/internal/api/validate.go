@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,15 +25,18 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 	}
 	q.Limit, q.Cursor = pagination.Parse(&violations, req, 20, 200)
 	q.From, q.Until = parseInterval(&violations, req.GetStartTime(), req.GetEndTime())
+
 	if q.MinDuration < 0 {
 		violations.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))
 	}
-	if q.MaxDuration < 0 || q.MaxDuration > 0 && q.MaxDuration < q.MinDuration {
+	isBelowMin := q.MaxDuration > 0 && q.MaxDuration < q.MinDuration
+	if q.MaxDuration < 0 || isBelowMin {
 		violations.Add("max_duration", fmt.Sprintf("must be at least min_duration, got %v", q.MaxDuration))
 	}
 	if _, ok := assemblyv1.StatusFilter_name[int32(q.Status)]; !ok {
 		violations.Add("status", fmt.Sprintf("must be OK or ERROR, got %d", q.Status))
 	}
+
 	if n := len(req.GetAttribute()); n > 10 {
 		violations.Add("attribute", fmt.Sprintf("must have at most 10 elements, got %d", n))
 	}
@@ -45,6 +47,7 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 		}
 		q.Attributes = append(q.Attributes, tracestore.Attribute{Key: key, Value: value})
 	}
+
 	q.Filters = parseFilters(&violations, "filter", req.GetFilter())
 	q.Excluded = parseFilters(&violations, "exclude", req.GetExclude())
 	violations.Check("query", addSearch(&q, req.GetQuery()))
@@ -121,5 +124,8 @@ func parseMaxTraces(violations *rpc.Violations, n int32) int {
 	if n < 0 || n > maxReadTraces {
 		violations.Add("max_traces", fmt.Sprintf("must be between 1 and %d, got %d", maxReadTraces, n))
 	}
-	return int(cmp.Or(n, defaultReadTraces))
+	if n == 0 {
+		return defaultReadTraces
+	}
+	return int(n)
 }

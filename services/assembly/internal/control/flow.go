@@ -80,5 +80,8 @@ func outlives(t *tree.Tree, i int32) bool {
 	if !t.Timed(i) || !t.Timed(t.Parent[i]) {
 		return false
 	}
-	return s.Service == p.Service && s.End > p.End || s.Start > p.End
+	if s.Start > p.End {
+		return true
+	}
+	return s.Service == p.Service && s.End > p.End
 }

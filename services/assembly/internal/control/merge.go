@@ -56,8 +56,12 @@ func sortKeyOf(f *assemblyv1.ControlFault) sortKey {
 	return sortKey{f.GetLastTime().AsTime().UnixNano(), xxhash.Sum64String(text)}
 }
 
+// compare orders keys by last occurrence, newest first, and then by digest.
 func (k sortKey) compare(o sortKey) int {
-	return cmp.Or(cmp.Compare(o.last, k.last), cmp.Compare(k.digest, o.digest))
+	if k.last != o.last {
+		return cmp.Compare(o.last, k.last)
+	}
+	return cmp.Compare(k.digest, o.digest)
 }
 
 // List is like FaultRegistry.List.
@@ -68,8 +72,10 @@ func (mf MergedFaults) List(q Query) (page []*assemblyv1.ControlFault, next stri
 			return nil, "", fmt.Errorf("%w: expected a timestamp and a hash, got %q", ErrCursor, q.Cursor)
 		}
 	}
+
 	for _, f := range mf {
-		if q.Cursor != "" && sortKeyOf(f).compare(after) <= 0 || !q.matches(f) {
+		isOnEarlierPage := q.Cursor != "" && sortKeyOf(f).compare(after) <= 0
+		if isOnEarlierPage || !q.matches(f) {
 			continue
 		}
 		if len(page) == q.Limit {

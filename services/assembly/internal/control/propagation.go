@@ -194,13 +194,19 @@ func (d *PropagationDetector) evaluate(name string, c *callee, faults []Fault) [
 // request within call.
 func (c *callee) match(call *Call, inside []int) int {
 	from, _ := slices.BinarySearchFunc(c.requests, call.Start, func(r Request, start uint64) int { return cmp.Compare(r.Start, start) })
+
 	found := -1
 	for i := from; i < len(c.requests) && c.requests[i].Start <= call.End; i++ {
 		r := &c.requests[i]
-		if tree.EarliestReply(r.Start, r.End) > call.End || call.URL != "" && !strings.Contains(call.URL, r.Path) {
+		if tree.EarliestReply(r.Start, r.End) > call.End {
 			continue
 		}
-		if inside[i]++; found == -1 {
+		if call.URL != "" && !strings.Contains(call.URL, r.Path) {
+			continue
+		}
+
+		inside[i]++
+		if found == -1 {
 			found = i
 		} else {
 			found = -2

@@ -160,10 +160,18 @@ func (b *FaultRegistry) List(q Query) (page []*assemblyv1.ControlFault, next str
 }
 
 func (q *Query) matches(f *assemblyv1.ControlFault) bool {
+	if q.Pattern != 0 && f.GetPattern() != q.Pattern {
+		return false
+	}
+	if !entity.MatchService(q.Service, f.GetClientId()) && !entity.MatchService(q.Service, f.GetServiceId()) {
+		return false
+	}
+
 	at := f.GetLastTime().AsTime()
-	return (q.Pattern == 0 || f.GetPattern() == q.Pattern) &&
-		(entity.MatchService(q.Service, f.GetClientId()) || entity.MatchService(q.Service, f.GetServiceId())) &&
-		(q.From.IsZero() || !at.Before(q.From)) && (q.Until.IsZero() || at.Before(q.Until))
+	if !q.From.IsZero() && at.Before(q.From) {
+		return false
+	}
+	return q.Until.IsZero() || at.Before(q.Until)
 }
 
 // SavedFault is the persistent form of an entry. It replaces any earlier value in the same slot.

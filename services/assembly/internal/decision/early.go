@@ -21,7 +21,8 @@ func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error
 	now := dc.cfg.Now()
 	batches := map[string]*earlyBatch{}
 	for owner, p := range dc.proposers {
-		if dc.lastErr == nil && p.epoch != 0 && !p.outdated && now.Sub(p.lastUsed) <= reportIdleTimeout && p.set.CanDecideEarly(now) {
+		hasCurrentPolicies := p.epoch != 0 && !p.outdated && now.Sub(p.lastUsed) <= reportIdleTimeout
+		if dc.lastErr == nil && hasCurrentPolicies && p.set.CanDecideEarly(now) {
 			batches[owner] = &earlyBatch{proposer: p}
 		}
 	}
@@ -29,11 +30,13 @@ func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error
 		live.DrainFailed(nil)
 		return nil
 	}
+
 	live.DrainFailed(func(t *livetraces.Trace) {
 		if b := batches[t.Tenant]; b != nil {
 			b.add(t, now)
 		}
 	})
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var group errgroup.Group

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -26,10 +24,10 @@ const reconcileBatch = 4096
 // decideProvisionally applies the last known policies. It returns nil until the outage has lasted
 // for ProvisionalAfter. Late spans follow the stored decision.
 func (dc *Decider) decideProvisionally(ctx context.Context, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
-	loaded := func(p *proposer) bool { return p.set != nil }
-	if now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter || !slices.ContainsFunc(slices.Collect(maps.Values(dc.proposers)), loaded) {
+	if now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter || !dc.hasPolicies() {
 		return nil, nil
 	}
+
 	var all []DecidedTrace
 	for _, b := range dc.splitByTenant(traces, now) {
 		decided, err := dc.decideLocally(ctx, b.proposer, now, b.traces)
@@ -39,6 +37,16 @@ func (dc *Decider) decideProvisionally(ctx context.Context, now time.Time, trace
 		all = append(all, decided...)
 	}
 	return all, nil
+}
+
+// hasPolicies reports whether the policies of any tenant have been loaded.
+func (dc *Decider) hasPolicies() bool {
+	for _, p := range dc.proposers {
+		if p.set != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // decideLocally decides the traces of one tenant. If its policies were never loaded, it keeps all

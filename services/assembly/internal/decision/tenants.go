@@ -2,7 +2,6 @@ package decision
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -34,32 +33,56 @@ func (dc *Decider) proposerOf(owner string, now time.Time) *proposer {
 	p := dc.proposers[owner]
 	if p == nil {
 		if len(dc.proposers) >= maxTenants {
-			oldest := slices.MinFunc(slices.Collect(maps.Values(dc.proposers)), func(a, b *proposer) int { return a.lastUsed.Compare(b.lastUsed) })
-			delete(dc.proposers, oldest.tenant)
+			delete(dc.proposers, dc.leastRecentlyUsed().tenant)
 		}
 		p = newProposer(dc.cfg.Sampling, owner, now)
 		p.keepOpenedBefore = dc.cfg.KeepOpenedBefore
 		dc.proposers[owner] = p
 	}
+
 	if now.Sub(p.lastUsed) > reportIdleTimeout { // no report has checked the epoch since
-		p.outdated, p.report.since = true, now
+		p.outdated = true
+		p.report.since = now
 	}
 	p.lastUsed = now
 	return p
 }
 
+// leastRecentlyUsed returns the proposer that has been idle the longest, or nil if there is none.
+func (dc *Decider) leastRecentlyUsed() *proposer {
+	var oldest *proposer
+	for _, p := range dc.proposers {
+		if oldest == nil || p.lastUsed.Before(oldest.lastUsed) {
+			oldest = p
+		}
+	}
+	return oldest
+}
+
 // splitByTenant groups traces, preserving their order within each tenant.
 func (dc *Decider) splitByTenant(traces []*livetraces.Trace, now time.Time) (batches []tenantBatch) {
-	if slices.ContainsFunc(traces, func(t *livetraces.Trace) bool { return t.Tenant != traces[0].Tenant }) {
-		traces = slices.SortedStableFunc(slices.Values(traces), func(a, b *livetraces.Trace) int { return strings.Compare(a.Tenant, b.Tenant) })
+	if hasMultipleTenants(traces) {
+		byTenant := func(a, b *livetraces.Trace) int { return strings.Compare(a.Tenant, b.Tenant) }
+		traces = slices.SortedStableFunc(slices.Values(traces), byTenant)
 	}
+
 	from := 0
 	for i, t := range traces {
 		if i+1 == len(traces) || traces[i+1].Tenant != t.Tenant {
-			batches, from = append(batches, tenantBatch{dc.proposerOf(t.Tenant, now), traces[from : i+1]}), i+1
+			batches = append(batches, tenantBatch{dc.proposerOf(t.Tenant, now), traces[from : i+1]})
+			from = i + 1
 		}
 	}
 	return batches
+}
+
+func hasMultipleTenants(traces []*livetraces.Trace) bool {
+	for _, t := range traces {
+		if t.Tenant != traces[0].Tenant {
+			return true
+		}
+	}
+	return false
 }
 
 // proposeByTenant decides each trace with the policies of its tenant.

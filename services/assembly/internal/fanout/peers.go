@@ -93,9 +93,11 @@ func persistentName(deps Deps) (string, error) {
 	if deps.Dir == "" {
 		return deps.Node, nil
 	}
+
 	path := filepath.Join(deps.Dir, "node")
 	name, err := os.ReadFile(path)
-	if len(name) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	failed := err != nil && !errors.Is(err, fs.ErrNotExist)
+	if len(name) > 0 || failed {
 		return string(name), err
 	}
 	return deps.Node, os.WriteFile(path, []byte(deps.Node), 0o600)
@@ -109,7 +111,8 @@ func (p *Peers) others() []*peer {
 	addresses, _ := p.members.Addresses()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.EqualFunc(addresses, p.known, func(a string, o *peer) bool { return a == o.address }) {
+	unchanged := slices.EqualFunc(addresses, p.known, func(a string, o *peer) bool { return a == o.address })
+	if !unchanged {
 		p.update(addresses)
 	}
 	var others []*peer
@@ -131,12 +134,15 @@ func (p *Peers) update(addresses []string) {
 	prev := p.known
 	p.known = nil
 	for _, address := range addresses {
-		if at := slices.IndexFunc(prev, func(o *peer) bool { return o.address == address }); at >= 0 {
-			p.known, prev = append(p.known, prev[at]), slices.Delete(slices.Clone(prev), at, at+1)
+		at := slices.IndexFunc(prev, func(o *peer) bool { return o.address == address })
+		if at < 0 {
+			p.known = append(p.known, p.connect(address))
 			continue
 		}
-		p.known = append(p.known, p.connect(address))
+		p.known = append(p.known, prev[at])
+		prev = slices.Delete(slices.Clone(prev), at, at+1)
 	}
+
 	for _, o := range prev {
 		_ = o.closeConn() // no writes are pending
 		p.markDeparted(o)

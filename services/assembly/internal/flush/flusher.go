@@ -275,13 +275,22 @@ func (s *roundSelection) reset() {
 func (fl *Flusher) nextBatch() []*livetraces.Trace {
 	c := &fl.selection
 	c.traces = c.traces[:0]
-	waiting, bytes := fl.cfg.Live.Waiting(), int64(0)
-	for ; c.next < len(waiting) && len(c.traces) < fl.cfg.BatchTraces && len(c.ids) < fl.cfg.RoundTraces && bytes < int64(fl.cfg.RoundBytes); c.next++ {
+	waiting := fl.cfg.Live.Waiting()
+
+	var bytes int64
+	for ; c.next < len(waiting); c.next++ {
+		isBatchFull := len(c.traces) >= fl.cfg.BatchTraces || bytes >= int64(fl.cfg.RoundBytes)
+		isRoundFull := len(c.ids) >= fl.cfg.RoundTraces
+		if isBatchFull || isRoundFull {
+			break
+		}
+
 		t := waiting[c.next]
 		if _, ok := c.ids[t.Key()]; ok {
 			c.more = true
 			continue
 		}
+
 		c.ids[t.Key()] = struct{}{}
 		bytes += t.Bytes
 		if _, follows := t.LinkTarget(); follows {

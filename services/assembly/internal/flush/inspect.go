@@ -1,7 +1,6 @@
 package flush
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -105,16 +104,22 @@ func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 // unmatchedTarget returns the service or host that span i called if it has no server span, or "".
 func (fl *Flusher) unmatchedTarget(i int32) string {
 	tv := &fl.view
-	continues := func(child int32) bool {
-		return tv.Tree.Spans[child].Kind > tree.Internal && !tv.Tree.Spans[child].Connect
-	}
 	peer := tv.Endpoint(i)
-	if peer.Kind == spanclass.NoPeer || !tv.Tree.Spans[i].Kind.Sends() || slices.ContainsFunc(tv.Tree.Children(i), continues) {
+	if peer.Kind == spanclass.NoPeer || !tv.Tree.Spans[i].Kind.Sends() {
 		return ""
 	}
+	for _, child := range tv.Tree.Children(i) {
+		if s := &tv.Tree.Spans[child]; s.Kind > tree.Internal && !s.Connect {
+			return "" // the call continues in the child
+		}
+	}
+
 	var name [64]byte
 	target := fl.cfg.SpanMetrics.ServiceAt(tv.Tenant(), tv.ServiceID(i), string(peer.AppendName(name[:0])))
-	if target = cmp.Or(target, string(peer.Location)); target == tv.ServiceID(i) || target == tv.Service(i) {
+	if target == "" {
+		target = string(peer.Location)
+	}
+	if target == tv.ServiceID(i) || target == tv.Service(i) {
 		return ""
 	}
 	return target

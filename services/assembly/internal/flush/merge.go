@@ -34,35 +34,53 @@ func (fl *Flusher) merge(ctx context.Context, t *livetraces.Trace, key model.Tra
 		return m, err
 	}
 	m.view = view
-	late, byKey := &fl.view, m.view.IndexByKey()
-	all, sources := slices.Clone(m.view.Entries), m.view.Sources
+
+	late := &fl.view
+	byKey := m.view.IndexByKey()
+	all := slices.Clone(m.view.Entries)
+	sources := m.view.Sources
 	for i, e := range t.Entries {
 		at, copied := byKey[late.Key(int32(i))]
 		if copied {
 			m.copies++
 			prev := &m.view.Entries[at]
 			order := e.Compare(prev)
-			if e.End != 0 && prev.End != 0 && (order != 0 || !equalSpans(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key.ID[:]))) {
-				m.conflicting++
+			if e.End != 0 && prev.End != 0 {
+				isIdentical := order == 0 && equalSpans(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key.ID[:]))
+				if !isIdentical {
+					m.conflicting++
+				}
 			}
-			if order <= 0 || prev.End != 0 && summary.Proto.GetConflictingCopies() >= maxConflicts {
+
+			reachedConflictLimit := prev.End != 0 && summary.Proto.GetConflictingCopies() >= maxConflicts
+			if order <= 0 || reachedConflictLimit {
 				continue
 			}
 			m.replaced++
 		}
+
 		m.fresh = append(m.fresh, e)
-		if e.Part += int32(len(sources)); copied {
+		e.Part += int32(len(sources))
+		if copied {
 			all[at] = e
 		} else {
 			all = append(all, e)
 		}
 	}
+
 	m.view.Reset(slices.Concat(sources, late.Sources), all)
 	return m, nil
 }
 
 // equalSpans compares two encoded spans. A store may return the fields of a span in another order.
 func equalSpans(a, b []byte) bool {
+	if bytes.Equal(a, b) {
+		return true
+	}
+
 	var x, y tracev1.Span
-	return bytes.Equal(a, b) || proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil && proto.Equal(&x, &y)
+	if proto.Unmarshal(a, &x) != nil || proto.Unmarshal(b, &y) != nil {
+		return false
+	}
+	return proto.Equal(&x, &y)
 }

@@ -105,13 +105,24 @@ func (f *Forwarder) open(dest export.Config, deps export.Deps) (w destination, e
 // default checkpoint, where new destinations start, is kept at the end of the WAL.
 func (f *Forwarder) pruneCheckpoints() error {
 	for _, m := range f.wal.Checkpoints()[1:] {
-		if !slices.ContainsFunc(f.destinations, func(w destination) bool { return w.checkpoint.Stats().Name == m.Name }) {
-			if err := f.wal.DeleteCheckpoint(m.Name); err != nil {
-				return err
-			}
+		if f.hasDestination(m.Name) {
+			continue
+		}
+		if err := f.wal.DeleteCheckpoint(m.Name); err != nil {
+			return err
 		}
 	}
 	return f.wal.Release(math.MaxUint64)
+}
+
+// hasDestination reports whether a configured destination uses the named checkpoint.
+func (f *Forwarder) hasDestination(name string) bool {
+	for _, d := range f.destinations {
+		if d.checkpoint.Stats().Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 // Run exports until ctx is done, then closes the WAL.

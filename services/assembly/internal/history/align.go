@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/spanseries"
@@ -23,7 +22,10 @@ func senderOf(s *series) string {
 	if l[spanseries.ClientKind] != "" {
 		return l[spanseries.Server]
 	}
-	return cmp.Or(l[spanseries.Service], l[spanseries.Client])
+	if service := l[spanseries.Service]; service != "" {
+		return service
+	}
+	return l[spanseries.Client]
 }
 
 // progress describes the latest data of a sender.

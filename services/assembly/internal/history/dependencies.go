@@ -1,8 +1,6 @@
 package history
 
 import (
-	"cmp"
-
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
 )
@@ -17,7 +15,7 @@ func newIndex(all []*series) *entity.Index {
 			traced = append(traced,
 				entity.Resource{Service: entity.ParseService(l[spanseries.Client]), Dependency: l[spanseries.ClientKind]},
 				entity.Resource{Service: entity.ParseService(l[spanseries.Server]), Dependency: l[spanseries.ServerKind]})
-		case cmp.Or(signal, entity.Traces) == entity.Traces:
+		case signal == "" || signal == entity.Traces:
 			traced = append(traced, r)
 		default:
 			others = append(others, r)

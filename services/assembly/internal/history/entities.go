@@ -67,8 +67,14 @@ func (r *record) proto(now int64) *assemblyv1.Entity {
 	for rel := range r.relations {
 		e.Relations = append(e.Relations, &assemblyv1.Relation{Kind: rel.kind, EntityId: rel.to.id})
 	}
-	slices.SortFunc(e.Relations, func(a, b *assemblyv1.Relation) int {
-		return cmp.Or(cmp.Compare(a.GetKind(), b.GetKind()), cmp.Compare(a.GetEntityId(), b.GetEntityId()))
-	})
+	slices.SortFunc(e.Relations, compareRelations)
 	return e
+}
+
+// compareRelations orders relations by kind and then by entity ID.
+func compareRelations(a, b *assemblyv1.Relation) int {
+	if c := cmp.Compare(a.GetKind(), b.GetKind()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetEntityId(), b.GetEntityId())
 }

@@ -19,14 +19,21 @@ func (rd *Reader) Graph(ctx context.Context, r Range) (*assemblyv1.GetGraphRespo
 	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}
+
 	resp := &assemblyv1.GetGraphResponse{Edges: q.graph.sortedEdges()}
 	for id := range q.graph.nodes {
 		resp.Services = append(resp.Services, q.graph.service(id))
 	}
-	slices.SortFunc(resp.Services, func(a, b *assemblyv1.Service) int {
-		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetId(), b.GetId()))
-	})
+	slices.SortFunc(resp.Services, compareServices)
 	return resp, nil
+}
+
+// compareServices orders services by name and then by ID.
+func compareServices(a, b *assemblyv1.Service) int {
+	if c := cmp.Compare(a.GetName(), b.GetName()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetId(), b.GetId())
 }
 
 // graph sums series by node and edge.
@@ -189,11 +196,20 @@ func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {
 			ConnectionWait: durationStats(&e.connect.totals.Durations), ConnectionErrors: round(e.connect.totals.Errors),
 		})
 	}
-	slices.SortFunc(all, func(a, b *assemblyv1.Edge) int {
-		return cmp.Or(
-			cmp.Compare(a.GetClient(), b.GetClient()), cmp.Compare(a.GetServer(), b.GetServer()),
-			cmp.Compare(a.GetClientId(), b.GetClientId()), cmp.Compare(a.GetServerId(), b.GetServerId()),
-		)
-	})
+	slices.SortFunc(all, compareEdges)
 	return all
+}
+
+// compareEdges orders edges by client name, server name, client ID and server ID.
+func compareEdges(a, b *assemblyv1.Edge) int {
+	if c := cmp.Compare(a.GetClient(), b.GetClient()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetServer(), b.GetServer()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetClientId(), b.GetClientId()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetServerId(), b.GetServerId())
 }

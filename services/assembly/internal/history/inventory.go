@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -59,12 +58,20 @@ type inventory struct {
 
 func newInventory(all []*series) *inventory {
 	inv := &inventory{make(map[string]*record), make(map[string]entity.Resource), make(map[*record]string), newIndex(all)}
-	resources := slices.DeleteFunc(slices.Clone(all), func(s *series) bool { return s.GetName() != entity.ItemsSeries })
+
+	var resources []*series
+	for _, s := range all {
+		if s.GetName() == entity.ItemsSeries {
+			resources = append(resources, s)
+		}
+	}
+
 	for _, s := range resources {
 		if r, _ := entity.FromLabels(s.GetLabels()); r.ContainerID != "" && r.ContainerID != r.Container {
 			inv.containers[r.ContainerID] = r
 		}
 	}
+
 	for _, s := range resources {
 		inv.addResource(s)
 	}
@@ -73,6 +80,7 @@ func newInventory(all []*series) *inventory {
 			inv.addEdge(s)
 		}
 	}
+
 	for r, service := range inv.owners {
 		r.addService(service)
 	}
@@ -90,23 +98,37 @@ func (inv *inventory) addResource(s *series) {
 	r, signal := entity.FromLabels(s.GetLabels())
 	o := observation{inv, s, signal}
 	found := inv.index.Resolve(r)
-	host := o.record(assemblyv1.EntityKind_ENTITY_KIND_HOST, cmp.Or(found.Host, r.Host))
+
+	hostName := cmp.Or(found.Host, r.Host)
+	host := o.record(assemblyv1.EntityKind_ENTITY_KIND_HOST, hostName)
 	workload := o.record(assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD, r.Cluster, r.Namespace, r.Workload.Kind, r.Workload.Name)
 	pod := o.record(assemblyv1.EntityKind_ENTITY_KIND_POD, r.Cluster, r.Namespace, r.Pod)
 	container := o.container(r)
+
 	pod.relate(partOf, workload)
 	container.relate(partOf, pod)
-	cmp.Or(pod, container).relate(runsOn, host)
+	if pod != nil {
+		pod.relate(runsOn, host)
+	} else {
+		container.relate(runsOn, host)
+	}
 
+	// The service runs on the most specific of these that is known.
+	location := cmp.Or(container, pod, host)
+	hasUnlocatedLogs := location == nil && signal == entity.Logs
 	id := found.Service.ID()
 	switch {
 	case found.Dependency != "":
 		o.node(id, found.Dependency) // the host may be that of the Collector
-	case !found.IsUnnamed() || signal == entity.Traces || cmp.Or(container, pod, host) == nil && signal == entity.Logs:
+	case !found.IsUnnamed() || signal == entity.Traces || hasUnlocatedLogs:
 		service := o.node(id, "")
 		instance := o.part(service, assemblyv1.EntityKind_ENTITY_KIND_INSTANCE, found.Instance)
 		instance.relate(hasVersion, o.part(service, assemblyv1.EntityKind_ENTITY_KIND_VERSION, r.Version))
-		cmp.Or(instance, service).relate(runsOn, cmp.Or(container, pod, host))
+		if instance != nil {
+			instance.relate(runsOn, location)
+		} else {
+			service.relate(runsOn, location)
+		}
 		service.relate(runsOn, workload)
 	}
 }
@@ -185,7 +207,10 @@ func (o observation) container(r entity.Resource) *record {
 	if r.Container == r.ContainerID {
 		return o.record(assemblyv1.EntityKind_ENTITY_KIND_CONTAINER, r.Container)
 	}
-	return o.record(assemblyv1.EntityKind_ENTITY_KIND_CONTAINER, cmp.Or(r.Host, r.ContainerID), r.Container)
+	if r.Host != "" {
+		return o.record(assemblyv1.EntityKind_ENTITY_KIND_CONTAINER, r.Host, r.Container)
+	}
+	return o.record(assemblyv1.EntityKind_ENTITY_KIND_CONTAINER, r.ContainerID, r.Container)
 }
 
 func entityID(kind assemblyv1.EntityKind, path ...string) string {

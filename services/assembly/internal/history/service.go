@@ -55,7 +55,15 @@ func (g *graph) find(idOrName string) (id string, err error) {
 	if g.nodes[idOrName] != nil {
 		return idOrName, nil
 	}
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(g.nodes)), func(id string) bool { return !entity.MatchService(idOrName, id) })
+
+	var ids []string
+	for id := range g.nodes {
+		if entity.MatchService(idOrName, id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+
 	switch {
 	case len(ids) == 0 || idOrName == "":
 		return "", ErrNotFound
@@ -74,10 +82,16 @@ func (g *graph) operations(n *node) (all []*assemblyv1.Operation) {
 	for name, o := range n.operations {
 		all = append(all, &assemblyv1.Operation{Name: name, WaitsByDesign: o.longRunning, Red: o.red(g.length)})
 	}
-	slices.SortFunc(all, func(a, b *assemblyv1.Operation) int {
-		return cmp.Or(cmp.Compare(b.GetRed().GetRequests(), a.GetRed().GetRequests()), cmp.Compare(a.GetName(), b.GetName()))
-	})
+	slices.SortFunc(all, compareOperations)
 	return all[:min(len(all), maxOperations)]
+}
+
+// compareOperations orders operations by request count, highest first, and then by name.
+func compareOperations(a, b *assemblyv1.Operation) int {
+	if c := cmp.Compare(b.GetRed().GetRequests(), a.GetRed().GetRequests()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetName(), b.GetName())
 }
 
 // sumBy sums the non-empty series by a key derived from their labels.
@@ -99,10 +113,16 @@ func (g *graph) instances(n *node) (all []*assemblyv1.ServiceInstance) {
 			Id: in.id, Version: in.version, Red: st.red(g.length), LastSeenTime: seenTime(st.last, g.now),
 		})
 	}
-	slices.SortFunc(all, func(a, b *assemblyv1.ServiceInstance) int {
-		return cmp.Or(cmp.Compare(a.GetId(), b.GetId()), cmp.Compare(a.GetVersion(), b.GetVersion()))
-	})
+	slices.SortFunc(all, compareInstances)
 	return all
+}
+
+// compareInstances orders instances by ID and then by version.
+func compareInstances(a, b *assemblyv1.ServiceInstance) int {
+	if c := cmp.Compare(a.GetId(), b.GetId()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetVersion(), b.GetVersion())
 }
 
 func (g *graph) versions(n *node) (all []*assemblyv1.ServiceVersion) {

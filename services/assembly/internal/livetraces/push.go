@@ -69,11 +69,16 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
 	now := buf.deps.Now().UnixNano()
 	if !hb.Progress.Counted {
+		received := b.Received
+		if received == 0 {
+			received = now
+		}
 		b.MetricsRound = buf.deps.Spans.Record(hb.Sender, b.Position, &spancount.Request{
-			Tenant: b.Tenant, Received: time.Unix(0, cmp.Or(b.Received, now)),
+			Tenant: b.Tenant, Received: time.Unix(0, received),
 			View: &parser.view, Resources: b.Resources, Classes: parser.classes, Spans: parser.spansByTrace(),
 		}, func() { buf.deps.Ledger.ReportCounted(b) })
 	}
+
 	for _, g := range parser.groups {
 		if !replay.Has(parser.traceID(g)) {
 			buf.shardOf(&parser.view.Spans[g.first].Trace).insert(b, parser, g, now, &buf.limits)

@@ -101,8 +101,8 @@ func (sc *liveTraceScanner) scan(t *Trace, limit int) (more bool) {
 	for ; sc.next < until; sc.next++ {
 		e := &t.Entries[sc.next]
 		sc.matcher.AddEntry(&t.Parts[e.Part].Batch.View, e, t.service(e))
-		if at := cmp.Or(e.Start, e.End); at != 0 {
-			sc.start = min(sc.start, int64(at))
+		if at := model.EventTime(e.Start, e.End, 0); at != 0 {
+			sc.start = min(sc.start, at)
 		}
 		sc.end = max(sc.end, e.Start, e.End)
 	}

@@ -25,6 +25,7 @@ type shard struct {
 func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	key := &parser.view.Spans[g.first].Trace
 	at, known := s.index.find(&s.slots, b.Tenant, key)
 	if !known {
@@ -35,6 +36,7 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 		}
 		s.open[b.Tenant]++
 	}
+
 	before := *s.slots.progress(at)
 	s.slots.add(at, b, parser, g)
 	p := s.slots.progress(at)
@@ -42,7 +44,10 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 		s.failed = append(s.failed, model.TraceKey{Tenant: b.Tenant, ID: *key})
 	}
 	p.lastPush = now
-	if due := limits.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted {
+
+	due := limits.due(p, pressureNone)
+	gainedRoot := p.rooted && !before.rooted
+	if !known || due < now || gainedRoot {
 		s.schedule(at, due)
 	}
 }

@@ -89,9 +89,14 @@ func fingerprint(s id.Span) uint16 {
 // newSpanRef returns the reference to span i, or false if a field does not fit.
 func newSpanRef(parser *batchParser, i int32, part uint8) (spanRef, bool) {
 	s := &parser.view.Spans[i]
-	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || parser.traitIndex[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
+	lengthFits := s.Raw.Len < 1<<(32-partBits)
+	indexesFit := s.Scope <= math.MaxUint16 && parser.traitIndex[i] <= math.MaxUint16
+	flagsFit := s.Flags < 1<<flagBits && s.Status < 1<<statusBits
+	fits := lengthFits && indexesFit && flagsFit
+	if !s.Ordered || !fits {
 		return spanRef{}, false
 	}
+
 	flags := uint16(s.Flags) | uint16(s.Status)<<flagBits | uint16(min(s.Links, 1))<<(flagBits+statusBits)
 	return spanRef{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(parser.traitIndex[i]), flags, fingerprint(s.ID)}, true
 }

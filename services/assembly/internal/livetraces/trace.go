@@ -2,7 +2,6 @@ package livetraces
 
 import (
 	"bytes"
-	"cmp"
 	"hash/maphash"
 	"math"
 	"time"
@@ -202,7 +201,10 @@ func (t *Trace) service(e *model.Entry) string {
 // supersedes reports whether e replaces its copy f. Ties are broken by the encoded bytes, so the
 // result does not depend on arrival order.
 func (t *Trace) supersedes(e, f *model.Entry) bool {
-	return cmp.Or(e.Compare(f), bytes.Compare(t.raw(e), t.raw(f))) > 0
+	if c := e.Compare(f); c != 0 {
+		return c > 0
+	}
+	return bytes.Compare(t.raw(e), t.raw(f)) > 0
 }
 
 // contradicts reports whether two finished copies of a span differ.

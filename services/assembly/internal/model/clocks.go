@@ -2,7 +2,6 @@ package model
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -77,14 +76,24 @@ func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummar
 // CorrectTimes guesses the clock offsets that are not recorded, replacing earlier guesses, and adjusts
 // the start and duration.
 func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
-	ts.Proto.Clocks = slices.DeleteFunc(slices.Clone(ts.Proto.GetClocks()), isGuessed)
-	timed, offsets := tv.ClockTrace(), ts.Clocks()
+	var recorded []*assemblyv1.ClockOffset
+	for _, c := range ts.Proto.GetClocks() {
+		if !isGuessed(c) {
+			recorded = append(recorded, c)
+		}
+	}
+	ts.Proto.Clocks = recorded
+
+	timed := tv.ClockTrace()
+	offsets := ts.Clocks()
 	for _, r := range offsets.Guess(timed) {
 		offsets[r.Host] = r.Offset
 		ts.Proto.Clocks = append(ts.Proto.Clocks, ClockOffset(r.Host, r.Offset))
 	}
+
 	if t, _ := offsets.Align(timed); t != tv.Tree {
-		ts.Proto.StartTime, ts.Proto.Duration = timestamppb.New(Time(t.Start)), durationpb.New(Duration(t.End-t.Start))
+		ts.Proto.StartTime = timestamppb.New(Time(t.Start))
+		ts.Proto.Duration = durationpb.New(Duration(t.End - t.Start))
 	}
 }
 

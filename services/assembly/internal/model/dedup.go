@@ -22,8 +22,11 @@ type SpanKey struct {
 // Compare returns a positive number if e is more complete than its copy f: it has a later end or,
 // failing that, an earlier start.
 func (e *Entry) Compare(f *Entry) int {
+	if e.End != f.End {
+		return cmp.Compare(e.End, f.End)
+	}
 	// A missing start (0) wraps around and sorts last.
-	return cmp.Or(cmp.Compare(e.End, f.End), cmp.Compare(f.Start-1, e.Start-1))
+	return cmp.Compare(f.Start-1, e.Start-1)
 }
 
 // Key returns the identity of span i.

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,12 +9,23 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
+// hasFailure reports whether any span has an error status.
+func (tv *TraceView) hasFailure() bool {
+	for i := range tv.Entries {
+		if tv.Entries[i].Failed() {
+			return true
+		}
+	}
+	return false
+}
+
 // deepestFailure returns the first of the deepest error spans, or tree.None. Responses such as 404
 // are chosen only if there is no other error.
 func (tv *TraceView) deepestFailure() int32 {
-	if !slices.ContainsFunc(tv.Entries, func(e Entry) bool { return e.Failed() }) {
+	if !tv.hasFailure() {
 		return tree.None
 	}
+
 	depth := make([]int32, len(tv.Entries))
 	for stack := slices.Clone(tv.Tree.Tops); len(stack) > 0; {
 		i := stack[len(stack)-1]
@@ -46,6 +56,7 @@ func (tv *TraceView) RecordedError(i int32) string {
 	if text := tv.errorBelow(i); text != "" {
 		return text
 	}
+
 	top := i
 	for p := tv.Tree.Parent[i]; p != tree.None && tv.Entries[p].Failed(); p = tv.Tree.Parent[p] {
 		if tv.spans[top].Kind > tree.Internal || tv.Tree.LocalRoot(top) {
@@ -53,7 +64,11 @@ func (tv *TraceView) RecordedError(i int32) string {
 		}
 		top = p
 	}
-	return cmp.Or(tv.errorBelow(top), tv.statusMessage(i))
+
+	if text := tv.errorBelow(top); text != "" {
+		return text
+	}
+	return tv.statusMessage(i)
 }
 
 // errorBelow returns the first error of span i or the internal spans below it, or "".
@@ -96,6 +111,7 @@ func (tv *TraceView) ownError(i int32) (text string) {
 	if message := tv.statusMessage(i); !genericError.MatchString(message) {
 		return message
 	}
+
 	request, span := tv.Span(i)
 	for event := range request.Events(span) {
 		attr := func(key string) string {
@@ -104,13 +120,25 @@ func (tv *TraceView) ownError(i int32) (text string) {
 		}
 		kind, message := attr("exception.type"), attr("exception.message")
 		if request.Text(event.Name) == "error" || attr("event") == "error" {
-			kind = cmp.Or(kind, attr("error.kind"))
-			message = cmp.Or(message, attr("message"), attr("error.object"))
+			if kind == "" {
+				kind = attr("error.kind")
+			}
+			if message == "" {
+				message = attr("message")
+			}
+			if message == "" {
+				message = attr("error.object")
+			}
 		}
-		if message != "" && !strings.Contains(message, kind) {
-			message = kind + ": " + message
+
+		switch {
+		case message != "" && !strings.Contains(message, kind):
+			text = kind + ": " + message
+		case message != "":
+			text = message
+		case kind != "":
+			text = kind
 		}
-		text = cmp.Or(message, kind, text)
 	}
 	return text
 }

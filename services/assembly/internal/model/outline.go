@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -61,8 +60,11 @@ func ValidEnum(n, last uint8) uint8 {
 
 // EventTime returns the first nonzero of a span's start, its end and the trace's start.
 func EventTime(start, end uint64, begin int64) int64 {
-	if at := cmp.Or(start, end); at != 0 {
-		return int64(at)
+	switch {
+	case start != 0:
+		return int64(start)
+	case end != 0:
+		return int64(end)
 	}
 	return begin
 }

@@ -41,8 +41,11 @@ func NewTraits(view *otlp.Traces, s *otlp.Span, class *spanclass.Class) Traits {
 	if class != nil && class.Role == spanclass.Call && class.Peer.Kind == spanclass.Endpoint {
 		t.Endpoint = class.Peer
 	}
+
 	failedCall := s.Kind == otlp.KindClient && t.Failed
-	unanswered := (s.Kind == otlp.KindClient || s.Kind == otlp.KindServer && !t.Failed) && spanclass.MayLackResponse(&s.Keys)
+	unfailedServer := s.Kind == otlp.KindServer && !t.Failed
+	expectsResponse := s.Kind == otlp.KindClient || unfailedServer
+	unanswered := expectsResponse && spanclass.MayLackResponse(&s.Keys)
 	switch {
 	case !failedCall && !unanswered:
 	case class != nil:
@@ -56,9 +59,15 @@ func NewTraits(view *otlp.Traces, s *otlp.Span, class *spanclass.Class) Traits {
 
 // Equal reports whether two traits are the same.
 func (t *Traits) Equal(o *Traits) bool {
+	if t.Keys != o.Keys || t.Connect != o.Connect || t.Failed != o.Failed {
+		return false
+	}
+
 	a, b := &t.Endpoint, &o.Endpoint
-	return t.Keys == o.Keys && t.Connect == o.Connect && t.Failed == o.Failed &&
-		a.Kind == b.Kind && a.IsHost == b.IsHost && a.Port == b.Port && bytes.Equal(a.Location, b.Location)
+	if a.Kind != b.Kind || a.IsHost != b.IsHost {
+		return false
+	}
+	return a.Port == b.Port && bytes.Equal(a.Location, b.Location)
 }
 
 // Entry holds the frequently used fields of a span and the location of its encoding.

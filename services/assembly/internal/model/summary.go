@@ -156,7 +156,11 @@ func (tv *TraceView) start() time.Time {
 func (tv *TraceView) Received() uint64 {
 	first := int64(0)
 	for i := range tv.Entries {
-		if at := tv.Sources[tv.Entries[i].Part].Received; first == 0 || at != 0 && at < first {
+		at := tv.Sources[tv.Entries[i].Part].Received
+		if at == 0 {
+			continue
+		}
+		if first == 0 || at < first {
 			first = at
 		}
 	}
@@ -198,9 +202,11 @@ func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 // groups returns up to MaxGroups sorted groups and reports whether there are more. If not, it also
 // fills spanGroup.
 func (tv *TraceView) groups() (groups []Group, more bool) {
-	if clear(tv.groupNumbers); tv.groupNumbers == nil || len(tv.seenGroups) > MaxGroups { // a large map is slow to clear
+	clear(tv.groupNumbers)
+	if tv.groupNumbers == nil || len(tv.seenGroups) > MaxGroups { // a large map is slow to clear
 		tv.groupNumbers = make(map[operationKey]int32)
 	}
+
 	tv.seenGroups, tv.spanGroup = tv.seenGroups[:0], tv.spanGroup[:0]
 	for i := range tv.Entries {
 		service, name := tv.spans[i].Service, tv.Request(int32(i)).BytesOf(tv.Entries[i].Name)
@@ -208,9 +214,8 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 		tv.seenGroups[number].Failed = tv.seenGroups[number].Failed || tv.Entries[i].Failed()
 		tv.spanGroup = append(tv.spanGroup, number)
 	}
-	slices.SortFunc(tv.seenGroups, func(a, b numberedGroup) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Operation, b.Operation))
-	})
+
+	slices.SortFunc(tv.seenGroups, compareGroups)
 	groups = make([]Group, min(len(tv.seenGroups), MaxGroups))
 	for i := range groups {
 		groups[i] = tv.seenGroups[i].Group
@@ -218,6 +223,7 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 	if len(tv.seenGroups) > MaxGroups {
 		return groups, true
 	}
+
 	tv.sortedIndex = slices.Grow(tv.sortedIndex[:0], len(tv.seenGroups))[:len(tv.seenGroups)]
 	for i, m := range tv.seenGroups {
 		tv.sortedIndex[m.number] = int32(i)
@@ -226,6 +232,14 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 		tv.spanGroup[i] = tv.sortedIndex[number]
 	}
 	return groups, false
+}
+
+// compareGroups orders groups by service and then by operation.
+func compareGroups(a, b numberedGroup) int {
+	if c := cmp.Compare(a.Service, b.Service); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Operation, b.Operation)
 }
 
 // maxScannedSpans is the trace size up to which a linear search of the groups is faster than a map.

@@ -201,15 +201,14 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 	for i := range order {
 		order[i] = int32(i)
 	}
-	slices.SortStableFunc(order, func(x, y int32) int {
-		a, b := &entries[x], &entries[y]
-		return cmp.Or(cmp.Compare(a.Part, b.Part), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Scope, b.Scope))
-	})
+	slices.SortStableFunc(order, func(x, y int32) int { return compareOrigins(&entries[x], &entries[y]) })
+
 	bytes := 0
 	for i := range entries {
 		bytes += int(entries[i].Raw.Len) + spanOverhead
 	}
 	w.Grow(bytes)
+
 	var tenant string
 	var arrivals []Arrival
 	var state []byte
@@ -230,6 +229,17 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 		w.AddSpanWithTraceState(v, &span, state)
 	}
 	return Spans{Tenant: tenant, Request: w.Bytes(), Arrivals: arrivals}
+}
+
+// compareOrigins orders entries by source, resource and scope.
+func compareOrigins(a, b *Entry) int {
+	if c := cmp.Compare(a.Part, b.Part); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.Resource, b.Resource); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Scope, b.Scope)
 }
 
 // Title returns the service and name of span i, for messages.

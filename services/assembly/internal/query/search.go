@@ -28,10 +28,19 @@ func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.P
 	if err != nil {
 		return tracestore.Page{}, false, err
 	}
-	live = slices.DeleteFunc(live, func(l *model.TraceSummary) bool {
-		return slices.ContainsFunc(stored.Traces, func(r *model.TraceSummary) bool { return r.Proto.GetTraceId() == l.Proto.GetTraceId() })
-	})
-	merged := mergePages([]tracestore.Page{stored, {Traces: live}}, q.Limit)
+
+	storedIDs := make(map[string]bool, len(stored.Traces))
+	for _, summary := range stored.Traces {
+		storedIDs[summary.Proto.GetTraceId()] = true
+	}
+	var unstored []*model.TraceSummary
+	for _, summary := range live {
+		if !storedIDs[summary.Proto.GetTraceId()] {
+			unstored = append(unstored, summary)
+		}
+	}
+
+	merged := mergePages([]tracestore.Page{stored, {Traces: unstored}}, q.Limit)
 	slices.SortStableFunc(merged.Traces, func(a, b *model.TraceSummary) int { return b.Start().Compare(a.Start()) })
 	return merged, more, nil
 }
@@ -59,13 +68,17 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 			end = p.Cursor
 		}
 	}
+
 	slices.SortFunc(all, func(a, b keyed) int { return cmp.Compare(a.at, b.at) })
 	all = slices.CompactFunc(all, func(a, b keyed) bool { return a.at == b.at })
-	all = slices.DeleteFunc(all, func(p keyed) bool { return end != "" && p.at > end })
+	if end != "" {
+		all = slices.DeleteFunc(all, func(p keyed) bool { return p.at > end })
+	}
 	if len(all) > limit {
 		all = all[:limit]
 		end = all[limit-1].at
 	}
+
 	page := tracestore.Page{Cursor: end}
 	for _, p := range all {
 		page.Traces = append(page.Traces, p.TraceSummary)
@@ -86,6 +99,7 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	if err != nil {
 		return nil, false, err
 	}
+
 	for _, o := range remote {
 		for _, p := range o.GetPositions() {
 			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
@@ -94,8 +108,11 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 		}
 		more = more || o.GetMore()
 	}
+
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
-	found = slices.DeleteFunc(newestFirst(found), func(at model.Match) bool { return tracestore.FormatCursor(at.Position) <= q.Cursor })
+	found = newestFirst(found)
+	found = slices.DeleteFunc(found, func(at model.Match) bool { return tracestore.FormatCursor(at.Position) <= q.Cursor })
+
 	// The live search saw only parts of split traces, and cannot evaluate filters on the summary.
 	confirm := len(remote) > 0 || q.HasFilters()
 	for batch := range slices.Chunk(found, liveCopyBatch) {
@@ -130,22 +147,28 @@ func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Tr
 	if err != nil {
 		return nil, err
 	}
+
 	var unstored []model.Match
 	var ids []id.Trace
 	for i, key := range keys {
 		if _, err := stored.Summary(ctx, key); errors.Is(err, tracestore.ErrNotFound) {
-			unstored, ids = append(unstored, found[i]), append(ids, key.ID)
+			unstored = append(unstored, found[i])
+			ids = append(ids, key.ID)
 		} else if err != nil {
 			return nil, err
 		}
 	}
+
 	traces, err := qr.readLive(ctx, ids)
+	live := traces[:0]
 	for i, t := range traces {
-		if t != nil {
-			t.Summary.FoundAt = unstored[i].Position
+		if t == nil { // flushed concurrently
+			continue
 		}
+		t.Summary.FoundAt = unstored[i].Position
+		live = append(live, t)
 	}
-	return slices.DeleteFunc(traces, func(t *Trace) bool { return t == nil }), err // flushed concurrently
+	return live, err
 }
 
 // matches evaluates q against a merged trace.
@@ -159,13 +182,23 @@ func (t *Trace) matches(q *tracestore.Query) bool {
 
 // newestFirst sorts positions in search order and keeps the first of each trace.
 func newestFirst(found []model.Match) []model.Match {
-	slices.SortFunc(found, func(a, b model.Match) int {
-		return cmp.Or(cmp.Compare(b.Position.Start, a.Position.Start), a.Position.ID.Compare(b.Position.ID))
-	})
+	slices.SortFunc(found, compareMatches)
+
 	seen := make(map[id.Trace]bool, len(found))
-	return slices.DeleteFunc(found, func(at model.Match) bool {
-		prev := seen[at.Trace]
-		seen[at.Trace] = true
-		return prev
-	})
+	distinct := found[:0]
+	for _, at := range found {
+		if !seen[at.Trace] {
+			seen[at.Trace] = true
+			distinct = append(distinct, at)
+		}
+	}
+	return distinct
+}
+
+// compareMatches orders matches by start time, newest first, and then by trace digest.
+func compareMatches(a, b model.Match) int {
+	if c := cmp.Compare(b.Position.Start, a.Position.Start); c != 0 {
+		return c
+	}
+	return a.Position.ID.Compare(b.Position.ID)
 }

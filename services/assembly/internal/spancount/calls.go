@@ -1,8 +1,6 @@
 package spancount
 
 import (
-	"cmp"
-
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -89,6 +87,7 @@ func (g *graphBuilder) countCall(i int32) {
 	if s.op.PeerKind == spanclass.Database && s.op.PeerHost != "" {
 		g.facts.learn(s.op.hostFact, s, &s.op.peer)
 	}
+
 	switch {
 	case state.server != tree.None:
 		server := &g.spans[state.server]
@@ -113,17 +112,26 @@ func (g *graphBuilder) countCall(i int32) {
 		}
 		g.setEdge(i, route{client: &s.op.service, server: state.target, messaging: s.op.produces()})
 	}
+
 	// A query or request made while sending a message does not replace the message.
-	if outer := g.enclosingCall(i); outer != tree.None && (s.op.produces() || !g.spans[outer].op.produces()) {
-		g.states[outer].replaced, g.states[outer].target = true, state.target
+	outer := g.enclosingCall(i)
+	if outer == tree.None {
+		return
+	}
+	if s.op.produces() || !g.spans[outer].op.produces() {
+		g.states[outer].replaced = true
+		g.states[outer].target = state.target
 	}
 }
 
 // omitsSuccessCode reports whether a call without a status code succeeded, judging by its server span.
 // Zipkin instrumentation omits 2xx codes. The JavaScript SDK records the code of every response.
 func (s *span) omitsSuccessCode(server *span) bool {
-	return s.op.Outcome == spanclass.NoResponse && s.op.Status != otlp.StatusError && !tree.Truncated(s.start, s.end) &&
-		!server.op.failed() && server.end != 0 && server.end < s.end
+	if s.op.Outcome != spanclass.NoResponse || s.op.Status == otlp.StatusError || tree.Truncated(s.start, s.end) {
+		return false
+	}
+	serverEndedFirst := server.end != 0 && server.end < s.end
+	return serverEndedFirst && !server.op.failed()
 }
 
 // targetOf returns the target of a call without a server span.
@@ -138,10 +146,13 @@ func (g *graphBuilder) targetOf(s *span) *node {
 
 // countConnect counts the outermost span of a connection wait. Background reconnects are ignored.
 func (g *graphBuilder) countConnect(i int32) {
-	s, outer := &g.spans[i], g.states[i].outer
-	if s.parent.IsZero() || outer != tree.None && g.spans[outer].op.Role == spanclass.Connect {
+	s := &g.spans[i]
+	outer := g.states[i].outer
+	isNested := outer != tree.None && g.spans[outer].op.Role == spanclass.Connect
+	if s.parent.IsZero() || isNested {
 		return
 	}
+
 	var target *node
 	switch call := g.enclosingCall(i); {
 	case call != tree.None:
@@ -151,10 +162,15 @@ func (g *graphBuilder) countConnect(i int32) {
 	case s.op.PeerKind == spanclass.Database:
 		target = &s.op.peer
 		if s.op.PeerHost == "" {
-			target = cmp.Or(g.lookup(s.op.hostFact), target)
+			if learned := g.lookup(s.op.hostFact); learned != nil {
+				target = learned
+			}
 		}
-		target = cmp.Or(g.lookup(hash(s.op.ServiceKey, target.id)), target)
+		if learned := g.lookup(hash(s.op.ServiceKey, target.id)); learned != nil {
+			target = learned
+		}
 	}
+
 	if target != nil {
 		g.setEdge(i, route{client: &s.op.service, server: target})
 		if g.preventedQuery(i, target) {
@@ -167,14 +183,21 @@ func (g *graphBuilder) countConnect(i int32) {
 func (g *graphBuilder) preventedQuery(i int32, target *node) bool {
 	const maxSiblings = 64 // bounds the work per span
 	s := &g.spans[i]
-	if !s.op.failed() || s.op.PeerKind != spanclass.Database || g.enclosingCall(i) != tree.None || g.tree.Background(i) {
+	if !s.op.failed() || s.op.PeerKind != spanclass.Database {
 		return false
 	}
+	if g.enclosingCall(i) != tree.None || g.tree.Background(i) {
+		return false
+	}
+
 	if parent := g.tree.Parent[i]; parent != tree.None {
 		siblings := g.tree.Children(parent)
 		for _, c := range siblings[:min(len(siblings), maxSiblings)] {
-			call, to := &g.spans[c], g.states[c].target
-			if to != nil && to.key == target.key && call.op.failed() && call.start < s.end && s.start < call.end {
+			call := &g.spans[c]
+			to := g.states[c].target
+			sameTarget := to != nil && to.key == target.key
+			overlaps := call.start < s.end && s.start < call.end
+			if sameTarget && overlaps && call.op.failed() {
 				return false
 			}
 		}

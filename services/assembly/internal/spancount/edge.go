@@ -58,9 +58,11 @@ type edgeTable struct {
 
 // get returns the edge on which s is counted, or nil if an end is unknown or both are the same.
 func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
-	if r.client.id == "" || r.server.id == "" || r.client.id == r.server.id || s.end == 0 {
+	hasUnknownEnd := r.client.id == "" || r.server.id == ""
+	if hasUnknownEnd || r.client.id == r.server.id || s.end == 0 {
 		return nil
 	}
+
 	key := edgeKey{
 		s.op.TenantKey, r.client.key, r.server.key, uint32(s.end >> periodBits),
 		r.messaging, s.op.failed() && !r.succeeded, marks,
@@ -69,6 +71,7 @@ func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
 	if e != nil {
 		return e
 	}
+
 	f := edgeFields{s.op.Tenant, r.client.id, r.server.id, r.client.kind, r.server.kind, key.messaging, key.failed, marks}
 	switch {
 	case t.admit(s, r):

@@ -150,10 +150,12 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 		count, _ := r.View.SpanAttr(in, "messaging.batch.message_count")
 		t.emptyBatch = count.Text() == "0"
 	}
+
 	t.process = x.resources[in.Resource].process
-	if r.Resources[in.Resource].Instance == "" && (in.Keys.MayContain("network.local.address") || in.Keys.MayContain("net.host.ip")) {
+	if r.Resources[in.Resource].Instance == "" && mayHaveLocalAddress(in) {
 		t.process = spanclass.Instance(r.View, in, "")
 	}
+
 	le := binary.LittleEndian
 	key := le.AppendUint64(x.key[:0], x.resources[in.Resource].all)
 	key = le.AppendUint32(le.AppendUint32(key, uint32(s.end>>periodBits)), t.process)
@@ -164,12 +166,18 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(codec.AppendBool(key, p.IsHost), p.Port), p.System), p.Location)
 	}
 	x.key = append(key, t.name...)
+
 	op := x.byKey[string(x.key)]
 	if op == nil {
 		op = x.intern(x.describe(r, in, s.end, &t))
 		x.byKey.put(string(x.key), op)
 	}
 	return op
+}
+
+// mayHaveLocalAddress reports whether s may have an attribute with the address of its process.
+func mayHaveLocalAddress(s *otlp.Span) bool {
+	return s.Keys.MayContain("network.local.address") || s.Keys.MayContain("net.host.ip")
 }
 
 func (x *Extractor) intern(f operationFields) *operation {

@@ -36,7 +36,10 @@ type Fact struct {
 
 // value returns nil if f is nil or ambiguous.
 func (f *Fact) value() *node {
-	if f == nil || f.Conflict != 0 && f.Seen < f.Conflict+conflictLifetime {
+	if f == nil {
+		return nil
+	}
+	if f.Conflict != 0 && f.Seen < f.Conflict+conflictLifetime {
 		return nil
 	}
 	return &f.node
@@ -70,10 +73,13 @@ func (t *factTable) learn(key uint64, s *span, n *node) {
 	if since, ok := t.changed[key]; ok && s.end != 0 && s.end < since {
 		t.changed[key] = s.end
 	}
+
 	f := t.all[key]
-	if s.end == 0 || f != nil && f.node.key == n.key && s.end>>periodBits <= f.Seen>>periodBits {
+	isUpToDate := f != nil && f.node.key == n.key && s.end>>periodBits <= f.Seen>>periodBits
+	if s.end == 0 || isUpToDate {
 		return
 	}
+
 	next := Fact{Tenant: s.op.TenantKey, ID: n.id, Kind: n.kind, Seen: s.end, node: *n}
 	switch {
 	case f == nil:
@@ -92,9 +98,10 @@ func (t *factTable) learn(key uint64, s *span, n *node) {
 
 func (t *factTable) replace(key uint64, f Fact, at uint64) {
 	before, after := t.all[key].value(), f.value()
-	if _, ok := t.changed[key]; !ok && before != after && (before == nil || after == nil || *before != *after) {
+	if _, ok := t.changed[key]; !ok && !equalNodes(before, after) {
 		t.changed[key] = at
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.insert(key, &f)
@@ -104,6 +111,14 @@ func (t *factTable) replace(key uint64, f Fact, at uint64) {
 	} else if len(t.all) > maxFacts {
 		t.evict(t.all)
 	}
+}
+
+// equalNodes reports whether a and b are both nil or have the same value.
+func equalNodes(a, b *node) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
 }
 
 func (t *factTable) insert(key uint64, f *Fact) {

@@ -1,8 +1,6 @@
 package spancount
 
 import (
-	"slices"
-
 	"github.com/triflow/triflow/pkg/id"
 )
 
@@ -84,14 +82,30 @@ func (c *Counter) split(key uint64, t *trace) {
 
 // removeCopiesInParts removes the arrived spans that were counted in an earlier part of t.
 func (c *Counter) removeCopiesInParts(key uint64, t *trace, arrived []span) []span {
-	for t.parts > 0 && slices.ContainsFunc(arrived, func(s span) bool { return s.end != 0 && s.end <= t.partsEnd }) {
+	for t.parts > 0 && anyEndedBy(arrived, t.partsEnd) {
 		c.traces.get(combine(key, t.parts-1), &c.part)
 		t = &c.part
+
 		var index spanIndex
-		arrived = slices.DeleteFunc(arrived, func(s span) bool {
-			earlier := index.find(t.spans, &s)
-			return earlier != nil && earlier.end != 0
-		})
+		kept := arrived[:0]
+		for i := range arrived {
+			earlier := index.find(t.spans, &arrived[i])
+			if earlier == nil || earlier.end == 0 {
+				kept = append(kept, arrived[i])
+			}
+		}
+		clear(arrived[len(kept):])
+		arrived = kept
 	}
 	return arrived
+}
+
+// anyEndedBy reports whether any span ended at or before the given time.
+func anyEndedBy(spans []span, limit uint64) bool {
+	for i := range spans {
+		if end := spans[i].end; end != 0 && end <= limit {
+			return true
+		}
+	}
+	return false
 }

@@ -20,13 +20,15 @@ func (g *graphBuilder) countConsumer(i int32) {
 	if receive := g.receiveOf(i); receive != tree.None {
 		g.markAuxiliary(receive) // even if it names a different destination, or none
 	}
+
 	var from *node
 	if s.op.PeerKind == spanclass.Queue {
 		from = &s.op.peer
 	}
+
 	parent := g.upstream(i)
 	var producer *span
-	if parent != tree.None && (g.spans[parent].op.produces() || g.spans[parent].op.Role == spanclass.Call) {
+	if parent != tree.None && g.spans[parent].op.sends() {
 		producer = &g.spans[parent]
 		switch {
 		case producer.op.PeerKind == spanclass.Queue:
@@ -39,8 +41,10 @@ func (g *graphBuilder) countConsumer(i int32) {
 	} else if s.linkTrace != 0 {
 		producer = g.linkedProducer(s)
 	}
+
+	producerNamesQueue := producer != nil && producer.op.PeerKind == spanclass.Queue
 	switch {
-	case producer != nil && producer.op.PeerKind == spanclass.Queue && (from == nil || producer.op.Peer == s.op.Peer):
+	case producerNamesQueue && (from == nil || producer.op.Peer == s.op.Peer):
 		from = &producer.op.peer // the consumer may report a different environment
 	case from != nil:
 	case producer != nil:
@@ -50,6 +54,7 @@ func (g *graphBuilder) countConsumer(i int32) {
 	default:
 		return
 	}
+
 	g.setEdge(i, route{client: from, server: &s.op.service, messaging: true})
 	g.setServerTime(i, s)
 	if producer != nil && producer.end != 0 {
@@ -71,7 +76,10 @@ func (g *graphBuilder) isDelivery(i int32) bool {
 	s := &g.spans[i]
 	switch s.op.Messaging {
 	case spanclass.Receive:
-		return s.op.Role == spanclass.Poll && s.op.failed() || !s.op.EmptyBatch && g.lookup(s.op.peerFact) == nil
+		if s.op.Role == spanclass.Poll && s.op.failed() {
+			return true
+		}
+		return !s.op.EmptyBatch && g.lookup(s.op.peerFact) == nil
 	case spanclass.Process:
 		g.facts.learn(s.op.peerFact, s, &s.op.peer)
 		if outer := g.states[i].outer; outer != tree.None {

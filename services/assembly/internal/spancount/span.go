@@ -75,10 +75,22 @@ func (s *span) sameAs(o *span) bool {
 
 // supersedes reports whether s is more complete than its copy o. Ties are broken by content.
 func (s *span) supersedes(o *span) bool {
-	return cmp.Or(
-		cmp.Compare(s.end, o.end), cmp.Compare(o.start, s.start), cmp.Compare(s.op.Status, o.op.Status),
-		cmp.Compare(s.op.Outcome, o.op.Outcome), cmp.Compare(s.op.Name, o.op.Name), cmp.Compare(o.weight, s.weight),
-	) > 0
+	if c := cmp.Compare(s.end, o.end); c != 0 {
+		return c > 0
+	}
+	if c := cmp.Compare(o.start, s.start); c != 0 {
+		return c > 0
+	}
+	if c := cmp.Compare(s.op.Status, o.op.Status); c != 0 {
+		return c > 0
+	}
+	if c := cmp.Compare(s.op.Outcome, o.op.Outcome); c != 0 {
+		return c > 0
+	}
+	if c := cmp.Compare(s.op.Name, o.op.Name); c != 0 {
+		return c > 0
+	}
+	return cmp.Less(s.weight, o.weight)
 }
 
 // operationFields holds the properties that many spans share. Labels are already limited, so a
@@ -126,12 +138,17 @@ func newOperation(f operationFields) *operation {
 	if f.PeerKind == spanclass.Endpoint {
 		subject = f.Peer // all instances of a service share the addresses that they learn
 	}
+	host := f.PeerHost
+	if host == "" {
+		host = f.PeerID
+	}
+
 	return &operation{
 		operationFields: f,
 		service:         newNode(f.Service, spanclass.NoPeer),
 		peer:            newNode(f.PeerID, f.PeerKind),
 		peerFact:        hash(f.ServiceKey, subject),
-		hostFact:        hash(f.ServiceKey, cmp.Or(f.PeerHost, f.PeerID), "port"),
+		hostFact:        hash(f.ServiceKey, host, "port"),
 	}
 }
 
@@ -146,9 +163,17 @@ func (o *operation) hasAddress() bool {
 	return o.PeerKind == spanclass.Endpoint || o.PeerKind == spanclass.Database
 }
 
+// sends reports whether the spans produce messages or make calls.
+func (o *operation) sends() bool {
+	return o.produces() || o.Role == spanclass.Call
+}
+
 // consumes reports whether the spans receive or process messages.
 func (o *operation) consumes() bool {
-	return o.Role == spanclass.Poll || o.Role == spanclass.Request && o.Kind != otlp.KindServer
+	if o.Role == spanclass.Request {
+		return o.Kind != otlp.KindServer
+	}
+	return o.Role == spanclass.Poll
 }
 
 // produces reports whether the spans create or send messages.

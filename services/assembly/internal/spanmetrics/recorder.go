@@ -210,7 +210,12 @@ func (rec *Recorder) OfferExemplars(t model.TraceKey, failed bool) {
 	if rec.next.kept == nil {
 		rec.next.kept = make(map[string][]id.Trace)
 	}
-	if n := len(rec.next.kept[t.Tenant]); n < maxExemplarTraces || failed && n < maxErrorExemplarTraces {
+
+	limit := maxExemplarTraces
+	if failed {
+		limit = max(limit, maxErrorExemplarTraces)
+	}
+	if len(rec.next.kept[t.Tenant]) < limit {
 		rec.next.kept[t.Tenant] = append(rec.next.kept[t.Tenant], t.ID)
 	}
 }

@@ -1,7 +1,6 @@
 package tracesample
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -53,21 +52,30 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Tr
 }
 
 func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spanclass.Node) *evidencev1.Span {
-	s, resource := &tv.Tree.Spans[i], tv.Resource(i)
+	s := &tv.Tree.Spans[i]
+	resource := tv.Resource(i)
+	isClientCall := s.Kind == tree.Client && class.Role == spanclass.Call
 	out := &evidencev1.Span{
 		Id: binary.BigEndian.Uint64(s.ID[:]), Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
 		Instance: truncate.Valid(resource.Instance, maxTextBytes), Name: truncate.Valid(tv.Operation(i), maxTextBytes),
 		Duration: int64(tv.Tree.Duration(i)), Connect: class.Role == spanclass.Connect, Failed: node.Failed(), Marks: uint32(node.Marks),
-		Unidentified: s.Kind == tree.Client && class.Role == spanclass.Call && class.Peer.Kind == spanclass.NoPeer && len(tv.Tree.Children(i)) == 0,
+		Unidentified: isClientCall && class.Peer.Kind == spanclass.NoPeer && len(tv.Tree.Children(i)) == 0,
 	}
+
 	if class.Role != spanclass.Request {
-		out.Address, out.Callee = resource.ResolvePeer(class.Peer).ID(), callee(tv, i)
+		out.Address = resource.ResolvePeer(class.Peer).ID()
+		out.Callee = callee(tv, i)
 		out.Query = queryText(tv, i)
 	}
+
 	if out.GetFailed() {
 		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)
 	} else if class.Outcome == spanclass.CallerError && class.Purpose != spanclass.Probe {
-		out.Error = truncate.Valid(cmp.Or(responseCode(tv, i), "invalid request"), maxTextBytes) // as for a constraint violation
+		text := responseCode(tv, i)
+		if text == "" { // as for a constraint violation
+			text = "invalid request"
+		}
+		out.Error = truncate.Valid(text, maxTextBytes)
 	}
 	return out
 }
@@ -79,7 +87,9 @@ func callee(tv *model.TraceView, i int32) string {
 	if server := t.Callee(i); server != tree.None {
 		return tv.ServiceID(server)
 	}
-	mayCall := t.Spans[i].Kind == tree.Client || t.Spans[i].Kind <= tree.Internal && !t.LocalRoot(i)
+
+	isInnerSpan := t.Spans[i].Kind <= tree.Internal && !t.LocalRoot(i)
+	mayCall := t.Spans[i].Kind == tree.Client || isInnerSpan
 	if children := t.Children(i); mayCall && len(children) == 1 {
 		if child := &t.Spans[children[0]]; child.Service != t.Spans[i].Service && child.Kind != tree.Consumer {
 			return tv.ServiceID(children[0])
@@ -89,11 +99,19 @@ func callee(tv *model.TraceView, i int32) string {
 }
 
 func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
-	text := cmp.Or(tv.RecordedError(i), responseCode(tv, i), tv.AttrText(i, "error.type"))
-	if text == "" && outcome == spanclass.NoResponse {
+	if text := tv.RecordedError(i); text != "" {
+		return text
+	}
+	if code := responseCode(tv, i); code != "" {
+		return code
+	}
+	if errorType := tv.AttrText(i, "error.type"); errorType != "" {
+		return errorType
+	}
+	if outcome == spanclass.NoResponse {
 		return "no response"
 	}
-	return text
+	return ""
 }
 
 // responseCode returns the HTTP or gRPC status of span i, or "".

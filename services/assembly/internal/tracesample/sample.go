@@ -55,11 +55,17 @@ func Select(candidates, extras []*model.TraceSummary, total float64, limit int) 
 
 // shuffled returns the traces that are not too large, ordered by the hash of their ID.
 func shuffled(traces []*model.TraceSummary) []*model.TraceSummary {
-	traces = slices.DeleteFunc(slices.Clone(traces), func(t *model.TraceSummary) bool { return t.Proto.GetSpanCount() > maxTraceSpans })
-	slices.SortFunc(traces, func(a, b *model.TraceSummary) int {
+	var eligible []*model.TraceSummary
+	for _, t := range traces {
+		if t.Proto.GetSpanCount() <= maxTraceSpans {
+			eligible = append(eligible, t)
+		}
+	}
+
+	slices.SortFunc(eligible, func(a, b *model.TraceSummary) int {
 		return cmp.Compare(xxhash.Sum64String(a.Proto.GetTraceId()), xxhash.Sum64String(b.Proto.GetTraceId()))
 	})
-	return traces
+	return eligible
 }
 
 type sample struct {
@@ -77,8 +83,14 @@ func (s *sample) add(t *model.TraceSummary) {
 // cover adds the traces that have a wanted group that the sample lacks.
 func (s *sample) cover(traces []*model.TraceSummary, limit int, wanted func(model.Group) bool) {
 	for _, t := range traces {
-		if len(s.picks) < limit && slices.ContainsFunc(t.Groups, func(g model.Group) bool { return wanted(g) && !s.covered[g] }) {
-			s.add(t)
+		if len(s.picks) >= limit {
+			return
+		}
+		for _, g := range t.Groups {
+			if wanted(g) && !s.covered[g] {
+				s.add(t)
+				break
+			}
 		}
 	}
 }

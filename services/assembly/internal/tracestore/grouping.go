@@ -68,6 +68,11 @@ func (g *Grouping) HasAttributes() bool {
 	return slices.ContainsFunc(g.Keys, func(k GroupKey) bool { return k.Field >= ByResource })
 }
 
+// KeyIndex returns the index of the first key with the given field, or -1.
+func (g *Grouping) KeyIndex(field Field) int {
+	return slices.IndexFunc(g.Keys, func(k GroupKey) bool { return k.Field == field })
+}
+
 // ReadAttributes fills the nil elements of values from a span. The values may alias v.
 func (g *Grouping) ReadAttributes(v *otlp.Traces, s *otlp.Span, values [][]byte) {
 	for i := range g.Keys {

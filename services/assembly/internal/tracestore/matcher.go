@@ -66,8 +66,11 @@ func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 
 // Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
 func (m *Matcher) Matches() bool {
-	return m.hasService && m.hasOperation && len(m.missing) == 0 && len(m.unsatisfied) == 0 && !m.violated &&
-		statusMatches(m.query.Status, m.hasError)
+	if !m.hasService || !m.hasOperation {
+		return false
+	}
+	filtersMatch := len(m.unsatisfied) == 0 && !m.violated
+	return len(m.missing) == 0 && filtersMatch && statusMatches(m.query.Status, m.hasError)
 }
 
 // AddEntry is Add for an indexed span.
@@ -79,9 +82,16 @@ func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
 
 // MatchesTimes reports whether a start in Unix nanoseconds and a duration are within the bounds.
 func (q *Query) MatchesTimes(start int64, duration time.Duration) bool {
+	isTooLong := q.MaxDuration > 0 && duration > q.MaxDuration
+	if duration < q.MinDuration || isTooLong {
+		return false
+	}
+
 	at := time.Unix(0, start)
-	return duration >= q.MinDuration && (q.MaxDuration <= 0 || duration <= q.MaxDuration) &&
-		(q.From.IsZero() || !at.Before(q.From)) && (q.Until.IsZero() || at.Before(q.Until))
+	if !q.From.IsZero() && at.Before(q.From) {
+		return false
+	}
+	return q.Until.IsZero() || at.Before(q.Until)
 }
 
 // statusMatches applies a status filter.

@@ -3,7 +3,6 @@ package clickhouse
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
@@ -19,8 +18,10 @@ const durationBucket = "toInt64(if(nanos = 0, 0, ceil(log2(nanos / 1e9) * 32) + 
 // Aggregate implements tracestore.Store. ClickHouse returns one row per group and duration bucket.
 func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	key := func(column, unused string, fields ...tracestore.Field) string {
-		if slices.ContainsFunc(by.Keys, func(k tracestore.GroupKey) bool { return slices.Contains(fields, k.Field) }) {
-			return column
+		for _, field := range fields {
+			if by.KeyIndex(field) >= 0 {
+				return column
+			}
 		}
 		return unused
 	}
@@ -33,6 +34,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	}, ", ")
 	query := ch.Bind("SELECT "+keys+", attributes, "+durationBucket+" AS bucket, count(), sum(weight), sumIf(weight, status = 2), max(nanos) "+
 		"FROM (?) GROUP BY k1, k2, k3, k4, k5, attributes, bucket", s.newSelection(&q).samples(&by))
+
 	var service, operation []byte
 	var attributes []string
 	var o model.SpanOutline
@@ -40,6 +42,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	var sums groupby.Group
 	dest := []any{&service, &operation, &o.Kind, &o.Status, &o.Start, &attributes, &bucket, &sums.Kept, &sums.Count, &sums.Failed, &sums.Max}
 	values := make([][]byte, len(by.Keys))
+
 	table := groupby.New(tracestore.MaxAggregateGroups)
 	return table, s.call(ctx, callTimeout, "aggregate traces", func(ctx context.Context) error {
 		return s.db.Each(ctx, query, dest, func() error {

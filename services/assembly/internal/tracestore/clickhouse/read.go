@@ -1,7 +1,6 @@
 package clickhouse
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +48,16 @@ func (t *trace) spanCount() int { return int(t.latest().summary.Proto.GetSpanCou
 
 // storedAt returns the time of the last write with spans.
 func (t *trace) storedAt() int64 {
-	return slices.MaxFunc(t.parts, func(a, b part) int { return cmp.Compare(a.storedAt, b.storedAt) }).storedAt
+	last := t.parts[0].storedAt
+	for _, p := range t.parts[1:] {
+		last = max(last, p.storedAt)
+	}
+	return last
+}
+
+// hasWrite reports whether one of the parts belongs to the given write.
+func hasWrite(parts []part, write uint64) bool {
+	return slices.ContainsFunc(parts, func(p part) bool { return p.write == write })
 }
 
 // ofTraces selects the rows of the given traces, and of other combinations of their tenants and IDs.
@@ -73,9 +81,10 @@ func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint
 			" WHERE ? ORDER BY Version, StoredAt, WriteId", ofTraces(batch))
 		err := s.db.Each(ctx, query, []any{&tenant, &traceID, &p.write, &p.version, &p.storedAt, &p.hasSpans, &encoded}, func() error {
 			key := model.TraceKey{Tenant: tenant, ID: id.Trace([]byte(traceID))}
-			if slices.Contains(excluded, p.write) || slices.ContainsFunc(parts[key], func(known part) bool { return known.write == p.write }) {
+			if slices.Contains(excluded, p.write) || hasWrite(parts[key], p.write) {
 				return nil
 			}
+
 			var err error
 			if p.summary, err = model.ParseSummary(encoded); err != nil {
 				return fmt.Errorf("trace %s: %w", key.ID, err)
@@ -89,6 +98,7 @@ func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint
 			return nil, err
 		}
 	}
+
 	traces := make(map[model.TraceKey]*trace, len(parts))
 	for _, key := range keys {
 		if t := (&trace{key: key, parts: parts[key]}); len(t.parts) > 0 && t.storedAt() >= s.expiredBefore.Load() {
@@ -103,16 +113,19 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 	if len(traces) == 0 {
 		return nil
 	}
+
 	// fragment collects the spans of one write of a trace.
 	type fragment struct {
 		write    uint64
 		request  otlp.Writer
 		arrivals []model.Arrival
 	}
-	fragments, keys := make(map[model.TraceKey][]*fragment), slices.Collect(maps.Keys(traces))
+	fragments := make(map[model.TraceKey][]*fragment)
+	keys := slices.Collect(maps.Keys(traces))
 	query := ch.Bind("SELECT Tenant, TraceId, WriteId, ReceivedAt, "+s.schema.request.Row()+" FROM "+spansTable+
 		" WHERE (Tenant, StoredAt, TraceId) GLOBAL IN (SELECT Tenant, StoredAt, TraceId FROM "+tracesTable+" WHERE ?)"+
 		" ORDER BY Precedence, WriteId, Ordinal LIMIT 1 BY Tenant, TraceId, WriteId, Ordinal", ofTraces(keys))
+
 	var tenant, traceID string
 	var write uint64
 	var received int64
@@ -120,13 +133,15 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 	var view otlp.Traces
 	err := s.db.Each(ctx, query, []any{&tenant, &traceID, &write, &received, &row}, func() error {
 		key := model.TraceKey{Tenant: tenant, ID: id.Trace([]byte(traceID))}
-		if t := traces[key]; t == nil || !slices.ContainsFunc(t.parts, func(p part) bool { return p.write == write }) {
+		if t := traces[key]; t == nil || !hasWrite(t.parts, write) {
 			return nil
 		}
+
 		request, err := s.schema.request.Decode(row)
 		if err := errors.Join(err, view.Scan(request, otlp.LevelFraming)); err != nil || len(view.Spans) != 1 {
 			return errors.Join(fmt.Errorf("trace %s has an invalid span", key.ID), err)
 		}
+
 		if n := len(fragments[key]); n == 0 || fragments[key][n-1].write != write {
 			fragments[key] = append(fragments[key], &fragment{write: write})
 		}
@@ -138,6 +153,7 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 		f.arrivals[len(f.arrivals)-1].Spans++
 		return nil
 	})
+
 	for key, all := range fragments {
 		t := traces[key]
 		for _, f := range all {
@@ -155,6 +171,7 @@ func (t *trace) merge() error {
 	if len(t.parts) == 1 {
 		return nil
 	}
+
 	spans, view, err := model.Deduplicate(t.spans)
 	if err != nil {
 		return fmt.Errorf("read trace %s: %w", t.key.ID, err)
@@ -162,17 +179,21 @@ func (t *trace) merge() error {
 	latest := t.summary.Proto
 	t.spans = spans
 	t.summary = model.Summarize(t.key.ID, view, latest.GetPhase(), &samplingv1.Decision{Policy: latest.GetPolicy(), AdjustedCount: latest.GetAdjustedCount()})
+
 	to := t.summary.Proto
 	to.Provisional = latest.GetProvisional()
 	to.SettleTime = latest.GetSettleTime()
 	for _, p := range t.parts {
 		from := p.summary.Proto
 		to.Phase = max(to.GetPhase(), from.GetPhase())
-		to.ReusedTraceId = cmp.Or(to.GetReusedTraceId(), from.GetReusedTraceId())
+		if to.GetReusedTraceId() == "" {
+			to.ReusedTraceId = from.GetReusedTraceId()
+		}
 		if len(from.GetClocks()) > len(to.GetClocks()) {
 			to.Clocks = from.GetClocks()
 		}
 	}
+
 	t.summary.Annotate(t.annotations())
 	t.summary.CorrectTimes(view)
 	return nil
@@ -210,9 +231,11 @@ func (s *Store) summaries(ctx context.Context, keys []model.TraceKey, excluded [
 
 // takeBatch removes and returns at least one of the traces, if there is any, and as many as one query reads.
 func takeBatch(traces map[model.TraceKey]*trace) map[model.TraceKey]*trace {
-	batch, spans := make(map[model.TraceKey]*trace), 0
+	batch := make(map[model.TraceKey]*trace)
+	spans := 0
 	for key, t := range traces {
-		if len(batch) == 0 || len(batch) < maxQueryKeys && spans+t.spanCount() <= batchSpans {
+		fits := len(batch) < maxQueryKeys && spans+t.spanCount() <= batchSpans
+		if fits || len(batch) == 0 {
 			batch[key] = t
 			spans += t.spanCount()
 			delete(traces, key)

@@ -106,9 +106,8 @@ func (s *Store) MarkReconciled(ctx context.Context, now time.Time, keys []model.
 // write inserts the spans and then the summaries. It reads only the traces that w amends. The caller
 // holds writeMu.
 func (s *Store) write(ctx context.Context, w *write) error {
-	slices.SortFunc(w.fragments, func(a, b tracestore.Fragment) int { // saves the server from sorting the spans
-		return cmp.Or(cmp.Compare(a.Summary.Tenant, b.Summary.Tenant), bytes.Compare(a.Trace[:], b.Trace[:]))
-	})
+	slices.SortFunc(w.fragments, compareFragments) // saves the server from sorting the spans
+
 	spanColumns := s.schema.spanColumns()
 	spanColumns.Reset()
 	var amended []model.TraceKey
@@ -129,6 +128,7 @@ func (s *Store) write(ctx context.Context, w *write) error {
 		}
 		s.recent.add(f.Key())
 	}
+
 	for _, summary := range w.summaries {
 		amended = append(amended, model.TraceKey{Tenant: summary.Tenant, ID: summary.ID()})
 	}
@@ -136,6 +136,7 @@ func (s *Store) write(ctx context.Context, w *write) error {
 	if err != nil {
 		return err
 	}
+
 	s.schema.trace.Reset()
 	for i, f := range w.fragments {
 		own := part{write: w.id, storedAt: w.time, hasSpans: true, summary: f.Summary}
@@ -152,12 +153,21 @@ func (s *Store) write(ctx context.Context, w *write) error {
 			return err
 		}
 	}
+
 	// A block has no duplicates, and merging it row by row would triple the server's cost.
 	ctx = driver.Context(ctx, driver.WithSettings(driver.Settings{"optimize_on_insert": 0}))
 	if err := s.db.Insert(ctx, spansTable, spanColumns); err != nil {
 		return err
 	}
 	return s.db.Insert(ctx, tracesTable, s.schema.trace)
+}
+
+// compareFragments orders fragments by tenant and then by trace ID.
+func compareFragments(a, b tracestore.Fragment) int {
+	if c := cmp.Compare(a.Summary.Tenant, b.Summary.Tenant); c != 0 {
+		return c
+	}
+	return bytes.Compare(a.Trace[:], b.Trace[:])
 }
 
 // appendSpans adds the rows of spansTable for f, whose spans are in view.

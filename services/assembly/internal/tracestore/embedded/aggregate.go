@@ -116,11 +116,13 @@ func (a *aggregator) countRecord(key, value []byte) error {
 	if err := a.summary.parse(int64(^binary.BigEndian.Uint64(key[1:])), value); err != nil {
 		return err
 	}
+
 	match, checkSpans := a.summary.matches(a.query)
+	lacksOutline := !a.by.Traces && len(a.summary.outline) == 0
 	switch {
 	case !match:
 		return nil
-	case checkSpans || !a.by.Traces && len(a.summary.outline) == 0:
+	case checkSpans || lacksOutline:
 		spans, _, err := a.store.readChunks(a.summary.locations)
 		if err != nil {
 			return err
@@ -130,6 +132,7 @@ func (a *aggregator) countRecord(key, value []byte) error {
 		a.addTrace()
 		return nil
 	}
+
 	for r := (codec.Reader{Buf: a.summary.outline}); len(r.Buf) > 0; {
 		o := model.ReadOutline(&r, a.summary.start)
 		if r.Failed || o.Group >= uint64(len(a.summary.groups)) {
@@ -200,7 +203,10 @@ func (a *aggregator) eachSpan(all []model.Spans, visit func(*otlp.Traces, *otlp.
 
 // addSpan counts a span if it has the queried service and operation.
 func (a *aggregator) addSpan(service, operation []byte, o *model.SpanOutline) {
-	if !matchesService(a.query, service) || a.query.Operation != "" && string(operation) != a.query.Operation {
+	if !matchesService(a.query, service) {
+		return
+	}
+	if a.query.Operation != "" && string(operation) != a.query.Operation {
 		return
 	}
 	a.add(service, operation, o)

@@ -48,6 +48,7 @@ func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Locati
 	defer s.writeMu.Unlock()
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	seen := make(map[id.Trace]struct{})
 	all := unboundedQuery()
 	err := s.spans.ScanBlock(&all, at, func(h *blockstore.Hit) error {
@@ -55,17 +56,21 @@ func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Locati
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookup(db, h.ID)
 		}
-		_, again := seen[h.ID]
-		if errors.Is(err, tracestore.ErrNotFound) || err == nil && (again || found.summary.Tenant != tenant) {
+		if errors.Is(err, tracestore.ErrNotFound) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
+
+		if _, again := seen[h.ID]; again || found.summary.Tenant != tenant {
+			return nil
+		}
 		seen[h.ID] = struct{}{}
 		w.Delete(summaryKey(found.summary.Start().UnixNano(), h.ID))
 		return nil
 	})
+
 	if err == nil {
 		err = w.Commit(pebble.NoSync)
 	}

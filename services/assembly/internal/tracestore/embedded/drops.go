@@ -55,8 +55,16 @@ func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []model.TraceKey) 
 		hour = round.hour - 1
 		w.DeleteRange(dropRoundKey(0, 0), dropRoundKey(hour, 0))
 		w.DeleteRange(dropBucketKey(0, 0), dropBucketKey(hour, 0))
-		rounds = slices.DeleteFunc(slices.Clone(rounds), func(r dropRound) bool { return r.hour < hour })
+
+		// Readers may still use d.rounds, so it is not filtered in place.
+		rounds = nil
+		for _, r := range d.rounds {
+			if r.hour >= hour {
+				rounds = append(rounds, r)
+			}
+		}
 	}
+
 	if len(traces) > 0 {
 		if needsCompaction(rounds) {
 			compactRounds(w, rounds)
@@ -67,8 +75,10 @@ func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []model.TraceKey) 
 		}
 		slices.Sort(round.digests)
 		w.Set(dropRoundKey(round.hour, next), appendDigests(nil, round.digests))
-		rounds, next = append(slices.Clip(rounds), round), next+1
+		rounds = append(slices.Clip(rounds), round)
+		next++
 	}
+
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -40,8 +39,10 @@ func putExpiry(w *blockdb.Batch, now time.Time, chunks []blockstore.Chunk, at []
 func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error) {
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	var last []byte
-	deleted, scanned := make(map[id.Trace]bool), 0
+	deleted := make(map[id.Trace]bool)
+	scanned := 0
 	unexpired = math.MaxUint64
 	stopped := blockdb.Scan(db, prefixExpiry, func(key, value []byte) error {
 		if written := int64(binary.BigEndian.Uint64(key[1+8:])); written >= before.UnixNano() {
@@ -51,18 +52,24 @@ func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error
 		if scanned >= maxExpiredPerCall {
 			return tracestore.ErrMoreWork
 		}
-		last, scanned = append(last[:0], key...), scanned+len(value)/expiryEntryBytes
+		last = append(last[:0], key...)
+		scanned += len(value) / expiryEntryBytes
 		return expireRecord(db, w, value, before, deleted)
 	})
 	if errors.Is(stopped, errStopScan) {
 		stopped = nil
 	}
-	if last == nil || stopped != nil && !errors.Is(stopped, tracestore.ErrMoreWork) {
+	failed := stopped != nil && !errors.Is(stopped, tracestore.ErrMoreWork)
+	if last == nil || failed {
 		return 0, unexpired, stopped
 	}
+
 	// Use a range deletion, because later calls would have to skip individual tombstones.
 	w.DeleteRange([]byte{prefixExpiry}, append(last, 0))
-	return len(deleted), unexpired, cmp.Or(w.Commit(pebble.Sync), stopped)
+	if err := w.Commit(pebble.Sync); err != nil {
+		return len(deleted), unexpired, err
+	}
+	return len(deleted), unexpired, stopped
 }
 
 // expireRecord deletes the summaries in an expiry record, except those written again since, and

@@ -48,15 +48,20 @@ func (s *Store) MarkReconciled(_ context.Context, now time.Time, traces []model.
 	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	amended = slices.DeleteFunc(amended, func(f tracestore.Fragment) bool { // do not restore deleted traces
-		_, err := s.lookup(db, f.Key().Digest())
-		return errors.Is(err, tracestore.ErrNotFound)
-	})
-	if len(amended) > 0 { // a crash after this commit only repeats the amendment
-		if err := s.commit(db, &tracestore.Commit{Time: now, Fragments: amended}); err != nil {
+
+	// Do not restore deleted traces.
+	var existing []tracestore.Fragment
+	for _, f := range amended {
+		if _, err := s.lookup(db, f.Key().Digest()); !errors.Is(err, tracestore.ErrNotFound) {
+			existing = append(existing, f)
+		}
+	}
+	if len(existing) > 0 { // a crash after this commit only repeats the amendment
+		if err := s.commit(db, &tracestore.Commit{Time: now, Fragments: existing}); err != nil {
 			return err
 		}
 	}
+
 	w := blockdb.NewBatch(db)
 	defer w.Close()
 	for _, t := range traces {

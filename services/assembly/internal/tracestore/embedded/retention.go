@@ -32,27 +32,36 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	n, unexpired, err := expire(db, before)
 	if errors.Is(err, tracestore.ErrMoreWork) {
 		return n, err
 	}
+
 	for scanned := 0; err == nil; {
 		if scanned >= maxSweptPerCall {
 			return n, tracestore.ErrMoreWork
 		}
+
 		oldest, ok := s.spans.Oldest()
-		expired := oldest.Number < unexpired && oldest.Written < before.UnixNano()
-		if !ok || !expired && int64(s.spans.Size()) <= maxBytes {
+		if !ok {
 			return n, nil
 		}
+		expired := oldest.Number < unexpired && oldest.Written < before.UnixNano()
+		if !expired && int64(s.spans.Size()) <= maxBytes {
+			return n, nil
+		}
+
 		if s.swept.segment != oldest.Number {
 			s.swept = sweep{segment: oldest.Number}
 		}
 		last := s.swept.blocks >= oldest.Blocks // greater after a failed removal
 		var chunks, summaries int
 		chunks, summaries, err = s.sweepBlock(db, s.swept, last)
-		scanned, n = scanned+chunks, n+summaries
-		if s.swept.blocks++; last && err == nil {
+		scanned += chunks
+		n += summaries
+		s.swept.blocks++
+		if last && err == nil {
 			err = s.spans.DropOldest()
 		}
 	}
@@ -65,21 +74,26 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summaries int, err error) {
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	chunks := s.spans.BlockEntries(at.segment, at.blocks)
 	for _, f := range chunks {
 		found, err := readRecord(db, f.Start, f.ID)
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookup(db, f.ID)
 		}
-		if errors.Is(err, tracestore.ErrNotFound) || err == nil && found.locations[0].Segment > at.segment {
+		if errors.Is(err, tracestore.ErrNotFound) {
 			continue
 		}
 		if err != nil {
 			return 0, 0, err
 		}
+		if found.locations[0].Segment > at.segment {
+			continue
+		}
 		w.Delete(summaryKey(found.summary.Start().UnixNano(), f.ID))
 		summaries++
 	}
+
 	if last {
 		w.DeleteRange([]byte{prefixExpiry}, numbersKey(prefixExpiry, at.segment+1, 0))
 	}

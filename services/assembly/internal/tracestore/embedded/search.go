@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -89,11 +88,15 @@ func narrowDuration(q *blockstore.Query, e filter.Expr) {
 		if !ok || c.Value.Type == filter.TypeDouble {
 			continue
 		}
+
 		ofTrace := c.Field.Intrinsic == filter.TraceDuration
-		if (ofTrace || c.Field.Intrinsic == filter.SpanDuration) && (c.Op == filter.Greater || c.Op == filter.GreaterOrEqual) {
+		ofSpan := c.Field.Intrinsic == filter.SpanDuration
+		isLowerBound := c.Op == filter.Greater || c.Op == filter.GreaterOrEqual
+		isUpperBound := c.Op == filter.Less || c.Op == filter.LessOrEqual
+		if isLowerBound && (ofTrace || ofSpan) {
 			q.MinDuration = max(q.MinDuration, c.Value.Int)
 		}
-		if ofTrace && (c.Op == filter.Less || c.Op == filter.LessOrEqual) {
+		if isUpperBound && ofTrace {
 			q.MaxDuration = min(q.MaxDuration, c.Value.Int)
 		}
 	}
@@ -135,18 +138,32 @@ func (sr *searcher) excludes(h *blockstore.Hit) (bool, error) {
 	if err != nil || !model.IsCompleteChunk(data) {
 		return false, err
 	}
-	lacksLiteral := slices.ContainsFunc(sr.literals, func(encodings [][]byte) bool {
-		return !slices.ContainsFunc(encodings, func(f []byte) bool { return bytes.Contains(data, f) })
-	})
-	if lacksLiteral || len(sr.query.Filters) == 0 {
-		return lacksLiteral, nil
+
+	for _, encodings := range sr.literals {
+		if !containsAny(data, encodings) {
+			return true, nil
+		}
 	}
+	if len(sr.query.Filters) == 0 {
+		return false, nil
+	}
+
 	spans, _, err := model.ParseChunk(data)
 	if err != nil {
 		return false, err
 	}
 	match, err := sr.spansMatch([]model.Spans{spans}, nil)
 	return !match, err
+}
+
+// containsAny reports whether data contains one of the encodings of a literal.
+func containsAny(data []byte, encodings [][]byte) bool {
+	for _, encoding := range encodings {
+		if bytes.Contains(data, encoding) {
+			return true
+		}
+	}
+	return false
 }
 
 // accept reports whether h is the newest chunk of a matching trace.

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -105,11 +104,12 @@ func (v *summaryView) parseProto(m []byte) (ok bool) {
 // matches reports whether the summary may match q, and whether the spans must be read to confirm
 // it.
 func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
-	if string(v.tenant) != q.Tenant || !q.MatchesTimes(v.start, time.Duration(v.duration)) ||
-		!slices.ContainsFunc(v.services, func(service []byte) bool { return matchesService(q, service) }) {
+	if string(v.tenant) != q.Tenant || !q.MatchesTimes(v.start, time.Duration(v.duration)) || !v.hasService(q) {
 		return false, false
 	}
-	hasOperation, failed := q.Operation == "", false
+
+	hasOperation := q.Operation == ""
+	failed := false
 	for i := range v.groups {
 		g := &v.groups[i]
 		if !matchesService(q, g.service) {
@@ -121,7 +121,10 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 	if q.Service == "" {
 		failed = v.errors > 0
 	}
-	inconclusive := v.more && (!hasOperation || q.Service != "" && !failed && q.Status != 0)
+
+	// A group that the summary omits may have the operation or an error of the service.
+	statusUnknown := q.Service != "" && !failed && q.Status != 0
+	inconclusive := v.more && (!hasOperation || statusUnknown)
 	switch {
 	case !hasOperation && !v.more:
 		return false, false
@@ -131,6 +134,16 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 		return false, false
 	}
 	return true, inconclusive || q.ReadsSpans()
+}
+
+// hasService reports whether any service of the trace matches q.
+func (v *summaryView) hasService(q *tracestore.Query) bool {
+	for _, service := range v.services {
+		if matchesService(q, service) {
+			return true
+		}
+	}
+	return false
 }
 
 // trace returns the values that filters can refer to.
