@@ -72,7 +72,9 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	if err != nil {
 		return nil, err
 	}
-	db, err := store.Open(deps.Shared, deps.Dir, cmp.Or(cfg.maxIncidents, maxIncidents), func(tenant, id string) {
+
+	limit := cmp.Or(cfg.maxIncidents, maxIncidents)
+	db, err := store.Open(deps.Shared, deps.Dir, limit, func(tenant, id string) {
 		if deps.OnChange != nil {
 			deps.OnChange(tenant, "incident", id)
 		}
@@ -80,6 +82,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	if err != nil {
 		return nil, err
 	}
+
 	inputs := source.New(newCollector(base), db, files, base.Aliases)
 	m, err := monitor.New(monitor.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Anomaly: deps.Anomaly})
 	if err != nil {

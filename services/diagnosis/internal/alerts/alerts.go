@@ -2,7 +2,6 @@
 package alerts
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -67,27 +66,39 @@ func (d *Diagnoser) Step(ctx context.Context) {
 // diagnoseBatch analyzes the latest alert that is due, with those that began shortly before it.
 func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 	now := d.Now()
-	settleTime := func(a *diagnosisv1.Alert) time.Time { return a.GetFocusTime().AsTime().Add(margin) }
-	due, _, err := d.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool {
-		return a.GetAnalysisTime() == nil || a.GetAnalysisTime().AsTime().Before(settleTime(a)) && !now.Before(settleTime(a))
-	})
+	due, _, err := d.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool { return isDue(a, now) })
 	if err != nil || len(due) == 0 {
 		return err
 	}
-	end := settleTime(slices.MaxFunc(due, func(a, b *diagnosisv1.Alert) int { return settleTime(a).Compare(settleTime(b)) }))
-	batch := slices.DeleteFunc(due, func(a *diagnosisv1.Alert) bool { return end.Sub(settleTime(a)) > batchWidth })
+
+	end := settleTime(due[0])
+	for _, a := range due[1:] {
+		if t := settleTime(a); t.After(end) {
+			end = t
+		}
+	}
+	var batch []*diagnosisv1.Alert
+	for _, a := range due {
+		if end.Sub(settleTime(a)) <= batchWidth {
+			batch = append(batch, a)
+		}
+	}
+
 	r := evidence.Range{Start: evidence.TimeOf(end.Add(-batchWidth - 2*margin)), End: evidence.TimeOf(end)}
 	entities, found, err := d.analyze(ctx, r)
 	if err != nil {
 		return err
 	}
+
 	for _, a := range batch {
-		a.AnalysisTime, a.Diagnosis = timestamppb.New(now), nil
+		a.AnalysisTime = timestamppb.New(now)
+		a.Diagnosis = nil
 		a.ServiceId, a.Reason = findEntity(entities, a.GetLabels())
 		if a.GetServiceId() != "" {
 			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId())
 		}
 	}
+
 	return d.Store.MergeAlerts(name, batch, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
 		if stored == nil { // deleted during the analysis
 			return nil
@@ -96,6 +107,18 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 		next.EndTime = stored.GetEndTime()
 		return next
 	})
+}
+
+// settleTime returns the end of the time range that the diagnosis of an alert covers.
+func settleTime(a *diagnosisv1.Alert) time.Time { return a.GetFocusTime().AsTime().Add(margin) }
+
+// isDue reports whether an alert has not been analyzed, or only before a settle time that has passed.
+func isDue(a *diagnosisv1.Alert, now time.Time) bool {
+	if a.GetAnalysisTime() == nil {
+		return true
+	}
+	settled := settleTime(a)
+	return a.GetAnalysisTime().AsTime().Before(settled) && !now.Before(settled)
 }
 
 // analyze returns the entities and faults in the part of r that has telemetry. It recovers from a
@@ -143,14 +166,17 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 		labels["pod"], entity.WorkloadName(labels["pod"]), labels["service_name"], labels["service"], labels["app"], labels["instance"],
 		strings.TrimPrefix(labels["job"], labels["namespace"]+"/"), labels["node"], host,
 	}
-	if workload := cmp.Or(labels["deployment"], labels["statefulset"], labels["daemonset"]); workload != "" {
-		names = []string{workload}
+	for _, label := range []string{"deployment", "statefulset", "daemonset"} {
+		if workload := labels[label]; workload != "" {
+			names = []string{workload}
+			break
+		}
 	}
+
 	for _, name := range names {
 		var ids []string
 		for _, e := range entities {
-			named := entity.ServiceName(e.ID) == name || slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool { return i.ID == name })
-			if named && agrees("namespace", e.Namespace) && agrees("cluster", e.Cluster) {
+			if hasName(e, name) && agrees("namespace", e.Namespace) && agrees("cluster", e.Cluster) {
 				ids = append(ids, e.ID)
 			}
 		}
@@ -163,21 +189,39 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 	return "", "The labels match no entity that had telemetry when the alert began. A label such as service, job or deployment must name one, and namespace and cluster must agree."
 }
 
+// hasName reports whether name is the name of e or the ID of one of its instances.
+func hasName(e evidence.Entity, name string) bool {
+	if entity.ServiceName(e.ID) == name {
+		return true
+	}
+	for _, instance := range e.Instances {
+		if instance.ID == name {
+			return true
+		}
+	}
+	return false
+}
+
 // MatchIncident returns the ID of the incident that affects the entity of an alert and is nearest to
 // its focus time, or "". An incident that the entity causes takes precedence. It is evaluated for each
 // read, so it follows incidents that open or change later.
 func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
-	focus, nearest := evidence.TimeOf(a.GetFocusTime().AsTime()), 2*maxIncidentGap
+	focus := evidence.TimeOf(a.GetFocusTime().AsTime())
+	nearest := 2 * maxIncidentGap
 	for _, e := range view.Entries {
 		fault := e.Window.Fault
-		if e.Ongoing && e.Dismissed == 0 {
+		if e.Dismissed != 0 {
+			fault.End = e.Dismissed
+		} else if e.Ongoing {
 			fault.End = max(fault.End, focus)
 		}
-		gap := max(0, fault.Start.Sub(focus), focus.Sub(cmp.Or(e.Dismissed, fault.End)))
+
+		gap := max(0, fault.Start.Sub(focus), focus.Sub(fault.End))
 		endedBefore := a.GetEndTime() != nil && a.GetEndTime().AsTime().Before(fault.Start.UTC())
 		if gap > maxIncidentGap || endedBefore || !slices.Contains(e.Services, a.GetServiceId()) {
 			continue
 		}
+
 		if e.Cause != a.GetServiceId() {
 			gap += maxIncidentGap
 		}

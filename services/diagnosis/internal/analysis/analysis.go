@@ -99,22 +99,52 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 	if service != "" && len(MatchEntities(in.Snapshot, service)) == 0 {
 		return nil, fmt.Errorf("service %q: %w", service, ErrUnknownService)
 	}
+
 	d := rca.Diagnose(in.Snapshot, r, service, model, in.Known...)
 	out := &diagnosisv1.DiagnoseResponse{Diagnosis: report.Diagnosis(in.Snapshot, d)}
-	if !slices.ContainsFunc(d.Health, func(h rank.Health) bool { return h.State != rank.Unknown }) && len(d.Causes) == 0 {
+	if len(d.Causes) == 0 && !hasKnownState(d.Health) {
 		out.Diagnosis.Title = "Too little telemetry in or before this time range"
 	}
-	isFocus := func(id string) bool { return entity.MatchService(service, id) }
-	isAffected := func(h rank.Health) bool {
-		return isFocus(h.Entity) && (h.State == rank.Degraded || h.State == rank.Failing)
-	}
-	if len(d.Causes) > 0 && !isFocus(d.Causes[0].Entity) && !slices.ContainsFunc(d.Causes[0].Affected, isFocus) && !slices.ContainsFunc(d.Health, isAffected) {
+	if len(d.Causes) > 0 && !affects(d, service) {
 		out.Diagnosis.Title = fmt.Sprintf("No effect on %s was found. Elsewhere: %s", entity.ServiceName(service), out.GetDiagnosis().GetTitle())
 	}
+
 	for _, other := range d.Concurrent {
 		out.Concurrent = append(out.Concurrent, report.Diagnosis(in.Snapshot, other))
 	}
 	return out, nil
+}
+
+// hasKnownState reports whether the health of any entity could be assessed.
+func hasKnownState(health []rank.Health) bool {
+	for _, h := range health {
+		if h.State != rank.Unknown {
+			return true
+		}
+	}
+	return false
+}
+
+// affects reports whether service is the first cause of d, is affected by that cause, or is unhealthy.
+// d must have a cause.
+func affects(d rca.Diagnosis, service string) bool {
+	cause := d.Causes[0]
+	if entity.MatchService(service, cause.Entity) {
+		return true
+	}
+	for _, id := range cause.Affected {
+		if entity.MatchService(service, id) {
+			return true
+		}
+	}
+
+	for _, h := range d.Health {
+		isUnhealthy := h.State == rank.Degraded || h.State == rank.Failing
+		if isUnhealthy && entity.MatchService(service, h.Entity) {
+			return true
+		}
+	}
+	return false
 }
 
 // MatchEntities returns the IDs of the entities with the given name or ID.

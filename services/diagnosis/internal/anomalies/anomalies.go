@@ -61,18 +61,26 @@ func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error 
 	if err != nil {
 		return fmt.Errorf("list anomalies: %w", err)
 	}
+
 	byID := map[string]*anomalyv1.Anomaly{}
 	for _, a := range slices.Concat(i.GetAnomalies(), out.GetAnomalies()) {
 		if slices.Contains(i.GetServiceIds(), a.GetServiceId()) {
 			byID[a.GetId()] = a
 		}
 	}
-	all := slices.SortedFunc(maps.Values(byID), func(a, b *anomalyv1.Anomaly) int {
-		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId(), b.GetId()))
-	})
+
+	all := slices.SortedFunc(maps.Values(byID), compareScores)
 	i.Anomalies = all[:min(len(all), maxAnomalies)]
 	slices.SortFunc(i.GetAnomalies(), func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	return nil
+}
+
+// compareScores orders anomalies by score, highest first, and then by ID.
+func compareScores(a, b *anomalyv1.Anomaly) int {
+	if c := cmp.Compare(b.GetScore(), a.GetScore()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetId(), b.GetId())
 }
 
 // HasNewHarm reports whether an open anomaly of the context's tenant began shortly before end and may
@@ -114,10 +122,14 @@ func mayShowHarm(a *anomalyv1.Anomaly) bool {
 func Link(i *diagnosisv1.Incident) {
 	for _, c := range i.GetCauses() {
 		for _, e := range c.GetEvidence() {
-			if at := slices.IndexFunc(i.GetAnomalies(), func(a *anomalyv1.Anomaly) bool { return describes(a, e) }); at >= 0 {
-				e.Series = i.GetAnomalies()[at]
+			for _, a := range i.GetAnomalies() {
+				if describes(a, e) {
+					e.Series = a
+					break
+				}
 			}
 		}
+
 		for _, a := range i.GetAnomalies() {
 			lead := i.GetStartTime().AsTime().Sub(a.GetStartTime().AsTime())
 			if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE && a.GetServiceId() == c.GetServiceId() && lead <= maxLead {
@@ -131,8 +143,18 @@ func Link(i *diagnosisv1.Incident) {
 }
 
 func describes(a *anomalyv1.Anomaly, e *diagnosisv1.Evidence) bool {
+	if a.GetSeries().GetName() != seriesNames[symptom.Kind(e.GetSymptom())] {
+		return false
+	}
+
+	service := e.GetEdge().GetServerId()
+	if service == "" {
+		service = e.GetServiceId()
+	}
 	labels := a.GetSeries().GetLabels()
-	return a.GetSeries().GetName() == seriesNames[symptom.Kind(e.GetSymptom())] &&
-		a.GetServiceId() == cmp.Or(e.GetEdge().GetServerId(), e.GetServiceId()) &&
-		cmp.Or(labels["client_id"], labels["client"]) == e.GetEdge().GetClientId()
+	client := labels["client_id"]
+	if client == "" {
+		client = labels["client"]
+	}
+	return a.GetServiceId() == service && client == e.GetEdge().GetClientId()
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +30,7 @@ func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAle
 	if in.GetVersion() != "4" {
 		return nil, rpc.InvalidArgument("version", fmt.Sprintf(`must be "4", as in the webhook of Alertmanager, got %.20q`, in.GetVersion()))
 	}
+
 	var received []*diagnosisv1.Alert
 	for i, e := range in.GetAlerts() {
 		if e.GetStartsAt() == nil || checkTime(e.GetStartsAt()) != nil {
@@ -41,8 +41,12 @@ func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAle
 			received = append(received, newAlert(e, srv.Now()))
 		}
 	}
+
 	err := srv.Store.MergeAlerts(tenant.FromContext(ctx), received, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
-		merged := proto.CloneOf(cmp.Or(stored, next))
+		if stored == nil {
+			return proto.CloneOf(next)
+		}
+		merged := proto.CloneOf(stored)
 		merged.EndTime = next.GetEndTime()
 		return merged
 	})
@@ -54,15 +58,22 @@ func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAle
 
 func newAlert(e *diagnosisv1.ReceiveAlertsRequest_Entry, now time.Time) *diagnosisv1.Alert {
 	clip := func(s string) string { return truncate.Valid(s, maxLabelBytes) }
-	start, labels := e.GetStartsAt().AsTime(), e.GetLabels()
+	start := e.GetStartsAt().AsTime()
+	labels := e.GetLabels()
+	summary := e.GetAnnotations()["summary"]
+	if summary == "" {
+		summary = e.GetAnnotations()["description"]
+	}
+
 	a := &diagnosisv1.Alert{
 		Id: id.New(start, crc32.ChecksumIEEE(fmt.Appendf(nil, "%q", labels))), Name: clip(labels["alertname"]), Labels: map[string]string{},
-		Summary:   clip(cmp.Or(e.GetAnnotations()["summary"], e.GetAnnotations()["description"])),
+		Summary:   clip(summary),
 		StartTime: e.GetStartsAt(), FocusTime: e.GetStartsAt(), Reason: "The diagnosis is pending.",
 	}
 	for _, name := range slices.Sorted(maps.Keys(labels))[:min(len(labels), maxLabels)] {
 		a.Labels[clip(name)] = clip(labels[name])
 	}
+
 	if e.GetStatus() == "resolved" {
 		a.EndTime = e.GetEndsAt()
 	}

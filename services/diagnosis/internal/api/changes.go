@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -23,10 +22,15 @@ func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChang
 	if err := validateChange(in); err != nil {
 		return nil, err
 	}
+
 	c := &diagnosisv1.Change{
-		Time: cmp.Or(in.GetTime(), timestamppb.New(srv.Now())), Kind: in.GetKind(), Service: entity.ServiceName(in.GetService()), ServiceId: in.GetService(),
+		Time: in.GetTime(), Kind: in.GetKind(), Service: entity.ServiceName(in.GetService()), ServiceId: in.GetService(),
 		Version: in.GetVersion(), PreviousVersion: in.GetPreviousVersion(), Description: in.GetDescription(), Actor: auth.Actor(ctx),
 	}
+	if c.GetTime() == nil {
+		c.Time = timestamppb.New(srv.Now())
+	}
+
 	name := tenant.FromContext(ctx)
 	if err := srv.Store.PutChange(name, c); err != nil {
 		return nil, writeError(err)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,10 +22,15 @@ func (srv *server) Diagnose(ctx context.Context, in *diagnosisv1.DiagnoseRequest
 	if err != nil {
 		return nil, status.Convert(err).Err()
 	}
-	r, err := DiagnosisRange(in, cmp.Or(extent.End, evidence.TimeOf(srv.Now())))
+	latest := extent.End
+	if latest == 0 {
+		latest = evidence.TimeOf(srv.Now())
+	}
+	r, err := DiagnosisRange(in, latest)
 	if err != nil {
 		return nil, err
 	}
+
 	err = srv.Source.AdHoc(ctx, r, in.GetService(), func(input analysis.Input) (err error) {
 		out, err = input.Diagnose(r, in.GetService())
 		return err

@@ -1,11 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -22,13 +20,19 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	if err != nil {
 		return nil, err
 	}
+
 	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
 		service, err := resolveEntity(r, in.GetService())
 		if err != nil {
 			return rpc.InvalidArgument("service", err.Error())
 		}
+
 		i := r.GetIncident()
-		kind, first := cmp.Or(kind, diagnosedType(i, service)), report.FirstCause(i)
+		kind := kind
+		if kind == "" {
+			kind = diagnosedType(i, service)
+		}
+		first := report.FirstCause(i)
 		report.SetFeedback(i, &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
 			Service:   entity.ServiceName(service), ServiceId: service, Kind: report.CauseKind(kind), FaultType: string(kind),
@@ -39,6 +43,7 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	if err != nil {
 		return nil, err
 	}
+
 	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
 	if err != nil {
 		return nil, err
@@ -50,7 +55,11 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (knowledge.Kind, error) {
 	var violations rpc.Violations
 	violations.Check("comment", checkLength(in.GetComment()))
-	kind := cmp.Or(knowledge.Kind(in.GetFaultType()), report.FaultType(in.GetKind()))
+
+	kind := knowledge.Kind(in.GetFaultType())
+	if kind == "" {
+		kind = report.FaultType(in.GetKind())
+	}
 	switch {
 	case kind != "" && kind != knowledge.Unknown && srv.Knowledge.Fault(kind) == nil:
 		var names []string
@@ -72,7 +81,15 @@ func resolveEntity(r *diagnosisv1.IncidentRecord, service string) (string, error
 		}
 		return "", errors.New("is required, because the incident has no cause to confirm")
 	}
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(r.GetSymptoms())), func(id string) bool { return !entity.MatchService(service, id) })
+
+	var ids []string
+	for id := range r.GetSymptoms() {
+		if entity.MatchService(service, id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+
 	switch {
 	case slices.Contains(ids, service):
 		return service, nil

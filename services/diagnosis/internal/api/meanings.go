@@ -34,15 +34,16 @@ func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListM
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	sent, err := srv.Metrics.ListMetrics(ctx, &evidencev1.ListMetricsRequest{})
 	if err != nil {
 		return nil, err
 	}
 	metrics := sent.GetMetrics()
 	if in.GetName() != "" {
-		metrics = slices.DeleteFunc(metrics, func(m *evidencev1.Metric) bool { return m.GetName() != in.GetName() })
-		metrics = append(metrics, &evidencev1.Metric{Name: in.GetName()})[:1]
+		metrics = []*evidencev1.Metric{findMetric(metrics, in.GetName())}
 	}
+
 	out := &diagnosisv1.ListMetricMeaningsResponse{}
 	for _, metric := range metrics {
 		m := srv.Knowledge.Metrics.Resolve(semantics.Series{
@@ -57,4 +58,14 @@ func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListM
 	}
 	slices.SortFunc(out.GetMetrics(), func(a, b *diagnosisv1.MetricMeaning) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return out, nil
+}
+
+// findMetric returns the first metric with the given name, or else one that has only that name.
+func findMetric(metrics []*evidencev1.Metric, name string) *evidencev1.Metric {
+	for _, m := range metrics {
+		if m.GetName() == name {
+			return m
+		}
+	}
+	return &evidencev1.Metric{Name: name}
 }

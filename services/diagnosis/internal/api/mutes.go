@@ -59,7 +59,14 @@ func validateMute(m *diagnosisv1.Mute, now time.Time) error {
 func (srv *server) ListMutes(ctx context.Context, _ *diagnosisv1.ListMutesRequest) (*diagnosisv1.ListMutesResponse, error) {
 	mutes, err := srv.Store.Mutes(tenant.FromContext(ctx))
 	now := srv.Now()
-	return &diagnosisv1.ListMutesResponse{Mutes: slices.DeleteFunc(mutes, func(m *diagnosisv1.Mute) bool { return !isActive(m, now) })}, err
+
+	out := new(diagnosisv1.ListMutesResponse)
+	for _, m := range mutes {
+		if isActive(m, now) {
+			out.Mutes = append(out.Mutes, m)
+		}
+	}
+	return out, err
 }
 
 func (srv *server) EndMute(ctx context.Context, in *diagnosisv1.EndMuteRequest) (*diagnosisv1.EndMuteResponse, error) {
@@ -92,6 +99,7 @@ func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 	if !report.IsOpen(i) {
 		now = i.GetEndTime().AsTime()
 	}
+
 	services, namespace := i.GetServiceIds(), i.GetNamespace()
 	if cause := report.FirstCause(i); cause != nil {
 		services = []string{cause.GetServiceId()}
@@ -99,15 +107,23 @@ func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 	if f := i.GetFeedback(); f != nil && !slices.Equal(services, []string{f.GetServiceId()}) {
 		services, namespace = []string{f.GetServiceId()}, ""
 	}
+
 	for _, service := range services {
-		at := slices.IndexFunc(mutes, func(m *diagnosisv1.Mute) bool {
-			namespaces := []string{"", namespace, entity.ParseService(service).Namespace}
-			return isActive(m, now) && entity.MatchService(m.GetService(), service) && slices.Contains(namespaces, m.GetNamespace())
-		})
-		if at < 0 {
+		found = findMute(mutes, service, namespace, now)
+		if found == nil {
 			return nil
 		}
-		found = mutes[at]
 	}
 	return found
+}
+
+// findMute returns the first active mute that matches a service in the given namespace, or nil.
+func findMute(mutes []*diagnosisv1.Mute, service, namespace string, now time.Time) *diagnosisv1.Mute {
+	namespaces := []string{"", namespace, entity.ParseService(service).Namespace}
+	for _, m := range mutes {
+		if isActive(m, now) && entity.MatchService(m.GetService(), service) && slices.Contains(namespaces, m.GetNamespace()) {
+			return m
+		}
+	}
+	return nil
 }

@@ -74,7 +74,8 @@ func sharedEntities(incident *diagnosisv1.Incident, view store.View) (shared []s
 func ownSubjects(record *diagnosisv1.IncidentRecord, shared []string) (subjects []recovery.Subject) {
 	cause := report.FirstCause(record.GetIncident()).GetServiceId()
 	for _, s := range record.GetSignals() {
-		if !slices.Contains(shared, s.GetEntity()) || cause == "" || s.GetEntity() == cause || s.GetPeer() == cause {
+		involvesCause := s.GetEntity() == cause || s.GetPeer() == cause
+		if cause == "" || involvesCause || !slices.Contains(shared, s.GetEntity()) {
 			subjects = append(subjects, recovery.Subject{Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer()})
 		}
 	}
@@ -106,9 +107,11 @@ func (srv *server) putRemediation(ctx context.Context, incidentID string, next *
 	if next.GetId() == "" {
 		return rpc.InvalidArgument("remediation_id", "is required")
 	}
+
 	return srv.edit(ctx, incidentID, func(r *diagnosisv1.IncidentRecord) error {
 		all := r.GetRemediations()
-		switch i := slices.IndexFunc(all, func(old *diagnosisv1.IncidentRecord_Remediation) bool { return old.GetId() == next.GetId() }); {
+		i := remediationIndex(all, next.GetId())
+		switch {
 		case i < 0:
 			r.Remediations = append(all[max(0, len(all)+1-maxRemediations):], next)
 		case all[i].GetOutcome() == nil && next.GetOutcome() != nil:
@@ -116,7 +119,18 @@ func (srv *server) putRemediation(ctx context.Context, incidentID string, next *
 		default:
 			return errUnchanged
 		}
+
 		report.AddRemediationEvent(r.GetIncident(), srv.Now(), event)
 		return nil
 	})
+}
+
+// remediationIndex returns the index of the remediation with the given ID, or -1.
+func remediationIndex(all []*diagnosisv1.IncidentRecord_Remediation, id string) int {
+	for i, r := range all {
+		if r.GetId() == id {
+			return i
+		}
+	}
+	return -1
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -76,19 +75,28 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	name, out := tenant.FromContext(ctx), new(diagnosisv1.ListIncidentsResponse)
+
+	name := tenant.FromContext(ctx)
+	out := new(diagnosisv1.ListIncidentsResponse)
 	if t := srv.Monitor.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
 		out.AnalyzedTime = timestamppb.New(t)
 	}
+
 	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool {
-		fault := e.Window.Fault
-		return (before == "" || e.ID < before) && matches(in, e) && fault.Start < during.end && (isOpen(e) || fault.End >= during.start)
+		if before != "" && e.ID >= before {
+			return false
+		}
+		startedBeforeEnd := e.Window.Fault.Start < during.end
+		lastedUntilStart := isOpen(e) || e.Window.Fault.End >= during.start
+		return startedBeforeEnd && lastedUntilStart && matches(in, e)
 	})
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+
 	if len(records) > size {
-		records, out.NextPageToken = records[:size], pagination.Encode(in, records[size-1].GetIncident().GetId())
+		records = records[:size]
+		out.NextPageToken = pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
 	for _, r := range records {
 		out.Incidents = append(out.Incidents, report.Summary(report.Public(r)))
@@ -117,8 +125,17 @@ func parseInterval(violations *rpc.Violations, start, end *timestamppb.Timestamp
 }
 
 func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
-	return (in.GetState() == 0 || isOpen(e) == (in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN)) &&
-		slices.ContainsFunc(e.Services, func(id string) bool { return entity.MatchService(in.GetService(), id) })
+	wantsOpen := in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	if in.GetState() != 0 && isOpen(e) != wantsOpen {
+		return false
+	}
+
+	for _, id := range e.Services {
+		if entity.MatchService(in.GetService(), id) {
+			return true
+		}
+	}
+	return false
 }
 
 func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
@@ -183,9 +200,26 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
-	active := func(e store.Entry) bool { return isOpen(e) || e.Live && srv.Now().Sub(e.Updated) < recentlyResolved }
-	tenants := slices.DeleteFunc(srv.Store.Tenants(), func(name string) bool { return !slices.ContainsFunc(srv.Store.View(name).Entries, active) })
+	var tenants []string
+	for _, name := range srv.Store.Tenants() {
+		if srv.hasRecentIncident(name) {
+			tenants = append(tenants, name)
+		}
+	}
 	return &diagnosisv1.ListTenantsResponse{Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay())}, nil
+}
+
+// hasRecentIncident reports whether a tenant has an incident that is open or was recently resolved.
+func (srv *server) hasRecentIncident(name string) bool {
+	for _, e := range srv.Store.View(name).Entries {
+		if isOpen(e) {
+			return true
+		}
+		if e.Live && srv.Now().Sub(e.Updated) < recentlyResolved {
+			return true
+		}
+	}
+	return false
 }
 
 func isOpen(e store.Entry) bool { return e.Ongoing && e.Dismissed == 0 }
@@ -199,7 +233,10 @@ func checkLength(s string) error {
 
 // checkTime accepts an unset time and those that OTLP can represent.
 func checkTime(t *timestamppb.Timestamp) error {
-	if t != nil && (!t.IsValid() || t.GetSeconds() < 0 || t.AsTime().After(time.Unix(0, math.MaxInt64))) {
+	if t == nil {
+		return nil
+	}
+	if !t.IsValid() || t.GetSeconds() < 0 || t.AsTime().After(time.Unix(0, math.MaxInt64)) {
 		return errors.New("must be between the years 1970 and 2262")
 	}
 	return nil

@@ -1,7 +1,6 @@
 package collect
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -89,13 +88,19 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 		req.After = 0
 		return c.refreshSeries(ctx, req, old) // only its meanings remain
 	}
-	byID := make(map[uint64]snapshot.Series, cmp.Or(len(old.byID), len(out.GetSeries())))
+
+	capacity := len(old.byID)
+	if capacity == 0 {
+		capacity = len(out.GetSeries())
+	}
+	byID := make(map[uint64]snapshot.Series, capacity)
 	for id, s := range old.byID {
 		s = s.Until(evidence.Time(req.GetAfter()))
 		if len(s.Times) > 0 {
 			byID[id] = s
 		}
 	}
+
 	for _, s := range out.GetSeries() {
 		series := snapshot.NewSeries(req.GetSource(), s).Overlay(byID[s.GetId()])
 		series.Meaning = old.byID[s.GetId()].Meaning

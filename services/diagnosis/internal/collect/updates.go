@@ -39,7 +39,10 @@ func (c *Collector) Extent(ctx context.Context) (extent evidence.Range, err erro
 	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{})
 	for _, u := range out.GetUpdates() {
 		r := fromProto(u.GetRange())
-		extent = evidence.Range{Start: min(cmp.Or(extent.Start, r.Start), r.Start), End: max(extent.End, r.End)}
+		if extent.Start == 0 || r.Start < extent.Start {
+			extent.Start = r.Start
+		}
+		extent.End = max(extent.End, r.End)
 	}
 	return extent, err
 }

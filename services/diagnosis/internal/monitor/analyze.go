@@ -1,12 +1,10 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"time"
 
@@ -52,16 +50,19 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
 		}
 	}()
+
 	view := m.deps.Store.View(task.Tenant)
 	state := m.prepare(task.Tenant, view)
 	in, err := m.input(ctx, state, state.coverage.Expand(task.Range, view.Known()), view)
 	if err != nil {
 		return outcome, err
 	}
-	s, points := in.Snapshot, mostPoints(in.Snapshot, task.Range)
+	s := in.Snapshot
+	points := mostPoints(s, task.Range)
 	if task.Range.Duration() > schedule.MinChunk && points > densePoints {
 		return outcome, errDense
 	}
+
 	model, err := in.Model()
 	if err != nil {
 		return outcome, err
@@ -70,6 +71,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err != nil {
 		return outcome, err
 	}
+
 	stored, err := m.storedNear(task.Tenant, s.Range, found)
 	if err != nil {
 		return outcome, err
@@ -81,20 +83,31 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err := m.commit(ctx, view, in, updates); err != nil {
 		return outcome, err
 	}
+
 	healthDue := len(updates) > 0 || !task.Provisional || m.deps.Now().Sub(state.health.Time) >= healthInterval
 	if healthDue {
 		m.assess(task.Tenant, state, s, model)
 	}
+
 	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints, Urgent: deferred}
-	// A chronic bad state has no baseline, and changes slowly.
-	isActive := func(i rca.Incident) bool { return i.Ongoing && len(i.Window.Baseline) > 0 }
-	if !deferred && !slices.ContainsFunc(found, isActive) {
+	if !deferred && !hasActiveIncident(found) {
 		outcome.Idle = min(time.Duration(len(s.Series))*idlePerSeries, maxIdle)
 	}
 	if deferred || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}
 	return outcome, nil
+}
+
+// hasActiveIncident reports whether any incident is ongoing. It ignores a chronic bad state, which has
+// no baseline and changes slowly.
+func hasActiveIncident(incidents []rca.Incident) bool {
+	for _, i := range incidents {
+		if i.Ongoing && len(i.Window.Baseline) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // prepare returns the state of a tenant, after discarding what it holds of deleted telemetry.
@@ -179,10 +192,15 @@ func (m *Monitor) store(ctx context.Context, view store.View, updates []reconcil
 
 // Announce logs and counts the transitions of an incident. Either version may be nil.
 func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incident) {
-	i := cmp.Or(after, before)
+	i := after
+	if i == nil {
+		i = before
+	}
 	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", i.GetTitle(),
 		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
-	opened := before == nil || !report.IsOpen(before) && report.IsOpen(after)
+
+	reopened := !report.IsOpen(before) && report.IsOpen(after)
+	opened := before == nil || reopened
 	switch {
 	case opened:
 		log.Info("incident opened", "start", i.GetStartTime().AsTime(), "live", i.GetLive())
@@ -194,6 +212,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 	case before.GetAcknowledgement() == nil && after.GetAcknowledgement() != nil:
 		log.Info("incident acknowledged", "actor", after.GetAcknowledgement().GetActor())
 	}
+
 	if (opened || report.IsOpen(before)) && !report.IsOpen(after) {
 		m.transitions.Add(ctx, 1, metric.WithAttributes(attribute.Bool("open", false)))
 		if a := after.GetManualResolution(); a != nil {

@@ -36,25 +36,30 @@ type HealthReport struct {
 // assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
 func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known, now time.Time) HealthReport {
 	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
+	anyOngoing := false
 	for _, k := range known {
 		transition := k.Window.Fault.End
 		if k.Ongoing {
+			anyOngoing = true
 			transition = k.Window.Fault.Start
 		}
 		if r.Contains(transition) {
 			r.Start = min(transition, r.End.Add(-minWindow))
 		}
 	}
+
 	hosts := map[string]bool{}
 	for _, e := range s.Entities {
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
-	if !slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing }) {
+
+	if !anyOngoing {
 		s = withoutDetail(s)
 	}
-	all := rca.Diagnose(s, r, "", model, known...).Health
+	health := rca.Diagnose(s, r, "", model, known...).Health
+	services := slices.DeleteFunc(health, func(h rank.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
-		Services: slices.DeleteFunc(all, func(h rank.Health) bool { return hosts[h.Entity] }),
+		Services: services,
 		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
 	}
 }
@@ -64,9 +69,15 @@ func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known,
 func withoutDetail(s *evidence.Snapshot) *evidence.Snapshot {
 	summary := *s
 	summary.Traces = nil
-	summary.Series = slices.DeleteFunc(slices.Clone(s.Series), func(s evidence.Series) bool {
-		return s.Source == evidence.Spans && s.Signal != evidence.Items && (s.Operation != "" || s.Instance != "")
-	})
+	summary.Series = make([]evidence.Series, 0, len(s.Series))
+	for _, series := range s.Series {
+		isDerived := series.Source == evidence.Spans && series.Signal != evidence.Items
+		isDetail := series.Operation != "" || series.Instance != ""
+		if isDerived && isDetail {
+			continue
+		}
+		summary.Series = append(summary.Series, series)
+	}
 	return &summary
 }
 
@@ -75,7 +86,9 @@ func shortestInterval(s *evidence.Snapshot) (shortest time.Duration) {
 	for i := range s.Series {
 		if times := s.Series[i].Times; len(times) > 1 {
 			interval := times[len(times)-1].Sub(times[len(times)-2])
-			shortest = min(cmp.Or(shortest, interval), interval)
+			if shortest == 0 || interval < shortest {
+				shortest = interval
+			}
 		}
 	}
 	return shortest
@@ -105,7 +118,11 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 					h.Failing += h.Unknown * c.GetConfidence()
 					h.Unknown *= 1 - c.GetConfidence()
 				}
-				s.IncidentId, s.Reason = i.GetId(), cmp.Or(h.Reason, c.GetTitle())
+				s.IncidentId = i.GetId()
+				s.Reason = h.Reason
+				if h.Reason == "" {
+					s.Reason = c.GetTitle()
+				}
 				break
 			}
 			if s.GetIncidentId() == "" && slices.Contains(i.GetServiceIds(), h.Entity) {
@@ -117,11 +134,15 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 				}
 			}
 		}
+
 		if r.Partial {
 			h.Unknown += h.Healthy
 			h.Healthy = 0
-			s.Reason = cmp.Or(s.GetReason(), "Traces or logs are unavailable.")
+			if s.GetReason() == "" {
+				s.Reason = "Traces or logs are unavailable."
+			}
 		}
+
 		s.Posterior = &diagnosisv1.StatePosterior{Healthy: h.Healthy, Degraded: h.Degraded, Failing: h.Failing, Unknown: h.Unknown}
 		s.State = mostProbable(h)
 		if s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
@@ -129,10 +150,17 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 		}
 		states[n] = s
 	}
-	slices.SortFunc(states, func(a, b *diagnosisv1.ServiceState) int {
-		return cmp.Or(cmp.Compare(a.GetService(), b.GetService()), cmp.Compare(a.GetServiceId(), b.GetServiceId()))
-	})
+
+	slices.SortFunc(states, compareStates)
 	return states
+}
+
+// compareStates orders states by service name and then by service ID.
+func compareStates(a, b *diagnosisv1.ServiceState) int {
+	if c := cmp.Compare(a.GetService(), b.GetService()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetServiceId(), b.GetServiceId())
 }
 
 func mostProbable(h rank.Health) diagnosisv1.HealthState {

@@ -5,7 +5,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,19 +174,25 @@ func (m *Monitor) poll(ctx context.Context) error {
 	defer cancel()
 	started := m.deps.Now()
 	written, cursor, err := m.deps.Source.Updates(ctx, m.cursor)
-	var coverage map[string][]evidence.Range
-	if err == nil && (len(written) > 0 || m.polled.IsZero()) {
-		coverage, _, err = m.deps.Source.Updates(ctx, 0)
-	}
 	if err != nil {
 		return err
 	}
+
+	var coverage map[string][]evidence.Range
+	if len(written) > 0 || m.polled.IsZero() {
+		coverage, _, err = m.deps.Source.Updates(ctx, 0)
+		if err != nil {
+			return err
+		}
+	}
+
 	now := m.deps.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, ranges := range coverage {
 		m.state(name).coverage = ranges
 	}
+
 	add := m.schedule.Add
 	if m.polled.IsZero() {
 		add = m.schedule.Repeat // the checkpoint may be older than the last analysis
@@ -211,7 +216,9 @@ func (m *Monitor) poll(ctx context.Context) error {
 		}
 		state.invalidated = nil
 	}
-	m.cursor, m.polled = cursor, started
+
+	m.cursor = cursor
+	m.polled = started
 	return nil
 }
 
@@ -283,7 +290,12 @@ func (m *Monitor) AnalyzedTime(tenant string) time.Time {
 func (m *Monitor) Delay() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return max(m.schedule.Delay(m.deps.Now()), m.deps.Now().Sub(cmp.Or(m.polled, m.started)))
+
+	lastPoll := m.polled
+	if lastPoll.IsZero() {
+		lastPoll = m.started
+	}
+	return max(m.schedule.Delay(m.deps.Now()), m.deps.Now().Sub(lastPoll))
 }
 
 // IdleTime returns how long polls have found no new telemetry of a tenant, up to a day.

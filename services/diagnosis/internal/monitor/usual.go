@@ -40,17 +40,28 @@ func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analys
 	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, all, state.coverage); err != nil {
 		return nil, err
 	}
+
 	state.usual = slices.DeleteFunc(state.usual, func(u incident.Incident) bool { return s.Range.Contains(u.Window.Fault.End) })
 	if len(s.Earlier) == 0 {
 		return all, nil
 	}
+
 	unusual = rca.Analyze(s, model, in.Known...)
 	for _, i := range all {
-		remains := func(o rca.Incident) bool { return o.Window.Fault.Start == i.Window.Fault.Start }
-		if i.Ongoing && !slices.ContainsFunc(unusual, remains) {
+		if i.Ongoing && !anyStartsAt(unusual, i.Window.Fault.Start) {
 			state.usual = append(state.usual, i.Incident)
 		}
 	}
 	state.usual = state.usual[max(0, len(state.usual)-maxUsual):]
 	return unusual, nil
+}
+
+// anyStartsAt reports whether any incident has the given start.
+func anyStartsAt(incidents []rca.Incident, start evidence.Time) bool {
+	for _, i := range incidents {
+		if i.Window.Fault.Start == start {
+			return true
+		}
+	}
+	return false
 }

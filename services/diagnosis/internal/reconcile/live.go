@@ -24,7 +24,11 @@ func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
 	if !report.IsOpen(after) || incomplete || !last.After(previous) {
 		return false
 	}
+
 	lag := r.Now.Sub(last)
+	if lag.Abs() <= maxLiveLag {
+		return true
+	}
 	steady := r.Provisional && before != nil && (lag-before.GetUpdateTime().AsTime().Sub(previous)).Abs() <= lagJitter
-	return lag.Abs() <= maxLiveLag || steady && lag.Abs() <= maxSteadyLag
+	return steady && lag.Abs() <= maxSteadyLag
 }

@@ -74,9 +74,18 @@ func (r *reconciler) onset(f rca.Incident) evidence.Time {
 // symptomRange covers the symptoms of an entity and of the calls to it. It is zero if there are none.
 func symptomRange(f rca.Incident, entity string) (r evidence.Range) {
 	for _, e := range f.Episodes {
-		if cmp.Or(e.Peer, e.Entity) == entity {
-			r = evidence.Range{Start: min(cmp.Or(r.Start, e.Range.Start), e.Range.Start), End: max(r.End, e.Range.End)}
+		subject := e.Entity
+		if e.Peer != "" {
+			subject = e.Peer
 		}
+		if subject != entity {
+			continue
+		}
+
+		if r.Start == 0 || e.Range.Start < r.Start {
+			r.Start = e.Range.Start
+		}
+		r.End = max(r.End, e.Range.End)
 	}
 	return r
 }

@@ -5,7 +5,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -60,7 +59,12 @@ type Update struct {
 }
 
 // ID returns the ID of the incident.
-func (u Update) ID() string { return cmp.Or(u.New, u.Old).GetIncident().GetId() }
+func (u Update) ID() string {
+	if u.New != nil {
+		return u.New.GetIncident().GetId()
+	}
+	return u.Old.GetIncident().GetId()
+}
 
 type reconciler struct {
 	Pass
@@ -82,10 +86,7 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 		case next != nil:
 			r.revise(old, next)
 		case r.isFinal(old) && !r.isRefuted(old):
-			// Another interpretation of the same symptoms is not a new incident.
-			unmatched = slices.DeleteFunc(unmatched, func(f *diagnosisv1.IncidentRecord) bool {
-				return coincide(fault(f), fault(old)) && !outlasts(f, old)
-			})
+			unmatched = withoutReinterpretations(unmatched, old)
 		default:
 			r.retire(old, unmatched)
 		}
@@ -96,12 +97,26 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 	return r.updates, r.deferred
 }
 
+// withoutReinterpretations returns the found incidents that are not just another interpretation of the
+// symptoms of old.
+func withoutReinterpretations(found []*diagnosisv1.IncidentRecord, old *diagnosisv1.IncidentRecord) []*diagnosisv1.IncidentRecord {
+	var distinct []*diagnosisv1.IncidentRecord
+	for _, f := range found {
+		if !coincide(fault(f), fault(old)) || outlasts(f, old) {
+			distinct = append(distinct, f)
+		}
+	}
+	return distinct
+}
+
 func (r *reconciler) open(next *diagnosisv1.IncidentRecord) {
 	i := next.GetIncident()
-	if r.Provisional && report.IsOpen(i) && fault(next).Duration() < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED {
+	isTentative := fault(next).Duration() < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED
+	if r.Provisional && report.IsOpen(i) && isTentative {
 		r.deferred = true
 		return
 	}
+
 	for n := uint32(0); r.isTaken(i.GetId()); n++ {
 		i.Id = id.New(i.GetStartTime().AsTime(), n)
 	}
@@ -110,8 +125,17 @@ func (r *reconciler) open(next *diagnosisv1.IncidentRecord) {
 }
 
 func (r *reconciler) isTaken(id string) bool {
-	return slices.ContainsFunc(r.updates, func(u Update) bool { return u.ID() == id }) ||
-		slices.ContainsFunc(r.Stored, func(s *diagnosisv1.IncidentRecord) bool { return s.GetIncident().GetId() == id })
+	for _, u := range r.updates {
+		if u.ID() == id {
+			return true
+		}
+	}
+	for _, stored := range r.Stored {
+		if stored.GetIncident().GetId() == id {
+			return true
+		}
+	}
+	return false
 }
 
 // revise updates an incident that was found again.
@@ -140,7 +164,10 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 // contradicts reports whether the first cause changed other than by becoming more specific.
 func contradicts(after, before *diagnosisv1.Incident) bool {
 	was, is := report.FirstCause(before), report.FirstCause(after)
-	refined := was == nil || was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
+	if was == nil {
+		return false
+	}
+	refined := was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
 	return !refined && !report.SameCause(after, before)
 }
 
@@ -177,11 +204,16 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 	if r.Snapshot.Partial || fault(old).End > r.Snapshot.Range.End {
 		return
 	}
+
 	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
 	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
 	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
-	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || r.isRefuted(old) || r.isRewritten(old))
+	withdraw := false
+	if r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil {
+		withdraw = tentative || r.isRefuted(old) || r.isRewritten(old)
+	}
 	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
+
 	switch {
 	case !withdraw && !resolve, !replaced && r.hold(old):
 	case withdraw:
@@ -196,20 +228,28 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 
 // showsRecovery reports whether the snapshot has later data in which the incident would be visible.
 func (r *reconciler) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
-	i, since := old.GetIncident(), evidence.Range{Start: max(fault(old).End, r.Snapshot.Range.Start), End: r.Snapshot.Complete}
+	i := old.GetIncident()
+	since := evidence.Range{Start: max(fault(old).End, r.Snapshot.Range.Start), End: r.Snapshot.Complete}
 	abandoned := r.Now.Sub(i.GetUpdateTime().AsTime()) >= abandonedAge
-	return slices.ContainsFunc(r.Snapshot.Series, func(s evidence.Series) bool {
+
+	for n := range r.Snapshot.Series {
+		s := &r.Snapshot.Series[n]
 		from, to := s.Bounds(since)
-		return from < to && (abandoned || slices.Contains(i.GetServiceIds(), s.Entity))
-	})
+		if from < to && (abandoned || slices.Contains(i.GetServiceIds(), s.Entity)) {
+			return true
+		}
+	}
+	return false
 }
 
 // hold records that the pass contradicts an incident, and reports whether to keep it for now.
 func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
 	since := old.GetDisputeTime()
-	if !r.Provisional || since != nil && r.Now.Sub(since.AsTime()) >= holdTime {
+	expired := since != nil && r.Now.Sub(since.AsTime()) >= holdTime
+	if !r.Provisional || expired {
 		return false
 	}
+
 	if since == nil {
 		next := proto.CloneOf(old)
 		next.DisputeTime = timestamppb.New(r.Now)
@@ -223,7 +263,8 @@ func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
 func (r *reconciler) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
 	after.Live = before.GetLive() || r.isLive(after, before)
-	after.Restored = before.GetRestored() && (report.IsOpen(before) || !report.IsOpen(after)) // reopening is reported
+	reopened := !report.IsOpen(before) && report.IsOpen(after)
+	after.Restored = before.GetRestored() && !reopened // reopening is reported
 	after.UpdateTime = before.GetUpdateTime()
 	if !proto.Equal(before, after) {
 		after.UpdateTime = timestamppb.New(r.Now)

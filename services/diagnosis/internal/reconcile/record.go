@@ -82,7 +82,9 @@ func completeSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.Incide
 // suffice, because snapshots select different series.
 func hasSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Support) bool {
 	now := measureSupport(s, fromProto(earlier.GetRange()))
-	return 2*now.GetPoints() >= earlier.GetPoints() && (now.GetSpans() || !earlier.GetSpans()) && (now.GetLogs() || !earlier.GetLogs())
+	keepsSpans := now.GetSpans() || !earlier.GetSpans()
+	keepsLogs := now.GetLogs() || !earlier.GetLogs()
+	return 2*now.GetPoints() >= earlier.GetPoints() && keepsSpans && keepsLogs
 }
 
 func fault(record *diagnosisv1.IncidentRecord) evidence.Range {

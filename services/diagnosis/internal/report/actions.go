@@ -1,7 +1,6 @@
 package report
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -39,5 +38,11 @@ func AddRemediationEvent(i *diagnosisv1.Incident, now time.Time, description str
 }
 
 func eventsOf(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind) []*diagnosisv1.TimelineEvent {
-	return slices.DeleteFunc(slices.Clone(i.GetTimeline()), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() != kind })
+	var events []*diagnosisv1.TimelineEvent
+	for _, e := range i.GetTimeline() {
+		if e.GetKind() == kind {
+			events = append(events, e)
+		}
+	}
+	return events
 }

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -46,7 +45,10 @@ func newConverter(s *evidence.Snapshot, fault evidence.Range) converter {
 
 // isEventRate reports whether a missing point of s means 0.
 func isEventRate(s *evidence.Series) bool {
-	return s.Source != evidence.Metrics && (s.Signal == evidence.Requests || s.Signal == evidence.LogRecords || s.Signal == evidence.Items)
+	if s.Source == evidence.Metrics {
+		return false
+	}
+	return s.Signal == evidence.Requests || s.Signal == evidence.LogRecords || s.Signal == evidence.Items
 }
 
 func (v converter) withZeros(s *evidence.Series) *evidence.Series {
@@ -84,10 +86,14 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 
 // impactChart returns the chart of the harm of an incident, or nil.
 func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
-	harm := cmp.Or(in.Impact.Series, symptomSeries(s, in))
+	harm := in.Impact.Series
+	if harm == nil {
+		harm = symptomSeries(s, in)
+	}
 	if harm == nil {
 		return nil
 	}
+
 	out := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)}).chart(harm)
 	var sum, n float64
 	for _, p := range out.GetPoints() {
@@ -153,13 +159,17 @@ func chartTitle(s *evidence.Series) string {
 	if detail := strings.TrimSpace(s.Instance + " " + s.Operation); detail != "" {
 		subject += " (" + detail + ")"
 	}
+
 	switch s.Signal {
 	case evidence.OwnErrors:
 		return subject + ": internal error rate"
 	case evidence.Items:
 		return subject + ": " + string(s.Source) + " received"
 	}
-	return subject + ": " + cmp.Or(words(s.Signal), s.Name)
+	if signal := words(s.Signal); signal != "" {
+		return subject + ": " + signal
+	}
+	return subject + ": " + s.Name
 }
 
 func chartUnit(s *evidence.Series) string {

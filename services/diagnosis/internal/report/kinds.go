@@ -20,11 +20,15 @@ func enumValue[E ~int32, N ~string](values map[string]int32, prefix string, name
 
 // CauseKind returns the API kind of a fault type.
 func CauseKind(k knowledge.Kind) diagnosisv1.CauseKind {
-	k = cmp.Or(k, knowledge.Unknown)
+	if k == "" {
+		k = knowledge.Unknown
+	}
 	if knowledge.Default().Fault(k) == nil {
 		return diagnosisv1.CauseKind_CAUSE_KIND_CUSTOM
 	}
-	return enumValue[diagnosisv1.CauseKind](diagnosisv1.CauseKind_value, "CAUSE_KIND_", cmp.Or(causeNames[k], string(k)))
+
+	name := cmp.Or(causeNames[k], string(k))
+	return enumValue[diagnosisv1.CauseKind](diagnosisv1.CauseKind_value, "CAUSE_KIND_", name)
 }
 
 // FaultType returns the built-in fault type of an API kind, or "".

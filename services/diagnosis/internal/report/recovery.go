@@ -2,7 +2,6 @@ package report
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/recovery"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -35,12 +34,18 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 		}
 		out.Signals = append(out.Signals, signal)
 	}
-	if len(r.Signals) == 0 {
+
+	switch {
+	case len(r.Signals) == 0:
 		out.Reason = "No signal of the incident can be compared with a baseline."
-	} else if out.GetWorsened() {
-		s := r.Signals[slices.IndexFunc(r.Signals, func(s recovery.Signal) bool { return s.Worsened })]
-		out.Reason = fmt.Sprintf("A signal is worse than before the change (%s).", text(chartTitle(s.Series)))
-	} else if r.State != recovery.Recovered {
+	case out.GetWorsened():
+		for _, s := range r.Signals {
+			if s.Worsened {
+				out.Reason = fmt.Sprintf("A signal is worse than before the change (%s).", text(chartTitle(s.Series)))
+				break
+			}
+		}
+	case r.State != recovery.Recovered:
 		out.Reason = fmt.Sprintf("%s (%s).", recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
 	}
 	return out

@@ -111,10 +111,13 @@ func (v converter) observation(o symptom.Observation) *diagnosisv1.Evidence {
 	if o.Peer != "" {
 		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
 	}
-	isRate := o.During > 1 || o.Series != nil && o.Series.Rate
+
+	hasRateSeries := o.Series != nil && o.Series.Rate
+	isRate := o.During > 1 || hasRateSeries
 	if (o.Kind == symptom.CallErrors || o.Kind == symptom.Unanswered) && !isRate {
 		out.FailureRatio = o.During
 	}
+
 	if len(o.TraceIDs) > 0 {
 		out.Trace = &diagnosisv1.TraceEvidence{TraceId: o.TraceIDs[0]}
 	}
@@ -170,17 +173,25 @@ func Redact(i *diagnosisv1.Incident) {
 		c.Explanation = c.GetTitle()
 		c.ErrorText = ""
 		c.WhyChain = nil
-		c.Evidence = slices.DeleteFunc(c.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
-			return e.GetChart() == nil || e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
-		})
+		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
 	}
+
 	for _, c := range i.GetChanges() {
 		if c.GetReason() != "" || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
 			c.Description = ""
 		}
 	}
+
 	i.RejectedCauses, i.Anomalies = nil, nil
 	Warn(i, "Some evidence was removed when the traces or logs of the tenant were deleted.")
+}
+
+// mayQuoteTelemetry reports whether e may quote a span or log record. Only a plain chart cannot.
+func mayQuoteTelemetry(e *diagnosisv1.Evidence) bool {
+	if e.GetChart() == nil {
+		return true
+	}
+	return e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
 }
 
 // Warn adds a warning to i unless it is present.

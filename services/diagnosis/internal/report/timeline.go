@@ -37,11 +37,14 @@ var changeNames = map[evidence.ChangeKind]string{
 func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 	start := in.Window.Fault.Start
 	events := []*diagnosisv1.TimelineEvent{event(start, started, "The incident began")}
+
 	listed := map[string]*diagnosisv1.TimelineEvent{}
 	for _, c := range in.Diagnosis.Changes {
 		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
-		if detail := cmp.Or(c.Version, c.Reason); detail != "" {
-			description += " (" + detail + ")"
+		if c.Version != "" {
+			description += " (" + c.Version + ")"
+		} else if c.Reason != "" {
+			description += " (" + c.Reason + ")"
 		}
 		if (c.Implicated || c.Time >= start) && listed[description] == nil {
 			listed[description] = event(c.Time, changed, description)
@@ -52,6 +55,7 @@ func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 			e.Description += ", reported by " + c.Actor
 		}
 	}
+
 	seen := map[string]bool{}
 	for _, e := range in.Episodes {
 		if seen[e.Entity] || len(seen) == maxEventsPerKind {
@@ -103,10 +107,17 @@ func RecordRevisions(i, previous *diagnosisv1.Incident) {
 
 // setEvents replaces the events of one kind and sorts the timeline.
 func setEvents(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind, events ...*diagnosisv1.TimelineEvent) {
-	i.Timeline = append(slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == kind }), events...)
-	slices.SortStableFunc(i.GetTimeline(), func(a, b *diagnosisv1.TimelineEvent) int {
-		return cmp.Or(a.GetTime().AsTime().Compare(b.GetTime().AsTime()), cmp.Compare(a.GetKind(), b.GetKind()))
-	})
+	i.Timeline = slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == kind })
+	i.Timeline = append(i.Timeline, events...)
+	slices.SortStableFunc(i.GetTimeline(), compareEvents)
+}
+
+// compareEvents orders events by time and then by kind.
+func compareEvents(a, b *diagnosisv1.TimelineEvent) int {
+	if c := a.GetTime().AsTime().Compare(b.GetTime().AsTime()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetKind(), b.GetKind())
 }
 
 func event(t evidence.Time, kind diagnosisv1.TimelineEventKind, description string) *diagnosisv1.TimelineEvent {

@@ -78,16 +78,24 @@ func (s *Schedule) Repeat(tenant string, r evidence.Range, since, now time.Time)
 }
 
 func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, since, now time.Time) {
-	q := cmp.Or(s.tenants[tenant], &queue{})
-	s.tenants[tenant] = q
+	q := s.tenants[tenant]
+	if q == nil {
+		q = &queue{}
+		s.tenants[tenant] = q
+	}
+
+	// The new job replaces those that are near it.
 	j := &job{Range: r, modified: modified, since: since, written: now, deadline: now.Add(maxDelay)}
-	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool {
-		near := gap(other.Range, r) <= maxLive
-		if near {
+	var distant []*job
+	for _, other := range q.jobs {
+		if gap(other.Range, r) <= maxLive {
 			j.absorb(other)
+		} else {
+			distant = append(distant, other)
 		}
-		return near
-	})
+	}
+	q.jobs = distant
+
 	j.chunk = retryChunk(max(0, j.failures-1))
 	j.replay = j.Duration() > maxLive
 	if j.replay {
@@ -177,7 +185,10 @@ func (s *Schedule) Wake(tenant string, now time.Time) {
 func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 	for _, j := range q.jobs {
 		postponed := q.idleUntil.After(now) && s.isProvisional(j, now)
-		if !j.due.After(now) && !postponed && (next == nil || j.served.Before(next.served)) {
+		if j.due.After(now) || postponed {
+			continue
+		}
+		if next == nil || j.served.Before(next.served) {
 			next = j
 		}
 	}
@@ -267,7 +278,11 @@ func (s *Schedule) charge(t Task, now time.Time) *queue {
 // AnalyzedTime returns the time before which all writes of a tenant have been analyzed, given that
 // those before polled have been added.
 func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
-	for _, j := range cmp.Or(s.tenants[tenant], &queue{}).jobs {
+	q := s.tenants[tenant]
+	if q == nil {
+		return polled
+	}
+	for _, j := range q.jobs {
 		polled = earlier(polled, j.since)
 	}
 	return polled
@@ -302,6 +317,16 @@ func (s *Schedule) Pending() map[string][]evidence.Range {
 // gap returns the time between two ranges. It is negative if they overlap.
 func gap(a, b evidence.Range) time.Duration { return max(a.Start, b.Start).Sub(min(a.End, b.End)) }
 
-func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
 
-func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

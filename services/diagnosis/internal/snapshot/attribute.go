@@ -13,7 +13,11 @@ import (
 // attr returns the first known value among the keys, in OpenTelemetry or Prometheus spelling.
 func (s *Series) attr(keys ...string) string {
 	for _, key := range keys {
-		if value := cmp.Or(s.Attributes[key], s.Attributes[semantics.Normalize(key)]); value != "" && value != "unknown" {
+		value := s.Attributes[key]
+		if value == "" {
+			value = s.Attributes[semantics.Normalize(key)]
+		}
+		if value != "" && value != "unknown" {
 			return value
 		}
 	}
@@ -26,41 +30,57 @@ func locateTargets(series []Series) {
 	type label struct{ job, instance, name string }
 	const absent = "-"
 	common := entity.Unique[label, string]{}
+	add := func(s *Series, name string, keys ...string) {
+		value := cmp.Or(s.attr(keys...), absent)
+		common.Add(label{s.Entity, s.Instance, name}, value)
+	}
 	for i := range series {
 		if s := &series[i]; s.Meaning != nil && s.resource.Target != "" {
-			common.Add(label{s.Entity, s.Instance, "pod"}, cmp.Or(s.attr("k8s.pod.name", "pod", "kubernetes_pod_name", "pod_name"), absent))
-			common.Add(label{s.Entity, s.Instance, "namespace"}, cmp.Or(s.attr("k8s.namespace.name", "namespace", "kubernetes_namespace"), absent))
-			common.Add(label{s.Entity, s.Instance, "node"}, cmp.Or(s.attr("k8s.node.name", "node", "kubernetes_node"), absent))
-			common.Add(label{s.Entity, s.Instance, "cluster"}, cmp.Or(s.attr("k8s.cluster.name", "cluster"), absent))
+			add(s, "pod", "k8s.pod.name", "pod", "kubernetes_pod_name", "pod_name")
+			add(s, "namespace", "k8s.namespace.name", "namespace", "kubernetes_namespace")
+			add(s, "node", "k8s.node.name", "node", "kubernetes_node")
+			add(s, "cluster", "k8s.cluster.name", "cluster")
+		}
+	}
+
+	setDefault := func(field *string, s *Series, name string) {
+		if *field == "" {
+			*field = strings.TrimPrefix(common[label{s.Entity, s.Instance, name}], absent)
 		}
 	}
 	for i := range series {
-		s := &series[i]
-		value := func(name string) string { return strings.TrimPrefix(common[label{s.Entity, s.Instance, name}], absent) }
-		if r := &s.resource; r.Target != "" {
-			r.Pod = cmp.Or(r.Pod, value("pod"))
-			r.Namespace = cmp.Or(r.Namespace, value("namespace"))
-			r.Host = cmp.Or(r.Host, value("node"))
-			s.cluster = cmp.Or(s.cluster, value("cluster"))
+		if s := &series[i]; s.resource.Target != "" {
+			setDefault(&s.resource.Pod, s, "pod")
+			setDefault(&s.resource.Namespace, s, "namespace")
+			setDefault(&s.resource.Host, s, "node")
+			setDefault(&s.cluster, s, "cluster")
 		}
 	}
 }
 
 // workloadResource returns the resource of a workload or one of its pods in the environment of scope.
 func workloadResource(name, pod, namespace string, scope entity.Service) entity.Resource {
+	service := entity.Service{Name: name, Namespace: namespace, Environment: scope.Environment}
+	if namespace == "" {
+		service.Namespace = scope.Namespace
+	}
 	return entity.Resource{
-		Service:   entity.Service{Name: name, Namespace: cmp.Or(namespace, scope.Namespace), Environment: scope.Environment},
+		Service:   service,
 		Namespace: namespace, Workload: entity.Workload{Name: name}, Pod: pod, Instance: pod,
 	}
 }
 
 // subject returns the resource that a metric describes: the one that its labels name, or its sender.
 func (s *Series) subject() entity.Resource {
-	m := cmp.Or(s.Meaning, &semantics.Meaning{})
+	m := s.Meaning
+	if m == nil {
+		m = &semantics.Meaning{}
+	}
 	sender := s.resource.WithMeaning(m)
 	name := m.Subject[semantics.Service]
 	pod := m.Subject[semantics.Pod]
 	host := m.Subject[semantics.Host]
+
 	if caller := s.attr("client", "caller"); m.Guessed() && caller != "" && s.attr("server", "callee") != "" {
 		name = caller
 	} else if m.Guessed() && !sender.IsUnnamed() {
@@ -73,31 +93,43 @@ func (s *Series) subject() entity.Resource {
 	if m.Exporter != "" && m.Exporter != entity.ClusterExporter && !sender.IsUnnamed() {
 		return sender
 	}
-	if sender.Pod == "" { // an agent reports on its own node
-		host = cmp.Or(sender.Host, host)
+
+	if sender.Pod == "" && sender.Host != "" { // an agent reports on its own node
+		host = sender.Host
 	}
 	scope := sender.Service
 	if name == "" && (pod != "" || sender.IsUnnamed()) {
-		pod = cmp.Or(pod, sender.Pod)
+		if pod == "" {
+			pod = sender.Pod
+		}
 		name = entity.WorkloadName(pod)
 	}
 	if name == "" && sender.IsUnnamed() && sender.Container != sender.ContainerID {
 		name = sender.Container
 	}
+
 	switch {
 	case name != "" && name != sender.Service.Name:
-		r := workloadResource(name, pod, cmp.Or(m.Subject[semantics.Namespace], sender.Namespace), scope)
+		namespace := cmp.Or(m.Subject[semantics.Namespace], sender.Namespace)
+		r := workloadResource(name, pod, namespace, scope)
 		r.Host = host
 		if sender.IsUnnamed() && (pod == "" || pod == sender.Pod) {
-			r.Host = cmp.Or(sender.Host, host)
+			if sender.Host != "" {
+				r.Host = sender.Host
+			}
 			r.ContainerID = sender.ContainerID
-			r.Instance = cmp.Or(pod, sender.Instance)
+			if pod == "" {
+				r.Instance = sender.Instance
+			}
 		}
 		return r
 	case name == "" && sender.IsUnnamed():
 		sender.Host = host
 	case name == "" && host != "" && m.Exporter == entity.ClusterExporter:
-		return entity.Resource{Service: entity.Service{Name: entity.UnknownService}, Host: cmp.Or(m.Subject[semantics.Host], host)}
+		if named := m.Subject[semantics.Host]; named != "" {
+			host = named
+		}
+		return entity.Resource{Service: entity.Service{Name: entity.UnknownService}, Host: host}
 	}
 	return sender
 }
@@ -110,8 +142,12 @@ func (d *directory) attribute(s *Series) bool {
 	case s.Signal == evidence.Items && s.Source == evidence.Metrics:
 		r := d.resolve(s.subject())
 		// Of an unnamed resource that reports on other entities, nothing but this series would remain.
-		return (!r.IsUnnamed() || r.Host != "") && d.assign(s, r)
+		if r.IsUnnamed() && r.Host == "" {
+			return false
+		}
+		return d.assign(s, r)
 	}
+
 	r := d.index.ResolveID(s.Entity, s.resource.Dependency)
 	if s.Source == evidence.Spans && s.Peer == "" && r.Service != s.resource.Service {
 		return false // a sidecar repeats the requests of its service
@@ -121,8 +157,9 @@ func (d *directory) attribute(s *Series) bool {
 		if peer == d.id(s.Entity, s.resource.Dependency) {
 			return false
 		}
-		s.Peer = d.add(peer, cmp.Or(evidence.EntityKind(d.nodes[peer]), evidence.Service))
+		s.Peer = d.add(peer, entityKind(d.nodes[peer]))
 	}
+
 	if s.Signal == evidence.Items && s.Source == evidence.Logs && !s.resource.IsUnnamed() {
 		s.resource = d.index.Resolve(s.resource)
 	}
@@ -152,9 +189,13 @@ func (d *directory) assign(s *Series, r entity.Resource) bool {
 func (d *directory) attributeMetric(s *Series) bool {
 	m := s.Meaning
 	subject := s.subject()
-	if m.Class == semantics.Ignored || d.index.Exporter(subject) != "" && s.describesSender() {
+	if m.Class == semantics.Ignored {
 		return false
 	}
+	if d.index.Exporter(subject) != "" && s.describesSender() {
+		return false
+	}
+
 	r := d.resolve(subject)
 	if pod := s.attr("k8s.pod.name", "pod", "pod_name"); pod != "" && r.Instance == "" && m.Guessed() {
 		// The label identifies the instance. Without it, the series of different pods are comparable.
@@ -164,8 +205,11 @@ func (d *directory) attributeMetric(s *Series) bool {
 	}
 	if topic := m.Subject[semantics.Topic]; topic != "" && r.Dependency == entity.Queue && m.Exporter != "" {
 		queue := d.index.Find(entity.Service{Name: m.Exporter + "@" + topic, Environment: r.Service.Environment})
-		r.Service = cmp.Or(d.alias(queue).Service, r.Service)
+		if service := d.alias(queue).Service; service != (entity.Service{}) {
+			r.Service = service
+		}
 	}
+
 	if !d.assign(s, r) {
 		return false
 	}
@@ -180,17 +224,23 @@ func (d *directory) attributeMetric(s *Series) bool {
 // added, for example with custom queries, are about the monitored system.
 func (s *Series) describesSender() bool {
 	m := s.Meaning
-	return m.Exporter == "" && s.Name != "up" && !m.Guessed() && m.Reference == s.Resolve(semantics.Default()).Reference
+	if m.Exporter != "" || s.Name == "up" || m.Guessed() {
+		return false
+	}
+	return m.Reference == s.Resolve(semantics.Default()).Reference
 }
 
 // peerOf returns the entity that a client or proxy metric addresses, or "". The address in a client
 // metric must belong to a known entity, because it may be an alias of any service.
 func (d *directory) peerOf(s *Series) string {
-	m, scope := s.Meaning, s.resource
-	name, address := m.Subject[semantics.Peer], s.attr("server.address", "net.peer.name")
-	if m.Guessed() && s.attr("client", "caller") != "" {
-		name = cmp.Or(name, s.attr("server"))
+	m := s.Meaning
+	scope := s.resource
+	name := m.Subject[semantics.Peer]
+	address := s.attr("server.address", "net.peer.name")
+	if name == "" && m.Guessed() && s.attr("client", "caller") != "" {
+		name = s.attr("server")
 	}
+
 	if name != "" && name != address {
 		scope.Namespace = cmp.Or(m.Subject[semantics.PeerNamespace], scope.Namespace, scope.Service.Namespace)
 		r := d.resolve(entity.Resource{Service: scope.PeerAt("", name), Dependency: entity.External})
@@ -212,7 +262,9 @@ func (d *directory) peerOf(s *Series) string {
 		}
 		return d.addResource(r)
 	}
-	if address == "" || name == "" && !m.Client { // server metrics have their own address
+
+	isOwnAddress := name == "" && !m.Client // server metrics have their own address
+	if address == "" || isOwnAddress {
 		return ""
 	}
 	if port := s.attr("server.port", "net.peer.port"); port != "" && port != "0" {

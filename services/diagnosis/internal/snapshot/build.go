@@ -92,21 +92,34 @@ func edges(series []Series, entities *directory, out []evidence.Edge) []evidence
 			async[evidence.Edge{Caller: id, Callee: callee}] = false
 		}
 	}
+
 	for i := range series {
 		s := &series[i]
 		e := evidence.Edge{Caller: s.Entity, Callee: s.Peer}
-		if all, seen := async[e]; s.Peer != "" && (!seen || all && s.Signal == evidence.Requests) {
+		if s.Peer == "" {
+			continue
+		}
+		allAsync, seen := async[e]
+		mayBecomeSync := allAsync && s.Signal == evidence.Requests
+		if !seen || mayBecomeSync {
 			async[e] = s.async
 		}
 	}
+
 	for e := range async {
 		e.Async = async[e]
 		out = append(out, e)
 	}
-	slices.SortFunc(out, func(a, b evidence.Edge) int {
-		return cmp.Or(cmp.Compare(a.Caller, b.Caller), cmp.Compare(a.Callee, b.Callee))
-	})
+	slices.SortFunc(out, compareEdges)
 	return slices.Compact(out)
+}
+
+// compareEdges orders edges by caller and then by callee.
+func compareEdges(a, b evidence.Edge) int {
+	if c := cmp.Compare(a.Caller, b.Caller); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Callee, b.Callee)
 }
 
 // mergeSeries sorts series and combines the derived ones that have the same subject, such as those of
@@ -119,8 +132,10 @@ func mergeSeries(series []Series) []evidence.Series {
 		k := key{s.Entity, string(s.Source), s.Peer, s.Operation, s.Instance, string(s.Signal), s.Name}
 		groups[k] = append(groups[k], s.Series)
 	}
+
+	keys := slices.SortedFunc(maps.Keys(groups), func(a, b key) int { return slices.Compare(a[:], b[:]) })
 	out := make([]evidence.Series, 0, len(series))
-	for _, k := range slices.SortedFunc(maps.Keys(groups), func(a, b key) int { return slices.Compare(a[:], b[:]) }) {
+	for _, k := range keys {
 		if group := groups[k]; group[0].Signal == "" {
 			out = append(out, group...)
 		} else {
@@ -143,11 +158,22 @@ func limitOperations(series []evidence.Series) []evidence.Series {
 			totals[s.Signal][operation{s.Entity, s.Operation}] = total
 		}
 	}
+
 	failures, seconds := totals[evidence.Errors], totals[evidence.Latency]
-	count, excess := map[string]int{}, map[operation]bool{}
-	for _, op := range slices.SortedFunc(maps.Keys(seconds), func(a, b operation) int {
-		return cmp.Or(cmp.Compare(failures[b], failures[a]), cmp.Compare(seconds[b], seconds[a]), cmp.Compare(a.name, b.name))
-	}) {
+	byPriority := func(a, b operation) int {
+		if c := cmp.Compare(failures[b], failures[a]); c != 0 {
+			return c
+		}
+		if c := cmp.Compare(seconds[b], seconds[a]); c != 0 {
+			return c
+		}
+		return cmp.Compare(a.name, b.name)
+	}
+	ranked := slices.SortedFunc(maps.Keys(seconds), byPriority)
+
+	count := map[string]int{}
+	excess := map[operation]bool{}
+	for _, op := range ranked {
 		count[op.entity]++
 		excess[op] = count[op.entity] > maxOperations
 	}

@@ -51,12 +51,22 @@ func setTemplateVersions(all []Series) {
 	for i := range all {
 		s := &all[i]
 		versioned[s.Entity] = versioned[s.Entity] || s.resource.Version != ""
-		if k := [2]string{s.Entity, s.Instance}; s.Signal == evidence.Items && s.Instance != "" && hashes[k] == "" {
-			hashes[k] = entity.TemplateHash(cmp.Or(s.resource.Pod, s.Instance))
-			first[s.Entity] = cmp.Or(first[s.Entity], hashes[k])
-			differs[s.Entity] = differs[s.Entity] || hashes[k] != "" && hashes[k] != first[s.Entity]
+		k := [2]string{s.Entity, s.Instance}
+		if s.Signal != evidence.Items || s.Instance == "" || hashes[k] != "" {
+			continue
+		}
+
+		pod := cmp.Or(s.resource.Pod, s.Instance)
+		hash := entity.TemplateHash(pod)
+		hashes[k] = hash
+		if first[s.Entity] == "" {
+			first[s.Entity] = hash
+		}
+		if hash != "" && hash != first[s.Entity] {
+			differs[s.Entity] = true
 		}
 	}
+
 	for i := range all {
 		if s := &all[i]; differs[s.Entity] && !versioned[s.Entity] {
 			s.resource.Version = hashes[[2]string{s.Entity, s.Instance}]
@@ -71,12 +81,18 @@ func changes(in *Input, entities *directory) []evidence.Change {
 		out = append(out, processChanges(group)...)
 		out = append(out, redeploys(group)...)
 	}
-	slices.SortFunc(out, func(a, b evidence.Change) int {
-		return cmp.Or(cmp.Compare(a.Time, b.Time), slices.Compare(
-			[]string{a.Entity, a.Instance, string(a.Kind), a.Reason, a.Description},
-			[]string{b.Entity, b.Instance, string(b.Kind), b.Reason, b.Description}))
-	})
+	slices.SortFunc(out, compareChanges)
 	return slices.Compact(out)
+}
+
+// compareChanges orders changes by time, entity, instance, kind, reason and description.
+func compareChanges(a, b evidence.Change) int {
+	if c := cmp.Compare(a.Time, b.Time); c != 0 {
+		return c
+	}
+	return slices.Compare(
+		[]string{a.Entity, a.Instance, string(a.Kind), a.Reason, a.Description},
+		[]string{b.Entity, b.Instance, string(b.Kind), b.Reason, b.Description})
 }
 
 // processes returns the processes of each entity, sorted by start.
@@ -85,13 +101,15 @@ func processes(in *Input) map[string][]*process {
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
 		windows[source] = slices.DeleteFunc(in.ActiveWindows(source), func(t evidence.Time) bool { return t > in.Complete })
 	}
+
 	byKey, byEntity := map[processKey]*process{}, map[string][]*process{}
 	for i := range in.Series {
 		s := &in.Series[i]
 		if s.Signal != evidence.Items {
 			continue
 		}
-		key, seen := s.processKey(), s.extent()
+		key := s.processKey()
+		seen := s.extent()
 		p := byKey[key]
 		if p == nil {
 			p = &process{processKey: key, seen: seen}
@@ -100,8 +118,11 @@ func processes(in *Input) map[string][]*process {
 		}
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, s)
-		p.commit = cmp.Or(p.commit, s.resource.Commit)
+		if p.commit == "" {
+			p.commit = s.resource.Commit
+		}
 	}
+
 	for _, p := range byKey {
 		for _, s := range p.items {
 			p.observe(s, windows[s.Source])
@@ -125,9 +146,12 @@ func (p *process) observe(items *Series, windows []evidence.Time) {
 		i, _ := slices.BinarySearch(windows, from)
 		return i < len(windows) && windows[i] <= from.Add(maxDowntime)
 	}
+
 	p.started = p.started || hasData(p.seen.Start.Add(-absence-maxDowntime))
 	// A single point does not show how often the process reports.
-	p.stopped = p.stopped || len(items.Times) > 1 && hasData(p.seen.End.Add(absence))
+	if len(items.Times) > 1 && hasData(p.seen.End.Add(absence)) {
+		p.stopped = true
+	}
 }
 
 // processChanges returns the changes of one entity. The first telemetry of an entity is not a
@@ -135,11 +159,22 @@ func (p *process) observe(items *Series, windows []evidence.Time) {
 // crash; Instance.Seen shows it.
 func processChanges(group []*process) (out []evidence.Change) {
 	for i, p := range group {
-		earlier := slices.DeleteFunc(slices.Clone(group[:i]), func(o *process) bool { return p.seen.Start.Sub(o.seen.Start) < minAbsence })
-		if p.started && len(earlier) > 0 {
-			if change, ok := p.startChange(earlier, group[:i]); ok {
-				out = append(out, change)
+		if !p.started {
+			continue
+		}
+
+		var established []*process
+		for _, o := range group[:i] {
+			if p.seen.Start.Sub(o.seen.Start) >= minAbsence {
+				established = append(established, o)
 			}
+		}
+		if len(established) == 0 {
+			continue
+		}
+
+		if change, ok := p.startChange(established, group[:i]); ok {
+			out = append(out, change)
 		}
 	}
 	return out
@@ -166,7 +201,7 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 		change.Kind, change.Description = evidence.Restart, fmt.Sprintf("Instance %s restarted", p.instance)
 	case old != nil:
 		change.Kind, change.Description = evidence.Restart, fmt.Sprintf("Instance %s replaced %s", p.instance, old.instance)
-	case slices.ContainsFunc(preceding, func(o *process) bool { return o.instance == p.instance }):
+	case hasInstance(preceding, p.instance):
 		return change, false // another container or signal of a running instance
 	default:
 		change.Kind, change.Description = evidence.Scale, fmt.Sprintf("Instance %s was added", p.instance)
@@ -174,13 +209,29 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	return change, true
 }
 
+// hasInstance reports whether any of the processes belongs to the given instance.
+func hasInstance(processes []*process, instance string) bool {
+	for _, p := range processes {
+		if p.instance == instance {
+			return true
+		}
+	}
+	return false
+}
+
 // predecessor returns the process that stopped closest to the start of p and has no other successor,
 // or nil.
 func (p *process) predecessor(candidates []*process) (closest *process) {
 	downtime := func(o *process) time.Duration { return p.seen.Start.Sub(o.seen.End) }
 	for _, o := range candidates {
+		if !o.stopped || o.replaced {
+			continue
+		}
 		d := downtime(o)
-		if o.stopped && !o.replaced && d >= -maxOverlap && d <= maxDowntime && (closest == nil || d.Abs() < downtime(closest).Abs()) {
+		if d < -maxOverlap || d > maxDowntime {
+			continue
+		}
+		if closest == nil || d.Abs() < downtime(closest).Abs() {
 			closest = o
 		}
 	}
@@ -189,24 +240,37 @@ func (p *process) predecessor(candidates []*process) (closest *process) {
 
 // previousVersion returns the version of the predecessor, which may be nil, or else the last version
 // to start.
-func previousVersion(predecessor *process, preceding []*process) (version string) {
+func previousVersion(predecessor *process, preceding []*process) string {
 	if predecessor != nil && predecessor.version != "" {
 		return predecessor.version
 	}
-	for _, o := range preceding {
-		version = cmp.Or(o.version, version)
+	for _, o := range slices.Backward(preceding) {
+		if o.version != "" {
+			return o.version
+		}
 	}
-	return version
+	return ""
 }
 
 // outgoingVersion returns the version that a rollout of p's version is replacing, or "". The instance
 // that p replaces is known only some time after it has stopped.
 func (p *process) outgoingVersion(preceding []*process) string {
-	first := slices.IndexFunc(preceding, func(o *process) bool { return o.version == p.version })
-	running := slices.ContainsFunc(preceding, func(o *process) bool { return o.instance == p.instance && o.version == p.version })
-	if first < 0 || running || !preceding[first].started || p.seen.Start.Sub(preceding[first].seen.Start) > maxRollout {
+	first := -1 // the first process with the version of p
+	for i, o := range preceding {
+		if o.version != p.version {
+			continue
+		}
+		if o.instance == p.instance { // the instance already runs this version
+			return ""
+		}
+		if first < 0 {
+			first = i
+		}
+	}
+	if first < 0 || !preceding[first].started || p.seen.Start.Sub(preceding[first].seen.Start) > maxRollout {
 		return ""
 	}
+
 	for _, o := range slices.Backward(preceding[:first]) {
 		if o.version != "" && !o.replaced && p.seen.Start.Sub(o.seen.End) <= maxDowntime {
 			return o.version
@@ -219,15 +283,27 @@ func (p *process) outgoingVersion(preceding []*process) string {
 // known process instead of starting one.
 func redeploys(group []*process) (out []evidence.Change) {
 	for _, p := range group {
-		others := slices.DeleteFunc(slices.Clone(group), func(o *process) bool {
-			return o.instance != p.instance || o.version == p.version || o.version == "" || p.version == ""
-		})
+		if p.version == "" {
+			continue
+		}
+
+		// Find the other versions that the instance ran.
+		var others []*process
+		for _, o := range group {
+			if o.instance == p.instance && o.version != "" && o.version != p.version {
+				others = append(others, o)
+			}
+		}
 		if len(others) == 0 {
 			continue
 		}
+
 		for _, pause := range p.pauses() {
-			if i := slices.IndexFunc(others, func(o *process) bool { return o.ranOnlyDuring(pause) }); i >= 0 {
-				out = append(out, deploy(pause.End.Add(-eventtime.Step), p, others[i].version))
+			for _, o := range others {
+				if o.ranOnlyDuring(pause) {
+					out = append(out, deploy(pause.End.Add(-eventtime.Step), p, o.version))
+					break
+				}
 			}
 		}
 	}

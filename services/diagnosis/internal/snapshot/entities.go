@@ -70,7 +70,7 @@ func newDirectory(in *Input) *directory {
 // alias returns the entity that users declared to be the same as r, or r. An alias without a
 // namespace or environment applies within each.
 func (d *directory) alias(r entity.Resource) entity.Resource {
-	r.Host = cmp.Or(d.aliases[r.Host], r.Host)
+	r.Host = d.hostAlias(r.Host)
 	if id := d.aliases[r.Service.ID()]; id != "" {
 		r.Service = entity.ParseService(id)
 	} else if id := d.aliases[r.Service.Name]; id != entity.ServiceName(id) {
@@ -80,12 +80,20 @@ func (d *directory) alias(r entity.Resource) entity.Resource {
 	} else {
 		return r
 	}
+
 	found := d.index.Find(r.Service)
-	r.Service = cmp.Or(found.Service, r.Service)
+	if found.Service != (entity.Service{}) {
+		r.Service = found.Service
+	}
 	if found.Service.Name != "" {
 		r.Dependency = found.Dependency
 	}
 	return r
+}
+
+// hostAlias returns the host that users declared to be the same as name, or name.
+func (d *directory) hostAlias(name string) string {
+	return cmp.Or(d.aliases[name], name)
 }
 
 // add registers an entity and returns its ID. An external endpoint that sends telemetry is a service.
@@ -98,11 +106,19 @@ func (d *directory) add(id string, kind evidence.EntityKind) string {
 
 // addResource registers the service or dependency of a resolved resource and returns its ID.
 func (d *directory) addResource(r entity.Resource) string {
-	return d.add(r.Service.ID(), cmp.Or(evidence.EntityKind(r.Dependency), evidence.Service))
+	return d.add(r.Service.ID(), entityKind(r.Dependency))
+}
+
+// entityKind returns the kind of an entity with the given dependency kind, which is empty for a service.
+func entityKind(dependency string) evidence.EntityKind {
+	if dependency == "" {
+		return evidence.Service
+	}
+	return evidence.EntityKind(dependency)
 }
 
 func (d *directory) addHost(name string) string {
-	return d.add(entity.Service{Name: cmp.Or(d.aliases[name], name)}.ID(), evidence.Host)
+	return d.add(entity.Service{Name: d.hostAlias(name)}.ID(), evidence.Host)
 }
 
 // resolve returns the entity that a resource describes.
@@ -148,26 +164,44 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 		if d.kinds[s.Entity] == evidence.Service { // other entities have the namespace of their exporter
 			namespaces.Add(s.Entity, s.resource.Namespace)
 		}
-		if s.Instance == "" || s.Signal != evidence.Items && s.Signal != "" {
+
+		showsInstance := s.Signal == evidence.Items || s.Signal == ""
+		if s.Instance == "" || !showsInstance {
 			continue
 		}
 		if instances[s.Entity] == nil {
 			instances[s.Entity] = map[string]evidence.Instance{}
 		}
-		older := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Seen: s.extent()}
-		newer := cmp.Or(instances[s.Entity][s.Instance], older)
-		if older.Seen.End > newer.Seen.End {
-			older, newer = newer, older
+		instance := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Seen: s.extent()}
+		if known, ok := instances[s.Entity][s.Instance]; ok {
+			instance = mergeInstances(known, instance)
 		}
-		newer.Version, newer.Host = cmp.Or(newer.Version, older.Version), cmp.Or(newer.Host, older.Host)
-		newer.Seen.Start = min(newer.Seen.Start, older.Seen.Start)
-		instances[s.Entity][s.Instance] = newer
+		instances[s.Entity][s.Instance] = instance
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(d.kinds)) {
 		sorted := slices.SortedFunc(maps.Values(instances[id]), func(a, b evidence.Instance) int { return cmp.Compare(a.ID, b.ID) })
 		out = append(out, evidence.Entity{ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id]})
 	}
 	return out
+}
+
+// mergeInstances combines two observations of an instance. The version and host of the one that was
+// seen last take precedence, or those of a in a tie.
+func mergeInstances(a, b evidence.Instance) evidence.Instance {
+	newer, older := a, b
+	if b.Seen.End > a.Seen.End {
+		newer, older = b, a
+	}
+
+	if newer.Version == "" {
+		newer.Version = older.Version
+	}
+	if newer.Host == "" {
+		newer.Host = older.Host
+	}
+	newer.Seen.Start = min(newer.Seen.Start, older.Seen.Start)
+	return newer
 }
 
 // extent returns the range from the start of the first window of s to its last point.

@@ -31,7 +31,15 @@ func eventChanges(in *Input, entities *directory) (out []evidence.Change) {
 		change.Entity, change.Instance = entities.objectOf(e)
 		out = append(out, change)
 	}
-	return slices.DeleteFunc(out, func(c evidence.Change) bool { return entities.kinds[c.Entity] == "" })
+
+	// Filter last, because a later warning may make the object of an earlier event an entity.
+	known := out[:0]
+	for _, c := range out {
+		if entities.kinds[c.Entity] != "" {
+			known = append(known, c)
+		}
+	}
+	return known
 }
 
 // eventKind returns "" for routine events, such as the steps of starting a pod.

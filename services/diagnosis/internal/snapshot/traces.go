@@ -68,9 +68,13 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight()}}
 	t.Spans = slices.Grow(t.Spans, len(in.GetSpans()))
 	for _, s := range in.GetSpans() {
+		peer := s.GetCallee()
+		if peer == "" {
+			peer = s.GetAddress()
+		}
 		span := evidence.Span{
 			Parent: int(s.GetParent()), Entity: texts.intern(s.GetEntity()), Instance: texts.intern(s.GetInstance()),
-			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(cmp.Or(s.GetCallee(), s.GetAddress())),
+			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(peer),
 			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
 			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
 			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(),
@@ -83,14 +87,25 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 			t.responses = append(t.responses, response{target{span.Entity, texts.intern(s.GetAddress())}, span.Peer})
 		}
 	}
+
 	for _, l := range logs {
 		t.templates = append(t.templates, texts.intern(l.GetTemplateId()))
 		t.Logs = append(t.Logs, evidence.Log{
-			Span:   slices.IndexFunc(in.GetSpans(), func(s *evidencev1.Span) bool { return s.GetId() == l.GetSpanId() }),
+			Span:   spanIndex(in, l.GetSpanId()),
 			Offset: time.Unix(0, l.GetTimeUnixNano()).Sub(t.Start.UTC()),
 		})
 	}
 	return t
+}
+
+// spanIndex returns the index of the span with the given ID, or -1.
+func spanIndex(t *evidencev1.Trace, id uint64) int {
+	for i, s := range t.GetSpans() {
+		if s.GetId() == id {
+			return i
+		}
+	}
+	return -1
 }
 
 // buildTraces also returns the edges to unidentified dependencies, which it adds to entities.
@@ -148,8 +163,17 @@ func distinctTraces(in *Input) (out []*Trace) {
 			seen[t.ID] = true
 		}
 	}
-	slices.SortFunc(out, func(a, b *Trace) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.ID, b.ID)) })
+
+	slices.SortFunc(out, compareTraces)
 	return out
+}
+
+// compareTraces orders traces by start and then by ID.
+func compareTraces(a, b *Trace) int {
+	if c := cmp.Compare(a.Start, b.Start); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.ID, b.ID)
 }
 
 // resolveSpans returns spans, or a copy if an entity or peer changes. A connection wait has the peer
@@ -158,16 +182,21 @@ func (d *directory) resolveSpans(spans []evidence.Span) []evidence.Span {
 	copied := false
 	for i := range spans {
 		s := &spans[i]
-		id, peer := d.id(s.Entity, ""), d.callee(target{s.Entity, s.Peer})
-		if s.Connect && s.Parent >= 0 && spans[s.Parent].Entity == id {
-			peer = cmp.Or(spans[s.Parent].Peer, peer)
+		id := d.id(s.Entity, "")
+		peer := d.callee(target{s.Entity, s.Peer})
+		if s.Connect && s.Parent >= 0 {
+			if parent := &spans[s.Parent]; parent.Entity == id && parent.Peer != "" {
+				peer = parent.Peer
+			}
 		}
 		if peer == id && s.Peer != s.Entity { // a call between a service and its sidecar
 			peer = ""
 		}
+
 		if peer != s.Peer || id != s.Entity {
 			if !copied {
-				spans, copied = slices.Clone(spans), true
+				spans = slices.Clone(spans)
+				copied = true
 			}
 			spans[i].Entity = id
 			spans[i].Peer = peer

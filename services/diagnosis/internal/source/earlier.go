@@ -26,12 +26,18 @@ const (
 // in which the tenant has any.
 func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incidents []rca.Incident, coverage []evidence.Range) ([]evidence.Earlier, error) {
 	today := scope(snapshot, incidents)
+
 	// Four days reach across a weekend. The others show weekly jobs.
-	lags := []time.Duration{day, 2 * day, 3 * day, 4 * day, 7 * day, 14 * day}
-	lags = slices.DeleteFunc(lags, func(lag time.Duration) bool { return !slices.ContainsFunc(coverage, shift(today.Range, lag).Overlaps) })
+	var lags []time.Duration
+	for _, lag := range []time.Duration{day, 2 * day, 3 * day, 4 * day, 7 * day, 14 * day} {
+		if slices.ContainsFunc(coverage, shift(today.Range, lag).Overlaps) {
+			lags = append(lags, lag)
+		}
+	}
 	if len(today.Services) == 0 || len(lags) < episode.MinRepetitions {
 		return nil, nil
 	}
+
 	var days []evidence.Earlier
 	for _, lag := range lags {
 		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, OnlySeries: true}
@@ -54,11 +60,15 @@ func shift(r evidence.Range, lag time.Duration) evidence.Range {
 // scope returns the times and the sorted entities that a comparison of the incidents needs. Incidents
 // that consist of bad states are never usual.
 func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request) {
-	incidents = slices.DeleteFunc(slices.Clone(incidents), func(i rca.Incident) bool { return len(i.Window.Baseline) == 0 })
+	var compared []rca.Incident
 	for _, i := range incidents {
-		req.Services = append(req.Services, i.Impact.Entities...)
+		if len(i.Window.Baseline) > 0 {
+			compared = append(compared, i)
+			req.Services = append(req.Services, i.Impact.Entities...)
+		}
 	}
 	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
+
 	var step time.Duration
 	for i := range s.Series {
 		if series := &s.Series[i]; series.Source == evidence.Metrics && slices.Contains(req.Services, series.Entity) {
@@ -68,9 +78,10 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 	widened := func(r evidence.Range) evidence.Range {
 		return evidence.Range{Start: r.Start.Add(-baseline.Lead(step)), End: r.End.Add(max(baseline.Jitter, step))}
 	}
+
 	r := evidence.Range{Start: s.Range.End, End: s.Range.Start}
 	oldest := s.Range.Start.Add(-max(maxLookback, baseline.MinPoints*step))
-	for _, i := range incidents {
+	for _, i := range compared {
 		onset := i.Window.Fault.Start
 		r.Start = min(r.Start, max(onset, oldest))
 		r.End = max(r.End, i.Window.Fault.End)

@@ -106,12 +106,17 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 		if len(in.Outcomes) < maxExamples {
 			in.Outcomes = append(in.Outcomes, e.Outcomes...)
 		}
+
 		fault := e.Window.Fault
-		active := fault.Overlaps(req.Range) || e.Ongoing && fault.Overlaps(withHistory(req.Range))
+		mayContinue := e.Ongoing && fault.Overlaps(withHistory(req.Range))
+		active := fault.Overlaps(req.Range) || mayContinue
 		if active {
 			req.Services = append(req.Services, e.Services...)
 		}
-		if fault.Start >= req.Range.Start && e.Dismissed == 0 || !active && len(in.Known) >= maxKnown {
+
+		isFoundAgain := fault.Start >= req.Range.Start && e.Dismissed == 0
+		exceedsLimit := !active && len(in.Known) >= maxKnown
+		if isFoundAgain || exceedsLimit {
 			continue
 		}
 		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active, Dismissed: e.Dismissed})
@@ -119,6 +124,7 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 			req.Baselines = append(req.Baselines, e.Window.Baseline...)
 		}
 	}
+
 	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
 		return in, err
@@ -139,12 +145,15 @@ func addChanges(s *evidence.Snapshot, reported []*diagnosisv1.Change, aliases ma
 		if !withHistory(s.Range).Contains(at) {
 			continue
 		}
-		for _, service := range analysis.MatchEntities(s, cmp.Or(aliases[c.GetServiceId()], c.GetServiceId())) {
+
+		name := cmp.Or(aliases[c.GetServiceId()], c.GetServiceId())
+		for _, service := range analysis.MatchEntities(s, name) {
 			s.Changes = append(s.Changes, evidence.Change{
 				Time: at, Kind: report.ChangeType(c.GetKind()), Entity: service,
 				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(), Actor: c.GetActor(),
 			})
 		}
 	}
+
 	slices.SortStableFunc(s.Changes, func(a, b evidence.Change) int { return cmp.Compare(a.Time, b.Time) })
 }

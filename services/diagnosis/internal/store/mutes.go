@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -34,12 +33,17 @@ func (s *Store) AddMute(tenant string, m *diagnosisv1.Mute) error {
 	if err != nil {
 		return err
 	}
-	ended := slices.DeleteFunc(slices.Clone(all), func(other *diagnosisv1.Mute) bool {
-		return other.GetEndTime().AsTime().After(m.GetCreateTime().AsTime())
-	})
+
+	var ended []*diagnosisv1.Mute
+	for _, other := range all {
+		if !other.GetEndTime().AsTime().After(m.GetCreateTime().AsTime()) {
+			ended = append(ended, other)
+		}
+	}
 	if len(all)-len(ended) >= maxActiveMutes {
 		return ErrTooManyMutes
 	}
+
 	rows := map[string]*diagnosisv1.Mute{m.GetId(): m}
 	if len(all) == maxMutes { // the table would evict the oldest mute, which may be active
 		rows[ended[len(ended)-1].GetId()] = nil

@@ -138,7 +138,8 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
 	for _, remediation := range r.GetRemediations() {
 		if o := remediation.GetOutcome(); o != nil {
 			next := rank.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
-			all = append(slices.DeleteFunc(all, func(old rank.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind }), next)
+			all = slices.DeleteFunc(all, func(old rank.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind })
+			all = append(all, next)
 		}
 	}
 	return all
@@ -265,11 +266,16 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 	if err := s.incidents.Commit(tenant, rows, nil); err != nil {
 		return fmt.Errorf("store incidents: %w", err)
 	}
+
+	// Readers share the entries of a view, so they are copied.
 	v := s.views[tenant]
-	v.Entries = slices.DeleteFunc(slices.Clone(v.Entries), func(e Entry) bool {
-		_, replaced := rows[e.ID]
-		return replaced
-	})
+	entries := make([]Entry, 0, len(v.Entries)+len(rows))
+	for _, e := range v.Entries {
+		if _, replaced := rows[e.ID]; !replaced {
+			entries = append(entries, e)
+		}
+	}
+	v.Entries = entries
 	for id, r := range rows {
 		if r != nil {
 			v.Entries = append(v.Entries, newEntry(r))
@@ -277,6 +283,7 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 		s.onChange(tenant, id)
 	}
 	slices.SortFunc(v.Entries, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
+
 	var err error
 	for ; len(v.Entries) > s.limit; v.Entries = v.Entries[1:] { // the table has evicted these rows
 		err = errors.Join(err, s.bundles.remove(tenant, v.Entries[0].ID))
