@@ -59,13 +59,16 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	queueCapacity := cmp.Or(cfg.queueSize, queueSize)
 	ingester, err := ingest.New(ingest.Config{
-		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cmp.Or(cfg.queueSize, queueSize),
+		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: queueCapacity,
 		MaxTemplates: MaxTemplates, MaxServices: maxServices, MaxTokens: MaxTokens,
 	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
 	if err != nil {
 		return nil, err
 	}
+
 	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: scanLimit}
 	lookup := func(ctx context.Context, name string) (api.Tenant, error) {
 		t, err := ingester.Lookup(ctx, name)

@@ -41,8 +41,14 @@ func topValues(counts map[string]uint32) *logsv1.Parameter {
 	for value, n := range counts {
 		values = append(values, &logsv1.ParameterValue{Value: value, Count: n})
 	}
-	slices.SortFunc(values, func(a, b *logsv1.ParameterValue) int {
-		return cmp.Or(cmp.Compare(b.GetCount(), a.GetCount()), cmp.Compare(a.GetValue(), b.GetValue()))
-	})
+	slices.SortFunc(values, compareValues)
 	return &logsv1.Parameter{DistinctValues: uint32(len(values)), TopValues: values[:min(len(values), maxParameterValues)]}
+}
+
+// compareValues orders values by count, highest first, and then alphabetically.
+func compareValues(a, b *logsv1.ParameterValue) int {
+	if c := cmp.Compare(b.GetCount(), a.GetCount()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetValue(), b.GetValue())
 }

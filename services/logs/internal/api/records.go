@@ -129,9 +129,19 @@ func addSearch(q *logstore.Query, text string) error {
 	case s.Template != drain.ID{} && q.Template != drain.ID{}:
 		return errors.New("must not select a template if the template_id field is set")
 	}
-	q.Service, q.Template = cmp.Or(q.Service, s.Service), cmp.Or(q.Template, s.Template)
-	q.Trace, q.FilterText = cmp.Or(q.Trace, s.Trace), s.Text
+
+	if q.Service == "" {
+		q.Service = s.Service
+	}
+	if q.Template == (drain.ID{}) {
+		q.Template = s.Template
+	}
+	if q.Trace.IsZero() {
+		q.Trace = s.Trace
+	}
+	q.FilterText = s.Text
 	q.MinSeverity = max(q.MinSeverity, s.MinSeverity)
+
 	if q.Filter != nil {
 		s.Filters = append(s.Filters, q.Filter)
 	}
@@ -144,10 +154,15 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 	if err != nil {
 		return nil, rpc.InvalidArgument("id", err.Error())
 	}
+
 	t, err := srv.lookup(ctx)
 	if t == nil {
-		return nil, cmp.Or(err, toStatus(logstore.ErrNotFound))
+		if err == nil {
+			err = toStatus(logstore.ErrNotFound)
+		}
+		return nil, err
 	}
+
 	log, err := t.Records().Record(ctx, r)
 	if err != nil {
 		return nil, toStatus(err)
@@ -166,17 +181,22 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if t == nil {
 		return &logsv1.AggregateLogsResponse{}, err
 	}
+
 	table, err := t.Records().Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	rows, other := table.Top(groups)
 	out := &logsv1.AggregateLogsResponse{Other: other.Kept}
 	for _, r := range rows {
 		out.Groups = append(out.Groups, &logsv1.LogGroup{Values: by.Values(r.Key), Count: r.Kept})
 	}
-	if at := slices.IndexFunc(by.Keys, func(k logstore.GroupKey) bool { return k.Field == logstore.ByTime }); at >= 0 {
-		slices.SortStableFunc(out.Groups, func(a, b *logsv1.LogGroup) int { return cmp.Compare(a.GetValues()[at], b.GetValues()[at]) })
+
+	if at := by.KeyIndex(logstore.ByTime); at >= 0 {
+		slices.SortStableFunc(out.Groups, func(a, b *logsv1.LogGroup) int {
+			return cmp.Compare(a.GetValues()[at], b.GetValues()[at])
+		})
 	}
 	return out, nil
 }

@@ -84,5 +84,11 @@ func parseCursor(s string) (cursor, error) {
 }
 
 func (c cursor) precedes(t *logsv1.LogTemplate) bool {
-	return !c.set || t.GetCount() < c.count || t.GetCount() == c.count && t.GetId() > c.id
+	switch {
+	case !c.set:
+		return true
+	case t.GetCount() != c.count:
+		return t.GetCount() < c.count
+	}
+	return t.GetId() > c.id
 }

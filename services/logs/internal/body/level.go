@@ -56,10 +56,19 @@ func Severity[T string | []byte](line T) int32 {
 		return ParseLevel(text[:1])
 	case crashHeader.MatchString(text):
 		return ParseLevel("fatal")
-	case (strings.Contains(text, "Error") || strings.Contains(text, "Exception")) && exceptionHeader.MatchString(text):
+	case isExceptionHeader(text):
 		return ParseLevel("error")
 	}
 	return headerLevel(text)
+}
+
+// isExceptionHeader reports whether text begins an exception. The substring checks avoid the cost of
+// the regular expression for most lines.
+func isExceptionHeader(text string) bool {
+	if !strings.Contains(text, "Error") && !strings.Contains(text, "Exception") {
+		return false
+	}
+	return exceptionHeader.MatchString(text)
 }
 
 func jsonLevel(text string) int32 {
@@ -73,7 +82,8 @@ func jsonLevel(text string) int32 {
 }
 
 func headerLevel(text string) int32 {
-	fields, words, timestamp := 0, 0, false
+	var fields, words int
+	timestamp := false
 	for field := range strings.FieldsSeq(text) {
 		if fields == maxHeaderFields || words > maxHeaderWords || field[0] == '"' {
 			break
@@ -81,21 +91,39 @@ func headerLevel(text string) int32 {
 		if key, value, _ := strings.Cut(field, "="); key == "level" || key == "lvl" {
 			return ParseLevel(strings.Trim(value, `"`))
 		}
-		for name := range strings.FieldsFuncSeq(field, func(r rune) bool { return r == '[' || r == ']' || r == ':' || r == '|' }) {
+
+		inMessage := words > 0 && !timestamp
+		for name := range strings.FieldsFuncSeq(field, isLevelDelimiter) {
 			n := ParseLevel(name)
-			if n == 0 || len(name) < len("ERR") || words > 0 && !timestamp {
+			if n == 0 || len(name) < len("ERR") || inMessage {
 				continue
 			}
+
 			// Capitals or delimiters distinguish a level from the same word in a sentence.
-			if name == strings.ToUpper(name) || field[0] == '[' || words == 0 && strings.HasPrefix(field, name+":") || strings.Contains(text, "\t"+name+"\t") {
+			switch {
+			case name == strings.ToUpper(name),
+				field[0] == '[',
+				words == 0 && strings.HasPrefix(field, name+":"),
+				strings.Contains(text, "\t"+name+"\t"):
 				return n
 			}
 		}
+
 		fields++
-		timestamp = timestamp || strings.Contains(field, ":") && strings.ContainsFunc(field, unicode.IsDigit)
+		if !timestamp {
+			timestamp = strings.Contains(field, ":") && strings.ContainsFunc(field, unicode.IsDigit)
+		}
 		if strings.TrimFunc(field, unicode.IsLetter) == "" {
 			words++
 		}
 	}
 	return 0
+}
+
+func isLevelDelimiter(r rune) bool {
+	switch r {
+	case '[', ']', ':', '|':
+		return true
+	}
+	return false
 }

@@ -1,7 +1,6 @@
 package evidenceapi
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -86,20 +85,46 @@ func parseEventObject(event otlp.Value, at time.Time) *evidencev1.KubernetesEven
 	if object := event.Map().Get("object"); object.Kind() == otlp.ValueMap {
 		event = object
 	}
+
 	// The record has the time of collection, and pull mode collects an event repeatedly.
-	occurred := cmp.Or(text(event, "series", "lastObservedTime"), text(event, "lastTimestamp"), text(event, "deprecatedLastTimestamp"),
-		text(event, "eventTime"), text(event, "metadata", "creationTimestamp"))
-	if t, err := time.Parse(time.RFC3339, occurred); err == nil {
+	if t, err := time.Parse(time.RFC3339, lastOccurrence(event)); err == nil {
 		at = t
 	}
+
+	// The two APIs have different names for the object and the message.
 	object := func(key string) string {
-		return cmp.Or(text(event, "involvedObject", key), text(event, "regarding", key))
+		if value := text(event, "involvedObject", key); value != "" {
+			return value
+		}
+		return text(event, "regarding", key)
 	}
+	message := text(event, "message")
+	if message == "" {
+		message = text(event, "note")
+	}
+
 	return &evidencev1.KubernetesEvent{
 		Time: at.UnixMilli(), Kind: object("kind"), Namespace: object("namespace"), Name: object("name"), Reason: text(event, "reason"),
-		Message: cmp.Or(text(event, "message"), text(event, "note")), Warning: text(event, "type") == "Warning",
+		Message: message, Warning: text(event, "type") == "Warning",
 		Count: max(integer(event.Map().Get("count")), integer(event.Map().Get("deprecatedCount")), integer(event.Map().Get("series").Map().Get("count"))),
 	}
+}
+
+// lastOccurrence returns the timestamp that best describes when an event last occurred, or "".
+func lastOccurrence(event otlp.Value) string {
+	paths := [][]string{
+		{"series", "lastObservedTime"},
+		{"lastTimestamp"},
+		{"deprecatedLastTimestamp"},
+		{"eventTime"},
+		{"metadata", "creationTimestamp"},
+	}
+	for _, path := range paths {
+		if timestamp := text(event, path...); timestamp != "" {
+			return timestamp
+		}
+	}
+	return ""
 }
 
 func integer(v otlp.Value) int64 {

@@ -29,8 +29,12 @@ type record struct {
 	span     id.Span
 }
 
+// byTime orders records by time and then by number.
 func byTime(a, b record) int {
-	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.number, b.number))
+	if c := cmp.Compare(a.time, b.time); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.number, b.number)
 }
 
 type recordsByTrace map[id.Trace][]record
@@ -105,7 +109,9 @@ func (m recordsByTrace) take(traces []id.Trace) (out []*evidencev1.TraceLogs) {
 // startingIn returns the traces whose first record is in r, ordered by the hash of their ID.
 func (m recordsByTrace) startingIn(r *evidencev1.Range) (traces []id.Trace) {
 	for t, records := range m {
-		if start := slices.MinFunc(records, byTime).time / int64(time.Millisecond); start > r.GetStart() && start <= r.GetEnd() {
+		first := slices.MinFunc(records, byTime)
+		start := first.time / int64(time.Millisecond)
+		if start > r.GetStart() && start <= r.GetEnd() {
 			traces = append(traces, t)
 		}
 	}

@@ -130,10 +130,16 @@ func (c *catalog) list(now time.Time, ids []drain.ID, keep func(*logsv1.LogTempl
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b *logsv1.LogTemplate) int {
-		return cmp.Or(cmp.Compare(b.GetCount(), a.GetCount()), cmp.Compare(a.GetId(), b.GetId()))
-	})
+	slices.SortFunc(out, compareByCount)
 	return out
+}
+
+// compareByCount orders templates by count, highest first, and then by ID.
+func compareByCount(a, b *logsv1.LogTemplate) int {
+	if c := cmp.Compare(b.GetCount(), a.GetCount()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetId(), b.GetId())
 }
 
 func toAPI(service string, t *drain.Template) *logsv1.LogTemplate {

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -37,6 +36,7 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 		return err
 	}
 	defer t.unlock()
+
 	if err := t.syncJobs(ctx, jobs); err != nil {
 		return err
 	}
@@ -48,8 +48,12 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 		t.metrics.group.Record(ctx, int64(len(jobs)))
 	}
 	if err != nil {
-		return cmp.Or(t.restore(), err)
+		if restoreErr := t.restore(); restoreErr != nil {
+			return restoreErr
+		}
+		return err
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.metrics.duplicates.Add(ctx, int64(len(jobs)-len(c.Batches)))

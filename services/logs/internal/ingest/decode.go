@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,19 +44,26 @@ type line struct {
 }
 
 func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
-	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, done: b.Done}
+	j := job{tenant: b.Tenant, sender: b.Sender, position: b.Position, done: b.Done}
+	if j.tenant == "" {
+		j.tenant = tenant.Default
+	}
+
 	records, lines, err := decode(b.Payload, b.ReceiveTime, &in.entities)
 	if err != nil {
 		j.undecodable = uint64(b.Items)
 		in.metrics.undecodable.Add(ctx, 1)
 		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
 	}
-	j.batch, j.lines = logstore.Batch{Sender: b.Sender, Position: b.Position, Received: b.ReceiveTime, Logs: records}, lines
-	timed := slices.ContainsFunc(lines, func(l line) bool { return !l.untimed })
+	j.batch = logstore.Batch{Sender: b.Sender, Position: b.Position, Received: b.ReceiveTime, Logs: records}
+	j.lines = lines
+
+	timed := hasTimestamps(lines)
 	setFingerprints(records, lines)
 	if timed && isDistinctive(lines) {
 		j.digest = xxhash.Sum64(b.Payload)
 	}
+
 	j.progress = progress.NewBatch(j.tenant, b.ReceiveTime)
 	var sender *progress.Sender
 	for i := range lines {
@@ -73,12 +79,22 @@ func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
 	return j
 }
 
+// hasTimestamps reports whether any line has a timestamp of its own.
+func hasTimestamps(lines []line) bool {
+	for i := range lines {
+		if !lines[i].untimed {
+			return true
+		}
+	}
+	return false
+}
+
 // decode parses an OTLP export request and returns a view of it and one line per record. The view
 // aliases payload, unless the request has to be sanitized (for example, for invalid UTF-8).
 func decode(payload []byte, received time.Time, entities *entity.Cache) (*otlp.Logs, []line, error) {
 	v := new(otlp.Logs)
 	err := v.Scan(payload, otlp.LevelAll)
-	if err == nil && slices.ContainsFunc(v.Records, func(r otlp.LogRecord) bool { return r.Violation != 0 }) {
+	if err == nil && hasViolation(v) {
 		var r otlp.Request
 		if err = r.Scan(otlp.SignalLogs, payload, nil); err == nil {
 			err = v.Scan(slices.Clone(r.Sanitized()), otlp.LevelFraming)
@@ -87,10 +103,12 @@ func decode(payload []byte, received time.Time, entities *entity.Cache) (*otlp.L
 	if err != nil {
 		return new(otlp.Logs), nil, fmt.Errorf("decode %d bytes of logs: %w", len(payload), err)
 	}
+
 	resources := make([]*entity.Resolved, len(v.Resources))
 	for i := range resources {
 		resources[i] = entities.Resolve(&v.Groups, int32(i))
 	}
+
 	lines := make([]line, len(v.Records))
 	for i := range v.Records {
 		r := &v.Records[i]
@@ -98,6 +116,16 @@ func decode(payload []byte, received time.Time, entities *entity.Cache) (*otlp.L
 	}
 	groupFrames(lines)
 	return v, lines, nil
+}
+
+// hasViolation reports whether any record has to be sanitized.
+func hasViolation(v *otlp.Logs) bool {
+	for i := range v.Records {
+		if v.Records[i].Violation != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // groupFrames gives all stack frames that arrive as separate records one template without a severity,
@@ -117,10 +145,13 @@ func groupFrames(lines []line) {
 func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, received time.Time) line {
 	t := logstore.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
 	l := line{Line: drain.Line{Text: miningText(v, r), Time: t.At, Severity: logstore.SeverityRank(v, r)}, resource: resource}
+
+	hasValidEvent := r.Time != 0 && !t.BadEvent
+	hasValidObserved := r.Observed != 0 && !t.BadObserved
 	switch {
 	case r.Time == 0 && r.Observed == 0:
 		l.untimed = true
-	case (r.Time == 0 || t.BadEvent) && (r.Observed == 0 || t.BadObserved):
+	case !hasValidEvent && !hasValidObserved:
 		l.unusable = reasonInvalidTimestamp
 	case t.At.Sub(received) > eventtime.MaxSkew:
 		l.unusable = reasonFutureTimestamp

@@ -40,13 +40,16 @@ func setFingerprints(v *otlp.Logs, lines []line) {
 			origin = bits.RotateLeft64(xxhash.Sum64(v.BytesOf(v.Resources[r.Resource].Self)), 1) ^
 				bits.RotateLeft64(xxhash.Sum64(v.BytesOf(v.Scopes[r.Scope].Self)), 2)
 		}
+
 		f.content = origin ^ xxhash.Sum64(v.BytesOf(r.Raw))
 		if equal := previous[f.content]; equal != nil {
-			f.copies, equal.precise = equal.copies+1, false
+			f.copies = equal.copies + 1
+			equal.precise = false
 		} else {
 			// lines[i].Time is a plausible timestamp, so one in the wrong unit does not seem precise.
 			timed := !lines[i].untimed && lines[i].unusable != reasonInvalidTimestamp
-			f.precise = timed && (uint64(lines[i].Time.UnixNano())%millisecond != 0 || r.Observed%millisecond != 0)
+			isSubMillisecond := uint64(lines[i].Time.UnixNano())%millisecond != 0 || r.Observed%millisecond != 0
+			f.precise = timed && isSubMillisecond
 		}
 		previous[f.content] = f
 	}
@@ -54,9 +57,13 @@ func setFingerprints(v *otlp.Logs, lines []line) {
 
 // isDistinctive reports whether an identical request is a retry, rather than more copies of one line.
 func isDistinctive(lines []line) bool {
-	return slices.ContainsFunc(lines, func(l line) bool {
-		return l.fingerprint.precise || l.fingerprint.content != lines[0].fingerprint.content
-	})
+	for i := range lines {
+		f := &lines[i].fingerprint
+		if f.precise || f.content != lines[0].fingerprint.content {
+			return true
+		}
+	}
+	return false
 }
 
 // recentRecords holds the fingerprints of the records stored within eventtime.MaxLateness.
@@ -99,7 +106,13 @@ func (r *recentRecords) deduplicate(c *logstore.Commit, j *job) {
 }
 
 func (r *recentRecords) expire(c *logstore.Commit, now time.Time) {
-	for len(r.groups) > 0 && (len(r.hashes) > maxFingerprints || now.Sub(r.groups[0].Received) > eventtime.MaxLateness) {
+	for len(r.groups) > 0 {
+		exceedsLimit := len(r.hashes) > maxFingerprints
+		isExpired := now.Sub(r.groups[0].Received) > eventtime.MaxLateness
+		if !exceedsLimit && !isExpired {
+			break
+		}
+
 		for _, h := range r.groups[0].Hashes {
 			delete(r.hashes, h)
 		}
@@ -117,11 +130,16 @@ func (r *recentRecords) findResent(lines []line) []bool {
 		for end < len(lines) && lines[end].resource == lines[start].resource && r.has(lines[end].fingerprint.hash()) {
 			end++
 		}
+
 		retry := spansTimestamps(lines[start:end])
 		for i := start; i < end; i++ {
+			if retry {
+				resent[i] = true
+				continue
+			}
 			// A stored second copy shows that the sender's clock does not distinguish these lines.
 			f := lines[i].fingerprint
-			resent[i] = retry || f.precise && !r.has(fingerprint{content: f.content, copies: 1}.hash())
+			resent[i] = f.precise && !r.has(fingerprint{content: f.content, copies: 1}.hash())
 		}
 		start = max(end, start+1)
 	}

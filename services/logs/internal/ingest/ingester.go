@@ -7,7 +7,6 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,10 +133,13 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 
 // Ready returns nil while batches are accepted and storage is available.
 func (in *Ingester) Ready() error {
-	if err := in.unavailable.Load(); err != nil {
-		return cmp.Or(in.running(), *err)
+	if err := in.running(); err != nil {
+		return err
 	}
-	return in.running()
+	if err := in.unavailable.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (in *Ingester) running() error {

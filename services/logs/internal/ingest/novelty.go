@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -71,20 +70,33 @@ func (t *Tenant) findNewTemplates() map[string][]newTemplate {
 }
 
 func (m *miner) newTemplates() (found []newTemplate) {
-	templates := slices.DeleteFunc(slices.Collect(m.All), func(t *drain.Template) bool { return t.ID == m.lineage.Table().Other })
-	slices.SortFunc(templates, func(a, b *drain.Template) int {
-		return cmp.Or(a.First.Compare(b.First), bytes.Compare(a.ID[:], b.ID[:]))
-	})
+	var templates []*drain.Template
+	for t := range m.All {
+		if t.ID != m.lineage.Table().Other {
+			templates = append(templates, t)
+		}
+	}
+	slices.SortFunc(templates, compareByFirstSeen)
+
 	in := make([]novelty.Template, len(templates))
 	for i, t := range templates {
 		in[i] = novelty.Template{First: t.First, Warning: t.Severity >= severityWarn}
 	}
+
 	findings := novelty.Find(m.warmup, in)
 	for _, f := range findings[max(0, len(findings)-maxNewTemplates):] {
 		t := templates[f.Index]
 		found = append(found, newTemplate{t.ID, t.First.UnixNano(), severityLabel(t.Severity), f.Probability})
 	}
 	return found
+}
+
+// compareByFirstSeen orders templates by the time of their first record and then by ID.
+func compareByFirstSeen(a, b *drain.Template) int {
+	if c := a.First.Compare(b.First); c != 0 {
+		return c
+	}
+	return bytes.Compare(a.ID[:], b.ID[:])
 }
 
 // anomaly contains no log text. The anomaly service adds it to responses.

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -41,15 +40,21 @@ func (t *Tenant) ResolveTemplates(q *logstore.Query) {
 func (t *Tenant) SetTemplates(records ...*logsv1.LogRecord) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, r := range records {
-		m := cmp.Or(t.catalog.miners[r.GetServiceId()], t.catalog.miners[overflowService])
+		m := t.catalog.miners[r.GetServiceId()]
+		if m == nil {
+			m = t.catalog.miners[overflowService]
+		}
 		record, err := id.ParseTrace(r.GetId())
 		var stored drain.ID
 		if m == nil || err != nil || stored.UnmarshalText([]byte(r.GetTemplateId())) != nil {
 			continue
 		}
+
 		if template := m.lineage.Template(m.lineage.Table().Resolve(stored, logstore.RecordNumber(record))); template != nil {
-			r.TemplateId, r.Template = template.ID.String(), template.Text()
+			r.TemplateId = template.ID.String()
+			r.Template = template.Text()
 		}
 	}
 }

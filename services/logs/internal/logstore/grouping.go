@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -16,6 +17,11 @@ type Grouping struct {
 	Keys []GroupKey
 	// Step is the bucket width for ByTime.
 	Step time.Duration
+}
+
+// KeyIndex returns the index of the first key with the given field, or -1.
+func (g *Grouping) KeyIndex(field Field) int {
+	return slices.IndexFunc(g.Keys, func(k GroupKey) bool { return k.Field == field })
 }
 
 // GroupKey is one group-by dimension.

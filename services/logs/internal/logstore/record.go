@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -60,6 +59,11 @@ func SetResourceAndScope(log *logsv1.LogRecord, v *otlp.Logs, r *otlp.LogRecord)
 func toAPIRecord(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord {
 	resolved := Times{Event: r.GetTimeUnixNano(), Observed: r.GetObservedTimeUnixNano()}.Resolve(received)
 	mined := body.Mine(r.GetBody(), r.GetEventName())
+	observed := r.GetObservedTimeUnixNano()
+	if observed == 0 {
+		observed = uint64(received.UnixNano())
+	}
+
 	log := &logsv1.LogRecord{
 		Time:                   timestamppb.New(resolved.At),
 		SeverityNumber:         SeverityNumber(r),
@@ -67,7 +71,7 @@ func toAPIRecord(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord 
 		Attributes:             r.GetAttributes(),
 		EventName:              r.GetEventName(),
 		TimeUnixNano:           r.GetTimeUnixNano(),
-		ObservedTimeUnixNano:   cmp.Or(r.GetObservedTimeUnixNano(), uint64(received.UnixNano())),
+		ObservedTimeUnixNano:   observed,
 		QualityFlags:           qualityFlags(r, resolved),
 		Mining:                 mining[mined.Source],
 		MinedField:             mined.Field,
@@ -75,6 +79,7 @@ func toAPIRecord(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord 
 		Flags:                  r.GetFlags(),
 		Body:                   body.Text(r.GetBody()),
 	}
+
 	if _, plain := r.GetBody().GetValue().(*commonv1.AnyValue_StringValue); !plain && r.GetBody().GetValue() != nil {
 		log.BodyValue = r.GetBody()
 	}

@@ -1,8 +1,6 @@
 package logstore
 
 import (
-	"cmp"
-
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -18,7 +16,10 @@ func ValidSeverity(n int32) bool { return n >= 0 && n <= MaxSeverity }
 // SeverityNumber returns the record's severity number or, if unset, derives it from the severity text
 // or else from a string body.
 func SeverityNumber(r *otlplogsv1.LogRecord) int32 {
-	if n := cmp.Or(int32(r.GetSeverityNumber()), body.ParseLevel(r.GetSeverityText())); n != 0 {
+	if n := int32(r.GetSeverityNumber()); n != 0 {
+		return n
+	}
+	if n := body.ParseLevel(r.GetSeverityText()); n != 0 {
 		return n
 	}
 	return body.Severity(r.GetBody().GetStringValue())

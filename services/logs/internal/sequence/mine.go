@@ -93,12 +93,15 @@ func group(ctx context.Context, records logstore.Reader, req Request) (groups ma
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if !complete {
 		warnings = append(warnings, fmt.Sprintf("Only about the latest %d records were scanned. Narrow the time range.", req.Query.ScanLimit))
 	}
+
 	shortened := 0
 	for key, events := range groups {
-		if slices.SortFunc(events, compareEvents); len(events) > MaxLength {
+		slices.SortFunc(events, compareEvents)
+		if len(events) > MaxLength {
 			groups[key] = events[:MaxLength]
 			shortened++
 		}
@@ -109,8 +112,12 @@ func group(ctx context.Context, records logstore.Reader, req Request) (groups ma
 	return groups, warnings, nil
 }
 
+// compareEvents orders events by time and then by record number.
 func compareEvents(a, b event) int {
-	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.number, b.number))
+	if c := cmp.Compare(a.time, b.time); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.number, b.number)
 }
 
 // templatesByID indexes the templates by their own IDs and the IDs that were merged into them.

@@ -57,8 +57,16 @@ func around(q logstore.Query, spans []correlate.Span, margin time.Duration) logs
 
 // extent returns the earliest start and latest end of spans, which must not be empty.
 func extent(spans []correlate.Span) (start, end time.Time) {
-	return slices.MinFunc(spans, func(a, b correlate.Span) int { return a.Start.Compare(b.Start) }).Start,
-		slices.MaxFunc(spans, func(a, b correlate.Span) int { return a.End.Compare(b.End) }).End
+	start, end = spans[0].Start, spans[0].End
+	for _, s := range spans[1:] {
+		if s.Start.Before(start) {
+			start = s.Start
+		}
+		if s.End.After(end) {
+			end = s.End
+		}
+	}
+	return start, end
 }
 
 // candidates returns the distinct results of the queries and whether no limit was reached.

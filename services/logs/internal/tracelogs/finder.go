@@ -55,6 +55,7 @@ func (f Finder) Find(ctx context.Context, store logstore.Reader, trace id.Trace,
 	} else if err != nil {
 		out.Warnings = append(out.Warnings, "Records were matched only by trace ID: "+err.Error())
 	}
+
 	records, complete, err := f.candidates(ctx, store, queries(trace, in.Trace.Spans))
 	if err != nil {
 		return nil, err
@@ -62,6 +63,7 @@ func (f Finder) Find(ctx context.Context, store logstore.Reader, trace id.Trace,
 	if !complete {
 		out.Warnings = append(out.Warnings, "The search limit was reached, so some records may be missing.")
 	}
+
 	for _, r := range records {
 		in.Records = append(in.Records, toRecord(r))
 	}
@@ -73,7 +75,9 @@ func (f Finder) Find(ctx context.Context, store logstore.Reader, trace id.Trace,
 		}
 		matches = correlate.Correlate(in)
 	}
-	addMatches(out, records, slices.DeleteFunc(matches, func(m correlate.Match) bool { return m.Confidence < minConfidence }))
+
+	matches = slices.DeleteFunc(matches, func(m correlate.Match) bool { return m.Confidence < minConfidence })
+	addMatches(out, records, matches)
 	return out, nil
 }
 

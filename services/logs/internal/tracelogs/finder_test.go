@@ -67,11 +67,13 @@ func (b *backend) addRecord(service string, millis int, body string) *logsv1.Log
 
 func (b *backend) Search(_ context.Context, q logstore.Query) (page logstore.Page, err error) {
 	for _, r := range b.records {
-		switch t := r.GetTime().AsTime(); {
+		t := r.GetTime().AsTime()
+		inRange := !t.Before(q.From) && t.Before(q.Until)
+		switch {
 		case len(q.Attributes) > 0, !strings.Contains(r.GetBody(), q.Contains),
 			!q.Trace.IsZero() && q.Trace.String() != r.GetTraceId(),
 			q.Service != "" && q.Service != r.GetServiceId(),
-			!q.From.IsZero() && (t.Before(q.From) || !t.Before(q.Until)):
+			!q.From.IsZero() && !inRange:
 		case len(page.Logs) == q.Limit:
 			page.Cursor = "more"
 		default:

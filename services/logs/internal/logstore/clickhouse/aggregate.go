@@ -3,7 +3,6 @@ package clickhouse
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -20,22 +19,26 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 	if err != nil {
 		return nil, err
 	}
+
 	var r row
 	var count uint64
 	var keys []string
 	var args, dest []any
 	add := func(c clickhouse.SQL, to *string) {
-		keys, args, dest = append(keys, fmt.Sprintf("%s AS k%d", c.Text, len(keys))), append(args, c.Args...), append(dest, to)
+		keys = append(keys, fmt.Sprintf("%s AS k%d", c.Text, len(keys)))
+		args = append(args, c.Args...)
+		dest = append(dest, to)
 	}
 	values := make([]string, len(by.Keys))
 	for i, k := range by.Keys {
 		add(groupValue(k, &by), &values[i])
 	}
-	byTemplate := q.Template != drain.ID{} || slices.ContainsFunc(by.Keys, func(k logstore.GroupKey) bool { return k.Field == logstore.ByTemplate })
+	byTemplate := q.Template != drain.ID{} || by.KeyIndex(logstore.ByTemplate) >= 0
 	if byTemplate {
 		add(clickhouse.SQL{Text: "ServiceId"}, &r.service)
 		add(clickhouse.SQL{Text: "TemplateId"}, &r.stored)
 	}
+
 	sql := fmt.Sprintf("SELECT %s FROM %s FINAL WHERE %s GROUP BY ALL ORDER BY n DESC", strings.Join(append(keys, "count() AS n"), ", "), recordsTable, where.Text)
 	table := groupby.New(logstore.MaxGroups)
 	err = s.provider.query(ctx, sql, append(args, where.Args...), append(dest, &count), func() (err error) {

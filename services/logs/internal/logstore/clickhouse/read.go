@@ -110,19 +110,27 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 	if err != nil {
 		return page, err
 	}
-	cursor, full := q.Cursor, false
+
+	cursor := q.Cursor
+	full := false
 	visit := func(r *row) error {
 		_, ok, err := r.matches(&q)
-		if full = full || ok && len(page.Logs) == q.Limit; full || err != nil {
+		if ok && len(page.Logs) == q.Limit {
+			full = true
+		}
+		if full || err != nil {
 			return err
 		}
-		if cursor = r.cursor(); !ok {
+
+		cursor = r.cursor()
+		if !ok {
 			return nil
 		}
 		log, err := s.toAPI(r)
 		page.Logs = append(page.Logs, log)
 		return err
 	}
+
 	for scanned, limit := 0, q.Limit+1; ; limit = min(4*limit, maxSearchRows) {
 		c, err := after(where, cursor)
 		if err != nil {
@@ -132,7 +140,10 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 		if err != nil {
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 		}
-		if scanned += limit; full || more && scanned >= q.ScanLimit {
+
+		scanned += limit
+		reachedScanLimit := more && scanned >= q.ScanLimit
+		if full || reachedScanLimit {
 			page.Cursor = cursor
 			return page, nil
 		}

@@ -124,12 +124,18 @@ func (s *Store) Sync(ctx context.Context, want func(serviceID string) bool) (log
 		if snapshot, err := s.updateLocal(ctx, rows); err != nil || snapshot.Stale {
 			return snapshot, err
 		}
+
 		read := len(services)
 		for _, r := range rows {
 			if r.kind != kindService || r.epoch != s.checkpoint.Epoch {
 				continue
 			}
-			if version, ok := s.known[r.name]; (!ok || version != r.version && want(r.name)) && !slices.Contains(services[:read], r.name) {
+			version, known := s.known[r.name]
+			needsRead := !known
+			if known && version != r.version {
+				needsRead = want(r.name)
+			}
+			if needsRead && !slices.Contains(services[:read], r.name) {
 				services = append(services, r.name)
 			}
 		}
@@ -175,13 +181,19 @@ func (s *Store) complete(ctx context.Context, ledger logstore.Ledger) error {
 	if err != nil {
 		return err
 	}
+
 	c := &logstore.Commit{Checkpoint: s.checkpoint}
-	if i := slices.IndexFunc(rows, func(r stateRow) bool { return r.kind == kindLocal }); i >= 0 {
+	for i := range rows {
+		if rows[i].kind != kindLocal {
+			continue
+		}
 		c = new(logstore.Commit)
 		if err := rows[i].decode(c); err != nil {
 			return err
 		}
+		break
 	}
+
 	c.Checkpoint.Ledger = ledger
 	return s.commitLocal(ctx, c)
 }

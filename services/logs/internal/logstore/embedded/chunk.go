@@ -48,19 +48,20 @@ type recordRef struct {
 func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 	clear(p.all)
 	p.all, p.refs = p.all[:0], p.refs[:0]
-	if p.bytes = p.bytes[:0]; cap(p.bytes) > maxRetainedBytes {
+	p.bytes = p.bytes[:0]
+	if cap(p.bytes) > maxRetainedBytes {
 		p.bytes = nil // release the buffer after a backlog
 	}
 	p.terms.reset()
+
 	for b := range batches {
 		from := &batches[b]
 		for i := range from.Logs.Records {
 			p.refs = append(p.refs, recordRef{logstore.Timestamp(&from.Logs.Records[i], from.Received), int32(b), int32(i)})
 		}
 	}
-	slices.SortFunc(p.refs, func(a, b recordRef) int {
-		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))
-	})
+	slices.SortFunc(p.refs, compareByTime)
+
 	for remaining := p.refs; len(remaining) > 0; {
 		n, size := 0, 0
 		for n < len(remaining) && remaining[n].time-remaining[0].time <= int64(maxChunkDuration) && size < maxChunkBytes {
@@ -68,18 +69,34 @@ func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 			n++
 		}
 		p.add(batches, remaining[:n], next)
-		remaining, next = remaining[n:], next+uint64(n)
+		remaining = remaining[n:]
+		next += uint64(n)
 	}
 	return next
+}
+
+// compareByTime orders records by time and then by arrival.
+func compareByTime(a, b recordRef) int {
+	if c := cmp.Compare(a.time, b.time); c != 0 {
+		return c
+	}
+	return compareByArrival(a, b)
+}
+
+// compareByArrival orders records by batch and then by their position in it.
+func compareByArrival(a, b recordRef) int {
+	if c := cmp.Compare(a.batch, b.batch); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.record, b.record)
 }
 
 // add encodes one chunk. refs must be sorted by time.
 func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uint64) {
 	chunk := blockstore.Chunk{ID: recordID(first, 0), Start: refs[0].time, Duration: refs[len(refs)-1].time - refs[0].time}
 	// Restore arrival order so that adjacent records share their resource and scope.
-	slices.SortFunc(refs, func(a, b recordRef) int {
-		return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))
-	})
+	slices.SortFunc(refs, compareByArrival)
+
 	p.terms.begin()
 	t := &p.tables
 	t.index, t.templates = t.index[:0], t.templates[:0]
@@ -101,6 +118,7 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 		p.bytes = binary.AppendVarint(binary.AppendUvarint(p.bytes, uint64(n)), b.Received.UnixNano())
 	}
 	p.bytes[from+1] = structured
+
 	p.bytes = binary.AppendUvarint(append(p.bytes, 0), uint64(len(t.templates)))
 	for _, template := range t.templates {
 		p.bytes = append(p.bytes, template[:]...)
@@ -109,7 +127,9 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 		p.bytes = binary.AppendUvarint(p.bytes, uint64(i))
 	}
 	p.bytes = append(p.bytes, p.out.Bytes()...)
-	chunk.Data, chunk.Terms = p.bytes[from:len(p.bytes):len(p.bytes)], p.terms.end()
+
+	chunk.Data = p.bytes[from:len(p.bytes):len(p.bytes)]
+	chunk.Terms = p.terms.end()
 	p.all = append(p.all, chunk)
 }
 

@@ -20,14 +20,17 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	first, limit := s.first.Load(), blockstore.UnixNano(before)
+
+	first := s.first.Load()
+	limit := blockstore.UnixNano(before)
 	s.cutoff.Store(max(s.cutoff.Load(), limit))
 	for err == nil {
 		oldest, ok := s.records.Oldest()
 		if ok && s.hasUnflushed(oldest) {
 			oldest.Written = s.meta.written
 		}
-		if !ok || oldest.Written >= limit && int64(s.records.Size()) <= maxBytes {
+		isRetained := oldest.Written >= limit && int64(s.records.Size()) <= maxBytes
+		if !ok || isRetained {
 			return int(s.first.Load() - first), nil
 		}
 		err = s.drop(db, oldest)

@@ -3,7 +3,6 @@ package embedded
 import (
 	"bytes"
 	"cmp"
-	"slices"
 	"strings"
 
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
@@ -68,16 +67,27 @@ func (s *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err err
 // cheaper than decoding the records.
 func (s *searcher) canSkip(data []byte) bool {
 	for _, forms := range s.literals {
-		if !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) }) {
+		if !containsAny(data, forms) {
 			return true
 		}
 	}
+
 	text := cmp.Or(s.query.Contains, s.query.FilterText)
 	if text == "" || !fold.IsASCII(text) || isStructured(data) {
 		return false
 	}
 	s.text = fold.Append(s.text[:0], data)
 	return !bytes.Contains(s.text, []byte(text))
+}
+
+// containsAny reports whether data contains one of the forms of a literal.
+func containsAny(data []byte, forms [][]byte) bool {
+	for _, form := range forms {
+		if bytes.Contains(data, form) {
+			return true
+		}
+	}
+	return false
 }
 
 // matches reports whether record i passes all filters except the time range.

@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"testing"
@@ -71,6 +70,7 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		})
 	}
 	resource, scope := commitRecords(t, s, records)
+
 	page, err := s.Search(t.Context(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, page.Logs, len(records))
@@ -79,15 +79,19 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		require.NoError(t, err)
 		got, err := s.Record(t.Context(), r)
 		require.NoError(t, err)
-		sent, body := records[len(records)-1-i], got.GetBodyValue()
+
+		sent := records[len(records)-1-i]
+		body := got.GetBodyValue()
 		if _, ok := sent.GetBody().GetValue().(*commonv1.AnyValue_StringValue); ok {
 			body = text(got.GetBody())
+		} else if body == nil {
+			body = new(commonv1.AnyValue)
 		}
 		trace, _ := id.ParseTrace(got.GetTraceId())
 		span, _ := id.ParseSpan(got.GetSpanId())
 		returned := &otlplogsv1.LogRecord{
 			TimeUnixNano: got.GetTimeUnixNano(), ObservedTimeUnixNano: got.GetObservedTimeUnixNano(), SeverityText: got.GetSeverityText(),
-			SeverityNumber: otlplogsv1.SeverityNumber(got.GetSeverityNumber()), Body: cmp.Or(body, new(commonv1.AnyValue)), Attributes: got.GetAttributes(),
+			SeverityNumber: otlplogsv1.SeverityNumber(got.GetSeverityNumber()), Body: body, Attributes: got.GetAttributes(),
 			DroppedAttributesCount: got.GetDroppedAttributesCount(), Flags: got.GetFlags(), EventName: got.GetEventName(), TraceId: trace[:], SpanId: span[:],
 		}
 		require.True(t, proto.Equal(sent, returned), "sent %v, got %v", sent, returned)
