@@ -151,7 +151,11 @@ func (v *voter) awaitReady(t testing.TB) {
 			return false
 		}
 		for _, r := range v.node.Replicas() {
-			if r.Raft() == nil || r.Raft().State() == raft.Leader && !r.IsLeader() {
+			if r.Raft() == nil {
+				return false
+			}
+			isInitializing := r.Raft().State() == raft.Leader && !r.IsLeader()
+			if isInitializing {
 				return false
 			}
 		}

@@ -87,14 +87,29 @@ func (s *shadow) response() *samplingv1.GetShadowResponse {
 	if s.set == nil {
 		return nil
 	}
+
 	out := &samplingv1.GetShadowResponse{PolicySet: proto.CloneOf(s.set), StartTime: s.set.GetUpdateTime()}
-	for _, c := range slices.SortedFunc(maps.Values(s.counts), func(a, b *samplingv1.ShadowCount) int {
-		return cmp.Or(cmp.Compare(b.GetTraces(), a.GetTraces()), cmp.Compare(a.GetPolicy(), b.GetPolicy()), cmp.Compare(a.GetShadowPolicy(), b.GetShadowPolicy()),
-			cmp.Compare(a.GetVerdict(), b.GetVerdict()), cmp.Compare(a.GetShadowVerdict(), b.GetShadowVerdict()))
-	}) {
+	for _, c := range slices.SortedFunc(maps.Values(s.counts), compareCounts) {
 		out.Counts = append(out.Counts, proto.CloneOf(c))
 	}
 	return out
+}
+
+// compareCounts orders counts by traces, highest first, and then by their policies and verdicts.
+func compareCounts(a, b *samplingv1.ShadowCount) int {
+	if c := cmp.Compare(b.GetTraces(), a.GetTraces()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetPolicy(), b.GetPolicy()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetShadowPolicy(), b.GetShadowPolicy()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetVerdict(), b.GetVerdict()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetShadowVerdict(), b.GetShadowVerdict())
 }
 
 // checkpoint returns the encoded counts if a checkpoint is due, and "" otherwise.

@@ -30,6 +30,7 @@ func (s *Server) ListAgents(ctx context.Context, in *samplingv1.ListAgentsReques
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	out := &samplingv1.ListAgentsResponse{Agents: s.deps.Agents.List(tenant.FromContext(ctx), after, size+1)}
 	for _, a := range out.GetAgents() {
 		a.NodeId = s.deps.Node.Name()
@@ -37,25 +38,35 @@ func (s *Server) ListAgents(ctx context.Context, in *samplingv1.ListAgentsReques
 	if in.GetPageToken() == "" {
 		out.RemoteSamplers = s.deps.Remote.Samplers(tenant.FromContext(ctx))
 	}
+
 	more := false
 	if len(metadata.ValueFromIncomingContext(ctx, ForwardedKey)) == 0 {
 		more = s.queryPeers(ctx, in, out)
 	}
+
 	out.RemoteSamplers = mergeSamplers(out.GetRemoteSamplers())
-	slices.SortFunc(out.Agents, func(a, b *samplingv1.Agent) int {
-		return cmp.Or(strings.Compare(a.GetInstanceId(), b.GetInstanceId()), b.GetLastSeenTime().AsTime().Compare(a.GetLastSeenTime().AsTime()))
-	})
+	slices.SortFunc(out.Agents, compareAgents)
 	out.Agents = slices.CompactFunc(out.Agents, func(a, b *samplingv1.Agent) bool { return a.GetInstanceId() == b.GetInstanceId() })
 	if len(out.Agents) > size || more {
 		out.Agents = out.Agents[:min(size, len(out.Agents))]
 		out.NextPageToken = pagination.Encode(in, out.Agents[len(out.Agents)-1].GetInstanceId())
 	}
+
 	if auth.NeedsRedaction(ctx) {
 		for _, a := range out.GetAgents() {
-			a.ConfigError, a.HealthError = redactError(a.GetConfigError()), redactError(a.GetHealthError())
+			a.ConfigError = redactError(a.GetConfigError())
+			a.HealthError = redactError(a.GetHealthError())
 		}
 	}
 	return out, nil
+}
+
+// compareAgents orders reports by instance ID and then by time, latest first.
+func compareAgents(a, b *samplingv1.Agent) int {
+	if c := strings.Compare(a.GetInstanceId(), b.GetInstanceId()); c != 0 {
+		return c
+	}
+	return b.GetLastSeenTime().AsTime().Compare(a.GetLastSeenTime().AsTime())
 }
 
 // redactError replaces an error that an agent reported, which can quote its configuration.
@@ -83,6 +94,7 @@ func mergeSamplers(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSa
 func (s *Server) queryPeers(ctx context.Context, in *samplingv1.ListAgentsRequest, out *samplingv1.ListAgentsResponse) (more bool) {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(tenant.Propagate(ctx), ForwardedKey, s.deps.Node.Name()), fanoutTimeout)
 	defer cancel()
+
 	var mu sync.Mutex // guards out and more
 	var group sync.WaitGroup
 	for _, voter := range s.voters() {
@@ -91,11 +103,13 @@ func (s *Server) queryPeers(ctx context.Context, in *samplingv1.ListAgentsReques
 			continue
 		}
 		group.Go(func() {
+			address := cmp.Or(voter.GetRpcAddress(), s.deps.VoterRPC[node])
 			var got *samplingv1.ListAgentsResponse
-			c, err := s.peers.client(cmp.Or(voter.GetRpcAddress(), s.deps.VoterRPC[node]))
+			c, err := s.peers.client(address)
 			if err == nil {
 				got, err = c.ListAgents(ctx, in)
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -107,6 +121,7 @@ func (s *Server) queryPeers(ctx context.Context, in *samplingv1.ListAgentsReques
 			more = more || got.GetNextPageToken() != ""
 		})
 	}
+
 	group.Wait()
 	slices.Sort(out.MissingNodeIds)
 	return more

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +78,7 @@ func (s *Server) dialLeader(ctx context.Context, r *raftgroup.Replica) (c *peerC
 	if len(metadata.ValueFromIncomingContext(ctx, ForwardedKey)) > 0 {
 		return nil, nil, nil, raftgroup.ErrNotLeader
 	}
+
 	node := r.Raft()
 	if node == nil {
 		return nil, nil, nil, raftgroup.ErrNotStarted
@@ -90,14 +90,23 @@ func (s *Server) dialLeader(ctx context.Context, r *raftgroup.Replica) (c *peerC
 	case s.deps.Node.Name():
 		return nil, nil, nil, errors.New("the leader is still initializing")
 	}
+
 	list, _ := raftgroup.Servers(node)
-	address := cmp.Or(transport.ParseMember(raftgroup.FindServer(list, string(id)).Address).RPC, transport.ParseMember(announced).RPC, s.deps.VoterRPC[string(id)])
+	configured := raftgroup.FindServer(list, string(id)).Address
+	address := transport.ParseMember(configured).RPC
+	if address == "" {
+		address = transport.ParseMember(announced).RPC
+	}
+	if address == "" {
+		address = s.deps.VoterRPC[string(id)]
+	}
 	if address == "" || s.deps.Dial == nil {
 		return nil, nil, nil, fmt.Errorf("gRPC address of leader %s is unknown", id)
 	}
 	if c, err = s.peers.client(address); err != nil {
 		return nil, nil, nil, err
 	}
+
 	s.deps.Forwarded.Add(ctx, 1)
 	marked, cancel = context.WithTimeout(metadata.AppendToOutgoingContext(tenant.Propagate(ctx), ForwardedKey, s.deps.Node.Name()), forwardTimeout)
 	return c, marked, cancel, nil
@@ -112,9 +121,12 @@ func forward[In, Out any](ctx context.Context, s *Server, r *raftgroup.Replica, 
 		return none, rpc.Unavailable(retryAfter, err.Error())
 	}
 	defer cancel()
+
 	out, err := call(c, ctx, in)
+	code := status.Code(err)
 	// If only the forwarding timeout expired, the caller still has time to retry.
-	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded && parent.Err() == nil {
+	forwardingTimedOut := code == codes.DeadlineExceeded && parent.Err() == nil
+	if code == codes.Unavailable || forwardingTimedOut {
 		return none, rpc.Unavailable(retryAfter, status.Convert(err).Message())
 	}
 	return out, err

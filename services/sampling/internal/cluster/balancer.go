@@ -33,24 +33,40 @@ func (b *balancer) candidates(self string, leaders, voters []string, now time.Ti
 	for _, name := range leaders {
 		led[name]++
 	}
+
 	for name := range b.leaderCounts {
 		if name != "" && led[name] == 0 {
 			b.penalize(name, now)
 		}
 	}
 	b.leaderCounts = led
+
 	if led[""] > 0 {
 		return nil
 	}
 	for name, n := range led {
-		if n > led[self] || n == led[self] && name < self {
+		winsTie := n == led[self] && name < self
+		if n > led[self] || winsTie {
 			return nil // that voter transfers first
 		}
 	}
-	candidates := slices.DeleteFunc(slices.Clone(voters), func(name string) bool {
-		return led[name]+2 > led[self] || now.Before(b.cooldowns[name].until)
+
+	var candidates []string
+	for _, name := range voters {
+		improvesBalance := led[name]+2 <= led[self]
+		inCooldown := now.Before(b.cooldowns[name].until)
+		if improvesBalance && !inCooldown {
+			candidates = append(candidates, name)
+		}
+	}
+
+	// Prefer the voter that leads the fewest groups.
+	slices.SortFunc(candidates, func(x, y string) int {
+		if c := cmp.Compare(led[x], led[y]); c != 0 {
+			return c
+		}
+		return cmp.Compare(x, y)
 	})
-	slices.SortFunc(candidates, func(x, y string) int { return cmp.Or(led[x]-led[y], cmp.Compare(x, y)) })
 	return candidates
 }
 

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"sync"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -43,5 +42,11 @@ func (n *Node) forEach(fn func(r *raftgroup.Replica) error) error {
 		wg.Go(func() { errs[i] = fn(r) })
 	}
 	wg.Wait()
-	return cmp.Or(errs...)
+
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -150,10 +149,13 @@ type reader struct {
 
 // err returns the first error.
 func (r *reader) err() error {
-	if r.Failed {
-		return cmp.Or(r.invalid, errTruncated)
+	switch {
+	case !r.Failed:
+		return nil
+	case r.invalid != nil:
+		return r.invalid
 	}
-	return nil
+	return errTruncated
 }
 
 // text reads a length-prefixed string. The limit ensures that it fits in a snapshot block.

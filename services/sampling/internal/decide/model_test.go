@@ -102,11 +102,13 @@ func (m *model) apply(w proposal, term uint64, now time.Time) (decide.Decision, 
 		m.horizon = now.Add(-m.limits.Retention)
 	}
 	old := m.find(w.trace)
-	upgrade := old.Cause != nil && w.kind == decide.Upgrade && !old.Keep && w.outcome.Keep
+	wasDropped := old.Cause != nil && !old.Keep
+	upgrade := wasDropped && w.kind == decide.Upgrade && w.outcome.Keep
 	if old.Cause != nil && !upgrade {
 		return old, false
 	}
-	if old.Cause == nil && !m.horizon.IsZero() && w.start != decide.UnknownStart && !time.Unix(int64(w.start), 0).After(m.horizon) {
+	isExpired := !m.horizon.IsZero() && w.start != decide.UnknownStart && !time.Unix(int64(w.start), 0).After(m.horizon)
+	if old.Cause == nil && isExpired {
 		return decide.Decision{Trace: w.trace}, false
 	}
 	d := decide.Decision{Trace: w.trace, Time: now, Cause: &decide.Cause{Outcome: w.outcome, Epoch: w.epoch, Term: term, Upgraded: upgrade}}
@@ -158,7 +160,12 @@ func TestStateMatchesModel(t *testing.T) {
 				_, err := right.Apply(term, decide.EncodeProposals(now, w.proposals()))
 				require.NoError(t, err)
 				existing, won := m.apply(w, term, now)
-				if !won && (existing.Cause == nil || existing.Keep || normalizedCause(existing, w.outcome.Completeness) != (decide.Cause{Outcome: w.outcome, Epoch: w.epoch})) {
+				if won {
+					continue
+				}
+				proposed := decide.Cause{Outcome: w.outcome, Epoch: w.epoch}
+				isSameDrop := existing.Cause != nil && !existing.Keep && normalizedCause(existing, w.outcome.Completeness) == proposed
+				if !isSameDrop {
 					earlier = append(earlier, decide.Earlier{Index: i, Decision: existing})
 				}
 			}

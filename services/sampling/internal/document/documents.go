@@ -75,9 +75,13 @@ func (s *State) Versions(name string) ([]*samplingv1.Document, error) {
 func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Document {
 	var changed []version
 	for name := range s.documents {
+		if !strings.HasPrefix(name, prefix) {
+			continue
+		}
 		last := s.last(name)
 		before, known := seen[name]
-		if strings.HasPrefix(name, prefix) && before != last.revision && (known || !last.GetDeleted()) {
+		isUnseenDeletion := last.GetDeleted() && !known
+		if before != last.revision && !isUnseenDeletion {
 			changed = append(changed, last)
 		}
 	}
@@ -86,9 +90,8 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 			changed = append(changed, version{Document: &samplingv1.Document{Name: name, Deleted: true}})
 		}
 	}
-	slices.SortFunc(changed, func(a, b version) int {
-		return cmp.Or(cmp.Compare(a.revision, b.revision), strings.Compare(a.GetName(), b.GetName()))
-	})
+	slices.SortFunc(changed, compareVersions)
+
 	out := make([]*samplingv1.Document, len(changed))
 	for i, v := range changed {
 		out[i] = v.Document
@@ -99,6 +102,14 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 		}
 	}
 	return out
+}
+
+// compareVersions orders versions by revision and then by name.
+func compareVersions(a, b version) int {
+	if c := cmp.Compare(a.revision, b.revision); c != 0 {
+		return c
+	}
+	return strings.Compare(a.GetName(), b.GetName())
 }
 
 func (s *State) update(r *samplingv1.UpdateDocumentRequest) (*samplingv1.Document, error) {

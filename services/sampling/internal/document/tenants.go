@@ -3,7 +3,6 @@ package document
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,7 +38,12 @@ func Scope(owner string, command []byte) []byte {
 }
 
 // For returns the state that a tenant reads. The caller must not modify it.
-func (t *Tenants) For(owner string) *State { return cmp.Or(t.states[owner], t.states[Template]) }
+func (t *Tenants) For(owner string) *State {
+	if s := t.states[owner]; s != nil {
+		return s
+	}
+	return t.states[Template]
+}
 
 // Owners returns Template and the tenants that have their own state, sorted.
 func (t *Tenants) Owners() []string { return slices.Sorted(maps.Keys(t.states)) }

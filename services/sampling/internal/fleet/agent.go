@@ -90,7 +90,10 @@ func (a *agent) hasCapability(c protobufs.AgentCapabilities) bool {
 }
 
 func (a *agent) connected(now time.Time) bool {
-	return a.persistent || !a.disconnected && now.Sub(a.lastSeen) < pollTimeout
+	if a.persistent {
+		return true
+	}
+	return !a.disconnected && now.Sub(a.lastSeen) < pollTimeout
 }
 
 func (a *agent) toProto(id ID, sources []source, now time.Time) *samplingv1.Agent {

@@ -22,8 +22,11 @@ func (c Credential) Equal(other Credential) bool {
 }
 
 func (c Credential) allows(s source) bool {
-	return slices.ContainsFunc(c.Documents, func(pattern string) bool {
+	for _, pattern := range c.Documents {
 		matched, _ := path.Match(pattern, Prefix+s.name) // an invalid pattern matches nothing
-		return matched
-	})
+		if matched {
+			return true
+		}
+	}
+	return false
 }

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -59,6 +58,7 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 		}
 		return ID{}, response
 	}
+
 	id := ID(m.GetInstanceUid())
 	a, known := f.agents[id]
 	if known && !a.credential.Equal(credential) {
@@ -77,11 +77,15 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 		a = &agent{credential: credential}
 		f.agents[id] = a
 	}
+
 	inSequence := m.GetSequenceNum() == a.sequence+1
 	a.update(m, now)
-	if known && !inSequence || !known && m.GetAgentDescription() == nil {
+	missedMessage := known && !inSequence
+	lacksDescription := !known && m.GetAgentDescription() == nil
+	if missedMessage || lacksDescription {
 		response.Flags = uint64(protobufs.ServerToAgentFlags_ServerToAgentFlags_ReportFullState)
 	}
+
 	a.persistent = persistent
 	if m.GetAgentDisconnect() != nil {
 		f.Disconnect(id)
@@ -123,15 +127,18 @@ func (f *Fleet) Disconnect(id ID) {
 // List returns up to n agents whose hexadecimal IDs sort after the given ID, in order.
 func (f *Fleet) List(after string, n int, now time.Time) []*samplingv1.Agent {
 	ids := slices.SortedFunc(maps.Keys(f.agents), func(a, b ID) int { return slices.Compare(a[:], b[:]) })
-	from, _ := slices.BinarySearchFunc(ids, after, func(id ID, after string) int {
-		return cmp.Or(strings.Compare(id.String(), after), -1)
-	})
+	from, found := slices.BinarySearchFunc(ids, after, func(id ID, after string) int { return strings.Compare(id.String(), after) })
+	if found {
+		from++
+	}
+
 	var out []*samplingv1.Agent
 	for _, id := range ids[from:min(len(ids), from+n)] {
 		a := f.agents[id]
 		allowed, denied := f.sourcesFor(a)
 		m := a.toProto(id, allowed, now)
-		m.Credential, m.DeniedDocuments = a.credential.Name, denied
+		m.Credential = a.credential.Name
+		m.DeniedDocuments = denied
 		out = append(out, m)
 	}
 	return out

@@ -163,13 +163,18 @@ func (s *Server) loadDocuments(owner string, a *tenantAgents) bool {
 func (s *Server) agentsOf(owner string) *tenantAgents {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a := s.tenants[owner]
-	// Tenants with documents are bounded separately, so unknown tenants cannot exclude them.
-	if a == nil && (len(s.tenants) < document.MaxTenants || s.documents.Configured(owner)) {
-		a = &tenantAgents{fleet.New(), map[fleet.ID]*connection{}, map[string]uint64{}}
-		s.tenants[owner] = a
-		s.loadDocuments(owner, a)
+
+	if a := s.tenants[owner]; a != nil {
+		return a
 	}
+	// Tenants with documents are bounded separately, so unknown tenants cannot exclude them.
+	if len(s.tenants) >= document.MaxTenants && !s.documents.Configured(owner) {
+		return nil
+	}
+
+	a := &tenantAgents{fleet.New(), map[fleet.ID]*connection{}, map[string]uint64{}}
+	s.tenants[owner] = a
+	s.loadDocuments(owner, a)
 	return a
 }
 
@@ -221,11 +226,14 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": auth.Challenge},
 		}
 	}
+
 	agents := s.agentsOf(owner)
 	if agents == nil {
 		return types.ConnectionResponse{HTTPStatusCode: http.StatusTooManyRequests}
 	}
-	persistent, responded := r.Header.Get("Content-Type") != "application/x-protobuf", false
+
+	persistent := r.Header.Get("Content-Type") != "application/x-protobuf"
+	responded := false
 	c := &connection{persistent: persistent, authorization: authorization, owner: owner, credential: credential}
 	callbacks := types.ConnectionCallbacks{
 		OnConnected: func(_ context.Context, conn types.Connection) { c.Connection = conn },
@@ -234,9 +242,11 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 				_ = c.Disconnect() // fails only if the connection is already closed
 				return nil
 			}
+
 			response := s.receive(agents, c, m)
-			if persistent && responded && response.GetFlags() == 0 && response.GetRemoteConfig() == nil && response.GetErrorResponse() == nil {
-				return nil // the response would be empty
+			isEmpty := response.GetFlags() == 0 && response.GetRemoteConfig() == nil && response.GetErrorResponse() == nil
+			if persistent && responded && isEmpty {
+				return nil
 			}
 			responded = true
 			return response

@@ -26,17 +26,27 @@ const minLeaderSilence = electionTimeout * 2 / 5
 func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign func()) {
 	for ctxtime.Sleep(ctx, pollInterval) == nil {
 		leader, id := node.LeaderWithID()
-		if id == "" || string(id) == r.cfg.Node || !r.leaderExited(ctx, node, leader) || time.Since(node.LastContact()) < minLeaderSilence {
+		if id == "" || string(id) == r.cfg.Node {
+			continue
+		}
+		if !r.leaderExited(ctx, node, leader) || time.Since(node.LastContact()) < minLeaderSilence {
 			continue // with recent heartbeats, a refused connection indicates a firewall or DNS problem
 		}
+
 		all, _ := Servers(node) // owned by Raft; do not modify
-		list := slices.DeleteFunc(slices.Clone(all), func(s raft.Server) bool { return s.Suffrage != raft.Voter || s.Address == leader })
-		rank := slices.IndexFunc(list, func(s raft.Server) bool { return string(s.ID) == r.cfg.Node })
+		var candidates []raft.ServerID
+		for _, s := range all {
+			if s.Suffrage == raft.Voter && s.Address != leader {
+				candidates = append(candidates, s.ID)
+			}
+		}
+		rank := slices.Index(candidates, raft.ServerID(r.cfg.Node))
 		if rank < 0 {
 			continue
 		}
+
 		r.deps.Log.Info("leader process exited", "raft_group", r.Group, "leader", id)
-		for slots := (rank + r.Group) % len(list); ctxtime.Sleep(ctx, time.Duration(slots)*campaignStagger) == nil; slots = len(list) {
+		for slots := (rank + r.Group) % len(candidates); ctxtime.Sleep(ctx, time.Duration(slots)*campaignStagger) == nil; slots = len(candidates) {
 			if current, _ := node.LeaderWithID(); current != "" && current != leader {
 				break
 			}

@@ -110,14 +110,19 @@ func (r *Replica) reconfigureStep(ctx context.Context, wanted []transport.Member
 	if !r.reconfig.acquire(fmt.Sprint(wanted)) {
 		return ErrChangeConflict
 	}
+
 	list, index := Servers(r.node.Load())
 	retained := map[string]bool{}
 	for _, w := range wanted {
 		retained[w.Name] = true
 		current := FindServer(list, w.Name)
-		if existing := transport.ParseMember(current.Address); current.ID != "" && current.Suffrage == raft.Voter && existing.Raft == w.Raft && existing.RPC == w.RPC {
+		existing := transport.ParseMember(current.Address)
+		isVoter := current.ID != "" && current.Suffrage == raft.Voter
+		sameAddresses := existing.Raft == w.Raft && existing.RPC == w.RPC
+		if isVoter && sameAddresses {
 			continue // unchanged members need not be reachable
 		}
+
 		var n peerStatus
 		if err := r.call(ctx, w.Raft, "Status", r.cfg.Node, &n); err != nil {
 			return err
@@ -130,6 +135,7 @@ func (r *Replica) reconfigureStep(ctx context.Context, wanted []transport.Member
 			return err
 		}
 	}
+
 	for _, m := range list {
 		if retained[string(m.ID)] || string(m.ID) == r.cfg.Node {
 			continue
@@ -139,6 +145,7 @@ func (r *Replica) reconfigureStep(ctx context.Context, wanted []transport.Member
 		}
 		return ErrChangePending
 	}
+
 	if !retained[r.cfg.Node] { // the next leader removes this voter
 		r.stepDown(r.node.Load())
 		return ErrChangePending
@@ -224,15 +231,20 @@ func (r *Replica) requestJoin(ctx context.Context, node *raft.Raft) error {
 	for _, m := range list {
 		known[transport.ParseMember(m.Address).Raft] = true
 	}
+
 	self := r.status()
 	delete(known, self.Raft)
+
 	var last error
 	for _, address := range slices.Sorted(maps.Keys(known)) {
 		var none bool
 		err := r.callPeer(ctx, address, "Admit", self, &none)
-		var leader string
-		if errors.Is(err, ErrNotLeader) && r.callPeer(ctx, address, "Leader", r.cfg.Node, &leader) == nil && leader != "" && !known[leader] {
-			err = r.callPeer(ctx, leader, "Admit", self, &none)
+		if errors.Is(err, ErrNotLeader) {
+			var leader string
+			lookupErr := r.callPeer(ctx, address, "Leader", r.cfg.Node, &leader)
+			if lookupErr == nil && leader != "" && !known[leader] {
+				err = r.callPeer(ctx, leader, "Admit", self, &none)
+			}
 		}
 		if err == nil || errors.Is(err, ErrChangePending) || errors.Is(err, ErrRemoved) {
 			return err

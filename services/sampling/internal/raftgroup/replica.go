@@ -1,12 +1,10 @@
 package raftgroup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/rpc"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,9 +73,12 @@ func New(cfg Config, deps Deps, o Options) (*Replica, error) {
 	m := fsm.New()
 	r := &Replica{
 		Group: o.Group, FSM: m, dir: o.Dir, cfg: cfg, deps: deps,
-		mux: o.Mux, client: o.Client, server: rpc.NewServer(), policies: cmp.Or(o.Policies, m),
+		mux: o.Mux, client: o.Client, server: rpc.NewServer(), policies: o.Policies,
 		queue: make(chan commitRequest, queueCapacity), stopped: make(chan struct{}),
 		barriers: barrierGroup{running: make(chan struct{}, 1)},
+	}
+	if r.policies == nil {
+		r.policies = m
 	}
 	return r, r.server.RegisterName(controlServiceName, controlService{r})
 }
@@ -268,10 +269,14 @@ func (r *Replica) soleVoter() bool {
 	if node == nil {
 		return false
 	}
+
 	list, _ := Servers(node)
-	return len(list) > 0 && !slices.ContainsFunc(list, func(m raft.Server) bool {
-		return m.Suffrage == raft.Voter && string(m.ID) != r.cfg.Node
-	})
+	for _, m := range list {
+		if m.Suffrage == raft.Voter && string(m.ID) != r.cfg.Node {
+			return false
+		}
+	}
+	return len(list) > 0
 }
 
 // IsLeader reports whether this replica considers itself the leader and has applied all entries of

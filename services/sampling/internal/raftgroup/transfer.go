@@ -47,15 +47,19 @@ func (r *Replica) reachable(ctx context.Context, address string) bool {
 // leader rejects all requests while it transfers to a lagging replica, and a voter that only the
 // old leader reaches would be left without a leader.
 func (r *Replica) canLead(required leaderRequirements) error {
-	c, node := r.state.Load(), r.node.Load()
-	if c == nil || node == nil || r.offline.Load() != nil || !r.voted.Load() {
+	c := r.state.Load()
+	node := r.node.Load()
+	isStarted := c != nil && node != nil
+	if !isStarted || r.offline.Load() != nil || !r.voted.Load() {
 		return errCannotLead
 	}
+
 	for end := time.Now().Add(probeTimeout); node.AppliedIndex() < required.AppliedIndex; time.Sleep(probeTimeout / 20) {
 		if time.Now().After(end) {
 			return errCannotLead
 		}
 	}
+
 	for _, address := range required.Peers {
 		if !r.reachable(context.Background(), address) {
 			return errCannotLead

@@ -72,7 +72,9 @@ func TestPowerLossPreservesAcknowledgedWrites(t *testing.T) {
 					continue
 				}
 				next := all[min(len(seen), len(all)-1)] // the interrupted operation may have completed
-				if got.last != next.last || len(got.entries) != len(next.entries) || got.term != next.term || got.vote != next.vote {
+				sameLog := got.last == next.last && len(got.entries) == len(next.entries)
+				sameVote := got.term == next.term && got.vote == next.vote
+				if !sameLog || !sameVote {
 					next = seen[len(seen)-1]
 				}
 				require.Equal(t, next, got, "step %d torn at byte %d, %d%% of unsynced data preserved", last, torn, kept)

@@ -72,22 +72,30 @@ func (s *Store) load() error {
 	if s.dirFile, err = s.fs.OpenDir(s.dir); err != nil {
 		return err
 	}
+
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return err
 	}
 	s.hasSpare = slices.Contains(names, spareName)
-	slices.Sort(names)
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, suffix) })
-	if err := s.openState(len(names) > 0); err != nil {
+	var segments []string
+	for _, name := range names {
+		if strings.HasSuffix(name, suffix) {
+			segments = append(segments, name)
+		}
+	}
+	slices.Sort(segments)
+
+	if err := s.openState(len(segments) > 0); err != nil {
 		return err
 	}
-	for _, name := range names {
+	for _, name := range segments {
 		if err := s.loadSegment(name); err != nil {
 			return err
 		}
 	}
-	if len(names) > 0 {
+
+	if len(segments) > 0 {
 		return s.active.rewriteLast()
 	}
 	return s.rotate(0)

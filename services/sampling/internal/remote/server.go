@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,7 +70,14 @@ func (s *Server) tenantOf(ctx context.Context, header func(name string) string) 
 
 // grpcHeader returns a function that looks up the metadata of an incoming call.
 func grpcHeader(ctx context.Context) func(name string) string {
-	return func(name string) string { return cmp.Or(metadata.ValueFromIncomingContext(ctx, name)...) }
+	return func(name string) string {
+		for _, value := range metadata.ValueFromIncomingContext(ctx, name) {
+			if value != "" {
+				return value
+			}
+		}
+		return ""
+	}
 }
 
 // strategyFor returns the strategy of a service of the request's tenant, or a gRPC status error.
@@ -96,6 +102,7 @@ func (s *Server) count(owner, service string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	counts := s.requests[owner]
+
 	if counts == nil {
 		if len(s.requests) >= document.MaxTenants {
 			return
@@ -103,7 +110,10 @@ func (s *Server) count(owner, service string) {
 		counts = map[string]uint64{}
 		s.requests[owner] = counts
 	}
-	if _, known := counts[service]; known || len(counts) < maxServices && len(service) <= maxServiceNameBytes {
+
+	_, known := counts[service]
+	withinLimits := len(counts) < maxServices && len(service) <= maxServiceNameBytes
+	if known || withinLimits {
 		counts[strings.Clone(service)]++
 	}
 }

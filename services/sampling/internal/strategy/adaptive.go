@@ -71,7 +71,9 @@ func (a *Adaptive) SetSettings(s *Settings, now time.Time) {
 func (a *Adaptive) Add(r budget.Report, roots []*samplingv1.RootTraffic, now time.Time) {
 	propagated := now.Sub(a.since) >= propagationDelay+r.Period
 	switch {
-	case a.settings.Adaptive == nil || a.controller == nil && !propagated:
+	case a.settings.Adaptive == nil:
+		return
+	case a.controller == nil && !propagated:
 		return
 	case a.controller == nil:
 		a.controller = budget.NewController(a.active, now)
@@ -79,6 +81,7 @@ func (a *Adaptive) Add(r budget.Report, roots []*samplingv1.RootTraffic, now tim
 		a.controller.Repeat(r, now)
 		return
 	}
+
 	r.Traffic = nil
 	for _, root := range roots {
 		received := float64(root.GetTraces())
@@ -100,7 +103,8 @@ func (a *Adaptive) Add(r budget.Report, roots []*samplingv1.RootTraffic, now tim
 func (a *Adaptive) probability(k budget.Key, now time.Time) float64 {
 	p := max(minProbability, a.active.Lookup(k).Probability())
 	for _, b := range a.settings.Boosts {
-		if b.Service == k.Policy && (b.Operation == "" || b.Operation == k.Key) && now.Before(b.Until) {
+		matchesOperation := b.Operation == "" || b.Operation == k.Key
+		if b.Service == k.Policy && matchesOperation && now.Before(b.Until) {
 			p = max(p, b.Probability)
 		}
 	}
