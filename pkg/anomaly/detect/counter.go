@@ -50,28 +50,38 @@ func (s *Series) addUntyped(p Point, gap float64) Result {
 		*c = counter{previous: p.Value, increases: counterEvidence, active: true}
 		return Result{}
 	}
-	previous, wasActive := c.previous, c.active
+
+	previous := c.previous
+	wasActive := c.active
+
 	// The first large decrease that does not restart near zero is scored as a negative rate.
-	drop := wasActive && c.decreases == 0 && p.Value > previous/4 && previous-p.Value > minDrop*max(s.expected, 0)*gap
+	neverDecreased := wasActive && c.decreases == 0
+	isLargeDecrease := previous-p.Value > minDrop*max(s.expected, 0)*gap
+	drop := neverDecreased && isLargeDecrease && p.Value > previous/4
 	increase := c.add(p.Value, gap)
 	if drop {
 		c.active, c.increases = true, counterEvidence
 	}
-	if c.active && !wasActive && s.episode.open && s.forecaster.points > 2*counterEvidence {
+
+	becameActive := c.active && !wasActive
+	if becameActive && s.episode.open && s.forecaster.points > 2*counterEvidence {
 		c.active = false // a constant gauge has started to grow
 	}
+
 	if c.active != wasActive {
 		change, _ := s.Resolve(p.At)
 		if s.restartBaseline(p.At); change != None {
 			return Result{Change: change}
 		}
 	}
+
 	switch {
 	case !c.active:
 		return s.process(&observation{at: p.At, value: p.Value, y: p.Value})
 	case increase < 0 && !drop:
 		return Result{}
 	}
+
 	a := &s.episode.anomaly
 	rate, peak := float64(rateOf(increase, gap)), a.Score
 	r := s.process(&observation{at: p.At, value: rate, y: rate})
@@ -80,11 +90,13 @@ func (s *Series) addUntyped(p Point, gap float64) Result {
 		r.Lower = previous + r.Lower*gap
 		r.Upper = previous + r.Upper*gap
 	}
+
 	if r.Change == Opened || a.Score != peak {
 		a.Value = p.Value
 		a.Expected = r.Expected
 		a.Scale = a.Scale * gap
 	}
+
 	return r
 }
 

@@ -96,17 +96,23 @@ func (s *Series) continues(v *verdict, ev *evidence) bool {
 func (s *Series) extend(v *verdict) {
 	e, a := &s.episode, &s.episode.anomaly
 	e.size += (math.Abs(v.z) - e.size) / 4
-	e.severe = e.severe || v.severe && e.points < 16
-	e.normal, a.Last = 0, v.at
+	if v.severe && e.points < 16 {
+		e.severe = true
+	}
+
+	e.normal = 0
+	a.Last = v.at
 	if e.points++; e.points > 5 && a.Pattern == Spike {
 		a.Pattern = LevelShift
 	}
+
 	if v.score > a.Score || a.Score == 0 {
 		a.Score = max(v.score, Threshold)
 		a.Value = v.value
 		a.Expected = v.expected
 		a.Scale = v.spread
 	}
+
 	a.Confidence = max(a.Confidence, confidence(v.combined, int(min(s.forecaster.points, 240)), max(1, day/s.step)))
 }
 
@@ -117,9 +123,11 @@ func (s *Series) acceptAfter(v *verdict, ev *evidence) float64 {
 	// A moderate change within the usual range, such as on a holiday, is not an outage.
 	varies := s.forecaster.best == daily || s.forecaster.best == local
 	moderate := math.Abs(v.value-v.expected) < max(math.Abs(v.value), math.Abs(v.expected))/2
-	if varies && moderate && math.Abs(ev.values[extreme]) < ev.limits[extreme] && s.episode.anomaly.Pattern <= Drift {
+	withinUsualRange := varies && math.Abs(ev.values[extreme]) < ev.limits[extreme]
+	if moderate && withinUsualRange && s.episode.anomaly.Pattern <= Drift {
 		return max(12*s.step, 2*hour)
 	}
+
 	longest := clamp(20*s.forecaster.points*s.step, 4*hour, 20*hour)
 	return max(12*s.step, longest*clamp(square(s.episode.size/outageSize), 0.2, 1))
 }

@@ -201,11 +201,14 @@ func (s *Series) band(level, scale float64) (lower, upper float64) {
 func (s *Series) frozen(v *verdict) bool {
 	e := &s.episode
 	if s.kind.hasNoiseModel() {
-		return e.open || v.withheld || e.onset == v.at && s.forecaster.points < 64
+		isEarlyOnset := e.onset == v.at && s.forecaster.points < 64
+		return e.open || v.withheld || isEarlyOnset
 	}
+
 	if !e.open { // an outlier that awaits confirmation would distort a short history
 		return s.forecaster.points < 2*warmUpPoints && math.Abs(v.z) >= outageSize && seconds(e.onset, v.at) < 2.5*s.step
 	}
+
 	// Until the daily profile is known, a gradual change is likely to be part of it.
 	return e.severe || s.age > 3*day
 }

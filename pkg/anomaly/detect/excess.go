@@ -40,21 +40,27 @@ func (x *excess) score() float64 {
 // significant individually, such as two errors in every 15 requests.
 func (s *Series) scoreExcess(v *verdict, o *observation) {
 	x := s.excess
-	if !x.opened && (s.episode.open || v.opens || o.trials > maxExcessTrials || s.trials == 0) {
+	alreadyDetected := s.episode.open || v.opens
+	unsuitable := o.trials > maxExcessTrials || s.trials == 0
+	if !x.opened && (alreadyDetected || unsuitable) {
 		*x = excess{}
 		return
 	}
+
 	if !x.opened && x.surplus == 0 {
 		*x = excess{start: o.at, baseRatio: float32(max(s.events/s.trials, v.expected)), baseTrials: float32(s.trials)}
 	}
+
 	if x.add(float32(o.events), float32(o.trials)); x.surplus == 0 {
 		return
 	}
+
 	z := x.score()
 	v.withheld = z >= suspectScore && x.points > 1
 	if !x.opened && (x.points < minExcessPoints || !(z*s.sensitivity >= Threshold)) {
 		return
 	}
+
 	x.opened, s.episode.onset = true, x.start
 	v.opens = true
 	v.pattern = LevelShift

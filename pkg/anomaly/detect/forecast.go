@@ -133,25 +133,33 @@ func (f *forecaster) observe(p *forecast, t, y, step, age, anomalous float64) {
 		if e := y - p.byModel[i]; !math.IsNaN(e) {
 			m.bias += (float32(e) - m.bias) / 4
 		}
+
 		// Weekends and holidays would distort an established daily profile.
-		if i == daily && age > 3*day && (p.atypical || f.rebased > 0 && float64(f.rebased)*step < 2*day) {
+		recentlyRebased := f.rebased > 0 && float64(f.rebased)*step < 2*day
+		isUnusualDay := p.atypical || recentlyRebased
+		if i == daily && age > 3*day && isUnusualDay {
 			continue
 		}
+
 		if i == cyclic && anomalous > f.cycle.period/2 {
 			continue
 		}
+
 		if i >= cyclic && f.profiles != nil {
 			f.profiles[i-cyclic].add(p.phases[i-cyclic], y-m.level, p.byModel[i]-m.level, float64(m.scale))
 		}
 	}
+
 	if f.cycle.period > 0 && anomalous > 0.9*f.cycle.period && f.best != cyclic {
 		f.cycle = cycle{} // a new profile has no bound on its updates, so it contains the anomaly
 		f.profiles[0], f.models[cyclic] = profile{}, model{}
 	}
+
 	if anomalous <= burstPoints*step && f.cycle.add(t, y, step, 0.5/(f.points+8)) {
 		bins := int(clamp(math.Round(f.cycle.period/step), 2, cycleBins))
 		f.allocate(cyclic, bins, bins)
 	}
+
 	f.growProfiles(step, age)
 }
 

@@ -232,10 +232,13 @@ func (j *job) startsAt(t, step float64) bool {
 	if period < max(minJobPeriod, minJobSteps*step) {
 		return false
 	}
+
 	periods := math.Round((t - j.start) / period)
-	if periods < 1 || periods > 1 && j.runs < scheduledRuns {
+	skipsUnconfirmedRun := periods > 1 && j.runs < scheduledRuns
+	if periods < 1 || skipsUnconfirmedRun {
 		return false
 	}
+
 	return math.Abs(t-j.start-periods*period) <= j.tolerance(step)
 }
 

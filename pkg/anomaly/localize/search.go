@@ -51,7 +51,11 @@ func priorNoise(leaves []observation) float64 {
 			largest = max(largest, math.Abs(o.deviation))
 		}
 	}
-	return cmp.Or(min(priorDeviation, largest/preciseSigmas), priorDeviation)
+
+	if noise := min(priorDeviation, largest/preciseSigmas); noise != 0 {
+		return noise
+	}
+	return priorDeviation
 }
 
 // model is a list of causes. A leaf belongs to the first cause that contains it.
@@ -121,13 +125,24 @@ func (s *search) extensions(causes []*candidate, limit float64) (found []extensi
 		if next.background.count == 0 || !m.exceedsVariance() || math.Abs(m.mean()) <= math.Abs(next.background.mean()) {
 			continue
 		}
-		contains := func(o *candidate) bool { return len(o.leaves) <= len(c.leaves) && c.overlap(o) == len(o.leaves) }
-		if cost := s.cost(next); cost < limit && !slices.ContainsFunc(causes, contains) {
+
+		if cost := s.cost(next); cost < limit && !c.containsAny(causes) {
 			found = append(found, extension{c, cost})
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b extension) int { return cmp.Compare(a.cost, b.cost) })
 	return found
+}
+
+// containsAny reports whether c has all leaves of one of the others.
+func (c *candidate) containsAny(others []*candidate) bool {
+	for _, o := range others {
+		if len(o.leaves) <= len(c.leaves) && c.overlap(o) == len(o.leaves) {
+			return true
+		}
+	}
+	return false
 }
 
 // run returns the best model that a beam search finds.

@@ -29,8 +29,16 @@ func (s *search) simplify(m model) model {
 
 // generalizes reports whether o has all attribute values of c, and more.
 func (c *candidate) generalizes(o *candidate) bool {
-	missing := func(a int) bool { return !slices.Contains(o.attributes, a) }
-	return len(c.attributes) < len(o.attributes) && !slices.ContainsFunc(c.attributes, missing) && c.overlap(o) > 0
+	if len(c.attributes) >= len(o.attributes) {
+		return false
+	}
+
+	for _, a := range c.attributes {
+		if !slices.Contains(o.attributes, a) {
+			return false
+		}
+	}
+	return c.overlap(o) > 0
 }
 
 // restDeviates reports whether the leaves of parent that belong to no cause deviate like the causes
@@ -42,16 +50,28 @@ func (s *search) restDeviates(parent *candidate, inside, causes []*candidate) bo
 	if background.count == 0 {
 		return false
 	}
+
 	affected := s.fit(nil).background.minus(s.fit(inside).background)
 	if rest.count == 0 {
-		rose := func(c *candidate) bool { d := s.describe(c); return d.Actual > d.Expected }
-		opposite := func(c *candidate) bool { return rose(c) != rose(inside[0]) }
-		return len(inside) > 1 && !slices.ContainsFunc(inside, opposite)
+		return len(inside) > 1 && s.sameDirection(inside)
 	}
+
 	if s.restChanged(parent, p) {
 		return true
 	}
+
 	return (rest.mean()-background.mean())/(affected.mean()-background.mean()) > minRestEffect && math.Abs(rest.mean()) > math.Abs(background.mean())
+}
+
+// sameDirection reports whether either all or none of the causes are above their expected value.
+func (s *search) sameDirection(causes []*candidate) bool {
+	increased := 0
+	for _, c := range causes {
+		if d := s.describe(c); d.Actual > d.Expected {
+			increased++
+		}
+	}
+	return increased == 0 || increased == len(causes)
 }
 
 // restChanged reports whether the leaves of parent that no cause covers changed significantly, and

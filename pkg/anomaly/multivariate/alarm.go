@@ -39,11 +39,15 @@ func (a *alarm) observe(distance, broken float64) {
 	if a.relearning = a.relearning && broken > closeEvidence/2; !a.relearning {
 		evidence = max(evidence, broken)
 	}
-	if a.open = evidence > 1 || a.open && evidence > closeEvidence; !a.open {
+
+	staysOpen := a.open && evidence > closeEvidence
+	a.open = evidence > 1 || staysOpen
+	if !a.open {
 		a.openSum, a.openRows = a.openSum*openDecay, a.openRows*openDecay
 		a.learn(min(distance, 2*threshold))
 		return
 	}
+
 	a.openSum += distance
 	if a.openRows++; a.openRows > acceptAfter {
 		a.open = false

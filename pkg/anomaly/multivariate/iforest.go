@@ -39,11 +39,13 @@ func fitForest(rows [][]float64, opts forestOptions, random *rand.Rand) (*isolat
 	if opts.Trees < 1 || size < 2 {
 		return nil, errors.New("isolation forest requires at least 1 tree and 2 rows per tree")
 	}
+
 	for i, row := range rows {
-		if len(row) != len(rows[0]) || slices.ContainsFunc(row, func(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }) {
+		if len(row) != len(rows[0]) || !allFinite(row) {
 			return nil, fmt.Errorf("row %d must have %d finite values", i, len(rows[0]))
 		}
 	}
+
 	f := &isolationForest{sampleSize: size}
 	rows = slices.Clone(rows)
 	for range opts.Trees {
@@ -51,10 +53,21 @@ func fitForest(rows [][]float64, opts forestOptions, random *rand.Rand) (*isolat
 			j := i + random.IntN(len(rows)-i)
 			rows[i], rows[j] = rows[j], rows[i]
 		}
+
 		f.roots = append(f.roots, int32(len(f.nodes)))
 		f.grow(rows[:size], 0, random)
 	}
+
 	return f, nil
+}
+
+func allFinite(row []float64) bool {
+	for _, x := range row {
+		if math.IsNaN(x) || math.IsInf(x, 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // grow appends the subtree for rows, which it reorders. The height limit is ⌈log₂ sampleSize⌉.
