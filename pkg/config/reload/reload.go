@@ -45,11 +45,23 @@ func New[T any](load func(ReadFunc) (T, error), warn func(error), interval time.
 
 // Get returns the current value, reloading it first if a check is due and a file has changed.
 func (v *Value[T]) Get() T {
-	now, before := int64(time.Since(v.start)), v.lastCheck.Load()
-	if v.interval == 0 || now-before >= int64(v.interval) && v.lastCheck.CompareAndSwap(before, now) { // other callers do not wait
+	if v.claimCheck() {
 		v.check()
 	}
+
 	return *v.value.Load()
+}
+
+// claimCheck reports whether the caller must check the files. Only one caller per interval does,
+// and the others do not wait for it.
+func (v *Value[T]) claimCheck() bool {
+	if v.interval == 0 {
+		return true
+	}
+
+	now := int64(time.Since(v.start))
+	before := v.lastCheck.Load()
+	return now-before >= int64(v.interval) && v.lastCheck.CompareAndSwap(before, now)
 }
 
 func (v *Value[T]) check() {
