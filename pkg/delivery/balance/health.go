@@ -49,9 +49,18 @@ func (h Health) AfterProbe(succeeded bool, now time.Time, s HealthSettings) Heal
 		h.Streak = 0
 		return h
 	}
+
 	h.Streak++
-	if h.Unhealthy && h.Streak >= s.HealthyThreshold || !h.Unhealthy && h.Streak >= s.UnhealthyThreshold {
-		h.Unhealthy, h.Changed, h.Streak = !h.Unhealthy, now, 0
+	threshold := s.UnhealthyThreshold
+	if h.Unhealthy {
+		threshold = s.HealthyThreshold
 	}
+
+	if h.Streak >= threshold {
+		h.Unhealthy = !h.Unhealthy
+		h.Changed = now
+		h.Streak = 0
+	}
+
 	return h
 }

@@ -72,10 +72,12 @@ func (c *ConsistentHash) PickKey(candidates []int, key uint64) int {
 	picked, best := candidates[0], uint64(0)
 	for _, i := range candidates {
 		score := mix(key ^ c.seeds[i])
-		if score > best || score == best && c.seeds[i] > c.seeds[picked] {
+		winsTie := score == best && c.seeds[i] > c.seeds[picked]
+		if score > best || winsTie {
 			picked, best = i, score
 		}
 	}
+
 	return picked
 }
 

@@ -63,11 +63,13 @@ func New(s Settings) *Breaker {
 	if s.OpenTimeout == nil {
 		s.OpenTimeout = func(int) time.Duration { return 10 * time.Second }
 	}
+
+	threshold := cmp.Or(s.FailureThreshold, 5)
 	b := &Breaker{openTimeout: s.OpenTimeout}
 	b.cb = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		MaxRequests: 1,
 		Timeout:     time.Nanosecond, // superseded by openUntil
-		ReadyToTrip: func(c gobreaker.Counts) bool { return int(c.ConsecutiveFailures) >= cmp.Or(s.FailureThreshold, 5) },
+		ReadyToTrip: func(c gobreaker.Counts) bool { return int(c.ConsecutiveFailures) >= threshold },
 		IsExcluded:  func(err error) bool { return errors.Is(err, outcomeErrors[Ignored]) },
 		OnStateChange: func(_ string, _, to State) {
 			if to == Open {
@@ -75,6 +77,7 @@ func New(s Settings) *Breaker {
 			}
 		},
 	})
+
 	return b
 }
 

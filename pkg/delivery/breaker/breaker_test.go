@@ -127,7 +127,8 @@ func TestBreakerMatchesModel(t *testing.T) {
 				if state == Open && !now.Before(until) {
 					move(HalfOpen)
 				}
-				want := state == Closed || state == HalfOpen && live() == 0
+				allowsTrial := state == HalfOpen && live() == 0
+				want := state == Closed || allowsTrial
 				p, err := b.Allow(now)
 				if (err == nil) != want {
 					t.Fatalf("Allow in state %v with %d calls in flight: %v", state, live(), err)

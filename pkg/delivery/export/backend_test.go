@@ -137,7 +137,8 @@ func (b *backend) handle(r *collectorv1.ExportTraceServiceRequest, header http.H
 	if b.validate != nil && out.err == nil && out.status == 0 {
 		out = b.validate(r)
 	}
-	if out.err != nil || out.status != 0 || out.body != nil || out.hang || out.abort {
+	hasResponse := out.err != nil || out.status != 0 || out.body != nil
+	if hasResponse || out.hang || out.abort {
 		return out
 	}
 	for _, rs := range r.GetResourceSpans() {

@@ -49,23 +49,42 @@ func (bt *batcher) add(b handoff.Batch, now time.Time) {
 		bt.full = append(bt.full, bt.newGroup(b, now))
 		return
 	}
-	i := slices.IndexFunc(bt.open, func(group *batchGroup) bool { return group.tenant == b.Tenant })
-	if i >= 0 && (bt.open[i].items+b.Items > bt.limits.Items || bt.open[i].bytes+len(b.Payload) > bt.limits.Bytes) {
+
+	i := bt.findOpen(b.Tenant)
+	if i >= 0 && bt.overflows(bt.open[i], b) {
 		bt.close(i)
 		i = -1
 	}
+
 	if i >= 0 {
 		bt.open[i].add(b)
 	} else {
 		bt.open = append(bt.open, bt.newGroup(b, now))
 		i = len(bt.open) - 1
 	}
+
 	if bt.open[i].items >= bt.limits.Items || bt.open[i].bytes >= bt.limits.Bytes {
 		bt.close(i)
 	}
+
 	if len(bt.open) > maxOpenGroups {
 		bt.close(0)
 	}
+}
+
+// findOpen returns the index of the open group of a tenant, or -1.
+func (bt *batcher) findOpen(tenant string) int {
+	for i, group := range bt.open {
+		if group.tenant == tenant {
+			return i
+		}
+	}
+	return -1
+}
+
+// overflows reports whether adding b would make group exceed a limit.
+func (bt *batcher) overflows(group *batchGroup, b handoff.Batch) bool {
+	return group.items+b.Items > bt.limits.Items || group.bytes+len(b.Payload) > bt.limits.Bytes
 }
 
 func (bt *batcher) newGroup(b handoff.Batch, now time.Time) *batchGroup {

@@ -39,7 +39,8 @@ func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 		take := func(t *rapid.T) {
 			group, wait := g.peek(now)
 			if group == nil {
-				if wait < 0 || wait > time.Second || wait == 0 && len(g.open) > 0 {
+				missesOpenGroup := wait == 0 && len(g.open) > 0
+				if wait < 0 || wait > time.Second || missesOpenGroup {
 					t.Fatalf("wait is %s with %d open groups", wait, len(g.open))
 				}
 				return

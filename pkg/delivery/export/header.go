@@ -116,8 +116,16 @@ func validHeaderName(name string) bool {
 	if strings.HasPrefix(lower, "grpc-") || slices.Contains([]string{"content-type", "content-encoding", "content-length", "te"}, lower) {
 		return false
 	}
-	invalid := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' }
-	return name != "" && !strings.ContainsFunc(lower, invalid)
+
+	for _, r := range lower {
+		isLetter := 'a' <= r && r <= 'z'
+		isDigit := '0' <= r && r <= '9'
+		isSeparator := r == '-' || r == '_'
+		if !isLetter && !isDigit && !isSeparator {
+			return false
+		}
+	}
+	return name != ""
 }
 
 func isPrintable(value string) bool {

@@ -1,7 +1,6 @@
 package export
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,7 +165,11 @@ func statusText(body []byte) string {
 	if err != nil {
 		text = string(body)
 	}
-	return truncateMessage(cmp.Or(text, "no error message"))
+
+	if text == "" {
+		text = "no error message"
+	}
+	return truncateMessage(text)
 }
 
 // truncateMessage limits untrusted text and makes it valid UTF-8.

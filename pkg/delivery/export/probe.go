@@ -15,21 +15,26 @@ func (x *Exporter) runProbes(ctx context.Context, e *endpoint) {
 		if x.untilProbe(e, h) > 0 { // throttled while sleeping
 			continue
 		}
+
 		o := e.export(ctx, exportRequest{}, x.cfg.Health.Timeout)
 		if ctx.Err() != nil {
 			return
 		}
+
 		prev := h
-		alive := o.result != resultRetry && !o.serverError || o.retryAfter > 0 // a throttling backend is alive
+		failed := o.result == resultRetry || o.serverError
+		alive := !failed || o.retryAfter > 0 // a throttling backend is alive
 		h = h.AfterProbe(alive, x.deps.Now(), x.cfg.Health)
 		x.recordProbe(e, h, o)
 		if until := x.deps.Now().Add(o.retryAfter); until.After(h.NextProbe) { // a throttled probe delays only probes, not exports
 			h.NextProbe = until
 		}
+
 		if h.Unhealthy != prev.Unhealthy {
 			x.deps.Log.Warn("endpoint health changed",
 				"destination", x.cfg.Name, "endpoint", e.URL, "healthy", !h.Unhealthy, "error", o.err)
 		}
+
 		if h.Unhealthy && o.err != nil {
 			x.reportFault(e, classCrash, "unreachable", 0, o.err.Error())
 		}

@@ -89,6 +89,7 @@ func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 		server: s, cancel: cancel, stopPushing: stopPushing, ended: make(chan struct{}), pushing: make(chan struct{}, 1),
 		advanced: make(chan struct{}, 1), readErr: make(chan error, 1), progress: make(map[uint64]*handoffv1.Progress),
 	}
+
 	go sess.run(pushCtx, stream) // exits when this function returns
 	var acked, reportedDuplicates uint64
 	for closed := false; ; {
@@ -99,21 +100,28 @@ func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 			if err != nil && pushCtx.Err() == nil {
 				return err
 			}
+
 			closed = err == nil // the client closed its side; keep acknowledging batches in flight
 		case <-s.draining:
 			end = reasonError(codes.Unavailable, drainingReason, "server is draining")
 		case <-ctx.Done():
 			end = status.Error(codes.Aborted, "stream was disconnected or superseded by a newer stream from the same sender")
 		}
+
 		position, duplicates := sess.tracker.Position(), sess.duplicates.Load()
 		if progress := sess.takeProgress(position); position > acked || duplicates > reportedDuplicates || len(progress) > 0 {
 			if err := stream.Send(&handoffv1.PushResponse{DonePosition: position, Duplicates: duplicates, Progress: progress}); err != nil {
 				return err
 			}
+
 			acked, reportedDuplicates = position, duplicates
 		}
-		if end != nil || closed && sess.tracker.Pending() == 0 {
+
+		if end != nil {
 			return end
+		}
+		if closed && sess.tracker.Pending() == 0 {
+			return nil
 		}
 	}
 }

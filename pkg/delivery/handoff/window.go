@@ -37,12 +37,14 @@ func newWindow(maxBatches int, maxBytes int64) *window {
 func (w *window) acquire(ctx context.Context, bytes int64, stop <-chan struct{}) error {
 	for {
 		w.mu.Lock()
-		if w.batches == 0 || w.batches < w.maxBatches && w.bytes+bytes <= w.maxBytes {
+		fits := w.batches < w.maxBatches && w.bytes+bytes <= w.maxBytes
+		if w.batches == 0 || fits {
 			w.batches++
 			w.bytes += bytes
 			w.mu.Unlock()
 			return nil
 		}
+
 		freed := w.freed
 		w.mu.Unlock()
 		select {

@@ -1,7 +1,6 @@
 package increments
 
 import (
-	"cmp"
 	"math"
 	"strings"
 
@@ -108,11 +107,16 @@ func (a *Accumulator) seek(s *Series, end int64) {
 	if a.series == nil {
 		a.series, a.byKey = make(map[string]*Series), make(map[windowKey]*window)
 	}
+
 	if s.first == nil {
-		s.first = cmp.Or(a.series[s.key], s)
+		s.first = a.series[s.key]
+		if s.first == nil {
+			s.first = s
+		}
 		a.series[s.key] = s.first
 		a.handles = append(a.handles, s)
 	}
+
 	key := windowKey{s.first, end}
 	if s.last = a.byKey[key]; s.last == nil {
 		s.last = &window{windowKey: key, buckets: exphist.Histogram[float64]{Scale: spanseries.Schema}}

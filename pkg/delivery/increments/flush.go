@@ -22,10 +22,10 @@ func (a *Accumulator) Flush(lastSequence uint64) ([]Entry, error) {
 	for _, s := range a.handles {
 		s.first, s.last = nil, nil
 	}
+
 	*a = Accumulator{}
-	slices.SortFunc(windows, func(x, y *window) int {
-		return cmp.Or(cmp.Compare(x.series.tenant, y.series.tenant), cmp.Compare(x.end, y.end))
-	})
+
+	slices.SortFunc(windows, compareWindows)
 	var entries []Entry
 	for len(windows) > 0 {
 		request, n := nextRequest(windows)
@@ -33,13 +33,24 @@ func (a *Accumulator) Flush(lastSequence uint64) ([]Entry, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encode increments: %w", err)
 		}
+
 		if len(data) > 0 {
 			lastSequence++
 			entries = append(entries, Entry{Sequence: lastSequence, Tenant: windows[0].series.tenant, Data: data})
 		}
+
 		windows = windows[n:]
 	}
+
 	return entries, nil
+}
+
+// compareWindows orders windows by tenant, then by end.
+func compareWindows(x, y *window) int {
+	if c := cmp.Compare(x.series.tenant, y.series.tenant); c != 0 {
+		return c
+	}
+	return cmp.Compare(x.end, y.end)
 }
 
 // nextRequest converts the first n windows, which belong to one tenant.
@@ -73,12 +84,14 @@ func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n 
 
 // increment returns nil if the window has no net change.
 func (w *window) increment() *anomalyv1.Increment {
-	if w.count == 0 && w.nanos == 0 && !slices.ContainsFunc(w.buckets.Buckets, func(n float64) bool { return n != 0 }) {
+	if w.isZero() {
 		return nil
 	}
+
 	if !w.histogram {
 		return &anomalyv1.Increment{Time: w.end, Count: w.count + w.nanos/1e9}
 	}
+
 	d := &anomalyv1.Distribution{Sum: w.nanos / 1e9, ZeroCount: w.buckets.Zero}
 	for i, n := range w.buckets.Buckets {
 		if n != 0 {
@@ -87,5 +100,16 @@ func (w *window) increment() *anomalyv1.Increment {
 			d.BucketCounts = append(d.BucketCounts, n)
 		}
 	}
+
 	return &anomalyv1.Increment{Time: w.end, Count: w.count, Distribution: d}
+}
+
+// isZero reports whether the count, the sum and all positive buckets are zero.
+func (w *window) isZero() bool {
+	for _, n := range w.buckets.Buckets {
+		if n != 0 {
+			return false
+		}
+	}
+	return w.count == 0 && w.nanos == 0
 }

@@ -84,14 +84,24 @@ func leastAndMostLoaded(owned [][]int) (least, most int) {
 
 // owns reports whether a assigns any partition to address.
 func owns(a *handoffv1.Assignment, address string) bool {
-	return slices.ContainsFunc(a.GetOwners(), func(o *handoffv1.Owner) bool { return o.GetAddress() == address })
+	for _, owner := range a.GetOwners() {
+		if owner.GetAddress() == address {
+			return true
+		}
+	}
+	return false
 }
 
 // movedAfter reports whether a changes the owner of a sender's partition, or replaces that
 // partition, after the given epoch. a may be nil.
 func movedAfter(a *handoffv1.Assignment, sender string, epoch uint64) bool {
+	if a == nil {
+		return false
+	}
+
 	_, partition, count := parseSender(sender)
-	return a != nil && (count != len(a.GetOwners()) || a.GetOwners()[partition].GetSinceEpoch() > epoch)
+	isReplaced := count != len(a.GetOwners())
+	return isReplaced || a.GetOwners()[partition].GetSinceEpoch() > epoch
 }
 
 // latestAssignment holds the newest known assignment, which must not be modified. It is safe for

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
@@ -26,12 +25,15 @@ func (c *coordinator) run(ctx context.Context) {
 		c.markLoaded()
 		current, _ := c.latest.get()
 		discovered, _ := c.cfg.Members.Addresses()
-		if ctx.Err() != nil || current == nil && len(discovered) < 2 {
+		isSingleInstance := current == nil && len(discovered) < 2
+		if ctx.Err() != nil || isSingleInstance {
 			continue // a single instance needs no assignment
 		}
+
 		if err != nil && !failing {
 			c.cfg.Logger.Warn("failed to update partition assignment", "epoch", current.GetEpoch(), "error", err)
 		}
+
 		if failing = err != nil; failing && current == nil {
 			c.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: "partitions are not assigned: " + err.Error()})
 		}
@@ -43,33 +45,41 @@ func (c *coordinator) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	c.latest.update(stored)
 	current, _ := c.latest.get()
 	eligible := c.eligible(current)
 	if len(eligible) == 0 {
 		return nil // the fault may be local, so let the lease expire
 	}
+
 	next := rebalance(current, eligible, max(current.GetEpoch(), stored.GetEpoch())+1)
 	// The epochs also differ if the store has lost the assignment, which is then saved again.
 	unchanged := next.GetEpoch() == stored.GetEpoch()
-	if unchanged && (c.renewed.IsZero() || time.Since(c.renewed) < leaseTTL/3) {
+	renewalDue := !c.renewed.IsZero() && time.Since(c.renewed) >= leaseTTL/3
+	if unchanged && !renewalDue {
 		return nil
 	}
+
 	leader, err := c.cfg.Store.Lead(ctx, c.cfg.Name)
 	if err != nil {
 		return err
 	}
+
 	if !leader {
 		c.renewed = time.Time{}
 		return nil
 	}
+
 	c.renewed = time.Now()
 	if unchanged {
 		return nil
 	}
+
 	if err := c.cfg.Store.Save(ctx, next, etag); err != nil {
 		return err
 	}
+
 	c.cfg.Logger.Info("assigned partitions", "epoch", next.GetEpoch(), "partitions", len(next.GetOwners()), "instances", eligible)
 	c.latest.update(next)
 	return nil
@@ -83,22 +93,25 @@ func (c *coordinator) eligible(current *handoffv1.Assignment) (addresses []strin
 	if current == nil && len(discovered) < 2 {
 		return nil
 	}
+
 	c.mu.Lock()
 	members := c.members
 	c.mu.Unlock()
 	for _, address := range discovered {
-		at := slices.IndexFunc(members, func(m *member) bool { return m.address == address })
-		if at < 0 {
+		m := findMember(members, address)
+		if m == nil {
 			return nil
 		}
-		m := members[at]
+
 		health, probed, err := m.state()
 		if !probed {
 			return nil
 		}
+
 		if !health.Unhealthy && (err == nil || owns(current, m.address)) {
 			addresses = append(addresses, m.address)
 		}
 	}
+
 	return addresses
 }

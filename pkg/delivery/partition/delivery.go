@@ -112,10 +112,13 @@ func (d *Distributor) send(ctx context.Context, outdated <-chan struct{}, routes
 		var b handoff.Batch
 		if len(backlog) > 0 {
 			var err error
-			if b, err = reload(ctx, backlog[0]); err != nil && (ctx.Err() != nil || errors.Is(err, handoff.ErrSourceClosed)) {
+			b, err = reload(ctx, backlog[0])
+			interrupted := ctx.Err() != nil || errors.Is(err, handoff.ErrSourceClosed)
+			if err != nil && interrupted {
 				<-outdated
 				return backlog
 			}
+
 			backlog[0], backlog = handoff.Batch{}, backlog[1:]
 			if err != nil {
 				d.drop(b, err)
@@ -128,6 +131,7 @@ func (d *Distributor) send(ctx context.Context, outdated <-chan struct{}, routes
 				return nil
 			}
 		}
+
 		parts := splitter.split(b)
 		for i, p := range parts {
 			if err := routes[p.partition].client.Push(ctx, p.Batch); handoff.IsPermanent(err) {
@@ -136,9 +140,11 @@ func (d *Distributor) send(ctx context.Context, outdated <-chan struct{}, routes
 				for _, p := range parts[i:] {
 					backlog = append(backlog, p.Batch)
 				}
+
 				return backlog
 			}
 		}
+
 		clear(parts) // release the payloads
 	}
 }

@@ -67,13 +67,18 @@ func New(cfg Config) *Distributor {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	h := &cfg.Health
-	h.Interval, h.Timeout = cmp.Or(h.Interval, heartbeatInterval), cmp.Or(h.Timeout, heartbeatInterval)
-	h.UnhealthyThreshold, h.HealthyThreshold = cmp.Or(h.UnhealthyThreshold, 10), cmp.Or(h.HealthyThreshold, 3)
+	h.Interval = cmp.Or(h.Interval, heartbeatInterval)
+	h.Timeout = cmp.Or(h.Timeout, heartbeatInterval)
+	h.UnhealthyThreshold = cmp.Or(h.UnhealthyThreshold, 10)
+	h.HealthyThreshold = cmp.Or(h.HealthyThreshold, 3)
+
 	d := &Distributor{
 		cfg: cfg, latest: newLatestAssignment(), batches: make(chan handoff.Batch), reassign: make(chan struct{}, 1),
 		loaded: make(chan struct{}), stopped: make(chan struct{}), onFault: func(handoff.Fault) {},
 	}
+
 	d.markLoaded = sync.OnceFunc(func() { close(d.loaded) })
 	return d
 }
@@ -201,19 +206,35 @@ func (d *Distributor) currentRoutes() []*route {
 
 // handingOver reports whether a partition waits for its previous owner.
 func (d *Distributor) handingOver() bool {
-	return slices.ContainsFunc(d.currentRoutes(), func(rt *route) bool { return rt.conn.previousOwner() != nil })
+	for _, rt := range d.currentRoutes() {
+		if rt.conn.previousOwner() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // closeUnused closes the members that are not in a handover, and returns the others.
 func (d *Distributor) closeUnused(members []*member) (used []*member) {
 	for _, m := range members {
-		if slices.ContainsFunc(d.currentRoutes(), func(rt *route) bool { return rt.conn.previousOwner() == m }) {
+		if d.isPreviousOwner(m) {
 			used = append(used, m)
 		} else {
 			d.closeMembers([]*member{m})
 		}
 	}
+
 	return used
+}
+
+// isPreviousOwner reports whether a partition waits for m to hand it over.
+func (d *Distributor) isPreviousOwner(m *member) bool {
+	for _, rt := range d.currentRoutes() {
+		if rt.conn.previousOwner() == m {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *Distributor) closeMembers(removed []*member) {
@@ -230,24 +251,19 @@ func (d *Distributor) setOwners(current *handoffv1.Assignment) {
 	d.mu.Lock()
 	known, routes := d.members, d.routes
 	d.mu.Unlock()
-	find := func(address string) *member {
-		if at := slices.IndexFunc(known, func(m *member) bool { return m.address == address }); at >= 0 {
-			return known[at]
-		}
-		return nil
-	}
+
 	for partition, rt := range routes {
 		previous := rt.conn.currentOwner()
 		switch owners := current.GetOwners(); {
 		case len(owners) == len(routes) && d.fenced():
-			rt.conn.handOver(find(owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
+			rt.conn.handOver(findMember(known, owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
 		case len(owners) == len(routes):
-			rt.conn.setOwner(find(owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
+			rt.conn.setOwner(findMember(known, owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
 		case len(owners) > len(routes): // the route is about to be replaced, but may have to finish first
 			if d.fenced() {
 				rt.conn.handOver(nil, 0)
 			} else if previous == nil || !owns(current, previous.address) {
-				rt.conn.setOwner(find(owners[partition].GetAddress()), 0)
+				rt.conn.setOwner(findMember(known, owners[partition].GetAddress()), 0)
 			}
 		case current != nil: // the routes belong to a newer assignment, which the next call applies
 		case len(routes) == 1 && len(known) == 1:
@@ -256,6 +272,16 @@ func (d *Distributor) setOwners(current *handoffv1.Assignment) {
 			rt.conn.setOwner(nil, 0)
 		}
 	}
+}
+
+// findMember returns the member with the given address, or nil.
+func findMember(members []*member, address string) *member {
+	for _, m := range members {
+		if m.address == address {
+			return m
+		}
+	}
+	return nil
 }
 
 // Member is the status of an instance.

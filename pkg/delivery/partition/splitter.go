@@ -43,10 +43,12 @@ func senderName(wal string, partition, count int) string {
 func parseSender(sender string) (wal string, partition, count int) {
 	if at := strings.LastIndexByte(sender, '#'); at >= 0 {
 		_, err := fmt.Sscanf(sender[at:], "#%d/%d", &partition, &count)
-		if err == nil && partition >= 0 && partition < count && senderName(sender[:at], partition, count) == sender {
+		inRange := 0 <= partition && partition < count
+		if err == nil && inRange && senderName(sender[:at], partition, count) == sender {
 			return sender[:at], partition, count
 		}
 	}
+
 	return sender, 0, 1
 }
 
