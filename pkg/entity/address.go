@@ -1,7 +1,6 @@
 package entity
 
 import (
-	"cmp"
 	"net/url"
 	"strconv"
 	"strings"
@@ -14,10 +13,13 @@ func splitAddress(address string) (host string, port uint16) {
 	if !strings.Contains(address, "://") {
 		address = "//" + address
 	}
+
 	u, err := url.Parse(address)
-	if err != nil || strings.Count(u.Host, ":") > 1 && u.Host[0] != '[' { // a socket or a bare IPv6 address
+	isBareIPv6 := err == nil && strings.Count(u.Host, ":") > 1 && u.Host[0] != '['
+	if err != nil || isBareIPv6 { // a socket or a bare IPv6 address
 		return strings.TrimPrefix(address, "//"), 0
 	}
+
 	number, _ := strconv.ParseUint(u.Port(), 10, 16)
 	return u.Hostname(), uint16(number)
 }
@@ -41,10 +43,12 @@ func (x *Index) locate(s Service) (at location) {
 	if !ok {
 		system, address = "", s.Name
 	}
+
 	if isBroker(system) {
 		return location{system: system, host: address}
 	}
-	at.system = cmp.Or(map[string]string{"mariadb": "mysql", "valkey": "redis", "postgres": "postgresql"}[system], system)
+
+	at.system = canonicalSystem(system)
 	at.host, at.port = splitAddress(address)
 	at.namespace = s.Namespace
 	switch first, rest, _ := strings.Cut(at.host, "."); {
@@ -53,11 +57,29 @@ func (x *Index) locate(s Service) (at location) {
 	case s.Namespace != "" && WorkloadName(first) == strings.TrimSuffix(rest, "-headless"):
 		at.host = WorkloadName(first)
 	}
+
 	return at
+}
+
+// canonicalSystem returns one name for the database systems that share a protocol.
+func canonicalSystem(system string) string {
+	switch system {
+	case "mariadb":
+		return "mysql"
+	case "valkey":
+		return "redis"
+	case "postgres":
+		return "postgresql"
+	}
+	return system
 }
 
 // listensOn reports whether a store has a port, which its ID omits if it is the default.
 func (at location) listensOn(port uint16) bool {
+	if at.port == port {
+		return true
+	}
+
 	p := spanclass.Peer{System: []byte(at.system), Port: port}
-	return at.port == port || at.port == 0 && string(p.AppendName(nil)) == at.system
+	return at.port == 0 && string(p.AppendName(nil)) == at.system
 }

@@ -30,31 +30,40 @@ func (r *Resource) resolveHost(host string) (name, namespace, environment string
 	environment = r.Service.Environment
 	if isLocalHost(host) {
 		// The sidecars of a workload are one dependency, so that its history outlasts a rollout.
-		if owner := cmp.Or(r.Workload.Name, r.Pod); owner != "" {
+		owner := cmp.Or(r.Workload.Name, r.Pod)
+		if owner != "" {
 			return host, path.Join(r.Namespace, owner), environment
 		}
+
 		if r.Host != "" {
 			return host, r.Host, ""
 		}
+
 		return host, r.Namespace, environment
 	}
+
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.IsGlobalUnicast() && !ip.IsPrivate() {
 			return host, "", ""
 		}
+
 		return host, "", environment
 	}
+
 	if !strings.Contains(host, ".") {
 		return host, r.Namespace, environment
 	}
+
 	domain := strings.TrimSuffix(host, ".")
 	service, inCluster := strings.CutSuffix(strings.TrimSuffix(domain, ".cluster.local"), ".svc")
 	if dot := strings.LastIndexByte(service, '.'); inCluster && dot > 0 {
 		return service[:dot], service[dot+1:], environment
 	}
+
 	if strings.HasSuffix(domain, ".local") || strings.HasSuffix(domain, ".internal") {
 		return host, "", environment
 	}
+
 	return host, "", ""
 }
 

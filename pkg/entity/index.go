@@ -84,22 +84,35 @@ func NewIndex(traced, others []Resource) *Index {
 
 // observe records the facts that do not depend on other resources.
 func (x *Index) observe(r Resource) {
-	if namespace := cmp.Or(r.Namespace, r.Service.Namespace); namespace != "" {
+	if namespace := r.effectiveNamespace(); namespace != "" {
 		x.namespaces[namespace] = true
 		if r.Dependency == "" {
 			x.namespaceOf.Add(r.Service.Name, namespace)
 		}
 	}
+
 	if r.Pod != "" {
 		x.hosts.Add(key{byPod, r.Namespace + "/" + r.Pod}, r.Host)
 	}
+
 	if r.Target != "" {
 		x.exporters.Add(target{r.Service, r.Instance}, r.Exporter)
 		x.addresses.Add(target{r.Service, r.Instance}, r.Address)
 	}
+
 	if isBroker(r.Exporter) && r.Target != "" {
 		x.brokers.Add(r.Exporter, r.jobOrWorkload())
 	}
+}
+
+// effectiveNamespace returns the Kubernetes namespace of r, or else that of its service.
+func (r *Resource) effectiveNamespace() string {
+	return cmp.Or(r.Namespace, r.Service.Namespace)
+}
+
+// workloadName returns the name of the workload of r, or else derives it from that of its pod.
+func (r *Resource) workloadName() string {
+	return cmp.Or(r.Workload.Name, WorkloadName(r.Pod))
 }
 
 func (x *Index) insert(r Resource) {
@@ -123,6 +136,7 @@ func (x *Index) add(r Resource) {
 	if r.IsUnnamed() || r.Dependency == External {
 		return
 	}
+
 	at := x.locate(r.Service)
 	entry := r.node()
 	entry.Namespace = cmp.Or(r.Namespace, at.namespace)
@@ -131,14 +145,17 @@ func (x *Index) add(r Resource) {
 			x.byKey[k] = append(x.byKey[k], entry)
 		}
 	}
+
 	if r.Dependency != Queue || at.system == "" { // the name of a topic is not a host
 		put(byName, at.host)
 	}
-	put(byName, cmp.Or(r.Workload.Name, WorkloadName(r.Pod)))
+
+	put(byName, r.workloadName())
 	if at.system != "" {
 		put(bySystem, at.system)
 		put(bySystem, at.system+"@"+at.host)
 	}
+
 	entry.Instance = r.Instance
 	put(byPod, r.Pod)
 	put(byContainer, r.ContainerID)
@@ -152,22 +169,39 @@ func (x *Index) add(r Resource) {
 // find returns the only entity that has a key, is in the scope of r and passes the filter, if any. It
 // prefers an equal scope to an unknown one. The result has an Instance if there is only one.
 func (x *Index) find(kind, value string, r Resource, filter func(Resource) bool) Resource {
-	namespace := cmp.Or(r.Namespace, r.Service.Namespace)
+	namespace := r.effectiveNamespace()
+	home, seen := x.namespaceOf[value]
+	inSeveralNamespaces := seen && home == ""
+
 	entities, instances := Unique[bool, Resource]{}, Unique[Resource, string]{}
 	for _, c := range x.byKey[key{kind, value}] {
-		sameNamespace := namespace == c.Namespace || namespace != "" && namespace == c.Service.Namespace
-		home, seen := x.namespaceOf[value]
-		unknownNamespace := namespace == "" || c.Namespace == "" && (!seen || home != "")
-		sameEnvironment := r.Service.Environment == c.Service.Environment
-		unknownEnvironment := r.Service.Environment == "" || c.Service.Environment == ""
-		if !sameNamespace && !unknownNamespace || !sameEnvironment && !unknownEnvironment || filter != nil && !filter(c) {
+		sameServiceNamespace := namespace != "" && namespace == c.Service.Namespace
+		sameNamespace := namespace == c.Namespace || sameServiceNamespace
+		matchesAnyNamespace := c.Namespace == "" && !inSeveralNamespaces
+		unknownNamespace := namespace == "" || matchesAnyNamespace
+		if !sameNamespace && !unknownNamespace {
 			continue
 		}
+
+		sameEnvironment := r.Service.Environment == c.Service.Environment
+		unknownEnvironment := r.Service.Environment == "" || c.Service.Environment == ""
+		if !sameEnvironment && !unknownEnvironment {
+			continue
+		}
+
+		if filter != nil && !filter(c) {
+			continue
+		}
+
 		entities.Add(false, c.node())
 		entities.Add(sameNamespace && sameEnvironment, c.node())
 		instances.Add(c.node(), c.Instance)
 	}
-	found := cmp.Or(entities[true], entities[false])
+
+	found := entities[true]
+	if found == (Resource{}) {
+		found = entities[false]
+	}
 	found.Instance = instances[found]
 	return found
 }
@@ -215,9 +249,13 @@ func (x *Index) Resolve(r Resource) Resource {
 // ResolveID is like Resolve for telemetry that has only the ID of a service or dependency.
 func (x *Index) ResolveID(id, dependency string) Resource {
 	r := Resource{Service: ParseService(id), Dependency: dependency}
-	if joined := x.joined[r.Service]; dependency == "" && !r.IsUnnamed() && joined.Service.Name != "" && !joined.IsUnnamed() {
+	joined := x.joined[r.Service]
+	isNamedService := dependency == "" && !r.IsUnnamed()
+	joinsNamedService := joined.Service.Name != "" && !joined.IsUnnamed()
+	if isNamedService && joinsNamedService {
 		return joined
 	}
+
 	return x.Resolve(r)
 }
 
@@ -231,7 +269,9 @@ func (x *Index) resolve(r Resource) Resource {
 	case r.Dependency != "":
 		return r.as(x.store(r.Service))
 	case exporter == HostExporter:
-		return Resource{Service: unnamed, Host: cmp.Or(r.Host, address, x.hosts[key{byPod, r.Namespace + "/" + r.Pod}], r.Target)}
+		podHost := x.hosts[key{byPod, r.Namespace + "/" + r.Pod}]
+		host := cmp.Or(r.Host, address, podHost, r.Target)
+		return Resource{Service: unnamed, Host: host}
 	case exporter == ClusterExporter, exporter == EndpointExporter:
 		return Resource{Service: unnamed}
 	case isBroker(exporter):
@@ -241,24 +281,31 @@ func (x *Index) resolve(r Resource) Resource {
 	case !x.isInferred(r):
 		return r
 	}
+
 	found := x.owner(r)
 	if found.Service.Name == "" && r.IsUnnamed() && r.Executable != "" {
 		return Resource{Service: unnamed} // one of the many processes of a host
 	}
+
 	return r.as(found)
 }
 
 // isInferred reports whether the service of r may be another name of a service.
 func (x *Index) isInferred(r Resource) bool {
 	namedByWorkload := r.Service.Name == r.Workload.Name && (r.Pod == "" || r.Pod == r.Instance)
-	return namedByWorkload || r.IsUnnamed() || r.Target != "" || x.isSidecar(r)
+	namedByJob := r.Target != ""
+	if namedByWorkload || namedByJob {
+		return true
+	}
+	return r.IsUnnamed() || x.isSidecar(r)
 }
 
 // isSidecar recognizes the names that service meshes give their proxies. Istio uses "cart.shop".
 func (x *Index) isSidecar(r Resource) bool {
 	name := r.Service.Name
 	_, namespace, _ := strings.Cut(name, ".")
-	return r.Dependency == "" && (name == "istio-proxy" || name == "linkerd-proxy" || x.namespaces[namespace])
+	isProxyName := name == "istio-proxy" || name == "linkerd-proxy" || x.namespaces[namespace]
+	return r.Dependency == "" && isProxyName
 }
 
 // owner returns the entity that runs in the process, container or pod of r, or has its name.
@@ -271,16 +318,21 @@ func (x *Index) owner(r Resource) Resource {
 	if r.Executable != "" {
 		keys = append(keys, key{byProcess, r.Host + "/" + r.Executable})
 	}
+
 	for _, k := range keys {
 		if found := x.find(k.kind, k.value, scope, filter); found.Service.Name != "" {
 			return found
 		}
 	}
+
 	if r.Target == "" || x.traced[r.Service] {
 		return Resource{}
 	}
-	found := x.endpoint(r.PeerAt("", r.Instance))
-	return cmp.Or(found, Resource{Service: r.jobOrWorkload(), Instance: r.Pod})
+
+	if found := x.endpoint(r.PeerAt("", r.Instance)); found != (Resource{}) {
+		return found
+	}
+	return Resource{Service: r.jobOrWorkload(), Instance: r.Pod}
 }
 
 // endpoint returns the service or store at an address, if there is one.
@@ -292,8 +344,10 @@ func (x *Index) endpoint(address Service) Resource {
 			return found.node()
 		}
 	}
+
+	port := cmp.Or(at.port, 80)
 	return x.find(byName, at.host, scope, func(c Resource) bool {
-		return c.Dependency != Database || x.locate(c.Service).listensOn(cmp.Or(at.port, 80))
+		return c.Dependency != Database || x.locate(c.Service).listensOn(port)
 	})
 }
 
@@ -315,10 +369,15 @@ func (x *Index) store(monitored Service) Resource {
 func (x *Index) exported(system, address string, r Resource) Resource {
 	if host, _ := splitAddress(address); host != "" && !isLocalHost(host) {
 		monitored := r.PeerAt(system, address)
-		return cmp.Or(x.store(monitored), Resource{Service: monitored, Dependency: Database})
+		if found := x.store(monitored); found != (Resource{}) {
+			return found
+		}
+		return Resource{Service: monitored, Dependency: Database}
 	}
-	workload := cmp.Or(r.Workload.Name, WorkloadName(r.Pod))
-	for _, host := range []string{r.Target, workload, strings.TrimSuffix(cmp.Or(workload, r.Target), "-exporter")} {
+
+	workload := r.workloadName()
+	name := cmp.Or(workload, r.Target)
+	for _, host := range []string{r.Target, workload, strings.TrimSuffix(name, "-exporter")} {
 		peer := r.PeerAt(system, host)
 		at := x.locate(peer)
 		found := x.find(bySystem, system+"@"+at.host, Resource{Service: peer, Namespace: at.namespace}, nil)
@@ -326,7 +385,8 @@ func (x *Index) exported(system, address string, r Resource) Resource {
 			return found
 		}
 	}
-	return Resource{Service: r.PeerAt(system, cmp.Or(workload, r.Target)), Dependency: Database}
+
+	return Resource{Service: r.PeerAt(system, name), Dependency: Database}
 }
 
 // broker returns the only queue of the only broker of a system, or else the broker. Spans do not
@@ -358,8 +418,9 @@ func (r Resource) jobOrWorkload() Service {
 	if r.Target != "" && r.Pod != "" {
 		s.Namespace = cmp.Or(s.Namespace, r.Namespace)
 		if !strings.Contains(r.Pod, s.Name) {
-			s.Name = cmp.Or(r.Workload.Name, WorkloadName(r.Pod))
+			s.Name = r.workloadName()
 		}
 	}
+
 	return s
 }

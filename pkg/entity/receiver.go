@@ -44,7 +44,8 @@ var receiverSystems = map[string]string{
 
 // monitoredSystem returns the system that a resource describes, or "", and its type.
 func monitoredSystem(attr func(key string) string) (system, dependency string) {
-	switch system = cmp.Or(attr("db.system.name"), attr("db.system")); {
+	system = firstAttribute(attr, "db.system.name", "db.system")
+	switch {
 	case system != "":
 		return system, Database
 	case attr("postgresql.database.name") != "":
@@ -52,10 +53,12 @@ func monitoredSystem(attr func(key string) string) (system, dependency string) {
 	case attr("redis.version") != "":
 		return "redis", Database
 	}
+
 	system = receiverSystems[path.Base(attr(ScopeName))]
 	if isBroker(system) {
 		return system, Queue
 	}
+
 	return system, Database
 }
 
@@ -66,16 +69,20 @@ func monitored(attr func(key string) string) (peer spanclass.Peer, dependency st
 	if system == "" {
 		return peer, ""
 	}
+
 	host, port := attr("server.address"), attr("server.port")
-	endpoint := cmp.Or(attr("mysql.instance.endpoint"), attr("service.instance.id"))
+	endpoint := firstAttribute(attr, "mysql.instance.endpoint", "service.instance.id")
 	if colon := strings.LastIndexByte(endpoint, ':'); host == "" && colon > 0 {
 		host, port = strings.Trim(endpoint[:colon], "[]"), endpoint[colon+1:]
 	}
-	peer = spanclass.Peer{System: []byte(system), Location: []byte(cmp.Or(host, attr("rabbitmq.queue.name")))}
+
+	location := cmp.Or(host, attr("rabbitmq.queue.name"))
+	peer = spanclass.Peer{System: []byte(system), Location: []byte(location)}
 	peer.IsHost = host != "" && dependency == Database // a queue is not qualified by its broker's address
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil && host != "" {
 		peer.Port = uint16(number)
 	}
+
 	return peer, dependency
 }
 
@@ -85,11 +92,20 @@ func scrapeTarget(attr func(key string) string) string {
 	if instance == "" || !isServiceName(attr("service.name")) {
 		return ""
 	}
+
 	host, port := splitAddress(instance)
-	hasScheme := cmp.Or(attr("url.scheme"), attr("http.scheme")) != ""
-	if hasScheme || port != 0 && (host == attr("server.address") || cmp.Or(attr("host.name"), attr("k8s.pod.name")) == "") {
+	if firstAttribute(attr, "url.scheme", "http.scheme") != "" {
 		return host
 	}
+	if port == 0 {
+		return ""
+	}
+
+	hasHostOrPod := firstAttribute(attr, "host.name", "k8s.pod.name") != ""
+	if host == attr("server.address") || !hasHostOrPod {
+		return host
+	}
+
 	return ""
 }
 

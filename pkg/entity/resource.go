@@ -61,43 +61,65 @@ type Workload struct {
 func FromAttributes(attr func(key string) string) Resource {
 	target := scrapeTarget(attr)
 	if exact := attr; target != "" { // the labels of target_info become attributes
-		attr = func(key string) string { return cmp.Or(exact(key), exact(semantics.Normalize(key))) }
+		attr = func(key string) string {
+			if value := exact(key); value != "" {
+				return value
+			}
+			return exact(semantics.Normalize(key))
+		}
 	}
+
 	r := Resource{
 		Target:      target,
 		IP:          attr("k8s.pod.ip"),
 		Version:     attr("service.version"),
 		Commit:      commitURL(attr("vcs.repository.url.full"), attr("vcs.ref.head.revision")),
-		Host:        cmp.Or(attr("k8s.node.name"), attr("host.name"), attr("host.id")),
+		Host:        firstAttribute(attr, "k8s.node.name", "host.name", "host.id"),
 		Zone:        attr("cloud.availability_zone"),
-		Cluster:     cmp.Or(attr("k8s.cluster.name"), attr("k8s.cluster.uid")),
+		Cluster:     firstAttribute(attr, "k8s.cluster.name", "k8s.cluster.uid"),
 		Namespace:   attr("k8s.namespace.name"),
 		Workload:    workload(attr),
-		Pod:         cmp.Or(attr("k8s.pod.name"), attr("k8s.pod.uid")),
-		Container:   cmp.Or(attr("k8s.container.name"), attr("container.name"), attr("container.id")),
+		Pod:         firstAttribute(attr, "k8s.pod.name", "k8s.pod.uid"),
+		Container:   firstAttribute(attr, "k8s.container.name", "container.name", "container.id"),
 		ContainerID: attr("container.id"),
 	}
+
 	r.Service = Service{
 		Name:        cmp.Or(attr("service.name"), r.Workload.Name, UnknownService),
 		Namespace:   cmp.Or(attr("service.namespace"), r.Namespace),
-		Environment: cmp.Or(attr("deployment.environment.name"), attr("deployment.environment")),
+		Environment: firstAttribute(attr, "deployment.environment.name", "deployment.environment"),
 	}
+
 	if target != "" { // a job has the form namespace/name
 		r.Service.Name = strings.TrimPrefix(r.Service.Name, r.Service.Namespace+"/")
 	}
+
 	if peer, dependency := monitored(attr); dependency != "" && !isServiceName(attr("service.name")) {
 		r.Service, r.Dependency = r.ResolvePeer(peer), dependency
 	}
-	process := cmp.Or(attr("host.name"), attr("host.id"))
+
+	process := firstAttribute(attr, "host.name", "host.id")
 	if pid := attr("process.pid"); process != "" && pid != "" {
 		process += ":" + pid
 		r.Process = process
 	}
+
 	if r.IsUnnamed() {
 		r.Executable = attr("process.executable.name")
 	}
+
 	r.Instance = cmp.Or(attr("service.instance.id"), r.Pod, r.ContainerID, process)
 	return r
+}
+
+// firstAttribute returns the value of the first of the keys that is present, or "".
+func firstAttribute(attr func(key string) string, keys ...string) string {
+	for _, key := range keys {
+		if value := attr(key); value != "" {
+			return value
+		}
+	}
+	return ""
 }
 
 // isServiceName reports whether service.name was configured rather than absent or defaulted.
