@@ -6,7 +6,6 @@
 package progress
 
 import (
-	"cmp"
 	"sync"
 	"time"
 
@@ -134,11 +133,15 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 	defer t.mu.Unlock()
 	var oldest int64
 	for b := range t.pending {
-		oldest = min(cmp.Or(oldest, b.received), b.received)
+		if oldest == 0 || b.received < oldest {
+			oldest = b.received
+		}
 	}
+
 	out := &anomalyv1.ReportProgressRequest{
 		Source: source, Signal: signal, PendingReceiveTime: timestamp(oldest), LastReceiveTime: timestamp(t.received),
 	}
+
 	for tenant, senders := range t.tenants {
 		for key, s := range senders {
 			latest, confirmed := s.windows.latest()
@@ -146,14 +149,17 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 				Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
 				LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received),
 			})
+
 			if t.received-s.received > int64(idleTimeout) {
 				delete(senders, key)
 			}
 		}
+
 		if len(senders) == 0 {
 			delete(t.tenants, tenant)
 		}
 	}
+
 	return out
 }
 

@@ -49,18 +49,27 @@ func (w recentWindows) latest() (e event, confirmed bool) {
 		for i := 1; i < len(w); i++ {
 			gaps = append(gaps, w[i].at-w[i-1].at)
 		}
+
 		slices.Sort(gaps)
 		tolerance := 3 * max(step, gaps[(len(gaps)-1)/2])
 		continues := func(i int) bool {
 			return w[i].at-w[i-1].at <= w[i].received-w[i-1].received+tolerance
 		}
+
 		for i := len(w) - 1; i >= 2; i-- {
 			if continues(i) && continues(i-1) {
 				return w[i], true
 			}
 		}
 	}
-	return slices.MinFunc(w, func(a, b event) int {
-		return cmp.Or(cmp.Compare(a.distance()/step, b.distance()/step), cmp.Compare(b.at, a.at))
-	}), false
+
+	return slices.MinFunc(w, compareDistances), false
+}
+
+// compareDistances orders events by the whole steps from their receive time, then newest first.
+func compareDistances(a, b event) int {
+	if c := cmp.Compare(a.distance()/step, b.distance()/step); c != 0 {
+		return c
+	}
+	return cmp.Compare(b.at, a.at)
 }

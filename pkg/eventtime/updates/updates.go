@@ -65,14 +65,20 @@ func (l Log) mergeClosest() Log {
 	cost := func(i, j int) float64 {
 		return float64(l[i].End-l[i].Start) / float64(l[len(l)-1].Revision-l[j].Revision+1)
 	}
+
 	older, newer := 0, 1
 	for j := range len(l) / 2 {
 		for i := range j {
-			if cmp.Or(cmp.Compare(gap(i, j), gap(older, newer)), cmp.Compare(cost(i, j), cost(older, newer))) < 0 {
+			order := cmp.Compare(gap(i, j), gap(older, newer))
+			if order == 0 {
+				order = cmp.Compare(cost(i, j), cost(older, newer))
+			}
+			if order < 0 {
 				older, newer = i, j
 			}
 		}
 	}
+
 	l[newer].Range = Range{min(l[older].Start, l[newer].Start), max(l[older].End, l[newer].End)}
 	return slices.Delete(l, older, older+1)
 }
