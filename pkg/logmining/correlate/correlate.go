@@ -51,7 +51,8 @@ type Entity struct{ Service, Instance string }
 
 // Includes reports whether e and other may be the same process.
 func (e Entity) Includes(other Entity) bool {
-	return e.Service == other.Service && (e.Instance == other.Instance || e.Instance == "" || other.Instance == "")
+	unknownInstance := e.Instance == "" || other.Instance == ""
+	return e.Service == other.Service && (unknownInstance || e.Instance == other.Instance)
 }
 
 // Trace is a set of spans. IDs are in lower-case hex.

@@ -33,28 +33,39 @@ func (p *pattern) match(q *pattern) []anchor {
 	if p.len() > q.len() || p.signature.common(&q.signature) < p.signature.size() {
 		return nil
 	}
-	if p.len() == 0 && (q.len() > 0 || shape(p.Form) != shape(q.Form)) {
-		return nil
+
+	if p.len() == 0 {
+		sameShape := q.len() == 0 && shape(p.Form) == shape(q.Form)
+		if !sameShape {
+			return nil
+		}
 	}
+
 	anchors := make([]anchor, len(p.Words))
 	steps := 8 * len(q.Words)
 	var extend func(i, from int) bool
 	extend = func(i, from int) bool {
 		for j := from; j <= q.len() && steps > 0; j++ {
 			steps--
-			if sameWord(p, i, q, j) && (segment{p, i, i}).accepts(segment{q, from, j}) && (i == p.len() || extend(i+1, j+1)) {
+			aligns := sameWord(p, i, q, j) && (segment{p, i, i}).accepts(segment{q, from, j})
+			isLast := i == p.len()
+			if aligns && (isLast || extend(i+1, j+1)) {
 				anchors[i] = anchor{i, j}
 				return true
 			}
+
 			if p.Words[i].Gap == valueGap {
 				break
 			}
 		}
+
 		return false
 	}
+
 	if !extend(0, 0) {
 		return nil
 	}
+
 	return anchors
 }
 
@@ -141,23 +152,36 @@ func joinGaps(a, b string) string {
 	case matchForm(b, a, nil):
 		return b
 	}
+
 	x, y := tokens(a), tokens(b)
-	if slices.EqualFunc(x, y, func(s, t string) bool { return s == t || countValues(s) > 0 && countValues(t) > 0 }) {
+	if slices.EqualFunc(x, y, compatibleTokens) {
 		for i := range x {
 			if x[i] != y[i] {
 				x[i] = mark
 			}
 		}
+
 		return strings.Join(x, "")
 	}
+
 	n, prefix, suffix := min(len(x), len(y)), 0, 0
 	for prefix < n && x[prefix] == y[prefix] {
 		prefix++
 	}
+
 	for prefix+suffix < n && x[len(x)-1-suffix] == y[len(y)-1-suffix] {
 		suffix++
 	}
+
 	return strings.TrimSuffix(strings.Join(x[:prefix], ""), mark) + mark + strings.TrimPrefix(strings.Join(x[len(x)-suffix:], ""), mark)
+}
+
+// compatibleTokens reports whether two tokens are equal or both contain a value.
+func compatibleTokens(s, t string) bool {
+	if s == t {
+		return true
+	}
+	return countValues(s) > 0 && countValues(t) > 0
 }
 
 func tokens(form string) []string {

@@ -25,6 +25,7 @@ func (c formCache) add(hash uint64, form *pattern, t *Template) {
 func (c formCache) invalidate(t *Template) {
 	l := leafOf(&t.Pattern)
 	maps.DeleteFunc(c, func(_ uint64, f cachedForm) bool {
-		return f.leaf == l || l.length == variableLength && int(f.leaf.length) >= t.Pattern.len()
+		fitsVariableLength := l.length == variableLength && int(f.leaf.length) >= t.Pattern.len()
+		return f.leaf == l || fitsVariableLength
 	})
 }

@@ -7,19 +7,37 @@ import "strings"
 func identifiesEvent(s segment) bool {
 	if first := s.word(s.from); s.size() > 0 {
 		startsLine := s.from == 0 || strings.HasSuffix(s.left(), "\n")
-		if startsLine && isExceptionType(first) || isLevel(first) && !followsProse(s) {
+		if startsLine && isExceptionType(first) {
+			return true
+		}
+		if isLevel(first) && !followsProse(s) {
 			return true
 		}
 	}
-	return isMessageKey(s.word(s.from-1)) && followsKey(s.left()) &&
-		(s.to == s.len() || precedesKey(s) || strings.Contains(s.right(), `"`) || s.left() == "=")
+
+	startsMessageField := isMessageKey(s.word(s.from-1)) && followsKey(s.left())
+	if !startsMessageField {
+		return false
+	}
+
+	endsField := s.to == s.len() || precedesKey(s) || strings.Contains(s.right(), `"`)
+	return endsField || s.left() == "="
 }
 
 // isFunctionName reports whether s begins a message with a word in camel case.
 func isFunctionName(s segment) bool {
-	if s.size() == 0 || s.from > 0 && (s.left() == " " || !followsHeader(s)) {
+	if s.size() == 0 {
 		return false
 	}
+
+	beginsMessage := s.from == 0
+	if !beginsMessage {
+		beginsMessage = s.left() != " " && followsHeader(s)
+	}
+	if !beginsMessage {
+		return false
+	}
+
 	w := s.word(s.from)
 	end, _ := skip(w, 1, lower)
 	return end > 2 && hasClass(w, end, upper)
@@ -27,17 +45,25 @@ func isFunctionName(s segment) bool {
 
 // adjoinsLogger reports whether s is the logger or the message in "TIME LEVEL logger: message".
 func adjoinsLogger(s segment) bool {
-	return s.from > 0 && strings.HasPrefix(s.Form, mark) && (s.left() == ": " || s.right() == ": ") &&
-		roleBefore(s) != label && followsHeader(s)
+	if s.from == 0 || !strings.HasPrefix(s.Form, mark) {
+		return false
+	}
+
+	adjoinsColon := s.left() == ": " || s.right() == ": "
+	return adjoinsColon && roleBefore(s) != label && followsHeader(s)
 }
 
 func precedesKey(s segment) bool { return s.to < s.len() && followsKey(s.gap(s.to+1)) }
 
 // roleBefore returns the role of the word directly before s, if any.
 func roleBefore(s segment) role {
-	if s.from > 0 && (s.left() == " " || s.left() == ": ") {
+	if s.from == 0 {
+		return 0
+	}
+	if left := s.left(); left == " " || left == ": " {
 		return s.Words[s.from-1].role
 	}
+
 	return 0
 }
 
@@ -45,14 +71,18 @@ func roleBefore(s segment) role {
 func isLabeled(s segment) bool {
 	left := strings.TrimSpace(s.left())
 	if left != "" {
-		return s.from > 0 && strings.Contains(":([>", left[len(left)-1:]) && (s.right() != " " || left == ":")
+		followsOpening := s.from > 0 && strings.Contains(":([>", left[len(left)-1:])
+		followsColon := left == ":"
+		return followsOpening && (followsColon || s.right() != " ")
 	}
+
 	switch s.word(s.from - 1) {
 	case "state", "status", "from", "is", "now":
 		return true
 	case "to":
 		return !isVerb(s)
 	}
+
 	return false
 }
 
@@ -82,9 +112,14 @@ func followsProse(s segment) bool {
 // followsHeader reports whether the text before s could be only a header, with fields such as time,
 // level, host and logger. s is then the beginning of the message.
 func followsHeader(s segment) bool {
-	if s.gap(0) == "" && !isUpperCase(s.word(0)) || s.continuesField() && precedesKey(s) {
+	startsWithProse := s.gap(0) == "" && !isUpperCase(s.word(0))
+	if startsWithProse {
 		return false
 	}
+	if s.continuesField() && precedesKey(s) {
+		return false
+	}
+
 	return !followsProse(s) && !followsFailure(s)
 }
 
@@ -95,10 +130,13 @@ func followsFailure(s segment) bool {
 		if s.Words[i].role != failure && !isExceptionType(w) && !introducesCause(w) {
 			continue
 		}
-		inHeader := isUpperCase(w) || strings.HasPrefix(s.gap(i+1), "]") || i == 0 && s.gap(0) != "" && isLevel(strings.ToUpper(w))
+
+		isLeadingLevel := i == 0 && s.gap(0) != "" && isLevel(strings.ToUpper(w))
+		inHeader := isUpperCase(w) || strings.HasPrefix(s.gap(i+1), "]") || isLeadingLevel
 		if !inHeader && !(isMessageKey(s.word(i-1)) && s.gap(i) == "=") {
 			return true
 		}
 	}
+
 	return false
 }

@@ -51,6 +51,7 @@ func assess(x, y segment, context int) (gapKind, int) {
 	if x.size() > y.size() {
 		x, y = y, x
 	}
+
 	switch {
 	case x.size() == 0 && x.accepts(y):
 		return x.kind(), certain
@@ -60,11 +61,12 @@ func assess(x, y segment, context int) (gapKind, int) {
 		return textGap, textVariants(x, y, context)
 	case !x.has(failure|outcome) && !y.has(failure|outcome):
 		return nameGap, nameVariants(x, y, context)
-	case context < 2 || !isLabeled(y) && !y.all(isUpperCase):
+	case context < 2, !isLabeled(y) && !y.all(isUpperCase):
 		return textGap, textVariants(x, y, context)
 	case x.size() == 0 && x.kind() == nameGap:
 		return stateGap, certain
 	}
+
 	return stateGap, possible
 }
 
@@ -81,17 +83,21 @@ func nameVariants(x, y segment, context int) int {
 	both := func(f func(string) bool) bool { return x.all(f) && y.all(f) }
 	before := roleBefore(y)
 	introduced := before&(label|preposition) != 0 || isLabeled(y)
+	hasParticiple := x.has(participle) || y.has(participle)
+	isInsertedMasked := x.size() == 0 && isMaskedIn(x, y)
+
 	switch {
 	case isFunctionName(x), isFunctionName(y), adjoinsLogger(y), x.hasMaskedValue() && y.hasMaskedValue():
 		return never
-	case (x.has(participle) || y.has(participle)) && !isLabeled(y) && !both(isUpperCase):
+	case hasParticiple && !isLabeled(y) && !both(isUpperCase):
 		if x.has(participle) && y.has(participle) {
 			return never
 		}
+
 		return unlikely
 	case x.size() == 0 && y.continuesField() && !precedesKey(y):
 		return likely
-	case x.size() == 0 && isMaskedIn(x, y) && (context > 1 || both(isIdentifier)):
+	case isInsertedMasked && (context > 1 || both(isIdentifier)):
 		return certain
 	case context < 2, isVerb(y), x.size() > 1 && y.isPlain() && !introduced:
 		return unlikely
@@ -106,6 +112,7 @@ func nameVariants(x, y segment, context int) int {
 	case y.from == 0:
 		return doubtful
 	}
+
 	return possible
 }
 
@@ -118,26 +125,49 @@ func isMaskedIn(gap, names segment) bool {
 // textVariants returns the variants needed to replace arbitrary text. Text after a common prefix is
 // usually a different message, so it must be a cause, be enclosed, or not resemble a message.
 func textVariants(x, y segment, context int) int {
-	if x.hasKey() || y.hasKey() || y.from == 0 || !sameDelimiter(x, y) || isVerb(y) || followsHeader(y) {
+	if x.hasKey() || y.hasKey() {
 		return never
 	}
+	if y.from == 0 || !sameDelimiter(x, y) {
+		return never
+	}
+	if isVerb(y) || followsHeader(y) {
+		return never
+	}
+
 	delimited := isDelimited(y)
-	enclosed := y.to < y.len() && y.right() != " " || strings.ContainsAny(y.right(), ")]\n")
+	delimitedInContext := delimited && context > 1
+	precedesWord := y.to < y.len()
+	precedesDelimiter := precedesWord && y.right() != " "
+	enclosed := precedesDelimiter || strings.ContainsAny(y.right(), ")]\n")
+	isAnchored := context > 1 || enclosed
+	isCause := delimited && isAnchored && followsFailure(y)
+	isFieldValue := delimitedInContext && (enclosed || precedesKey(y))
+
 	switch {
-	case delimited && followsFailure(y) && (context > 1 || enclosed), delimited && context > 1 && (enclosed || precedesKey(y)):
+	case isCause, isFieldValue:
 		if x.kind() != valueGap && x.size() == 0 {
 			return likely
 		}
 		return doubtful
-	case !delimited && (namesOutcome(x) || namesOutcome(y)):
+	case !delimited && namesOutcome(x), !delimited && namesOutcome(y):
 		return never
-	case delimited && context > 1 && followsProse(y) && !x.hasMaskedValue() && !y.hasMaskedValue(),
-		y.to < y.len() && context > 2 && y.left() == " " && x.isPlain() && y.isPlain():
+	}
+
+	hasMaskedValue := x.hasMaskedValue() || y.hasMaskedValue()
+	bothPlain := x.isPlain() && y.isPlain()
+	insideSentence := precedesWord && y.left() == " "
+	resemblesMessage := x.has(failure|outcome|auxiliary) || y.has(failure|outcome|auxiliary)
+	isPlainPhrase := bothPlain && !resemblesMessage && y.size() > 1
+
+	switch {
+	case delimitedInContext && followsProse(y) && !hasMaskedValue,
+		insideSentence && bothPlain && context > 2:
 		return doubtful
-	case x.isPlain() && y.isPlain() && !x.has(failure|outcome|auxiliary) && !y.has(failure|outcome|auxiliary) &&
-		y.size() > 1 && (delimited || context > 1):
+	case isPlainPhrase && (delimited || context > 1):
 		return unlikely
 	}
+
 	return never
 }
 
@@ -149,7 +179,9 @@ func namesOutcome(s segment) bool {
 // sameDelimiter reports whether the texts x and y begin in the same way. x has no more words than y.
 func sameDelimiter(x, y segment) bool {
 	if x.size() == 0 {
-		return (x.kind() != valueGap || y.continuesField()) && matchForm(x.text(), y.text(), nil)
+		acceptsWords := x.kind() != valueGap || y.continuesField()
+		return acceptsWords && matchForm(x.text(), y.text(), nil)
 	}
+
 	return shape(x.left()) == shape(y.left())
 }

@@ -17,12 +17,16 @@ const (
 
 func roleOf(w string) role {
 	var buf [16]byte
-	if end, _ := skip(w, 0, letter); len(w) > len(buf) || end < len(w) && w[end] != '\'' {
+	end, _ := skip(w, 0, letter)
+	isPlainWord := end == len(w) || w[end] == '\''
+	if len(w) > len(buf) || !isPlainWord {
 		return 0
 	}
+
 	for i := range len(w) {
 		buf[i] = w[i] | 0x20 // lower case, without allocating
 	}
+
 	w = string(buf[:len(w)])
 	switch w {
 	case "fail", "fails", "failed", "failure", "error", "err", "exception", "panic", "fatal", "unable",
@@ -47,9 +51,12 @@ func roleOf(w string) role {
 		"region", "zone", "flag", "key", "name", "named", "state", "status", "type", "mode":
 		return label
 	}
-	if len(w) > 4 && (strings.HasSuffix(w, "ed") || strings.HasSuffix(w, "ing")) {
+
+	hasParticipleEnding := strings.HasSuffix(w, "ed") || strings.HasSuffix(w, "ing")
+	if len(w) > 4 && hasParticipleEnding {
 		return participle
 	}
+
 	return 0
 }
 

@@ -175,34 +175,49 @@ func (m *Miner) generalize(p *pattern) *Template {
 		if t == nil || ids+len(t.Aliases) > maxAliases {
 			break
 		}
+
 		m.remove(t)
 		p, merged, ids = joined, append(merged, t), ids+len(t.Aliases)+1
 	}
+
 	if len(merged) == 0 {
 		return nil
 	}
-	slices.SortFunc(merged, func(a, b *Template) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), a.First.Compare(b.First), compareIDs(a, b))
-	})
+
+	slices.SortFunc(merged, compareFrequency)
 	t := merged[0]
 	for _, u := range merged[1:] {
 		m.moveCount(u, t)
 		t.usage += u.usage
 		t.Aliases = slices.Concat(t.Aliases, u.Aliases, []ID{u.ID})
 	}
+
 	t.Pattern = *p
 	m.insert(t)
 	return t
+}
+
+// compareFrequency orders templates by descending count, then by first occurrence, then by ID.
+func compareFrequency(a, b *Template) int {
+	if c := cmp.Compare(b.Count, a.Count); c != 0 {
+		return c
+	}
+	if c := a.First.Compare(b.First); c != 0 {
+		return c
+	}
+	return compareIDs(a, b)
 }
 
 // evict moves the count of the least used template to Other.
 func (m *Miner) evict() {
 	least := m.templates[0]
 	for _, t := range m.templates {
-		if t.usage < least.usage || t.usage == least.usage && compareIDs(t, least) < 0 {
+		winsTie := t.usage == least.usage && compareIDs(t, least) < 0
+		if t.usage < least.usage || winsTie {
 			least = t
 		}
 	}
+
 	m.remove(least)
 	m.moveCount(least, m.other)
 }

@@ -1,9 +1,6 @@
 package drain
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // findReordered returns the template that matches the JSON object p in another field order, or nil.
 func (m *Miner) findReordered(p *pattern) *Template {
@@ -26,17 +23,29 @@ func reorder(object, model string) (string, bool) {
 	if len(have) == 0 || len(have) != len(want) {
 		return "", false
 	}
+
 	for i, field := range want {
 		key, _, _ := strings.Cut(field, ":")
-		prefix := strings.TrimSpace(key) + ":"
-		j := slices.IndexFunc(have, func(f string) bool { return strings.HasPrefix(strings.TrimSpace(f), prefix) })
-		if j < 0 {
+		value, ok := findField(have, strings.TrimSpace(key))
+		if !ok {
 			return "", false
 		}
-		_, value, _ := strings.Cut(have[j], ":")
 		want[i] = key + ":" + value
 	}
+
 	return "{" + strings.Join(want, ",") + "}", true
+}
+
+// findField returns the text after the first colon of the first field with the given quoted key.
+func findField(fields []string, key string) (value string, ok bool) {
+	prefix := key + ":"
+	for _, field := range fields {
+		if strings.HasPrefix(strings.TrimSpace(field), prefix) {
+			_, value, _ = strings.Cut(field, ":")
+			return value, true
+		}
+	}
+	return "", false
 }
 
 // fields returns the top-level fields of a JSON object, or nil. It does not use encoding/json because

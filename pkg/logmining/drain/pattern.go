@@ -91,10 +91,16 @@ func isProbableValue(form string, start, end int, c class) bool {
 	if previous(form, start) == '=' && isOpeningBracket(byteAt(form, end)) {
 		return true
 	}
+
 	if c&digit != 0 {
-		return !strings.HasPrefix(w, "HTTP/") && !isExceptionType(w) && c&wide == 0 && byteAt(form, start-1) != '='
+		isConstant := strings.HasPrefix(w, "HTTP/") || isExceptionType(w) || c&wide != 0
+		return !isConstant && byteAt(form, start-1) != '='
 	}
-	return previous(form, start) == mark[0] && isUnit(w) || byteAt(form, end+1) == mark[0] && isHTTPMethod(w)
+
+	if previous(form, start) == mark[0] && isUnit(w) {
+		return true
+	}
+	return byteAt(form, end+1) == mark[0] && isHTTPMethod(w)
 }
 
 // index computes the unexported fields.

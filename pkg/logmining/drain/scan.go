@@ -88,11 +88,13 @@ func (s *scanner) replace(start, end int, c byte) int {
 // mask converts line[start:end] to a mark and returns end. Values that are adjacent or joined by a
 // colon or comma share a mark.
 func (s *scanner) mask(start, end int) int {
-	joined := start == s.copied || start == s.copied+1 && (s.line[s.copied] == ':' || s.line[s.copied] == ',')
+	followsSeparator := start == s.copied+1 && (s.line[s.copied] == ':' || s.line[s.copied] == ',')
+	joined := start == s.copied || followsSeparator
 	if joined && len(s.form) > 0 && s.form[len(s.form)-1] == mark[0] {
 		s.copied = end
 		return end
 	}
+
 	return s.replace(start, end, mark[0])
 }
 
@@ -250,24 +252,36 @@ func (s *scanner) quoted(i int) int {
 	if i == s.quoteEnd {
 		return i + 1
 	}
+
 	end := s.closingQuote(i)
-	if end < 0 || i < s.quoteEnd && end >= s.quoteEnd || hasClass(s.line, end+1, alphanumeric) {
+	crossesOuterQuote := i < s.quoteEnd && end >= s.quoteEnd
+	if end < 0 || crossesOuterQuote || hasClass(s.line, end+1, alphanumeric) {
 		return i + 1
 	}
+
 	text, before := s.line[i+1:end], previous(s.line, i)
-	if byteAt(s.line, end+1) == ':' && (before == '{' || before == ',' || before <= ' ') {
-		if n, c := skip(text, 0, wordByte); n < len(text) || c&digit != 0 && !isNumberedName(text, c) {
+	startsField := before == '{' || before == ',' || before <= ' '
+	if startsField && byteAt(s.line, end+1) == ':' {
+		n, c := skip(text, 0, wordByte)
+		containsValue := c&digit != 0 && !isNumberedName(text, c)
+		if n < len(text) || containsValue {
 			s.mask(i+1, end)
 		}
+
 		if byteAt(s.line, end+2) == ' ' && !hasClass(s.line, end+3, space) {
 			end++
 		}
+
 		return s.fieldValue(text, end+2)
 	}
-	if first, _, sentence := strings.Cut(text, " "); sentence && (i == 0 || before == ']' || isHTTPMethod(first)) {
+
+	first, _, isSentence := strings.Cut(text, " ")
+	startsMessage := i == 0 || before == ']'
+	if isSentence && (startsMessage || isHTTPMethod(first)) {
 		s.quoteEnd = end
 		return i + 1
 	}
+
 	return s.mask(i+1, end) + 1
 }
 
@@ -314,7 +328,9 @@ func (s *scanner) closingBracket(i int) int {
 // isEmbeddedObject reports whether the brace at i opens a JSON object that follows a word.
 func isEmbeddedObject(line string, i int) bool {
 	next := byteAt(line, i+1)
-	return (next == '"' || next == '\'') && (hasClass(line, i-2, lower) || hasClass(line, i-3, lower))
+	startsKey := next == '"' || next == '\''
+	followsWord := hasClass(line, i-2, lower) || hasClass(line, i-3, lower)
+	return startsKey && followsWord
 }
 
 func hasMessageField(object string) bool {

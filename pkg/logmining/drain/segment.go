@@ -98,7 +98,9 @@ func (s segment) hasKey() bool {
 }
 
 func followsKey(gap string) bool {
-	return strings.HasPrefix(gap, "=") || strings.HasPrefix(gap, " =") || strings.HasPrefix(gap, `":`) || strings.HasPrefix(gap, "':")
+	followsPlainKey := strings.HasPrefix(gap, "=") || strings.HasPrefix(gap, " =")
+	followsQuotedKey := strings.HasPrefix(gap, `":`) || strings.HasPrefix(gap, "':")
+	return followsPlainKey || followsQuotedKey
 }
 
 // isNames reports whether each run of space-separated words could be a name or a list.
@@ -120,8 +122,11 @@ func (s segment) isCompoundName() bool {
 	if s.has(failure | outcome | auxiliary | preposition | label) {
 		return false
 	}
+
 	capitalized := hasClass(s.word(s.to-1), 0, upper)
-	return capitalized && s.size() <= maxWords || s.size() == 2 && !s.has(participle) || s.all(isIdentifier)
+	isProperName := capitalized && s.size() <= maxWords
+	isNounPair := s.size() == 2 && !s.has(participle)
+	return isProperName || isNounPair || s.all(isIdentifier)
 }
 
 // all reports whether f is true for every word.
@@ -156,7 +161,13 @@ func (s segment) hasValuesFor(t segment) bool {
 
 // compatibleGaps reports whether two gaps can differ only because of their values.
 func compatibleGaps(a, b string) bool {
-	return a == b || a != "" && b != "" && countValues(a)+countValues(b) > 0 || a+b == mark
+	switch {
+	case a == b:
+		return true
+	case a == "" || b == "":
+		return a == mark || b == mark
+	}
+	return countValues(a)+countValues(b) > 0
 }
 
 // countValues returns the number of marks and probable values in a gap.

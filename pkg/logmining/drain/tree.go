@@ -1,9 +1,6 @@
 package drain
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // tree is the fixed-depth parse tree, stored as a map from the path of each leaf to its templates.
 type tree map[leaf][]*Template
@@ -19,9 +16,13 @@ const variableLength = -1
 
 func leafOf(p *pattern) leaf {
 	l := leaf{length: int32(p.len()), first: p.Words[0].hash}
-	if slices.ContainsFunc(p.Words, func(w word) bool { return w.Gap != valueGap }) {
-		l.length = variableLength
+	for i := range p.Words {
+		if p.Words[i].Gap != valueGap {
+			l.length = variableLength
+			break
+		}
 	}
+
 	return l
 }
 
@@ -41,21 +42,32 @@ func (tr tree) remove(t *Template) {
 func (tr tree) search(line *pattern) (best *Template, anchors []anchor) {
 	visit := func(l leaf) {
 		for _, t := range tr[l] {
-			if best != nil && cmp.Or(t.Pattern.len()-best.Pattern.len(), compareIDs(best, t)) <= 0 {
+			if best != nil && !isBetterMatch(t, best) {
 				continue
 			}
+
 			if a := t.Pattern.match(line); a != nil {
 				best, anchors = t, a
 			}
 		}
 	}
+
 	if visit(leafOf(line)); best == nil {
 		// A template can begin with a wildcard, so any word can be its first.
 		for _, w := range line.Words {
 			visit(leaf{length: variableLength, first: w.hash})
 		}
 	}
+
 	return best, anchors
+}
+
+// isBetterMatch reports whether t has more constant words than other, or as many and a lower ID.
+func isBetterMatch(t, other *Template) bool {
+	if t.Pattern.len() != other.Pattern.len() {
+		return t.Pattern.len() > other.Pattern.len()
+	}
+	return compareIDs(t, other) < 0
 }
 
 func without(templates []*Template, t *Template) []*Template {

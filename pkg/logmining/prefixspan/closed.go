@@ -21,12 +21,21 @@ func (m *miner[T]) canInsert(prefix []int, db projection, end func(suffix) int) 
 				}
 			}
 		}
+
 		m.work += 2 * (end(s) + len(candidates))
-		candidates = slices.DeleteFunc(candidates, func(c insertion) bool { return !slices.Contains(periods[c.position], c.item) })
+
+		remaining := candidates[:0]
+		for _, c := range candidates {
+			if slices.Contains(periods[c.position], c.item) {
+				remaining = append(remaining, c)
+			}
+		}
+		candidates = remaining
 		if len(candidates) == 0 {
 			break
 		}
 	}
+
 	return len(candidates) > 0
 }
 

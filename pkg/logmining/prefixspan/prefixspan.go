@@ -84,32 +84,42 @@ func (m *miner[T]) grow(ctx context.Context, prefix []int, db projection, suppor
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	if len(prefix) == m.MaxLength {
 		m.emit(prefix, db, support)
 		return nil
 	}
+
 	// BackScan pruning applies only if no pattern reaches MaxLength, where all count as closed.
 	if m.Closed && db.supportOfLength(m.MaxLength-len(prefix)) < m.MinSupport && m.canInsert(prefix, db, endOfFirstMatch) {
 		return nil
 	}
+
 	next := m.extensions(db)
 	canAppend := len(next) > 0 && next[0].support == support
-	if len(prefix) > 0 && (!m.Closed || !canAppend && !m.canInsert(prefix, db, endOfSequence)) {
-		m.emit(prefix, db, support)
+	if len(prefix) > 0 {
+		isSubsumed := m.Closed && (canAppend || m.canInsert(prefix, db, endOfSequence))
+		if !isSubsumed {
+			m.emit(prefix, db, support)
+		}
 	}
+
 	size := db.size()
 	for _, c := range next {
 		if c.support < m.MinSupport { // raised by trim
 			break
 		}
+
 		if m.work += size; m.work > m.MaxWork {
 			m.result.Truncated = true
 			break
 		}
+
 		if err := m.grow(ctx, append(prefix, c.item), db.project(c.item), c.support); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -154,14 +164,20 @@ func (m *miner[T]) emit(prefix []int, db projection, support int) {
 // trim sorts the result, applies MaxPatterns and raises MinSupport to the lowest support kept.
 func (m *miner[T]) trim() {
 	all := m.result.Patterns
-	slices.SortFunc(all, func(a, b Pattern[T]) int {
-		if c := cmp.Or(b.Support-a.Support, len(b.Items)-len(a.Items)); c != 0 {
-			return c
-		}
-		return slices.Compare(a.Items, b.Items)
-	})
+	slices.SortFunc(all, m.comparePatterns)
 	if len(all) > m.MaxPatterns {
 		m.result = Result[T]{Patterns: all[:m.MaxPatterns], Truncated: true}
 		m.MinSupport = all[m.MaxPatterns-1].Support
 	}
+}
+
+// comparePatterns orders patterns by descending support, then by descending length, then by items.
+func (*miner[T]) comparePatterns(a, b Pattern[T]) int {
+	if a.Support != b.Support {
+		return b.Support - a.Support
+	}
+	if len(a.Items) != len(b.Items) {
+		return len(b.Items) - len(a.Items)
+	}
+	return slices.Compare(a.Items, b.Items)
 }
