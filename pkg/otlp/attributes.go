@@ -60,11 +60,18 @@ const canonicalOverhead, maxCanonicalBytes = 6, 128
 
 // isCanonicalString reports whether b is a short KeyValue of exactly a key and then a string.
 func isCanonicalString(b []byte) bool {
-	if len(b) < canonicalOverhead || len(b) > maxCanonicalBytes || b[0] != 1<<3|wire.Bytes || int(b[1]) > len(b)-canonicalOverhead {
+	if len(b) < canonicalOverhead || len(b) > maxCanonicalBytes {
 		return false
 	}
+
+	startsWithKey := b[0] == 1<<3|wire.Bytes && int(b[1]) <= len(b)-canonicalOverhead
+	if !startsWithKey {
+		return false
+	}
+
 	v := b[2+int(b[1]):]
-	return v[0] == 2<<3|wire.Bytes && int(v[1]) == len(v)-2 && v[2] == 1<<3|wire.Bytes && int(v[3]) == len(v)-4
+	endsWithValue := v[0] == 2<<3|wire.Bytes && int(v[1]) == len(v)-2
+	return endsWithValue && v[2] == 1<<3|wire.Bytes && int(v[3]) == len(v)-4
 }
 
 // Map returns the entries of v, which are empty unless v is a map.

@@ -26,10 +26,12 @@ type bucketTotals struct {
 // the zero bucket.
 func (t bucketTotals) mismatch() (field, text string) {
 	sum, carry := bits.Add64(t.sum, t.zero, 0)
+	hasBuckets := t.counts != 0 || t.bounds != 0
+
 	switch {
 	case t.unrecorded:
 		return "", ""
-	case !t.exponential && t.counts != t.bounds+1 && (t.counts != 0 || t.bounds != 0):
+	case !t.exponential && hasBuckets && t.counts != t.bounds+1:
 		return "bucket_counts", fmt.Sprintf("%d bucket counts, want %d for %d bounds", t.counts, t.bounds+1, t.bounds)
 	case !t.exponential && t.counts == 0:
 		return "", ""
@@ -38,6 +40,7 @@ func (t bucketTotals) mismatch() (field, text string) {
 	case sum != t.count:
 		return "count", fmt.Sprintf("count is %d, want %d, the sum of its bucket counts", t.count, sum)
 	}
+
 	return "", ""
 }
 
@@ -53,6 +56,7 @@ func (t *bucketTotals) add(n uint64) {
 func sumBuckets(b []byte, id schema.MessageID, rng Range) bucketTotals {
 	t := bucketTotals{exponential: id == schema.ExponentialPoint}
 	for c := wire.NewCursor(b, rng); c.Next(); {
+		isBuckets := c.Num == 8 || c.Num == 9 // positive or negative
 		switch {
 		case c.Num == 4 && c.Type == wire.Fixed64:
 			t.count = c.Val
@@ -66,12 +70,13 @@ func sumBuckets(b []byte, id schema.MessageID, rng Range) bucketTotals {
 			t.bounds += len(c.Value()) / 8
 		case t.exponential && c.Num == 7 && c.Type == wire.Fixed64:
 			t.zero = c.Val
-		case t.exponential && (c.Num == 8 || c.Num == 9) && c.Type == wire.Bytes:
+		case t.exponential && isBuckets && c.Type == wire.Bytes:
 			t.addBuckets(b, c.Range())
 		case c.Type == wire.Bytes:
 			c.SkipRun() // attributes
 		}
 	}
+
 	return t
 }
 

@@ -28,6 +28,7 @@ func fastSpan(b []byte) (t times, ok bool) {
 			if n > len(b)-at {
 				return t, false
 			}
+
 			v := b[at : at+n]
 			p = at + n
 			switch tag {
@@ -39,11 +40,13 @@ func fastSpan(b []byte) (t times, ok bool) {
 				if len(v) != 16 || binary.LittleEndian.Uint64(v)|binary.LittleEndian.Uint64(v[8:]) == 0 {
 					return t, false
 				}
+
 				ids |= 1
 			case 2<<3 | wire.Bytes, 4<<3 | wire.Bytes: // span_id, parent_span_id
 				if len(v) != 8 || binary.LittleEndian.Uint64(v) == 0 {
 					return t, false
 				}
+
 				ids |= int(tag) >> 3 & 2
 			case 3<<3 | wire.Bytes, 5<<3 | wire.Bytes: // trace_state, name
 				if !isASCII(v) {
@@ -66,7 +69,7 @@ func fastSpan(b []byte) (t times, ok bool) {
 		case tag == 8<<3|wire.Fixed64 && len(b)-p >= 8:
 			t.end = binary.LittleEndian.Uint64(b[p:])
 			p += 8
-		case (tag == 6<<3 || tag == 10<<3) && p < len(b) && b[p] < 0x80: // kind, dropped_attributes_count
+		case isSmallSpanField(tag) && p < len(b) && b[p] < 0x80:
 			p++
 		case tag == 0x85 && len(b)-p >= 5 && b[p] == 1: // flags, whose tag takes two bytes
 			p += 5
@@ -74,8 +77,13 @@ func fastSpan(b []byte) (t times, ok bool) {
 			return t, false
 		}
 	}
+
 	return t, ids == 3 && elements <= MaxElements
 }
+
+// isSmallSpanField reports whether tag is that of kind or dropped_attributes_count, whose values
+// usually take one byte.
+func isSmallSpanField(tag byte) bool { return tag == 6<<3 || tag == 10<<3 }
 
 // fastNumberPoint validates a NumberDataPoint without exemplars and returns its timestamps.
 func fastNumberPoint(b []byte) (t times, ok bool) {
@@ -140,7 +148,16 @@ func fastStatus(b []byte) bool {
 	if n := len(b); n >= 2 && b[n-2] == 3<<3 && b[n-1] < 0x80 { // code follows message
 		b = b[:n-2]
 	}
-	return len(b) == 0 || len(b) >= 2 && len(b) < 0x82 && b[0] == 2<<3|wire.Bytes && int(b[1]) == len(b)-2 && isASCII(b[2:])
+
+	if len(b) == 0 {
+		return true
+	}
+	if len(b) < 2 || len(b) >= 0x82 {
+		return false
+	}
+
+	isMessage := b[0] == 2<<3|wire.Bytes && int(b[1]) == len(b)-2
+	return isMessage && isASCII(b[2:])
 }
 
 // validKeyValue validates any KeyValue against the schema.

@@ -48,7 +48,10 @@ func (r *flatRequest) group(m protoreflect.Message, depth int, parent string) {
 	bare := m.New()
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		isData := f.ContainingOneof() != nil && m.Descriptor().Name() == "Metric"
-		if name := string(f.Name()); !isData && name != "spans" && name != "log_records" && name != "data_points" && name != "metrics" && !strings.HasPrefix(name, "scope_") {
+		name := string(f.Name())
+		isItem := name == "spans" || name == "log_records" || name == "data_points"
+		isGroup := name == "metrics" || strings.HasPrefix(name, "scope_")
+		if !isData && !isItem && !isGroup {
 			bare.Set(f, v)
 		}
 		return true

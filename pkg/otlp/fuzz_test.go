@@ -152,7 +152,9 @@ func repairIDs(m *collectorv1.ExportTraceServiceRequest) {
 					s.ParentSpanId = nil
 				}
 				s.Links = slices.DeleteFunc(s.GetLinks(), func(l *tracev1.Span_Link) bool {
-					return len(l.GetTraceId()) != 16 || len(l.GetSpanId()) != 8 || zeros(l.GetTraceId()) || zeros(l.GetSpanId())
+					invalidTraceID := len(l.GetTraceId()) != 16 || zeros(l.GetTraceId())
+					invalidSpanID := len(l.GetSpanId()) != 8 || zeros(l.GetSpanId())
+					return invalidTraceID || invalidSpanID
 				})
 			}
 		}

@@ -194,8 +194,10 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 // worse returns the more severe violation. ViolationUTF8 is the least severe because it is
 // repairable.
 func worse(old, f Violation) Violation {
-	if f == 0 || f == ViolationUTF8 && old != 0 {
+	isLessSevere := f == ViolationUTF8 && old != 0
+	if f == 0 || isLessSevere {
 		return old
 	}
+
 	return f
 }

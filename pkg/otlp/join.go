@@ -45,13 +45,18 @@ func Split(s Signal, b []byte, limit Limits) ([]Part, error) {
 	if err := count.copyRequest(s); err != nil {
 		return nil, err
 	}
-	if (limit.Items <= 0 || count.items <= limit.Items) && (limit.Bytes <= 0 || len(b) <= limit.Bytes) {
+
+	itemsFit := limit.Items <= 0 || count.items <= limit.Items
+	bytesFit := limit.Bytes <= 0 || len(b) <= limit.Bytes
+	if itemsFit && bytesFit {
 		return []Part{{b, count.items}}, nil
 	}
+
 	c := copier{b: b, to: new(Writer), limit: limit}
 	if err := c.copyRequest(s); err != nil {
 		return nil, err
 	}
+
 	c.finishPart()
 	return c.parts, nil
 }
@@ -139,24 +144,36 @@ func (c *copier) put(field *wire.Cursor) {
 	if field != nil {
 		b, items = c.b[field.Start:field.Pos], 1
 	}
+
 	if c.to == nil {
 		c.items += items
 		return
 	}
+
 	if field == nil && c.started && c.to.shared(c.b, c.path) == len(c.path) {
 		c.to.addRootFields(c.b, &c.root) // the empty group merges into the identical open group
 		return
 	}
-	if c.started && (c.limit.Items > 0 && c.items+items > c.limit.Items ||
-		c.limit.Bytes > 0 && c.to.sizeWith(c.b, &c.root, c.path, len(b)) > c.limit.Bytes) {
+
+	if c.started && c.exceedsLimit(items, len(b)) {
 		c.finishPart()
 	}
+
 	if !c.entered {
 		c.to.enter(c.b, &c.root, c.path)
 		c.entered = true
 	}
+
 	c.to.out = append(c.to.out, b...)
 	c.items, c.started = c.items+items, true
+}
+
+// exceedsLimit reports whether the current part has no room for items that take size bytes.
+func (c *copier) exceedsLimit(items, size int) bool {
+	if c.limit.Items > 0 && c.items+items > c.limit.Items {
+		return true
+	}
+	return c.limit.Bytes > 0 && c.to.sizeWith(c.b, &c.root, c.path, size) > c.limit.Bytes
 }
 
 func (c *copier) finishPart() {

@@ -58,13 +58,16 @@ func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, it
 func JSONPath(path string) string {
 	out := make([]byte, 0, len(path))
 	for i := 0; i < len(path); i++ {
-		if path[i] == '_' && i+1 < len(path) && path[i+1] >= 'a' && path[i+1] <= 'z' {
+		precedesLetter := i+1 < len(path) && path[i+1] >= 'a' && path[i+1] <= 'z'
+		if path[i] == '_' && precedesLetter {
 			i++
 			out = append(out, path[i]-'a'+'A')
 			continue
 		}
+
 		out = append(out, path[i])
 	}
+
 	return string(out)
 }
 
@@ -251,10 +254,13 @@ func (t *transcoder) id(f *schema.Field, num protowire.Number) {
 	if !ok {
 		return
 	}
+
 	b := make([]byte, hex.DecodedLen(len(s)))
 	_, err := hex.Decode(b, s)
+	validSize := f.Size == 0 || len(b) == int(f.Size) || len(b) == 0
+
 	switch {
-	case err == nil && (f.Size == 0 || len(b) == int(f.Size) || len(b) == 0):
+	case err == nil && validSize:
 		t.bytes(num, b)
 	case f.Size != 0:
 		t.reject(idViolation(f), fmt.Sprintf("%s, want %d hex digits", jsonreader.Quote(s), 2*f.Size))
@@ -290,11 +296,14 @@ func (t *transcoder) double() (float64, bool) {
 		t.wrongType("a number")
 		return 0, false
 	}
+
 	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || kind == '"' && !jsonreader.IsNumber([]byte(text)) { // the decoder validates literals
+	isInvalidString := kind == '"' && !jsonreader.IsNumber([]byte(text)) // the decoder validates literals
+	if err != nil || isInvalidString {
 		t.reject(ViolationValue, fmt.Sprintf("%s, want a double", jsonreader.Quote([]byte(text))))
 		return 0, false
 	}
+
 	return v, true
 }
 

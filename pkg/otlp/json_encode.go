@@ -22,14 +22,18 @@ func (r *Request) MessageTypeAt(at Range) MessageType {
 	id, c := r.Signal.root(), wire.Cursor{Buf: r.Bytes, End: len(r.Bytes)}
 	for c.Next() {
 		f := schema.Messages[id].Field(c.Num)
-		if f == nil || f.Kind != schema.KindMessage || c.Type != wire.Bytes || int(at.Off) < c.Off || int(at.Off+at.Len) > c.Pos {
+		containsRange := c.Off <= int(at.Off) && int(at.Off+at.Len) <= c.Pos
+		if !f.IsMessage(c.Type) || !containsRange {
 			continue
 		}
+
 		if c.Range() == at {
 			return MessageType{f.Message}
 		}
+
 		id, c = f.Message, wire.NewCursor(r.Bytes, c.Range())
 	}
+
 	return MessageType{}
 }
 

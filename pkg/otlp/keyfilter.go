@@ -19,7 +19,8 @@ const filterInitialized = 1
 // MayContain reports whether an attribute with the given key may be present.
 func (k *KeyFilter) MayContain(key string) bool {
 	b := keyBits(key)
-	return k.low == 0 || k.low&b.low == b.low && k.high&b.high == b.high
+	hasBits := k.low&b.low == b.low && k.high&b.high == b.high
+	return k.low == 0 || hasBits
 }
 
 // Hash returns a hash of the filter.

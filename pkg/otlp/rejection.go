@@ -154,21 +154,26 @@ func (r *Request) metricAt(offset int) (string, bool) {
 		if !c.Next() {
 			return "", false
 		}
+
 		f := schema.Messages[m].Field(c.Num)
-		if f == nil || f.Kind != schema.KindMessage || c.Type != wire.Bytes || offset >= c.Pos {
+		if !f.IsMessage(c.Type) || offset >= c.Pos {
 			continue
 		}
+
 		if c.Start == offset && f.Message != schema.Metric {
 			return "", false
 		}
+
 		m, c = f.Message, wire.NewCursor(r.Bytes, c.Range())
 	}
+
 	var name []byte
 	for c.Next() {
 		if c.Num == 1 && c.Type == wire.Bytes {
 			name = c.Value()
 		}
 	}
+
 	return truncate(string(name), 64), true
 }
 

@@ -139,6 +139,7 @@ func (s *sanitizer) message(id schema.MessageID, rng Range) {
 	if schema.Messages[id].Role == schema.RoleItem && validate(s.b, id, rng, 0).repairs.has(RepairUTF8) {
 		attributes = attributesField(id)
 	}
+
 	parent := -1 // offset of the last parent ID, which wins
 	if id == schema.Span {
 		for c := wire.NewCursor(s.b, rng); c.Next(); {
@@ -147,10 +148,14 @@ func (s *sanitizer) message(id schema.MessageID, rng Range) {
 			}
 		}
 	}
+
 	for c := wire.NewCursor(s.b, rng); c.Next(); {
+		isReplacedParent := c.Start < parent && c.Num == 4 && c.Type == wire.Bytes
+		isAttribute := attributes > 0 && c.Num == attributes && c.Type == wire.Bytes
+
 		switch {
-		case c.Start < parent && c.Num == 4 && c.Type == wire.Bytes && !allZero(c.Value()):
-		case attributes > 0 && c.Num == attributes && c.Type == wire.Bytes && isQuality(c.Value()):
+		case isReplacedParent && !allZero(c.Value()):
+		case isAttribute && isQuality(c.Value()):
 			if validate(s.b, schema.KeyValue, c.Range(), 0).repairs != 0 {
 				s.record(RepairUTF8, c.Start)
 			}
@@ -158,6 +163,7 @@ func (s *sanitizer) message(id schema.MessageID, rng Range) {
 			s.field(schema.Messages[id].Field(c.Num), &c)
 		}
 	}
+
 	if attributes > 0 {
 		value := wire.AppendBytes(nil, 1, []byte(QualityInvalidUTF8))
 		s.out = wire.AppendBytes(s.out, protowire.Number(attributes), wire.AppendBytes(wire.AppendBytes(nil, 1, []byte(QualityKey)), 2, value))

@@ -105,15 +105,19 @@ func (r *Request) finishSources() {
 }
 
 func (s *Source) recordTimes(id schema.MessageID, t times) {
-	if t.invalid() || id == schema.Span && t.start == 0 {
+	lacksStart := id == schema.Span && t.start == 0
+	if t.invalid() || lacksStart {
 		s.InvalidTimes++
 	}
+
 	if t.end == 0 {
 		return
 	}
+
 	if s.Timestamped++; s.Timestamped == 1 || t.end < s.Earliest {
 		s.Earliest = t.end
 	}
+
 	s.Latest = max(s.Latest, t.end)
 	low, carry := bits.Add64(s.sumLow, t.end, 0)
 	s.sumLow, s.sumHigh = low, s.sumHigh+carry
@@ -141,9 +145,15 @@ func (s *Source) fastResource(b []byte, rng Range) bool {
 
 // identify records an identifying attribute. The first of duplicate keys wins.
 func (s *Source) identify(kv []byte) {
-	if len(kv) < 2 || kv[0] == 1<<3|wire.Bytes && !isIdentityKeyLen(int(kv[1])) {
+	if len(kv) < 2 {
 		return
 	}
+
+	startsWithKey := kv[0] == 1<<3|wire.Bytes
+	if startsWithKey && !isIdentityKeyLen(int(kv[1])) {
+		return
+	}
+
 	key, text := splitStringAttr(kv)
 	if into := s.field(key); into != nil && *into == nil && len(text) > 0 {
 		*into = toValidUTF8(text)
@@ -152,21 +162,31 @@ func (s *Source) identify(kv []byte) {
 
 // splitStringAttr returns the key and string value of a KeyValue. The value is nil for other types.
 func splitStringAttr(kv []byte) (key, text []byte) {
-	if v := 2 + int(kv[1]); kv[0] == 1<<3|wire.Bytes && v < 0x82 && len(kv) >= v+4 && len(kv)-v < 0x82 &&
-		kv[v] == 2<<3|wire.Bytes && int(kv[v+1]) == len(kv)-v-2 && kv[v+2] == uint8(ValueString)<<3|wire.Bytes && int(kv[v+3]) == len(kv)-v-4 {
-		return kv[2:v], kv[v+4:]
+	// Fast path: a short key followed by a short string.
+	keyEnd := 2 + int(kv[1])
+	hasShortKey := kv[0] == 1<<3|wire.Bytes && keyEnd < 0x82
+	if rest := len(kv) - keyEnd; hasShortKey && rest >= 4 && rest < 0x82 {
+		value := kv[keyEnd:]
+		endsWithValue := value[0] == 2<<3|wire.Bytes && int(value[1]) == rest-2
+		isString := value[2] == uint8(ValueString)<<3|wire.Bytes && int(value[3]) == rest-4
+		if endsWithValue && isString {
+			return kv[2:keyEnd], value[4:]
+		}
 	}
+
 	key, v := splitKeyValue(kv)
 	if k, _, b := v.decode(); k == ValueString {
 		text = b
 	}
+
 	return key, text
 }
 
 // isIdentityKeyLen reports whether any identifying key is n bytes long. This rules out most
 // attributes without decoding them.
 func isIdentityKeyLen(n int) bool {
-	return n == len("service.name") || n == len("telemetry.sdk.name") || n == len("telemetry.sdk.version") || n == len("telemetry.sdk.language")
+	isSDKKeyLen := n == len("telemetry.sdk.name") || n == len("telemetry.sdk.version") || n == len("telemetry.sdk.language")
+	return n == len("service.name") || isSDKKeyLen
 }
 
 func (s *Source) field(key []byte) *[]byte {
@@ -191,15 +211,24 @@ func (r *Request) recordSequence(span []byte) {
 		if c.Num != 9 || c.Type != wire.Bytes {
 			continue
 		}
+
 		kv := c.Value()
-		if len(kv) < 2+len(prefix) || kv[0] == 1<<3|wire.Bytes && (kv[1] < 22 || kv[1] > 23) {
+		if len(kv) < 2+len(prefix) {
 			continue
 		}
+
+		startsWithKey := kv[0] == 1<<3|wire.Bytes
+		isSequenceKeyLen := kv[1] == 22 || kv[1] == 23
+		if startsWithKey && !isSequenceKeyLen {
+			continue
+		}
+
 		key, v := splitKeyValue(kv)
 		name, ok := bytes.CutPrefix(key, []byte(prefix))
 		if !ok {
 			continue
 		}
+
 		switch k, n, text := v.decode(); {
 		case k == ValueString && string(name) == "stream":
 			found.Stream = text
@@ -209,9 +238,13 @@ func (r *Request) recordSequence(span []byte) {
 			found.Count = n
 		}
 	}
-	if len(found.Stream) == 0 || !utf8.Valid(found.Stream) || int64(found.First) < 1 || int64(found.Count) < 1 {
+
+	validStream := len(found.Stream) > 0 && utf8.Valid(found.Stream)
+	validRange := int64(found.First) >= 1 && int64(found.Count) >= 1
+	if !validStream || !validRange {
 		return
 	}
+
 	r.sequences = append(r.sequences, found)
 	r.source.numSequences++
 }

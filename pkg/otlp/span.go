@@ -120,9 +120,16 @@ func (g *Groups) ScanHead(s *Span) {
 // parent ID. It returns the number of bytes read, or 0 for any other layout.
 func (s *Span) fastHead(b []byte) int {
 	const ids = 2 + 16 + 2 + 8
-	if len(b) < ids+2 || b[0] != 1<<3|wire.Bytes || b[1] != 16 || b[18] != 2<<3|wire.Bytes || b[19] != 8 {
+	if len(b) < ids+2 {
 		return 0
 	}
+
+	hasTraceID := b[0] == 1<<3|wire.Bytes && b[1] == 16
+	hasSpanID := b[18] == 2<<3|wire.Bytes && b[19] == 8
+	if !hasTraceID || !hasSpanID {
+		return 0
+	}
+
 	var state, name Range
 	var parent id.Span
 	p := ids
@@ -130,23 +137,34 @@ func (s *Span) fastHead(b []byte) int {
 		state = Range{Off: s.Raw.Off + uint32(p) + 2, Len: uint32(b[p+1])}
 		p += 2 + int(b[p+1])
 	}
+
 	if len(b)-p >= 2+8+2 && b[p] == 4<<3|wire.Bytes && b[p+1] == 8 {
 		parent = id.Span(b[p+2 : p+10])
 		p += 2 + 8
 	}
+
 	if len(b)-p < 2 || b[p] != 5<<3|wire.Bytes || b[p+1] >= 0x80 {
 		return 0
 	}
+
 	name = Range{Off: s.Raw.Off + uint32(p) + 2, Len: uint32(b[p+1])}
 	p += 2 + int(b[p+1])
 	if len(b)-p < 2+9+9 {
 		return 0
 	}
+
 	rest := b[p : p+2+9+9]
-	if rest[0] != 6<<3 || rest[1] >= 0x80 || rest[2] != 7<<3|wire.Fixed64 || rest[11] != 8<<3|wire.Fixed64 {
+	hasKind := rest[0] == 6<<3 && rest[1] < 0x80
+	hasTimes := rest[2] == 7<<3|wire.Fixed64 && rest[11] == 8<<3|wire.Fixed64
+	if !hasKind || !hasTimes {
 		return 0
 	}
-	s.ID, s.TraceState, s.Parent, s.Name, s.Kind = id.Span(b[20:28]), state, parent, name, rest[1]
+
+	s.ID = id.Span(b[20:28])
+	s.TraceState = state
+	s.Parent = parent
+	s.Name = name
+	s.Kind = rest[1]
 	s.Start, s.End = binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[12:])
 	return p + len(rest)
 }

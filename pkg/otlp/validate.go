@@ -1,7 +1,6 @@
 package otlp
 
 import (
-	"cmp"
 	"math/bits"
 	"unicode/utf8"
 
@@ -23,7 +22,11 @@ type validation struct {
 
 // timestamps returns the start and end of a valid item.
 func (v *validation) timestamps() times {
-	return times{v.times.start, cmp.Or(v.times.end, v.fallbackEnd)}
+	t := v.times
+	if t.end == 0 {
+		t.end = v.fallbackEnd
+	}
+	return t
 }
 
 // validateItem is like validate but also checks histogram buckets.
@@ -33,12 +36,16 @@ func validateItem(b []byte, id schema.MessageID, rng Range) validation {
 			return validation{times: t}
 		}
 	}
+
 	result := validate(b, id, rng, 0)
-	if result.violation == 0 && result.status == wire.OK && (id == schema.HistogramPoint || id == schema.ExponentialPoint) {
+	isValid := result.violation == 0 && result.status == wire.OK
+	hasBuckets := id == schema.HistogramPoint || id == schema.ExponentialPoint
+	if isValid && hasBuckets {
 		if _, text := sumBuckets(b, id, rng).mismatch(); text != "" {
 			result.fail(ViolationBuckets, -1)
 		}
 	}
+
 	return result
 }
 

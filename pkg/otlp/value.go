@@ -34,26 +34,36 @@ const (
 // decode returns the oneof member that is set. As in protobuf, the last one wins.
 func (v Value) decode() (k ValueKind, bits uint64, b []byte) {
 	// Fast path: a single short string or integer.
-	if r := v.raw; len(r) > 1 && r[0] == 1<<3|wire.Bytes && r[1] < 0x80 && int(r[1]) == len(r)-2 {
+	if r := v.raw; startsWithShortField(r) && int(r[1]) == len(r)-2 {
 		return ValueString, 0, r[2:]
 	}
+
 	if r := v.raw; len(r) > 1 && r[0] == uint8(ValueInt)<<3 {
 		if n, end := wire.Uvarint(r, 1); end == len(r) {
 			return ValueInt, n, nil
 		}
 	}
+
 	c := wire.Cursor{Buf: v.raw, End: len(v.raw)}
 	for c.Next() {
 		f := schema.Messages[schema.AnyValue].Field(c.Num)
 		if f == nil || c.Num > uint32(ValueBytes) || f.Kind.WireType() != c.Type {
 			continue
 		}
+
 		k, bits, b = ValueKind(c.Num), c.Val, nil
 		if c.Type == wire.Bytes {
 			b = c.Value()
 		}
 	}
+
 	return k, bits, b
+}
+
+// startsWithShortField reports whether b starts with field 1 and a length of one byte. That field
+// is the string of an AnyValue or the key of a KeyValue.
+func startsWithShortField(b []byte) bool {
+	return len(b) > 1 && b[0] == 1<<3|wire.Bytes && b[1] < 0x80
 }
 
 // Kind returns the type of v.
@@ -124,13 +134,23 @@ func (v Value) AppendText(dst []byte) []byte {
 // contains at least one of them. It returns nil if the value could be empty, a number, a bool, an
 // array or a map.
 func Literals(text string) [][]byte {
-	if _, err := strconv.ParseFloat(text, 64); err == nil || text == "" || text == "true" || text == "false" || text[0] == '[' || text[0] == '{' {
+	if text == "" {
 		return nil
 	}
+
+	_, err := strconv.ParseFloat(text, 64)
+	isNumber := err == nil
+	isBool := text == "true" || text == "false"
+	isCollection := text[0] == '[' || text[0] == '{'
+	if isNumber || isBool || isCollection {
+		return nil
+	}
+
 	forms := [][]byte{[]byte(text)}
 	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
 		forms = append(forms, b)
 	}
+
 	return forms
 }
 
@@ -212,15 +232,18 @@ func findAttr(b []byte, r Range, num uint32, key string) (Value, bool) {
 		if c.Num != num || c.Type != wire.Bytes {
 			continue
 		}
+
 		kv := c.Value()
 		// The key normally comes first, so its length rules out most attributes.
-		if len(kv) > 1 && kv[0] == 1<<3|wire.Bytes && kv[1] < 0x80 && int(kv[1]) != len(key) {
+		if startsWithShortField(kv) && int(kv[1]) != len(key) {
 			continue
 		}
+
 		if k, v := splitKeyValue(kv); string(k) == key {
 			return v, true
 		}
 	}
+
 	return Value{}, false
 }
 
@@ -238,18 +261,23 @@ func attrs(b []byte, r Range, num uint32) iter.Seq2[[]byte, Value] {
 // nextAttr advances c past the next attribute in field num. It only maintains the position of c.
 func nextAttr(c *wire.Cursor, num uint32) (key []byte, v Value, ok bool) {
 	// Fast path: a short attribute, with one key followed by one value, is next.
-	if b := c.Buf[c.Pos:c.End]; len(b) > 4 && num < 16 && uint32(b[0]) == num<<3|wire.Bytes && b[2] == 1<<3|wire.Bytes {
+	b := c.Buf[c.Pos:c.End]
+	isAttribute := len(b) > 4 && num < 16 && uint32(b[0]) == num<<3|wire.Bytes
+	if isAttribute && b[2] == 1<<3|wire.Bytes {
 		end, keyEnd := 2+int(b[1]), 4+int(b[3])
-		if b[1] < 0x80 && end <= len(b) && keyEnd+2 <= end && b[keyEnd] == 2<<3|wire.Bytes && keyEnd+2+int(b[keyEnd+1]) == end {
+		inBounds := b[1] < 0x80 && end <= len(b) && keyEnd+2 <= end
+		if inBounds && b[keyEnd] == 2<<3|wire.Bytes && keyEnd+2+int(b[keyEnd+1]) == end {
 			c.Pos += end
 			return b[4:keyEnd], Value{b[keyEnd+2 : end]}, true
 		}
 	}
+
 	for c.Next() {
 		if c.Num == num && c.Type == wire.Bytes {
 			key, v = splitKeyValue(c.Value())
 			return key, v, true
 		}
 	}
+
 	return nil, Value{}, false
 }

@@ -36,7 +36,8 @@ func violations(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Violation
 
 // requireSameViolations compares the views at each level with r. Metrics have no view.
 func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
-	if r.Signal == otlp.SignalMetrics || scanned != nil && strings.Contains(scanned.Error(), "more than") {
+	exceedsLimit := scanned != nil && strings.Contains(scanned.Error(), "more than")
+	if r.Signal == otlp.SignalMetrics || exceedsLimit {
 		return
 	}
 	all, err := violations(r.Signal, r.Bytes, otlp.LevelAll)

@@ -1,7 +1,6 @@
 package metricdata
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
@@ -37,6 +36,7 @@ func (d *decoder) point(p *Point, kind otlp.MetricKind, b []byte) {
 	default:
 		b = commonNumberFields(p, b)
 	}
+
 	for c := fields(b); d.next(&c); {
 		switch t := tag(&c); {
 		case t == attributes<<3|wire.Bytes:
@@ -56,8 +56,11 @@ func (d *decoder) point(p *Point, kind otlp.MetricKind, b []byte) {
 			p.Number = Number{Bits: c.Val, IsSet: true, IsInt: c.Num == 6}
 		}
 	}
+
 	if p.Distribution != nil {
-		d.err = cmp.Or(d.err, proto.Unmarshal(d.distribution, p.Distribution))
+		if err := proto.Unmarshal(d.distribution, p.Distribution); d.err == nil {
+			d.err = err
+		}
 		d.distribution = d.distribution[:0]
 	}
 }

@@ -1,7 +1,6 @@
 package otlpfile
 
 import (
-	"cmp"
 	"encoding/binary"
 	"iter"
 
@@ -84,14 +83,19 @@ func (r Request) FirstUnixNano() uint64 {
 		case otlp.SignalTraces:
 			at = fixed64(item, spanStartField)
 		case otlp.SignalLogs:
-			at = cmp.Or(fixed64(item, logTimeField), fixed64(item, logObservedTimeField))
+			at = fixed64(item, logTimeField)
+			if at == 0 {
+				at = fixed64(item, logObservedTimeField)
+			}
 		case otlp.SignalMetrics:
 			at = firstPointTime(item)
 		}
+
 		if at != 0 {
 			return at
 		}
 	}
+
 	return 0
 }
 

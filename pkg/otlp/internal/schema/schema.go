@@ -126,7 +126,13 @@ func sameName(name string, key []byte) bool {
 
 // Accepts reports whether f may be encoded with a wire type. Repeated numbers may be packed.
 func (f *Field) Accepts(wireType uint8) bool {
-	return wireType == f.Kind.WireType() || f.Repeated && wireType == wire.Bytes
+	isPacked := f.Repeated && wireType == wire.Bytes
+	return wireType == f.Kind.WireType() || isPacked
+}
+
+// IsMessage reports whether f, which may be nil, is a message and has the wire type of one.
+func (f *Field) IsMessage(wireType uint8) bool {
+	return f != nil && f.Kind == KindMessage && wireType == wire.Bytes
 }
 
 // Limits returns the range of an integer of kind k.
@@ -160,5 +166,5 @@ func (id MessageID) Oneof() uint32 {
 // IsChild reports whether the field at c is a container or an item.
 func (id MessageID) IsChild(c *wire.Cursor) bool {
 	h := Messages[id].Field(c.Num)
-	return h != nil && h.Kind == KindMessage && c.Type == wire.Bytes && Messages[h.Message].Role != RolePart
+	return h.IsMessage(c.Type) && Messages[h.Message].Role != RolePart
 }
