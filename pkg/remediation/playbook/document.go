@@ -64,9 +64,15 @@ func parseYAML(text []byte) (root *yaml.Node, value any, err error) {
 	} else if err != nil {
 		return nil, nil, err
 	}
-	if err := decoder.Decode(&next); !errors.Is(err, io.EOF) {
-		return nil, nil, cmp.Or(err, errors.New("file must contain a single YAML document"))
+
+	err = decoder.Decode(&next)
+	if err == nil {
+		return nil, nil, errors.New("file must contain a single YAML document")
 	}
+	if !errors.Is(err, io.EOF) {
+		return nil, nil, err
+	}
+
 	err = first.Decode(&value)
 	return first.Content[0], value, err
 }
@@ -118,12 +124,22 @@ func (d *document) entries() iter.Seq2[location, entry] {
 
 // err returns the problems in line order, or nil.
 func (d *document) err() error {
-	slices.SortFunc(d.problems, func(a, b problem) int { return cmp.Or(a.line-b.line, strings.Compare(a.text, b.text)) })
+	slices.SortFunc(d.problems, compareProblems)
+
 	var errs []error
 	for _, p := range d.problems[:min(len(d.problems), maxProblems)] {
 		errs = append(errs, fmt.Errorf("%s:%d: %s", d.name, p.line, p.text))
 	}
+
 	return errors.Join(errs...)
+}
+
+// compareProblems orders problems by line, then by text.
+func compareProblems(a, b problem) int {
+	if a.line != b.line {
+		return a.line - b.line
+	}
+	return strings.Compare(a.text, b.text)
 }
 
 // location identifies a value of a document by its keys and indexes.
@@ -144,9 +160,12 @@ func (l location) source() string { return fmt.Sprintf("%s:%d", l.doc.name, l.li
 
 // hasProblem reports whether the value or a part of it is invalid.
 func (l location) hasProblem() bool {
-	return slices.ContainsFunc(l.doc.problems, func(p problem) bool {
-		return len(p.path) >= len(l.path) && slices.Equal(p.path[:len(l.path)], l.path)
-	})
+	for _, p := range l.doc.problems {
+		if len(p.path) >= len(l.path) && slices.Equal(p.path[:len(l.path)], l.path) {
+			return true
+		}
+	}
+	return false
 }
 
 // report records err unless it is nil.
@@ -165,7 +184,9 @@ func (l location) errorf(format string, args ...any) {
 			field.WriteString("." + key)
 		}
 	}
-	text := cmp.Or(strings.TrimPrefix(field.String(), "."), "file") + ": " + fmt.Sprintf(format, args...)
+
+	name := cmp.Or(strings.TrimPrefix(field.String(), "."), "file")
+	text := name + ": " + fmt.Sprintf(format, args...)
 	l.doc.problems = append(l.doc.problems, problem{l.line(), l.path, text})
 }
 
@@ -184,14 +205,19 @@ func (l location) line() int {
 
 // child returns the node at which a field or element starts, and its value.
 func child(node *yaml.Node, key string) (start, value *yaml.Node) {
-	node = cmp.Or(node.Alias, node)
+	if node.Alias != nil {
+		node = node.Alias
+	}
+
 	if i, err := strconv.Atoi(key); err == nil && node.Kind == yaml.SequenceNode && i < len(node.Content) {
 		return node.Content[i], node.Content[i]
 	}
+
 	for i := 0; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
 		if node.Content[i].Value == key {
 			return node.Content[i], node.Content[i+1]
 		}
 	}
+
 	return nil, nil
 }

@@ -36,13 +36,18 @@ func fileNames(path string) ([]string, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return []string{path}, err
 	}
+
 	entries, err := os.ReadDir(path)
 	var names []string
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); (ext == ".yaml" || ext == ".yml") && !e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+		ext := filepath.Ext(e.Name())
+		isYAML := ext == ".yaml" || ext == ".yml"
+		isHidden := strings.HasPrefix(e.Name(), ".")
+		if isYAML && !isHidden && !e.IsDir() {
 			names = append(names, filepath.Join(path, e.Name()))
 		}
 	}
+
 	return names, err
 }
 

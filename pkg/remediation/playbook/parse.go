@@ -76,36 +76,43 @@ func (l *layer) add(at location, e entry) {
 		at.to("name").errorf("%q is already defined at %s", e.Name, source)
 		return
 	}
+
 	if len(l.sources) == maxPlaybooks {
 		at.errorf("exceeds the limit of %d playbooks", maxPlaybooks)
 		return
 	}
+
 	l.sources[e.Name] = at.source()
-	sameName := func(r *rule) bool { return r.Name == e.Name }
 	if e.Steps == nil {
-		if i := slices.IndexFunc(l.base, sameName); i >= 0 {
-			l.configure(at, e, l.base[i])
-		} else {
-			at.errorf("steps is required, because %q is not a built-in playbook", e.Name)
+		for _, builtin := range l.base {
+			if builtin.Name == e.Name {
+				l.configure(at, e, builtin)
+				return
+			}
 		}
+		at.errorf("steps is required, because %q is not a built-in playbook", e.Name)
 		return
 	}
+
 	r := &rule{
 		Playbook: Playbook{Name: e.Name, Mode: remediationv1.Mode_MODE_APPROVAL},
 		selector: e.Match, stableFor: defaultStableFor, timeout: defaultTimeout,
 	}
+
 	for i, s := range e.Steps {
 		for action, parameters := range s {
 			next := l.step(at.to("steps", i, action), action, parameters)
 			if changesWorkload(next) && slices.ContainsFunc(r.steps, changesWorkload) {
 				at.to("steps", i, action).errorf("a playbook can have only one rollback, restart, scale or evict_pod step; move this step to another playbook")
 			}
+
 			r.steps = append(r.steps, next)
 		}
 	}
+
 	l.configure(at, e, r)
 	l.rules = append(l.rules, r)
-	l.base = slices.DeleteFunc(l.base, sameName)
+	l.base = slices.DeleteFunc(l.base, func(builtin *rule) bool { return builtin.Name == e.Name })
 }
 
 // changesWorkload reports whether s changes the workload of the cause. All dry runs precede the first

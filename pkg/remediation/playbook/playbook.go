@@ -88,7 +88,13 @@ func (s *Set) Playbooks() []Playbook {
 // Match returns the playbooks that apply to a cause of the incident, in order of preference. Only
 // the last can have an error. Nothing matches a nil cause.
 func (s *Set) Match(tenant string, incident *diagnosisv1.Incident, cause *diagnosisv1.Cause) []Match {
-	return slices.DeleteFunc(s.Explain(tenant, incident, cause), func(m Match) bool { return !m.Matched && m.Err == nil })
+	matches := []Match{}
+	for _, m := range s.Explain(tenant, incident, cause) {
+		if m.Matched || m.Err != nil {
+			matches = append(matches, m)
+		}
+	}
+	return matches
 }
 
 // Explain is like Match but returns a result for every playbook, including disabled ones.
@@ -176,15 +182,26 @@ func (r *rule) expand(f facts) ([]*remediationv1.Step, error) {
 }
 
 func (r *rule) verification() *remediationv1.Verification {
-	if !slices.ContainsFunc(r.steps, func(s step) bool { return s.kind != remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST }) {
+	if r.onlyBoostsSampling() {
 		return nil
 	}
+
 	return &remediationv1.Verification{
 		Description: fmt.Sprintf("Within %s, the signals of the incident must be normal for %s while traffic flows.",
 			formatDuration(r.timeout), formatDuration(r.stableFor)),
 		StableFor: durationpb.New(r.stableFor),
 		Timeout:   durationpb.New(r.timeout),
 	}
+}
+
+// onlyBoostsSampling reports whether every step is a sampling boost.
+func (r *rule) onlyBoostsSampling() bool {
+	for _, s := range r.steps {
+		if s.kind != remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST {
+			return false
+		}
+	}
+	return true
 }
 
 // formatDuration omits trailing zero units.

@@ -72,14 +72,19 @@ type selector struct {
 // evaluate describes the conditions that f meets and those that it does not.
 func (s selector) evaluate(f facts) (met, unmet []string) {
 	oneOf := func(name string, allowed []string, values ...string) {
-		switch {
-		case len(allowed) == 0:
-		case slices.ContainsFunc(values, func(v string) bool { return slices.Contains(allowed, v) }):
-			met = append(met, fmt.Sprintf("%s is %s", name, values[0]))
-		default:
-			unmet = append(unmet, fmt.Sprintf("%s is %s, not %s", name, values[0], strings.Join(allowed, " or ")))
+		if len(allowed) == 0 {
+			return
 		}
+
+		for _, v := range values {
+			if slices.Contains(allowed, v) {
+				met = append(met, fmt.Sprintf("%s is %s", name, values[0]))
+				return
+			}
+		}
+		unmet = append(unmet, fmt.Sprintf("%s is %s, not %s", name, values[0], strings.Join(allowed, " or ")))
 	}
+
 	oneOf("tenant", s.Tenants, f.tenant)
 	oneOf("fault type", slices.Concat(s.FaultTypes, s.CustomFaultTypes), f.cause.GetFaultType())
 	oneOf("mechanism", s.Mechanisms, mechanism(f.cause))
@@ -89,8 +94,10 @@ func (s selector) evaluate(f facts) (met, unmet []string) {
 	} else if s.MinConfidence > 0 {
 		met = append(met, fmt.Sprintf("confidence %.3g is at least %g", c, s.MinConfidence))
 	}
+
 	if f.cause.GetTied() && !s.Ties {
 		unmet = append(unmet, "the cause is tied with another")
 	}
+
 	return met, unmet
 }
