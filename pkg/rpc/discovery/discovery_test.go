@@ -226,7 +226,8 @@ func (f *fakeAgent) awaitQueries(t *testing.T, n int) int {
 		f.mu.Lock()
 		have, open := len(f.queries), len(f.queries) > 0 && f.queries[len(f.queries)-1] == f.index
 		f.mu.Unlock()
-		if n > 0 && have >= want || open {
+		hasEnough := n > 0 && have >= want
+		if hasEnough || open {
 			return have
 		}
 		select {

@@ -123,10 +123,12 @@ func (m *membersConn) UpdateState(s resolver.State) error {
 // preferIPv4 drops IPv6 addresses if there are others, so that dual-stack hosts count once.
 func preferIPv4(addresses []string) []string {
 	isIPv6 := func(a string) bool { return strings.HasPrefix(a, "[") }
-	if slices.IndexFunc(addresses, func(a string) bool { return !isIPv6(a) }) < 0 {
-		return addresses
+	for _, a := range addresses {
+		if !isIPv6(a) {
+			return slices.DeleteFunc(addresses, isIPv6)
+		}
 	}
-	return slices.DeleteFunc(addresses, isIPv6)
+	return addresses
 }
 
 // ReportError implements resolver.ClientConn. The last known addresses stay in use.
