@@ -13,10 +13,12 @@ func FromPolicies(set *samplingv1.PolicySet) []Budget {
 		list[i] = FromProto(m)
 		for _, p := range set.GetPolicies() {
 			if p.GetBudget() != "" && p.GetBudget() == m.GetName() {
-				list[i].Policies = append(list[i].Policies, Policy{Name: p.GetName(), Weight: cmp.Or(p.GetWeight(), 1)})
+				weight := cmp.Or(p.GetWeight(), 1)
+				list[i].Policies = append(list[i].Policies, Policy{Name: p.GetName(), Weight: weight})
 			}
 		}
 	}
+
 	return list
 }
 

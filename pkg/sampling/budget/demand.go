@@ -31,7 +31,10 @@ const (
 type Key struct{ Policy, Key string }
 
 func (k Key) compare(other Key) int {
-	return cmp.Or(cmp.Compare(k.Policy, other.Policy), cmp.Compare(k.Key, other.Key))
+	if c := cmp.Compare(k.Policy, other.Policy); c != 0 {
+		return c
+	}
+	return cmp.Compare(k.Key, other.Key)
 }
 
 // named reports whether k counts towards the key limits.
@@ -108,16 +111,19 @@ func NewDemand() *Demand {
 // Add records a report. It returns false for a duplicate or out-of-order report.
 func (d *Demand) Add(r Report, now time.Time) bool {
 	n := d.nodes[r.Node]
-	if n != nil && (r.Incarnation < n.incarnation || r.Incarnation == n.incarnation && r.Sequence <= n.sequence) {
+	if n != nil && !r.isNewerThan(n) {
 		return false
 	}
+
 	if n == nil {
 		if len(d.nodes) >= maxNodes {
 			d.evictNode()
 		}
+
 		n = &node{}
 		d.nodes[r.Node] = n
 	}
+
 	n.incarnation = r.Incarnation
 	n.sequence = r.Sequence
 	n.lastReport = now
@@ -129,16 +135,27 @@ func (d *Demand) Add(r Report, now time.Time) bool {
 		if est == nil || !(t.Traces > 0) {
 			continue
 		}
+
 		seen := t.Traces
 		if t.Seen > 0 {
 			seen = min(seen, t.Seen)
 		}
+
 		n.rates = append(n.rates, rate{
 			estimate: est, amount: Amount{}.plus(t.Amount, 1/seconds), seen: seen / seconds,
 			variance: t.Traces * t.Traces / seen / (seconds * seconds),
 		})
 	}
+
 	return true
+}
+
+// isNewerThan reports whether r follows the last report of n.
+func (r *Report) isNewerThan(n *node) bool {
+	if r.Incarnation != n.incarnation {
+		return r.Incarnation > n.incarnation
+	}
+	return r.Sequence > n.sequence
 }
 
 // Repeat is like Add but retains the node's previous rates. Use it when r's counts are unreliable.
@@ -187,10 +204,17 @@ func (n *node) stale(now time.Time) bool {
 func (d *Demand) Overflowed() []string { return slices.Sorted(maps.Keys(d.overflowed)) }
 
 func (d *Demand) evictNode() {
-	oldest := slices.MinFunc(slices.Collect(maps.Keys(d.nodes)), func(a, b string) int {
-		return cmp.Or(d.nodes[a].lastReport.Compare(d.nodes[b].lastReport), cmp.Compare(a, b))
-	})
+	names := slices.Collect(maps.Keys(d.nodes))
+	oldest := slices.MinFunc(names, d.compareLastReports)
 	delete(d.nodes, oldest)
+}
+
+// compareLastReports orders nodes by the time of their last report, then by name.
+func (d *Demand) compareLastReports(a, b string) int {
+	if c := d.nodes[a].lastReport.Compare(d.nodes[b].lastReport); c != 0 {
+		return c
+	}
+	return cmp.Compare(a, b)
 }
 
 // estimate returns or creates the estimate for k. It returns nil if maxPolicies is exceeded.
@@ -198,18 +222,23 @@ func (d *Demand) estimate(k Key, now time.Time) *estimate {
 	if e := d.keys[k]; e != nil {
 		return e
 	}
+
 	named, known := d.policies[k.Policy]
 	if !known && len(d.policies) >= maxPolicies {
 		return nil
 	}
-	if k.named() && (named >= MaxKeys || d.named >= maxAllKeys || len(strconv.Quote(k.Key)) > maxKeyBytes) {
+
+	isFull := named >= MaxKeys || d.named >= maxAllKeys
+	if k.named() && (isFull || len(strconv.Quote(k.Key)) > maxKeyBytes) {
 		d.overflowed[k.Policy] = now
 		return d.estimate(Key{k.Policy, OverflowKey}, now)
 	}
+
 	if k.named() {
 		named++
 		d.named++
 	}
+
 	d.policies[k.Policy] = named
 	e := &estimate{key: k, lastSeen: now, fresh: true}
 	d.keys[k] = e
@@ -284,8 +313,10 @@ func (d *Demand) evictKey(k Key) {
 // byPolicy returns the estimates of each policy, sorted by key.
 func (d *Demand) byPolicy() map[string][]*estimate {
 	all := map[string][]*estimate{}
-	for _, e := range slices.SortedFunc(maps.Values(d.keys), func(a, b *estimate) int { return a.key.compare(b.key) }) {
+	sorted := slices.SortedFunc(maps.Values(d.keys), func(a, b *estimate) int { return a.key.compare(b.key) })
+	for _, e := range sorted {
 		all[e.key.Policy] = append(all[e.key.Policy], e)
 	}
+
 	return all
 }

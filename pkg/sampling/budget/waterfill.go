@@ -15,17 +15,21 @@ func waterFill(amount float64, claims []claim) []float64 {
 	for i := range claims {
 		order[i] = i
 	}
-	slices.SortFunc(order, func(i, j int) int {
-		return cmp.Or(cmp.Compare(claims[i].want/claims[i].weight, claims[j].want/claims[j].weight), cmp.Compare(i, j))
-	})
+
+	// Claims that want the least per unit of weight come first, and ties keep their order.
+	wantPerWeight := func(i int) float64 { return claims[i].want / claims[i].weight }
+	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(wantPerWeight(i), wantPerWeight(j)) })
+
 	rest := make([]float64, len(claims)+1) // suffix sums of weights; subtraction would lose small ones
 	for at, i := range slices.Backward(order) {
 		rest[at] = rest[at+1] + claims[i].weight
 	}
+
 	shares := make([]float64, len(claims))
 	for at, i := range order {
 		shares[i] = min(claims[i].want, max(0, amount)*(claims[i].weight/rest[at]))
 		amount -= shares[i]
 	}
+
 	return shares
 }

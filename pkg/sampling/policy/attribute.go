@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -168,8 +167,14 @@ func (a *attributeMatcher) matchPatterns(v otlp.Value) bool {
 	if len(a.patterns) == 0 {
 		return false
 	}
+
 	text := a.text(nil, v)
-	return slices.ContainsFunc(a.patterns, func(p *regexp.Regexp) bool { return p.Match(text) })
+	for _, p := range a.patterns {
+		if p.Match(text) {
+			return true
+		}
+	}
+	return false
 }
 
 // replacement returns the zero value that is read instead of v if v has the wrong type.

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,9 +28,14 @@ func IsBoost(p *samplingv1.Policy) bool {
 
 // Unexpired returns a new slice of the policies that have not expired at now.
 func Unexpired(policies []*samplingv1.Policy, now time.Time) []*samplingv1.Policy {
-	return slices.DeleteFunc(slices.Clone(policies), func(p *samplingv1.Policy) bool {
-		return p.GetExpireTime() != nil && now.After(p.GetExpireTime().AsTime())
-	})
+	var unexpired []*samplingv1.Policy
+	for _, p := range policies {
+		expired := p.GetExpireTime() != nil && now.After(p.GetExpireTime().AsTime())
+		if !expired {
+			unexpired = append(unexpired, p)
+		}
+	}
+	return unexpired
 }
 
 // MinRatio returns a lower bound of the probability with which the policies keep a trace of the
@@ -39,29 +43,37 @@ func Unexpired(policies []*samplingv1.Policy, now time.Time) []*samplingv1.Polic
 func MinRatio(policies []*samplingv1.Policy, service string) (ratio float64, dropsAll bool) {
 	earlier := 1.0 // the lowest ratio of a policy that can take traces from an otherwise policy
 	for _, p := range policies {
-		matchesAll := (p.GetAlways() != nil || p.GetProbabilistic() != nil) &&
-			(p.GetService() == "" || entity.MatchService(p.GetService(), service))
+		unconditional := p.GetAlways() != nil || p.GetProbabilistic() != nil
+		coversService := p.GetService() == "" || entity.MatchService(p.GetService(), service)
+		matchesAll := unconditional && coversService
 		if p.GetDrop() {
-			dropsAll = dropsAll || matchesAll && !p.GetOtherwise()
+			if matchesAll && !p.GetOtherwise() {
+				dropsAll = true
+			}
 			continue
 		}
+
 		r := fixedRatio(p)
 		earlier = min(earlier, r)
 		if p.GetOtherwise() {
 			r = earlier
 		}
+
 		if matchesAll {
 			ratio = max(ratio, r)
 		}
 	}
+
 	return ratio, dropsAll
 }
 
 // fixedRatio returns the ratio of p, or 0 if it depends on the traffic.
 func fixedRatio(p *samplingv1.Policy) float64 {
 	r := cmp.Or(p.GetRatio(), p.GetProbabilistic().GetRatio(), 1)
-	if p.GetBudget() != "" || p.GetProportional() && r < 1 {
+	scalesIncoming := p.GetProportional() && r < 1
+	if p.GetBudget() != "" || scalesIncoming {
 		return 0
 	}
+
 	return r
 }

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/triflow/triflow/pkg/sampling/budget"
@@ -82,6 +81,7 @@ func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
 		if c.budget != b {
 			continue
 		}
+
 		t := &traces[c.trace]
 		c.key.count(t)
 		matched += t.Incoming.AdjustedCount()
@@ -89,15 +89,23 @@ func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
 			st.items = append(st.items, limit.Item{Randomness: t.Randomness, Base: base, Cost: target.cost(t)})
 		}
 	}
+
 	if matched == 0 {
 		return
 	}
+
+	share := st.Share
+	if share <= 0 {
+		share = 1
+	}
+
 	bucket := &st.buckets[b]
-	cut, spent := limit.Find(st.items, bucket.allow(target, cmp.Or(max(st.Share, 0), 1), now, matched))
+	cut, spent := limit.Find(st.items, bucket.allow(target, share, now, matched))
 	bucket.spent += spent
 	if target.Unit == budget.Ratio {
 		bucket.spent = max(0, bucket.spent)
 	}
+
 	for _, c := range st.claims {
 		if c.budget == b {
 			t := cut.Threshold(max(c.key.threshold, traces[c.trace].Incoming))

@@ -233,11 +233,17 @@ func (c *compiler) traceState(path string, r *samplingv1.TraceStateRule, sc scop
 		if s.TraceState.Len == 0 {
 			return false
 		}
+
 		for member := range strings.SplitSeq(v.Text(s.TraceState), ",") {
-			if k, value, _ := strings.Cut(strings.TrimSpace(member), "="); k == key && (len(values) == 0 || slices.Contains(values, value)) {
+			k, value, _ := strings.Cut(strings.TrimSpace(member), "=")
+			if k != key {
+				continue
+			}
+			if len(values) == 0 || slices.Contains(values, value) {
 				return true
 			}
 		}
+
 		return false
 	})
 }
@@ -257,18 +263,25 @@ func (c *compiler) span(path string, r *samplingv1.SpanRule, sc scope) predicate
 	if service == "" && operation == "" && kind == 0 {
 		c.errorf(path, "service, operation or kind is required")
 	}
+
 	if kind > otlp.KindConsumer {
 		c.errorf(path+".kind", "%d, want 1 to %d", r.GetKind(), otlp.KindConsumer)
 	}
+
 	return anySpan(sc, func(t *Trace, at int) bool {
 		if service != "" && !isService(t.Spans, at, service) {
 			return false
 		}
+
 		if operation == "" && kind == 0 {
 			return true
 		}
+
 		v, s := t.Spans.At(at)
-		return (kind == 0 || s.Kind == kind) && (operation == "" || string(v.BytesOf(s.Name)) == operation)
+		if kind != 0 && s.Kind != kind {
+			return false
+		}
+		return operation == "" || string(v.BytesOf(s.Name)) == operation
 	})
 }
 

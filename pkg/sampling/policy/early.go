@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,13 +44,28 @@ func isMonotonic(m proto.Message) bool {
 	name, rule := ruleOf(m)
 	switch r := rule.(type) {
 	case *samplingv1.StatusRule: // ERROR is the most severe status
-		return len(r.GetCodes()) > 0 && !slices.ContainsFunc(r.GetCodes(), func(c samplingv1.StatusCode) bool { return c != samplingv1.StatusCode_STATUS_CODE_ERROR })
+		for _, code := range r.GetCodes() {
+			if code != samplingv1.StatusCode_STATUS_CODE_ERROR {
+				return false
+			}
+		}
+		return len(r.GetCodes()) > 0
 	case *samplingv1.AttributeRule:
 		return !r.GetInvert()
 	case *samplingv1.SpanRule:
 		return true
 	case *samplingv1.ConditionList:
-		return name != "none_of" && r.GetScope() != samplingv1.Scope_SCOPE_ROOT && !slices.ContainsFunc(r.GetConditions(), func(c *samplingv1.Condition) bool { return !isMonotonic(c) })
+		if name == "none_of" || r.GetScope() == samplingv1.Scope_SCOPE_ROOT {
+			return false
+		}
+
+		for _, c := range r.GetConditions() {
+			if !isMonotonic(c) {
+				return false
+			}
+		}
+		return true
 	}
+
 	return false
 }

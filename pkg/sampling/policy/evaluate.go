@@ -50,7 +50,8 @@ type verdict struct {
 
 // offer selects policy if its threshold is lower. Ties go to the earlier policy.
 func (v *verdict) offer(policy int, t threshold.Threshold) {
-	if v.policy == none || t < v.threshold || t == v.threshold && policy < v.policy {
+	winsTie := t == v.threshold && policy < v.policy
+	if v.policy == none || t < v.threshold || winsTie {
 		v.policy, v.threshold = policy, t
 	}
 }

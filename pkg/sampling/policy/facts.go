@@ -106,27 +106,39 @@ func (s *syntheticSpans) spans() *otlp.Traces {
 	if s.built {
 		return &s.view
 	}
+
 	s.built = true
-	services := slices.DeleteFunc(slices.Clone(s.facts.GetServices()), func(name string) bool { return name == s.facts.GetRootService() })
+
+	services := make([]string, 0, len(s.facts.GetServices()))
+	for _, name := range s.facts.GetServices() {
+		if name != s.facts.GetRootService() {
+			services = append(services, name)
+		}
+	}
 	if s.Root() == 0 || len(services) == 0 {
 		services = slices.Insert(services, 0, s.facts.GetRootService())
 	}
+
 	for _, a := range s.facts.GetAttributes() {
 		for len(services) < len(a.GetValues()) {
 			services = append(services, services[0])
 		}
 	}
+
 	data := &tracev1.TracesData{}
 	for i, service := range services {
 		data.ResourceSpans = append(data.ResourceSpans, s.span(i, service))
 	}
+
 	b, err := proto.Marshal(data)
 	if err == nil { // strings from a decoded message are valid UTF-8
 		err = s.view.Scan(b, otlp.LevelFraming)
 	}
+
 	if err != nil {
 		s.view = otlp.Traces{}
 	}
+
 	return &s.view
 }
 

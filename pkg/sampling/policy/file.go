@@ -48,25 +48,32 @@ func visit(n *yaml.Node, desc protoreflect.MessageDescriptor, act func(*yaml.Nod
 	if n.Kind == yaml.DocumentNode {
 		return visit(n.Content[0], desc, act)
 	}
+
 	if n.Kind != yaml.MappingNode {
 		return nil
 	}
+
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		field := desc.Fields().ByTextName(key.Value)
 		if field == nil {
 			field = desc.Fields().ByJSONName(key.Value)
 		}
+
 		if field == nil && key.Tag != "!!merge" {
 			return fmt.Errorf("line %d: unknown field %q", key.Line, key.Value)
 		}
-		if field != nil && field.IsList() && value.Kind == yaml.ScalarNode && value.Tag != "!!null" {
+
+		isScalar := value.Kind == yaml.ScalarNode && value.Tag != "!!null"
+		if field != nil && field.IsList() && isScalar {
 			return fmt.Errorf("line %d: %s: %s, want a list such as [%s]", value.Line, key.Value, value.Value, value.Value)
 		}
+
 		values := []*yaml.Node{value}
 		if value.Kind == yaml.SequenceNode {
 			values = value.Content
 		}
+
 		for _, v := range values {
 			var err error
 			switch {
@@ -77,11 +84,13 @@ func visit(n *yaml.Node, desc protoreflect.MessageDescriptor, act func(*yaml.Nod
 			case field.Message() != nil:
 				err = visit(v, field.Message(), act)
 			}
+
 			if err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -152,11 +161,14 @@ func setStyle(n *yaml.Node) {
 	for _, c := range n.Content {
 		setStyle(c)
 	}
+
 	plain := true
 	for _, c := range n.Content {
 		plain = plain && c.Kind == yaml.ScalarNode
 	}
-	if plain && len(n.Content) > 0 || len(n.Content) == 0 && n.Kind != yaml.ScalarNode {
+
+	isCollection := len(n.Content) > 0 || n.Kind != yaml.ScalarNode
+	if isCollection && plain {
 		n.Style = yaml.FlowStyle
 	}
 }

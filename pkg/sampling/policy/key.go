@@ -39,12 +39,18 @@ func (c *compiler) keyFields(path string, m *samplingv1.Policy, p *policy) {
 		c.errorf(path+".key_fields", "%d fields, want at most %d", n, maxKeyFields)
 		return
 	}
+
 	if m.GetBudget() == "" && len(list) > 0 {
 		c.errorf(path+".key_fields", "requires a budget")
 	}
-	if w := m.GetWeight(); !(w >= 0) || math.IsInf(w, 0) || w > 0 && m.GetBudget() == "" {
+
+	w := m.GetWeight()
+	inRange := w >= 0 && !math.IsInf(w, 0)
+	lacksBudget := w > 0 && m.GetBudget() == ""
+	if !inRange || lacksBudget {
 		c.errorf(path+".weight", "%v, must be positive and requires a budget", w)
 	}
+
 	for i, text := range list {
 		source, attr, _ := strings.Cut(text, ".")
 		f := keyField{attr: attr}
@@ -61,6 +67,7 @@ func (c *compiler) keyFields(path string, m *samplingv1.Policy, p *policy) {
 		default:
 			c.errorf(fmt.Sprintf("%s.key_fields[%d]", path, i), "%q, want service, operation, status, span.KEY or resource.KEY", text)
 		}
+
 		p.keys = append(p.keys, f)
 	}
 }

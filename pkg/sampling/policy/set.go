@@ -59,18 +59,27 @@ func Validate(m *samplingv1.PolicySet) []FieldError {
 // CEL keeps all traces instead, unless it is a drop policy.
 func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	s, c := &Set{}, &compiler{}
-	own := &samplingv1.PolicySet{Policies: slices.DeleteFunc(slices.Clone(m.GetPolicies()), IsBoost), Budgets: m.GetBudgets()}
+	own := &samplingv1.PolicySet{Budgets: m.GetBudgets()}
+	for _, p := range m.GetPolicies() {
+		if !IsBoost(p) {
+			own.Policies = append(own.Policies, p)
+		}
+	}
+
 	if n := len(own.GetPolicies()); n > maxPolicies {
 		c.errorf("policies", "%d policies, want at most %d", n, maxPolicies)
 		return s, c.errs
 	}
+
 	if n := len(m.GetPolicies()) - len(own.GetPolicies()); n > MaxBoosts {
 		c.errorf("policies", "%d boosts, want at most %d", n, MaxBoosts)
 		return s, c.errs
 	}
+
 	if n := proto.Size(own); n > maxSetBytes {
 		c.errorf("policies", "%d bytes, want at most %d", n, maxSetBytes)
 	}
+
 	s.budgets = c.budgets(m.GetBudgets())
 	names := map[string]int{}
 	for i, p := range m.GetPolicies() {
@@ -82,10 +91,12 @@ func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 		if c.sawCEL {
 			compiled, usable = withoutCEL(compiled)
 		}
+
 		if usable {
 			s.policies = append(s.policies, compiled)
 		}
 	}
+
 	s.thresholds = budget.ThresholdsFromProto(m.GetThresholds())
 	return s, c.errs
 }
@@ -95,13 +106,16 @@ func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budgetLim
 	if strings.HasPrefix(p.GetName(), BoostPrefix) && !IsBoost(p) {
 		c.errorf(path+".name", "the prefix %q is reserved for sampling boosts", BoostPrefix)
 	}
+
 	compiled := policy{name: p.GetName(), service: p.GetService(), otherwise: p.GetOtherwise(), budget: none}
 	if t := p.GetExpireTime(); t != nil {
 		if t.CheckValid() != nil {
 			c.errorf(path+".expire_time", "%d s and %d ns, want a valid time", t.GetSeconds(), t.GetNanos())
 		}
+
 		compiled.expire = t.AsTime()
 	}
+
 	compiled.matches = c.rule(path, p, traceScope)
 	switch share := p.GetShare().(type) {
 	case *samplingv1.Policy_Ratio:
@@ -114,18 +128,23 @@ func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budgetLim
 			c.errorf(path+".budget", "unknown budget %q", share.Budget)
 		}
 	}
+
 	if r := p.GetProbabilistic(); r != nil {
 		compiled.threshold = c.ratio(path+".probabilistic.ratio", r.GetRatio())
-		if compiled.drop || p.GetShare() != nil && !p.GetDrop() {
+		hasRatioOrBudget := p.GetShare() != nil && !p.GetDrop()
+		if compiled.drop || hasRatioOrBudget {
 			c.errorf(path, "probabilistic cannot be combined with ratio, budget or drop")
 		}
 	}
+
 	if compiled.proportional = p.GetProportional(); compiled.proportional && p.GetRatio() == 0 && p.GetProbabilistic() == nil {
 		c.errorf(path+".proportional", "requires a ratio")
 	}
+
 	c.keyFields(path, p, &compiled)
 	compiled.reasons = explain(p)
-	compiled.decidesEarly = !compiled.drop && !compiled.otherwise && compiled.budget == none && compiled.threshold == 0 && isMonotonic(p)
+	keepsAllMatches := !compiled.drop && compiled.budget == none && compiled.threshold == 0
+	compiled.decidesEarly = keepsAllMatches && !compiled.otherwise && isMonotonic(p)
 	return compiled
 }
 
@@ -217,7 +236,12 @@ func hasService(spans Spans, name string) bool {
 
 // isService reports whether span i belongs to the service with the given name or ID.
 func isService(spans Spans, i int, filter string) bool {
-	return spans.Service(i) == filter || strings.Contains(filter, ",") && entity.MatchService(filter, spans.ServiceID(i))
+	if spans.Service(i) == filter {
+		return true
+	}
+
+	isID := strings.Contains(filter, ",")
+	return isID && entity.MatchService(filter, spans.ServiceID(i))
 }
 
 // AttributeKeys returns the sorted, distinct attribute keys that the policies use, excluding those

@@ -28,11 +28,13 @@ func Collector(b []byte) (*samplingv1.PolicySet, Report, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("read Collector configuration: %w", err)
 	}
+
 	c := &collector{}
 	chain, err := c.samplers(root)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read Collector configuration: %w", err)
 	}
+
 	kept := c.processor(chain[0])
 	for _, next := range chain[1:] {
 		kept = c.intersect(kept, c.processor(next))
@@ -40,14 +42,19 @@ func Collector(b []byte) (*samplingv1.PolicySet, Report, error) {
 			return nil, nil, fmt.Errorf("%s: the chained processors require more than %d policies", next.path, maxAlternatives)
 		}
 	}
+
 	for i, a := range kept {
 		// All policies share one randomness, so of two samples one always contains the other.
-		independent := func(b alternative) bool { return !a.sampleWithin(b.selection) && !b.sampleWithin(a.selection) }
-		if j := slices.IndexFunc(kept[:i], independent); j >= 0 {
-			c.reject(a.source, "samples independently of policy %q; use the same hash_salt", kept[j].name)
+		for _, b := range kept[:i] {
+			if !a.sampleWithin(b.selection) && !b.sampleWithin(a.selection) {
+				c.reject(a.source, "samples independently of policy %q; use the same hash_salt", b.name)
+				break
+			}
 		}
+
 		c.add(a.source, a.policy(c.name(a.name)), a.limit)
 	}
+
 	return c.finish(chain...)
 }
 
@@ -94,19 +101,26 @@ func (c *collector) options(s setting, kept []alternative) {
 	if size := s.get("maximum_trace_size_bytes"); size.number() != 0 {
 		c.reject(size, "policies cannot drop traces by size")
 	}
+
 	if strategy := s.get("sampling_strategy"); strategy.text() != "" && strategy.text() != "trace-complete" {
 		c.reject(strategy, "must be trace-complete, got %q", strategy.text())
 	}
+
 	firstMatch := s.get("sample_on_first_match").isTrue()
 	for i, a := range kept {
 		if a.limit == nil {
 			continue
 		}
+
 		if firstMatch && i > 0 {
 			c.report(a.source, Approximated, "despite sample_on_first_match, the limit also counts traces that earlier policies keep")
 		}
-		if j := slices.IndexFunc(kept, func(b alternative) bool { return len(b.ratios) > 0 }); j >= 0 {
-			c.report(a.source, Approximated, "the limit prefers the traces that policy %q keeps, so together they keep fewer traces", kept[j].name)
+
+		for _, b := range kept {
+			if len(b.ratios) > 0 {
+				c.report(a.source, Approximated, "the limit prefers the traces that policy %q keeps, so together they keep fewer traces", b.name)
+				break
+			}
 		}
 	}
 }

@@ -111,31 +111,39 @@ func traceRoutes(root setting) (routes []route, err error) {
 		if componentType(id) != "traces" {
 			return
 		}
+
 		receivers := p.get("receivers").texts()
 		for _, r := range receivers {
 			byReceiver[r] = append(byReceiver[r], p)
 		}
+
 		if len(receivers) == 0 || slices.ContainsFunc(receivers, isExternal) {
 			pending = append(pending, route{p, p.get("processors").list()})
 		}
 	})
+
 	for i := 0; i < len(pending); i++ {
 		r := pending[i]
 		if len(pending) > maxRouteSteps {
 			return nil, fmt.Errorf("%s: connectors form a cycle or more than %d routes", r.pipeline.path, maxRouteSteps)
 		}
+
 		exporters := r.pipeline.get("exporters").texts()
 		if len(exporters) == 0 || slices.ContainsFunc(exporters, isExternal) {
 			routes = append(routes, r)
 		}
-		for _, connector := range slices.DeleteFunc(exporters, isExternal) {
+
+		connectors := slices.DeleteFunc(exporters, isExternal)
+		for _, connector := range connectors {
 			for _, next := range byReceiver[connector] {
 				if componentType(connector) != "forward" {
 					return nil, fmt.Errorf("%s: connector %s is unsupported between traces pipelines", r.pipeline.path, connector)
 				}
+
 				pending = append(pending, route{next, slices.Concat(r.processors, next.get("processors").list())})
 			}
 		}
 	}
+
 	return routes, nil
 }

@@ -30,10 +30,12 @@ func (c *collector) parseSelection(s setting) selection {
 	case "not":
 		return c.negate(s, c.parseSelection(config.get("not_sub_policy")))
 	case "probabilistic":
-		ratio, salt := config.get("sampling_percentage").number()/100, cmp.Or(config.get("hash_salt").text(), defaultHashSalt)
+		ratio := config.get("sampling_percentage").number() / 100
+		salt := cmp.Or(config.get("hash_salt").text(), defaultHashSalt)
 		if ratio <= 0 || ratio >= 1 {
 			return selection{never: ratio <= 0}
 		}
+
 		return selection{ratios: map[string]float64{salt: ratio}}
 	case "rate_limiting":
 		rate := config.get("spans_per_second").integer()
@@ -48,6 +50,7 @@ func (c *collector) parseSelection(s setting) selection {
 			c.reject(s, "%v", err)
 			return selection{never: true}
 		}
+
 		return matching(condition)
 	}
 }
@@ -85,7 +88,9 @@ func (c *collector) limit(s setting, budget *samplingv1.Budget, rate, capacity f
 		c.reject(s, "the rate limit must be at least 1 per second, got %v", rate)
 		return selection{never: true}
 	}
-	budget.Burst = milliseconds(1000 * cmp.Or(capacity/rate, 2))
+
+	burstSeconds := cmp.Or(capacity/rate, 2)
+	budget.Burst = milliseconds(1000 * burstSeconds)
 	c.report(s, Translated, "the limit is that of one Collector and applies to the whole cluster; excess traffic is sampled evenly")
 	return selection{limit: budget}
 }

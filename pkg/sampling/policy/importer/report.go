@@ -143,19 +143,39 @@ func (bu *builder) finish(roots ...setting) (*samplingv1.PolicySet, Report, erro
 
 // name returns a valid, unique policy or budget name.
 func (bu *builder) name(text string) string {
-	name := strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("_./", r)
-	}), "-")
+	name := strings.Join(strings.FieldsFunc(strings.ToLower(text), isNameSeparator), "-")
 	if name == "" {
 		name = "policy"
 	}
+
 	name = name[:min(len(name), 60)]
-	taken := func(name string) bool {
-		return slices.ContainsFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetName() == name }) ||
-			slices.ContainsFunc(bu.set.GetBudgets(), func(b *samplingv1.Budget) bool { return b.GetName() == name })
-	}
-	for base, n := name, 2; taken(name); n++ {
+
+	for base, n := name, 2; bu.isTaken(name); n++ {
 		name = fmt.Sprintf("%s-%d", base, n)
 	}
+
 	return name
+}
+
+// isNameSeparator reports whether r separates the words of a lower-case name.
+func isNameSeparator(r rune) bool {
+	isLetter := 'a' <= r && r <= 'z'
+	isDigit := '0' <= r && r <= '9'
+	return !isLetter && !isDigit && !strings.ContainsRune("_./", r)
+}
+
+// isTaken reports whether a policy or a budget has the given name.
+func (bu *builder) isTaken(name string) bool {
+	for _, p := range bu.set.GetPolicies() {
+		if p.GetName() == name {
+			return true
+		}
+	}
+
+	for _, b := range bu.set.GetBudgets() {
+		if b.GetName() == name {
+			return true
+		}
+	}
+	return false
 }

@@ -36,11 +36,17 @@ func (s selection) ratio() float64 {
 // sampleWithin reports whether every trace that passes the ratios of s also passes those of other.
 func (s selection) sampleWithin(other selection) bool {
 	for salt, r := range other.ratios {
-		if cmp.Or(s.ratios[salt], 1) > r {
+		if s.ratioFor(salt) > r {
 			return false
 		}
 	}
+
 	return true
+}
+
+// ratioFor returns the ratio that s samples with a hash salt, or 1 if it has none.
+func (s selection) ratioFor(salt string) float64 {
+	return cmp.Or(s.ratios[salt], 1)
 }
 
 // then returns the result of applying next to the traces that s selects.
@@ -53,12 +59,18 @@ func (s selection) then(next selection) (selection, error) {
 	case len(s.ratios) > 0 && next.limit != nil:
 		return selection{never: true}, errors.New("a probabilistic policy cannot be combined with a rate limit")
 	}
+
 	ratios := map[string]float64{}
 	maps.Copy(ratios, s.ratios)
 	for salt, r := range next.ratios {
-		ratios[salt] = min(r, cmp.Or(ratios[salt], 1))
+		ratios[salt] = min(r, s.ratioFor(salt))
 	}
-	return selection{conditions: slices.Concat(s.conditions, next.conditions), ratios: ratios, limit: cmp.Or(s.limit, next.limit)}, nil
+
+	limit := s.limit
+	if limit == nil {
+		limit = next.limit
+	}
+	return selection{conditions: slices.Concat(s.conditions, next.conditions), ratios: ratios, limit: limit}, nil
 }
 
 func matching(c *samplingv1.Condition) selection {

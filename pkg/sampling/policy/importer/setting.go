@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -106,7 +105,11 @@ func (s setting) list() []setting {
 }
 
 // mark records that s was read. The first non-empty problem is retained.
-func (s setting) mark(problem string) { s.read[s.node] = cmp.Or(s.read[s.node], problem) }
+func (s setting) mark(problem string) {
+	if s.read[s.node] == "" {
+		s.read[s.node] = problem
+	}
+}
 
 // text returns a scalar value, or "" if it is absent.
 func (s setting) text() string {
