@@ -32,16 +32,19 @@ func unverifiedIssuer(token string) string {
 // caller maps verified claims to a Caller. A tenant claim that is not a valid name grants no role,
 // because falling back to the default tenant would expose that tenant's data.
 func (i *issuer) caller(subject string, claims map[string]any) Caller {
-	c := Caller{Name: cmp.Or(asString(claims["preferred_username"]), asString(claims["email"]), subject), Tenant: tenant.Default}
+	name := cmp.Or(asString(claims["preferred_username"]), asString(claims["email"]), subject)
+	c := Caller{Name: name, Tenant: tenant.Default}
 	if claim := lookupClaim(claims, i.TenantClaim); claim != nil && i.TenantClaim != "" {
 		if c.Tenant = asString(claim); tenant.Validate(c.Tenant) != nil {
 			return Caller{Name: c.Name}
 		}
 	}
+
 	c.Role = i.role(claimValues(claims, i.RoleClaim))
 	if i.AgentDocumentsClaim != "" {
 		c.AgentDocuments = claimValues(claims, i.AgentDocumentsClaim)
 	}
+
 	return c
 }
 

@@ -88,50 +88,64 @@ func loadCredentials(name string, read reload.ReadFunc, deps Deps, previous map[
 	if err != nil {
 		return nil, err
 	}
+
 	var file struct {
 		Tokens          []tokenConfig  `yaml:"tokens"`
 		Issuers         []issuerConfig `yaml:"issuers"`
 		SessionDuration time.Duration  `yaml:"session_duration"`
 	}
+
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+
 	if len(file.Tokens)+len(file.Issuers) == 0 {
 		return nil, errors.New("at least one token or issuer is required")
 	}
+
 	c := &credentials{
-		tokens: make(map[[4]byte][]staticToken), issuers: make(map[string]*issuer), logins: make(map[string]*login),
-		cookieKeys: make(map[string]*cookieKey), sessionDuration: cmp.Or(file.SessionDuration, defaultSessionDuration),
+		tokens:          make(map[[4]byte][]staticToken),
+		issuers:         make(map[string]*issuer),
+		logins:          make(map[string]*login),
+		cookieKeys:      make(map[string]*cookieKey),
+		sessionDuration: cmp.Or(file.SessionDuration, defaultSessionDuration),
 	}
+
 	errs := []error{settings.CheckRange("session_duration", c.sessionDuration, minSessionDuration, maxSessionDuration)}
 	for i, e := range file.Tokens {
 		if err := c.add(e, read, deps); err != nil {
 			errs = append(errs, fmt.Errorf("tokens[%d].%w", i, err))
 		}
 	}
+
 	for i, cfg := range file.Issuers {
 		issuer, err := newIssuer(cfg, read, deps)
 		if err == nil && c.issuers[cfg.URL] != nil {
 			err = fmt.Errorf("url %q is a duplicate", cfg.URL)
 		}
+
 		if err != nil {
 			errs = append(errs, fmt.Errorf("issuers[%d].%w", i, err))
 			continue
 		}
+
 		c.issuers[cfg.URL] = issuer.reuseIfUnchanged(previous[cfg.URL])
 		c.multiTenant = c.multiTenant || cfg.TenantClaim != ""
 		if cfg.Login == nil {
 			continue
 		}
+
 		l, err := newLogin(c.issuers[cfg.URL], read, deps)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("issuers[%d].login.%w", i, err))
 			continue
 		}
+
 		c.logins[cfg.URL], c.cookieKeys[l.cookieKey.id] = l, l.cookieKey
 	}
+
 	c.warnUnreadable(deps.Log)
 	return c, errors.Join(errs...)
 }
@@ -192,23 +206,31 @@ func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error 
 
 // digest loads the token and returns its hash. Errors never include the token.
 func (c tokenConfig) digest(read reload.ReadFunc, deps Deps) (digest, error) {
-	if (c.SHA256 == "") == (c.Source == secretSource{}) || c.Source.Env != "" && c.Source.File != "" {
+	hasDigest := c.SHA256 != ""
+	hasSource := c.Source != secretSource{}
+	hasBothSources := c.Source.Env != "" && c.Source.File != ""
+	if hasDigest == hasSource || hasBothSources {
 		return digest{}, errors.New("sha256, env, file: exactly one must be set")
 	}
+
 	if c.SHA256 != "" {
 		b, err := hex.DecodeString(c.SHA256)
 		if err != nil || len(b) != sha256.Size {
 			return digest{}, fmt.Errorf("sha256 must be 64 hex digits, got %d characters", len(c.SHA256))
 		}
+
 		return digest(b), nil
 	}
+
 	token, err := c.Source.load(read, deps)
 	if err != nil {
 		return digest{}, err
 	}
+
 	if len(token) < minTokenLength || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return digest{}, fmt.Errorf("env, file: token must have at least %d printable characters and no spaces, got %d bytes", minTokenLength, len(token))
 	}
+
 	return sha256.Sum256([]byte(token)), nil
 }
 

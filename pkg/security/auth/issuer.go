@@ -120,7 +120,13 @@ func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error)
 
 // isSecure reports whether u uses HTTPS, or HTTP on the local machine.
 func isSecure(u *url.URL) bool {
-	return u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && (u.Hostname() == "127.0.0.1" || u.Hostname() == "localhost")
+	switch u.Scheme {
+	case "https":
+		return u.Host != ""
+	case "http":
+		return u.Hostname() == "127.0.0.1" || u.Hostname() == "localhost"
+	}
+	return false
 }
 
 // reuseIfUnchanged returns previous, with its caches, if it has the same configuration, and else i.

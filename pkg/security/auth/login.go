@@ -71,36 +71,45 @@ func newLogin(i *issuer, read reload.ReadFunc, deps Deps) (*login, error) {
 	if err != nil || !isSecure(redirect) || redirect.Path != CallbackPath {
 		return nil, fmt.Errorf("redirect_url must be https://HOST%s, or use http on localhost, got %q", CallbackPath, c.RedirectURL)
 	}
+
 	issuerURL, _ := url.Parse(i.URL) // validated by newIssuer
+	name := cmp.Or(c.Name, issuerURL.Host)
 	l := &login{
-		Provider: Provider{Name: cmp.Or(c.Name, issuerURL.Host), Issuer: i.URL, Origin: redirect.Scheme + "://" + redirect.Host},
+		Provider: Provider{Name: name, Issuer: i.URL, Origin: redirect.Scheme + "://" + redirect.Host},
 		oauth:    oauth2.Config{ClientID: i.clientID(), RedirectURL: c.RedirectURL, Scopes: c.Scopes},
 		client:   &http.Client{Transport: i.transport},
 		limit:    rate.NewLimiter(maxExchangesPerSecond, maxExchangesPerSecond),
 	}
+
 	if c.Scopes == nil {
 		l.oauth.Scopes = []string{"profile", "email"}
 	}
+
 	if !slices.Contains(l.oauth.Scopes, oidc.ScopeOpenID) {
 		l.oauth.Scopes = append([]string{oidc.ScopeOpenID}, l.oauth.Scopes...)
 	}
+
 	if c.ClientSecret != (secretSource{}) {
 		if l.oauth.ClientSecret, err = c.ClientSecret.load(read, deps); err != nil {
 			return nil, fmt.Errorf("client_secret.%w", err)
 		}
 	}
+
 	secret, err := c.CookieSecret.load(read, deps)
 	if err != nil {
 		return nil, fmt.Errorf("cookie_secret.%w", err)
 	}
+
 	if len(secret) < minCookieSecretLength {
 		return nil, fmt.Errorf("cookie_secret must have at least %d characters, got %d", minCookieSecretLength, len(secret))
 	}
+
 	// Sessions end if a setting that determined their content changes.
 	l.cookieKey, err = newCookieKey([]byte(secret), fmt.Sprintf("%q", []string{i.URL, i.clientID(), i.RoleClaim, i.TenantClaim}))
 	if err != nil {
 		return nil, err
 	}
+
 	l.cookieKey.issuer = i
 	return l, nil
 }
@@ -178,25 +187,36 @@ func (a *Authenticator) FinishLogin(ctx context.Context, cookie string, callback
 	creds := a.credentials.Get()
 	var data loginData
 	key := creds.decrypt(purposeLogin, cookie, &data)
-	if key == nil || key.issuer == nil || data.State != callback.Get("state") || a.now().Unix() >= data.Expiry {
+	validCookie := key != nil && key.issuer != nil
+	if !validCookie || data.State != callback.Get("state") || a.now().Unix() >= data.Expiry {
 		return Session{}, "", a.countRejection(ctx, loginError("the sign-in has expired or was started in another browser"))
 	}
+
 	i := key.issuer
 	subject, claims, err := creds.logins[i.URL].exchange(ctx, data, callback)
 	if err != nil {
 		return Session{}, data.ReturnTo, a.countRejection(ctx, err)
 	}
+
 	caller := i.caller(subject, claims)
 	if !caller.Role.Includes(Read) {
 		err := &Error{"role", codes.PermissionDenied, fmt.Sprintf("user %q has no access; the %s claim must grant the read or operate role in a valid tenant", caller.Name, i.RoleClaim)}
 		return Session{}, data.ReturnTo, a.countRejection(ctx, err)
 	}
+
 	// Users can have hundreds of groups, so the cookie keeps only those that grant a role.
-	values := slices.DeleteFunc(claimValues(claims, i.RoleClaim), func(v string) bool { return i.roles[v] == 0 })
+	var values []string
+	for _, v := range claimValues(claims, i.RoleClaim) {
+		if i.roles[v] != 0 {
+			values = append(values, v)
+		}
+	}
+
 	s := a.newSession(key, caller, sessionData{Name: caller.Name, Tenant: caller.Tenant, RoleValues: values})
 	if len(s.Cookie) > maxCookieBytes {
 		return Session{}, data.ReturnTo, loginError(fmt.Sprintf("the name and roles must fit in a cookie of %d bytes, got %d", maxCookieBytes, len(s.Cookie)))
 	}
+
 	return s, data.ReturnTo, nil
 }
 
@@ -211,38 +231,47 @@ func (l *login) exchange(ctx context.Context, data loginData, callback url.Value
 	case !l.limit.Allow():
 		return "", nil, loginError(fmt.Sprintf("too many sign-ins (limit %d per second)", maxExchangesPerSecond))
 	}
+
 	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, l.client), exchangeTimeout)
 	defer cancel()
 	d, err := i.discover(ctx)
 	if err != nil {
 		return "", nil, err
 	}
+
 	token, err := l.oauthConfig(d).Exchange(ctx, callback.Get("code"), oauth2.VerifierOption(data.Verifier))
 	if rejected := new(oauth2.RetrieveError); errors.As(err, &rejected) {
-		return "", nil, issuerError(cmp.Or(rejected.ErrorCode, rejected.Response.Status), rejected.ErrorDescription)
+		code := cmp.Or(rejected.ErrorCode, rejected.Response.Status)
+		return "", nil, issuerError(code, rejected.ErrorDescription)
 	} else if err != nil {
 		return "", nil, i.unavailable(err)
 	}
+
 	idToken, err := i.verify(ctx, d.loginVerifier, asString(token.Extra("id_token")))
 	if err != nil {
 		return "", nil, err
 	}
+
 	if idToken.Nonce != data.Nonce || idToken.Claims(&claims) != nil {
 		return "", nil, loginError("the ID token belongs to another sign-in")
 	}
+
 	complete := lookupClaim(claims, i.RoleClaim) != nil && (i.TenantClaim == "" || lookupClaim(claims, i.TenantClaim) != nil)
 	if complete || d.provider.UserInfoEndpoint() == "" {
 		return idToken.Subject, claims, nil
 	}
+
 	// Issuers may return claims only from the UserInfo endpoint (OpenID Connect Core 1.0, section 5.4).
 	info, err := d.provider.UserInfo(ctx, oauth2.StaticTokenSource(token))
 	if err != nil {
 		return "", nil, i.unavailable(err)
 	}
+
 	var all map[string]any
 	if info.Subject != idToken.Subject || info.Claims(&all) != nil || all == nil {
 		return "", nil, loginError("the UserInfo response belongs to another user")
 	}
+
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == nil })
 	maps.Copy(all, claims)
 	return idToken.Subject, all, nil

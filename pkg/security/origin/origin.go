@@ -7,7 +7,6 @@
 package origin
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
@@ -59,15 +58,26 @@ func (g *Guard) CheckHost(r *http.Request) error {
 	if !ok || !local.IP.IsLoopback() || r.TLS != nil {
 		return nil
 	}
+
 	name := normalize(r.Host)
-	if isLocal(name) || g != nil && (slices.Contains(g.allowed, name) || slices.Contains(g.allowed, "*")) {
+	if isLocal(name) || g.allows(name) {
 		return nil
 	}
+
 	err := fmt.Errorf("host %.255q is not allowed; use localhost or an IP address, or add the name to --allowed-hosts", name)
 	if g != nil { // many SDKs do not log response bodies
 		g.warning.Do(func() { g.log.Warn("request rejected", "server.address", local.String(), "error", err) })
 	}
+
 	return err
+}
+
+// allows reports whether name is an allowed host. g may be nil.
+func (g *Guard) allows(name string) bool {
+	if g == nil {
+		return false
+	}
+	return slices.Contains(g.allowed, name) || slices.Contains(g.allowed, "*")
 }
 
 // Check returns an error for a cross-origin browser request whose method is not GET, HEAD or OPTIONS.
@@ -87,10 +97,15 @@ func Check(r *http.Request) error {
 // Handler responds with 403 to requests that fail CheckHost or Check.
 func (g *Guard) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := cmp.Or(g.CheckHost(r), Check(r)); err != nil {
+		err := g.CheckHost(r)
+		if err == nil {
+			err = Check(r)
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
+
 		next.ServeHTTP(w, r)
 	})
 }
@@ -107,5 +122,7 @@ func normalize(host string) string {
 // HTTP/1.0 health checks, but never in a browser's request.
 func isLocal(name string) bool {
 	_, err := netip.ParseAddr(name)
-	return err == nil || name == "" || name == "localhost" || strings.HasSuffix(name, ".localhost")
+	isIP := err == nil
+	isLocalhost := name == "localhost" || strings.HasSuffix(name, ".localhost")
+	return isIP || isLocalhost || name == ""
 }
