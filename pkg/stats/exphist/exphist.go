@@ -5,10 +5,7 @@
 // 1.1% at scale 5 and doubles with each lower scale. All functions take and return nanoseconds.
 package exphist
 
-import (
-	"math"
-	"slices"
-)
+import "math"
 
 // MaxScale is the highest supported scale.
 const MaxScale = 5
@@ -112,16 +109,21 @@ func (h *Histogram[C]) Downscale() {
 // AtRank estimates the shortest duration at which the cumulative count reaches rank. It returns
 // the longest duration if rank exceeds the total count, and 0 if h is empty.
 func (h *Histogram[C]) AtRank(rank float64) float64 {
-	if rank -= float64(h.Zero); len(h.Buckets) == 0 || rank <= 0 && h.Zero > 0 {
+	rank -= float64(h.Zero)
+	inZeroBucket := rank <= 0 && h.Zero > 0
+	if len(h.Buckets) == 0 || inZeroBucket {
 		return 0
 	}
-	i := slices.IndexFunc(h.Buckets, func(n C) bool {
+
+	i := len(h.Buckets) - 1
+	for at, n := range h.Buckets {
 		rank -= float64(n)
-		return rank <= 0 && n > 0
-	})
-	if i < 0 {
-		i = len(h.Buckets) - 1
+		if rank <= 0 && n > 0 {
+			i = at
+			break
+		}
 	}
+
 	// The harmonic mean of the bounds minimizes the worst-case relative error.
 	width := math.Ldexp(1, -h.Scale)
 	return 2e9 * math.Exp2(float64(h.First+i+1)*width) / (1 + math.Exp2(width))
