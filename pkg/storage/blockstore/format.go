@@ -116,7 +116,10 @@ type Position struct {
 
 // Before reports whether p sorts before q.
 func (p Position) Before(q Position) bool {
-	return p.Start > q.Start || p.Start == q.Start && p.ID.Compare(q.ID) < 0
+	if p.Start != q.Start {
+		return p.Start > q.Start
+	}
+	return p.ID.Compare(q.ID) < 0
 }
 
 // Location identifies a stored chunk. It is assigned before the block is written and remains valid

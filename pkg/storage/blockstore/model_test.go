@@ -161,7 +161,9 @@ func (m *model) search() {
 	}
 	var want, got []blockstore.Position
 	for _, p := range m.chunks {
-		if matches(p) && p.Start >= q.MinStart && p.Start <= q.MaxStart && p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration {
+		startMatches := p.Start >= q.MinStart && p.Start <= q.MaxStart
+		durationMatches := p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration
+		if matches(p) && startMatches && durationMatches {
 			want = append(want, blockstore.Position{Start: p.Start, ID: p.ID})
 		}
 	}
@@ -247,7 +249,9 @@ func (m *model) scanBlocks(q blockstore.Query, matches func(storedChunk) bool) {
 		}))
 	}
 	for _, p := range m.chunks {
-		within := p.Start >= q.MinStart && p.Start <= q.MaxStart && p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration
+		startMatches := p.Start >= q.MinStart && p.Start <= q.MaxStart
+		durationMatches := p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration
+		within := startMatches && durationMatches
 		require.LessOrEqual(m.t, seen[p.location], 1)
 		require.False(m.t, !within && seen[p.location] > 0)
 		require.False(m.t, within && matches(p) && seen[p.location] == 0)

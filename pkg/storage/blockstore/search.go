@@ -173,17 +173,27 @@ func (st *Store) SplitPoints(n int) (starts []int64) {
 
 // matches reports whether a chunk is within the bounds and after the cursor.
 func (q *Query) matches(f *Entry) bool {
-	return q.overlaps(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
+	if !q.overlaps(&bounds{f.Start, f.Start, f.Duration, f.Duration}) {
+		return false
+	}
+	return q.Parts || q.followsCursor(f.Position)
 }
 
 // Contains reports whether p is within the time bounds and after the cursor.
 func (q *Query) Contains(p Position) bool {
-	return p.Start >= q.MinStart && p.Start <= q.MaxStart && (q.After == nil || q.After.Before(p))
+	return p.Start >= q.MinStart && p.Start <= q.MaxStart && q.followsCursor(p)
+}
+
+// followsCursor reports whether p is after the cursor, if there is one.
+func (q *Query) followsCursor(p Position) bool {
+	return q.After == nil || q.After.Before(p)
 }
 
 // overlaps reports whether b intersects the bounds of q.
 func (q *Query) overlaps(b *bounds) bool {
-	return q.maxStartIn(b) >= q.MinStart && b.MinStart <= q.upperBound() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
+	startsOverlap := q.maxStartIn(b) >= q.MinStart && b.MinStart <= q.upperBound()
+	durationsOverlap := b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
+	return startsOverlap && durationsOverlap
 }
 
 // maxStartIn returns the latest start time of any chunk or part within b.

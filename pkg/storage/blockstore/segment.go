@@ -181,15 +181,20 @@ func (s *segment) scan(end uint64, report func(error)) error {
 		if err != nil {
 			return err
 		}
+
 		if h == nil {
-			corruptStart = cmp.Or(corruptStart, at)
+			if corruptStart == 0 {
+				corruptStart = at
+			}
 			at += align
 			continue
 		}
+
 		if corruptStart != 0 {
 			report(s.corruption(corruptStart, fmt.Sprintf("%d bytes contain no valid block", at-corruptStart)))
 			corruptStart = 0
 		}
+
 		found, err := s.entries(h)
 		if err != nil {
 			report(err)
@@ -199,13 +204,17 @@ func (s *segment) scan(end uint64, report func(error)) error {
 				report(err)
 				h.TermsCorrupt = 1
 			}
+
 			s.add(h, found, fingerprints)
 		}
+
 		at += uint64(h.size())
 	}
+
 	if corruptStart != 0 {
 		report(s.corruption(corruptStart, fmt.Sprintf("%d bytes contain no valid block", end-corruptStart)))
 	}
+
 	s.end = end
 	return nil
 }

@@ -94,13 +94,16 @@ func (st *Store) cleanDir(end End) ([]uint64, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list block store directory: %w", err)
 	}
+
 	var numbers []uint64
 	for _, name := range names {
 		base, kind, _ := strings.Cut(name, ".")
 		n, err := strconv.ParseUint(base, 16, 64)
-		if err != nil || kind != "segment" && kind != "index" && !strings.HasSuffix(kind, ".tmp") {
+		isKnownKind := kind == "segment" || kind == "index" || strings.HasSuffix(kind, ".tmp")
+		if err != nil || !isKnownKind {
 			continue // not a block store file
 		}
+
 		if n > end.Segment || strings.HasSuffix(kind, ".tmp") {
 			if err := st.opt.FS.Remove(st.opt.FS.PathJoin(st.opt.Dir, name)); err != nil {
 				return nil, fmt.Errorf("remove uncommitted file: %w", err)
@@ -109,6 +112,7 @@ func (st *Store) cleanDir(end End) ([]uint64, error) {
 			numbers = append(numbers, n)
 		}
 	}
+
 	slices.Sort(numbers)
 	return numbers, nil
 }

@@ -34,10 +34,20 @@ func (t *tail) block(terms []uint64) *block {
 	for i := range t.chunks {
 		p := &t.chunks[i]
 		b.data[i] = p.Data
-		if p.Terms == nil || !slices.ContainsFunc(terms, func(term uint64) bool { return !slices.Contains(p.Terms, term) }) {
+		if p.Terms == nil || containsAll(p.Terms, terms) {
 			b.entries = append(b.entries, t.entries[i])
 			b.header.bounds = b.header.union(bounds{p.Start, p.Start, p.Duration, p.Duration})
 		}
 	}
+
 	return b
+}
+
+func containsAll(terms, wanted []uint64) bool {
+	for _, term := range wanted {
+		if !slices.Contains(terms, term) {
+			return false
+		}
+	}
+	return true
 }

@@ -94,10 +94,16 @@ func (w *writer) appendBlocks(d *PendingWrite, now time.Time, chunks []Chunk, un
 		for i := range chunks[:n] {
 			raw += len(chunks[i].Data)
 		}
-		for n < len(chunks) && n < maxIndex && (n == 0 || raw < targetBytes && raw+len(chunks[n].Data) <= blockBytes*3/2) {
+
+		for n < len(chunks) && n < maxIndex {
+			fits := raw < targetBytes && raw+len(chunks[n].Data) <= blockBytes*3/2
+			if n > 0 && !fits {
+				break
+			}
 			raw += len(chunks[n].Data)
 			n++
 		}
+
 		w.appendBlock(d, now, chunks[:n])
 		chunks = chunks[n:]
 	}
@@ -178,9 +184,17 @@ func (st *Store) activeSegment(needed, flushing bool) (*segment, error) {
 	if n := len(st.segments); n > 0 {
 		last = st.segments[n-1]
 	}
-	if last == nil && !needed || last != nil && (!flushing || last.index == nil && last.end < st.opt.SegmentBytes && !st.writer.failed) {
-		return last, nil
+
+	if last == nil && !needed {
+		return nil, nil
 	}
+	if last != nil {
+		isWritable := last.index == nil && last.end < st.opt.SegmentBytes && !st.writer.failed
+		if !flushing || isWritable {
+			return last, nil
+		}
+	}
+
 	s := &segment{number: st.writer.next, newest: make(map[id.Trace]Entry), bounds: emptyBounds(), end: fileHeaderSize}
 	switch {
 	case last == nil:
@@ -194,10 +208,12 @@ func (st *Store) activeSegment(needed, flushing bool) (*segment, error) {
 			}
 		}
 	}
+
 	var err error
 	if s.file, err = st.create(s.number, s.previous); err != nil {
 		return nil, fmt.Errorf("create segment %d: %w", s.number, err)
 	}
+
 	st.writer.next, st.writer.failed = s.number+1, false
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -205,6 +221,7 @@ func (st *Store) activeSegment(needed, flushing bool) (*segment, error) {
 		st.segments = st.segments[:len(st.segments)-1]
 		err = last.close()
 	}
+
 	st.segments = append(st.segments, s)
 	return s, err
 }

@@ -38,13 +38,16 @@ func Open(cfg Config) (*DB, error) {
 	if cfg.Cluster != "" && (cfg.URL == "" || !identifier.MatchString(cfg.Cluster)) {
 		return nil, fmt.Errorf("clickhouse-cluster requires clickhouse and may contain only letters, digits, _ and -, got %q", cfg.Cluster)
 	}
+
 	if cfg.URL == "" {
 		return nil, nil
 	}
+
 	options, err := parseURL(string(cfg.URL))
 	if err != nil {
 		return nil, err
 	}
+
 	// Writers batch rows themselves, and must know that an insert is stored when it returns.
 	options.Settings["async_insert"] = 0
 	// Filters parse doubles from their text, and must get the same number as Go.
@@ -52,11 +55,14 @@ func Open(cfg Config) (*DB, error) {
 	if cfg.Cluster != "" {
 		options.Settings["distributed_foreground_insert"] = 1
 	}
+
 	conn, err := clickhouse.Open(options)
 	if err != nil {
 		return nil, fmt.Errorf("clickhouse: %w", err)
 	}
-	return &DB{Conn: conn, database: cmp.Or(options.Auth.Database, "default"), cluster: cfg.Cluster}, nil
+
+	database := cmp.Or(options.Auth.Database, "default")
+	return &DB{Conn: conn, database: database, cluster: cfg.Cluster}, nil
 }
 
 func parseURL(text string) (*clickhouse.Options, error) {

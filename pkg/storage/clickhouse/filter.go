@@ -191,9 +191,12 @@ func compareAttribute(kind, text SQL, op filter.Op, v filter.Value) SQL {
 }
 
 func compareIntrinsic(value SQL, c filter.Comparison) SQL {
-	if want := c.Field.Intrinsic.Type(); want == c.Value.Type || want.IsNumeric() && c.Value.Type.IsNumeric() {
+	want := c.Field.Intrinsic.Type()
+	bothNumeric := want.IsNumeric() && c.Value.Type.IsNumeric()
+	if want == c.Value.Type || bothNumeric {
 		return compare(value, c.Op, c.Value)
 	}
+
 	return Or()
 }
 

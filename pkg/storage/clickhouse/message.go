@@ -83,24 +83,40 @@ func (f *Field) Append(message []byte) {
 		if tagSize < 0 || size < 0 {
 			break // the malformed remainder is kept with the other fields
 		}
+
 		value := message[tagSize : tagSize+size]
 		if wire == protowire.BytesType {
 			value, _ = protowire.ConsumeBytes(value)
 		}
-		if i := slices.IndexFunc(f.fields, func(c *Field) bool { return c.number == number && c.wire == wire }); i >= 0 {
-			f.fields[i].values = append(f.fields[i].values, value)
+
+		if child := f.findChild(number, wire); child != nil {
+			child.values = append(child.values, value)
 		} else {
 			f.other = append(f.other, message[:tagSize+size]...)
 		}
+
 		message = message[tagSize+size:]
 	}
+
 	for _, child := range f.fields {
 		if stored := child.store(); !stored && len(child.values) > 0 {
 			f.other = child.appendField(f.other, child.values[len(child.values)-1])
 		}
+
 		child.values = child.values[:0]
 	}
+
 	f.column.appendBytes(append(f.other, message...))
+}
+
+// findChild returns the field of f with the given number and wire type, or nil.
+func (f *Field) findChild(number protowire.Number, wire protowire.Type) *Field {
+	for _, child := range f.fields {
+		if child.number == number && child.wire == wire {
+			return child
+		}
+	}
+	return nil
 }
 
 // store adds f.values to the columns. It returns false if the columns got their default values instead.
@@ -109,6 +125,7 @@ func (f *Field) store() bool {
 	if len(f.values) > 0 {
 		value = f.values[len(f.values)-1] // as in protobuf, the last occurrence of a scalar wins
 	}
+
 	switch {
 	case f.attributes != nil:
 		f.attributes.append(f.values)
@@ -117,28 +134,43 @@ func (f *Field) store() bool {
 		for _, message := range f.values {
 			f.element.Append(message)
 		}
+
 		f.column.endArray()
 		return true
 	case f.fields != nil:
 		if len(f.values) > 1 { // the occurrences of a message are merged
 			value = slices.Concat(f.values...)
 		}
+
 		f.Append(value)
 		return len(value) > 0
 	case f.wire == protowire.VarintType:
 		n, _ := protowire.ConsumeVarint(value)
 		f.column.appendNumber(n)
 		return uint32(n) != 0
-	case f.isDefault(value) || f.column.size > 0 && len(value) != f.column.size:
+	case f.isDefault(value), f.column.size > 0 && len(value) != f.column.size:
 		f.column.appendNumber(0)
 		return false
 	}
+
 	f.column.appendBytes(value)
 	return true
 }
 
 func (f *Field) isDefault(value []byte) bool {
-	return len(value) == 0 || f.column.size > 0 && !slices.ContainsFunc(value, func(b byte) bool { return b != 0 })
+	if f.column.size > 0 {
+		return allZero(value)
+	}
+	return len(value) == 0
+}
+
+func allZero(value []byte) bool {
+	for _, b := range value {
+		if b != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 func (f *Field) appendField(dst, value []byte) []byte {

@@ -1,7 +1,6 @@
 package clickhouse
 
 import (
-	"cmp"
 	"context"
 	"strings"
 )
@@ -46,13 +45,19 @@ func (db *DB) Each(ctx context.Context, query SQL, dest []any, visit func() erro
 		return err
 	}
 	defer rows.Close()
-	for err == nil && rows.Next() {
-		err = rows.Scan(dest...)
-		if err == nil && visit != nil {
-			err = visit()
+
+	for rows.Next() {
+		if err := rows.Scan(dest...); err != nil {
+			return err
+		}
+		if visit == nil {
+			continue
+		}
+		if err := visit(); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(err, rows.Err())
+	return rows.Err()
 }
 
 func join(conditions []SQL, operator, neutral, absorbing string) SQL {

@@ -248,7 +248,9 @@ func (v Value) Float() float64 {
 // number. Go's underscores and hexadecimal floats are not accepted, because ClickHouse does not read them.
 func (v Value) Number() (Value, bool) {
 	x, err := strconv.ParseFloat(v.Str, 64)
-	return Value{Type: TypeDouble, Double: x}, err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) && !strings.ContainsAny(v.Str, "_xX")
+	isFinite := !math.IsNaN(x) && !math.IsInf(x, 0)
+	isDecimal := !strings.ContainsAny(v.Str, "_xX")
+	return Value{Type: TypeDouble, Double: x}, err == nil && isFinite && isDecimal
 }
 
 // String returns v as a literal.

@@ -133,12 +133,16 @@ func (f Field) String() string {
 	if f.Intrinsic != "" {
 		return string(f.Intrinsic)
 	}
+
 	name := string(f.Scope) + "." + f.Key
 	special := func(r rune) bool {
-		return isDelimiter(r) || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r)
+		isUnprintable := r == unicode.ReplacementChar || !unicode.IsPrint(r)
+		return isDelimiter(r) || r == '"' || isUnprintable
 	}
+
 	if aliases[name] != "" || strings.ContainsFunc(f.Key, special) {
 		return string(f.Scope) + "." + strconv.Quote(f.Key)
 	}
+
 	return name
 }

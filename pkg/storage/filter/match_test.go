@@ -62,13 +62,21 @@ func compareDecoded(got any, op Op, want Value) bool {
 	case string:
 		return want.Type == TypeString && relations(got, want.Str)[op]
 	case bool:
-		return want.Type == TypeBool && (op == Equal && got == want.Bool || op == NotEqual && got != want.Bool)
+		satisfiesEqual := op == Equal && got == want.Bool
+		satisfiesNotEqual := op == NotEqual && got != want.Bool
+		return want.Type == TypeBool && (satisfiesEqual || satisfiesNotEqual)
 	case enum:
 		return relations(int64(got), want.Int)[op]
 	case int64:
-		return isInt && relations(got, want.Int)[op] || want.Type == TypeDouble && relations(float64(got), want.Double)[op]
+		if isInt {
+			return relations(got, want.Int)[op]
+		}
+		return want.Type == TypeDouble && relations(float64(got), want.Double)[op]
 	case float64:
-		return isInt && relations(got, float64(want.Int))[op] || want.Type == TypeDouble && relations(got, want.Double)[op]
+		if isInt {
+			return relations(got, float64(want.Int))[op]
+		}
+		return want.Type == TypeDouble && relations(got, want.Double)[op]
 	}
 	return false
 }
@@ -182,7 +190,9 @@ func (d *decodedItem) indexed(term Term) (found bool) {
 	for _, scope := range []Scope{"span", "log", "resource", "instrumentation", "event", "link"} {
 		for _, v := range d.attributes(scope, term.Key) {
 			IndexTexts([]byte(term.Key), encode(v), new([]byte), func(key, text []byte) {
-				found = found || string(key) == term.Key && string(text) == term.Text
+				if string(key) == term.Key && string(text) == term.Text {
+					found = true
+				}
 			})
 		}
 	}

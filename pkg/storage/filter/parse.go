@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -185,8 +184,12 @@ func (p *Parser) comparison(f Field, op Op) Expr {
 	at := p.Rest()
 	v := p.Value()
 	_, isNumber := v.Number()
-	switch ordered := op != Equal && op != NotEqual; {
-	case ordered && v.Type != TypeString && !v.Type.IsNumeric() && v.Type != TypeText:
+	ordered := op != Equal && op != NotEqual
+	hasOrder := v.Type == TypeString || v.Type == TypeText || v.Type.IsNumeric()
+	ordersNonNumber := ordered && !isNumber
+
+	switch {
+	case ordered && !hasOrder:
 		p.Fail(at, "%s can only be compared with = or !=", v)
 	case v.Type == 0 && op == Equal:
 		return Not{Exists{f}}
@@ -194,9 +197,10 @@ func (p *Parser) comparison(f Field, op Op) Expr {
 		return Exists{f}
 	case !accepts(f, v.Type):
 		p.Fail(at, "%s is not a valid value for %s", v, f)
-	case v.Type == TypeText && (op == NotEqual || ordered && !isNumber):
+	case v.Type == TypeText && (op == NotEqual || ordersNonNumber):
 		p.Fail(at, "%s can only be compared with =", v)
 	}
+
 	return Comparison{f, op, v}
 }
 
@@ -205,7 +209,10 @@ func accepts(f Field, t Type) bool {
 	if f.Intrinsic == "" {
 		return t != TypeStatus && t != TypeKind
 	}
-	return f.Intrinsic.Type() == t || f.Intrinsic.Type().IsNumeric() && t.IsNumeric()
+
+	want := f.Intrinsic.Type()
+	bothNumeric := want.IsNumeric() && t.IsNumeric()
+	return want == t || bothNumeric
 }
 
 // Op parses a comparison operator. It returns "" if there is none.
@@ -223,7 +230,11 @@ func (p *Parser) Field() Field {
 	at := p.Rest()
 	name := p.Word()
 	written := at[:len(at)-len(p.rest)] // event."name" is an attribute, unlike event.name
-	f := Field{Intrinsic: cmp.Or(aliases[written], Intrinsic(name))}
+	f := Field{Intrinsic: Intrinsic(name)}
+	if alias := aliases[written]; alias != "" {
+		f.Intrinsic = alias
+	}
+
 	if !slices.Contains(intrinsics[p.signal], f.Intrinsic) {
 		scope, key, _ := strings.Cut(name, ".")
 		if f = (Field{Scope: Scope(scope), Key: key}); key == "" || !slices.Contains(scopes[p.signal], f.Scope) {
@@ -231,12 +242,15 @@ func (p *Parser) Field() Field {
 			for _, s := range scopes[p.signal] {
 				forms = append(forms, string(s)+".…")
 			}
+
 			p.Fail(at, "%q is not supported; fields are %s", name, strings.Join(append(forms, Intrinsics(p.signal)...), ", "))
 		}
 	}
+
 	if !slices.Contains(p.fields, f) {
 		p.fields = append(p.fields, f)
 	}
+
 	return f
 }
 

@@ -3,7 +3,6 @@ package filter
 import (
 	"encoding/hex"
 	"math"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -177,10 +176,12 @@ func enumValue(t Type, n, last uint8) fieldValue {
 
 // idValue returns an ID in hex, or "" if it is all zero.
 func idValue(id []byte) fieldValue {
-	if !slices.ContainsFunc(id, func(b byte) bool { return b != 0 }) {
-		return stringValue(nil)
+	for _, b := range id {
+		if b != 0 {
+			return stringValue(hex.AppendEncode(nil, id))
+		}
 	}
-	return stringValue(hex.AppendEncode(nil, id))
+	return stringValue(nil)
 }
 
 // bytesField returns the last occurrence of a length-delimited field in a message.

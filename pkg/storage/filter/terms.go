@@ -25,25 +25,41 @@ func Terms(e Expr) (all []Term) {
 	case Or:
 		all = Terms(e[0])
 		for _, operand := range e[1:] {
-			other := Terms(operand)
-			all = slices.DeleteFunc(all, func(t Term) bool { return !slices.Contains(other, t) })
+			all = intersect(all, Terms(operand))
 		}
 	case Comparison:
 		if text, ok := termText(e.Value); ok && e.Op == Equal && !e.Field.Intrinsic.Type().IsNumeric() {
 			all = []Term{{e.Field.Intrinsic, e.Field.Key, text}}
 		}
 	}
+
 	return all
+}
+
+// intersect returns the terms of a that b also has. It overwrites a.
+func intersect(a, b []Term) []Term {
+	common := a[:0]
+	for _, t := range a {
+		if slices.Contains(b, t) {
+			common = append(common, t)
+		}
+	}
+	return common
 }
 
 // Substrings returns strings that the encoded attributes of every match of e contain. They are the
 // literal prefixes of its regular expressions.
 func Substrings(e Expr) (all []string) {
 	for _, conjunct := range Conjuncts(e) {
-		if r, ok := conjunct.(Regexp); ok && !r.Negated && !r.Text && r.Field.Intrinsic == "" && r.prefix != "" {
+		r, ok := conjunct.(Regexp)
+		if !ok || r.Negated || r.Text {
+			continue
+		}
+		if r.Field.Intrinsic == "" && r.prefix != "" {
 			all = append(all, r.prefix)
 		}
 	}
+
 	return all
 }
 

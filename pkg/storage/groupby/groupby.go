@@ -143,6 +143,15 @@ func (t *Table) rows() []Row {
 	for key, g := range t.groups {
 		rows = append(rows, Row{key, g})
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Key, b.Key)) })
+
+	slices.SortFunc(rows, compareRows)
 	return rows
+}
+
+// compareRows orders rows by descending count, then by key.
+func compareRows(a, b Row) int {
+	if c := cmp.Compare(b.Count, a.Count); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Key, b.Key)
 }

@@ -1,7 +1,6 @@
 package metricstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +28,7 @@ func CheckBlock(dir string) error {
 	if block.Size() > pebbledb.MaxScanBytes {
 		return nil
 	}
+
 	q, err := tsdb.NewBlockQuerier(block, math.MinInt64, math.MaxInt64)
 	if err != nil {
 		return err
@@ -36,19 +36,28 @@ func CheckBlock(dir string) error {
 	defer q.Close()
 	ctx := context.Background()
 	names, _, err := q.LabelNames(ctx, nil)
+	if err != nil {
+		return err
+	}
+
 	for _, name := range names { // reads all postings lists
 		set := q.Select(ctx, false, nil, labels.MustNewMatcher(labels.MatchRegexp, name, ".+"))
 		set.Next()
-		err = cmp.Or(err, set.Err())
+		if err := set.Err(); err != nil {
+			return err
+		}
 	}
+
 	set := q.Select(ctx, false, nil, labels.MustNewMatcher(labels.MatchEqual, "", ""))
 	var it chunkenc.Iterator
-	for err == nil && set.Next() {
+	for set.Next() {
 		it = set.At().Iterator(it)
 		it.Seek(math.MaxInt64) // verifies the checksum of each chunk
-		err = it.Err()
+		if err := it.Err(); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, set.Err())
+	return set.Err()
 }
 
 // CheckHeadChunks returns an error if the TSDB could not open the head chunk files in dir. Without

@@ -62,11 +62,13 @@ func (t *tenantStore) descriptor(name string) (d *translate.Descriptor, suffix s
 func (t *tenantStore) federatedDescriptor(ls labels.Labels) (d *translate.Descriptor, suffix string) {
 	name := ls.Get(model.MetricNameLabel)
 	suffix = name[max(0, strings.LastIndexByte(name, '_')):]
+	isBucket := suffix == "_bucket" && ls.Has(model.BucketLabel)
 	if ls.Has(model.QuantileLabel) {
 		suffix = ""
-	} else if suffix != "_sum" && suffix != "_count" && (suffix != "_bucket" || !ls.Has(model.BucketLabel)) {
+	} else if suffix != "_sum" && suffix != "_count" && !isBucket {
 		return nil, ""
 	}
+
 	name = strings.TrimSuffix(name, suffix)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,6 +80,7 @@ func (t *tenantStore) federatedDescriptor(ls labels.Labels) (d *translate.Descri
 	case ls.Has("url_scheme") || ls.Has("http_scheme"):
 		return &translate.Descriptor{Name: name, Type: model.MetricTypeSummary, Labels: count.Labels}, suffix
 	}
+
 	return nil, ""
 }
 

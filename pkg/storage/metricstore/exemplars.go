@@ -41,17 +41,31 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 		if at < start || at > end {
 			return nil
 		}
+
 		series := labelcodec.Read(&r)
-		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return labels.Selector(m).Matches(series) }) {
+		if matchesAny(sets, series) {
 			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
 			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}
+
 		if r.Failed {
 			return pointdb.ErrCorrupt
 		}
+
 		return nil
 	})
+
 	return MergeExemplars(found), err
+}
+
+// matchesAny reports whether series satisfies one of the matcher sets.
+func matchesAny(sets [][]*labels.Matcher, series labels.Labels) bool {
+	for _, matchers := range sets {
+		if labels.Selector(matchers).Matches(series) {
+			return true
+		}
+	}
+	return false
 }
 
 // MergeExemplars returns one result per series, sorted by labels, whose exemplars are sorted by time

@@ -88,22 +88,27 @@ func (x *transaction) addSeries(ls labels.Labels, in *anomalyv1.SeriesUpdate, wr
 	case strings.HasPrefix(name, resourcePrefix):
 		c, counts = classResources, Counts{} // they describe entities, not items in the ledger
 	}
+
 	if outcome := x.admitDerived(c, in, ls); outcome != Stored {
 		counts.add(outcome, len(in.GetIncrements()))
 		return
 	}
+
 	for _, increment := range in.GetIncrements() {
 		at := increment.GetTime()
 		v, ok := incrementValue(increment)
-		if !ok || at < 0 || at > pointdb.MaxTime || at%eventtime.Step.Milliseconds() != 0 {
+		validTime := at >= 0 && at <= pointdb.MaxTime && at%eventtime.Step.Milliseconds() == 0
+		if !ok || !validTime {
 			counts[Invalid]++
 			continue
 		}
+
 		x.rows.AddIncrement(ls, at, v)
 		x.countLate(at)
 		written[at] = true
 		counts[Stored]++
 	}
+
 	for _, e := range in.GetExemplars() {
 		ids := labels.FromStrings("span_id", hex.EncodeToString(e.GetSpanId()), "trace_id", hex.EncodeToString(e.GetTraceId()))
 		x.addExemplar(ls, exemplar.Exemplar{Labels: ids, Value: e.GetValue(), Ts: e.GetTime()})
@@ -120,13 +125,18 @@ func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, ls label
 		return Invalid
 	case len(in.GetIncrements()) == 0 || x.activeStream(ls.Hash()) != nil:
 		return Stored
-	case x.admit(ls.Hash(), c, cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client)), name, 1) == nil:
+	}
+
+	service := cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client))
+	if x.admit(ls.Hash(), c, service, name, 1) == nil {
 		return SeriesLimit
 	}
+
 	m := metadata.Metadata{Type: model.MetricTypeCounter}
 	if in.GetIncrements()[0].GetDistribution() != nil {
 		m.Type = model.MetricTypeHistogram
 	}
+
 	x.tenant.setFamily(name, m)
 	return Stored
 }
@@ -137,23 +147,31 @@ func incrementValue(in *anomalyv1.Increment) (pointdb.Value, bool) {
 	if d == nil {
 		return pointdb.Value{F: in.GetCount()}, translate.Finite(in.GetCount())
 	}
+
 	h := &histogram.FloatHistogram{
 		Schema: spanseries.Schema, Count: in.GetCount(), Sum: d.GetSum(), ZeroCount: d.GetZeroCount(), PositiveBuckets: d.GetBucketCounts(),
 	}
+
 	if len(d.GetBucketIndexes()) != len(h.PositiveBuckets) {
 		return pointdb.Value{}, false
 	}
+
 	var next int32 // the index after the last span
 	for i, index := range d.GetBucketIndexes() {
-		if i > 0 && index < next || index < -maxBucketIndex || index > maxBucketIndex || !translate.Finite(h.PositiveBuckets[i]) {
+		ascending := i == 0 || index >= next
+		inRange := -maxBucketIndex <= index && index <= maxBucketIndex
+		if !ascending || !inRange || !translate.Finite(h.PositiveBuckets[i]) {
 			return pointdb.Value{}, false
 		}
+
 		if i == 0 || index > next {
 			h.PositiveSpans = append(h.PositiveSpans, histogram.Span{Offset: index - next})
 		}
+
 		h.PositiveSpans[len(h.PositiveSpans)-1].Length++
 		next = index + 1
 	}
+
 	return pointdb.Value{H: h}, translate.Finite(h.Count + h.Sum + h.ZeroCount)
 }
 

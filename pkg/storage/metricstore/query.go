@@ -158,7 +158,11 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 
 // Families returns the metadata of the named metric, or of all metrics if name is empty.
 func (s *Store) Families(ctx context.Context, name string, limit int) []Family {
-	found := slices.DeleteFunc(s.source(ctx).Families(), func(f Family) bool { return name != "" && f.Name != name })
+	found := s.source(ctx).Families()
+	if name != "" {
+		found = slices.DeleteFunc(found, func(f Family) bool { return f.Name != name })
+	}
+
 	slices.SortStableFunc(found, func(a, b Family) int { return strings.Compare(a.Name, b.Name) })
 	found = slices.CompactFunc(found, func(a, b Family) bool { return a.Name == b.Name })
 	return found[:min(len(found), limit)]

@@ -41,17 +41,22 @@ type sampleWriter struct {
 func (w *sampleWriter) writeStart(st *stream, start, at int64, values []pointdb.Value) []pointdb.Value {
 	continues := start <= st.previous && st.previous <= at
 	st.previous = at
-	if continues || start == 0 || start == st.start || start >= at || at-start > maxStartAge.Milliseconds() {
+	isNewStart := !continues && start != 0 && start != st.start
+	isRecent := start < at && at-start <= maxStartAge.Milliseconds()
+	if !isNewStart || !isRecent {
 		return nil
 	}
+
 	st.start = start
 	zeros := make([]pointdb.Value, len(values))
 	for i, v := range values {
 		zeros[i] = v.Zero()
 	}
+
 	if w.writeSamples(st, start, zeros) != pointdb.Stored {
 		return nil
 	}
+
 	return zeros
 }
 

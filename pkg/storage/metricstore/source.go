@@ -136,7 +136,8 @@ func (q streamQuerier) Select(ctx context.Context, _ bool, hints *storage.Select
 // LabelNames ignores the limit in hints, which would count the hidden label.
 func (q streamQuerier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
 	names, warnings, err := q.Querier.LabelNames(ctx, nil, matchers...)
-	return slices.DeleteFunc(names, func(name string) bool { return name == translate.StreamLabel }), warnings, err
+	names = slices.DeleteFunc(names, func(name string) bool { return name == translate.StreamLabel })
+	return names, warnings, err
 }
 
 func withoutStreamLabel(ls labels.Labels) labels.Labels {

@@ -166,16 +166,19 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 	if !ls.Has(translate.StreamLabel) { // target_info
 		return nil
 	}
+
 	d, suffix := r.tenant.descriptor(ls.Get(model.MetricNameLabel))
 	federated, federatedSuffix := r.tenant.federatedDescriptor(ls)
 	if federated != nil && r.federate {
 		d, suffix = federated, federatedSuffix
 		ls = labels.NewBuilder(ls).Set(translate.StreamLabel, d.Name).Labels()
 	}
+
 	part, boundLabel := restore.Part{Suffix: suffix}, d.BoundLabel()
 	if bound := ls.Get(boundLabel); bound != "" {
 		part.Bound, _ = strconv.ParseFloat(bound, 64) // written by FormatFloat
 	}
+
 	var id uint64
 	id, r.buf = ls.HashWithoutLabels(r.buf, boundLabel) // also omits the name, which StreamLabel covers
 	switch {
@@ -188,8 +191,12 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 	default:
 		r.streams[id] = &storedStream{d, ls, map[restore.Part]*storedSeries{}}
 	}
-	series := cmp.Or(r.streams[id].series[part], new(storedSeries))
-	r.streams[id].series[part] = series
+
+	series := r.streams[id].series[part]
+	if series == nil {
+		series = new(storedSeries)
+		r.streams[id].series[part] = series
+	}
 	return series
 }
 
@@ -197,17 +204,23 @@ func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) 
 	values := 0
 	for id, stored := range r.streams {
 		columns, err := r.readStream(stored)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		if err != nil {
 			return nil, err
 		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+
 		if values += len(columns.Times); values > max(maxReadValues, len(r.streams)*minStreamValues) {
 			return nil, ErrTooManyValues
 		}
+
 		if len(columns.Times) > 0 {
 			attributes, rest := stored.Attributes(stored.labels)
 			found = append(found, Stream{id, stored.Name, stored.Unit, attributes, r.resource(rest), columns})
 		}
 	}
+
 	return found, nil
 }
 

@@ -114,10 +114,18 @@ func (x *transaction) advance(tenant string, d delivery) bool {
 	if d.sender == "" {
 		return true
 	}
+
 	var last uint64
 	key := append(tenantKey(d.kind, tenant), d.sender...)
 	found, err := x.store.getJSON(key, &last)
-	return x.check(err) && (!found || d.position > last) && x.check(setJSON(x.batch, key, d.position))
+	if !x.check(err) {
+		return false
+	}
+
+	if found && d.position <= last {
+		return false
+	}
+	return x.check(setJSON(x.batch, key, d.position))
 }
 
 // activeStream returns a stream and renews it, or nil if it is not active.

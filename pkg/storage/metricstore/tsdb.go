@@ -256,26 +256,42 @@ func (d *sampleDB) expiredBlocks(blocks []*tsdb.Block) map[ulid.ULID]struct{} {
 	if db := d.db.Load(); db != nil {
 		size = db.Head().Size()
 	}
+
 	replaced := map[ulid.ULID]struct{}{}
 	for _, b := range blocks {
 		for _, parent := range b.Meta().Compaction.Parents {
 			replaced[parent.ULID] = struct{}{}
 		}
 	}
+
 	expired := map[ulid.ULID]struct{}{}
 	cutoff := d.opts.Now().Add(-d.opts.Retention).UnixMilli()
 	newestFirst := func(a, b *tsdb.Block) int { return cmp.Compare(b.MaxTime(), a.MaxTime()) }
-	for _, b := range slices.SortedFunc(slices.Values(blocks), newestFirst) {
+	sorted := slices.SortedFunc(slices.Values(blocks), newestFirst)
+	for _, b := range sorted {
 		meta := b.Meta()
 		if _, ok := replaced[meta.ULID]; ok {
 			continue // the TSDB deletes it
 		}
-		recent := slices.ContainsFunc(meta.Compaction.Sources, func(id ulid.ULID) bool { return int64(id.Time()) >= cutoff })
+
+		recent := hasSourceSince(&meta, cutoff)
 		if size += b.Size(); !recent || meta.Compaction.Deletable || size > d.maxBytes.Load() {
 			expired[meta.ULID] = struct{}{}
 		}
 	}
+
 	return expired
+}
+
+// hasSourceSince reports whether a source of a block was written at or after cutoff, in Unix
+// milliseconds.
+func hasSourceSince(meta *tsdb.BlockMeta, cutoff int64) bool {
+	for _, id := range meta.Compaction.Sources {
+		if int64(id.Time()) >= cutoff {
+			return true
+		}
+	}
+	return false
 }
 
 // warnHandler drops the TSDB's verbose log records below warning level.

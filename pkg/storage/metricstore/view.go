@@ -52,12 +52,15 @@ func (q viewQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHi
 	if hints != nil {
 		h = storage.SelectHints{Start: hints.Start, End: hints.End, Func: hints.Func}
 	}
+
 	var all []storage.Series
 	if err := q.compute(ctx, q.base, h, matchers, func(s storage.Series) { all = append(all, s) }); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
+
 	slices.SortFunc(all, func(a, b storage.Series) int { return labels.Compare(a.Labels(), b.Labels()) })
-	return pointdb.NewSeriesSet(slices.CompactFunc(all, func(a, b storage.Series) bool { return labels.Equal(a.Labels(), b.Labels()) }))
+	all = slices.CompactFunc(all, func(a, b storage.Series) bool { return labels.Equal(a.Labels(), b.Labels()) })
+	return pointdb.NewSeriesSet(all)
 }
 
 func (q viewQuerier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {

@@ -29,7 +29,8 @@ type WrittenPoint struct {
 // Follows reports whether p directly follows the finite point of its stream at the given time, which
 // is 0 if there is none. Otherwise the caller must read the stream to get its samples from p on.
 func (p *WrittenPoint) Follows(last int64) bool {
-	return p.Time > last && p.Time > p.previous && (p.previous == last || p.Stream.IsGauge())
+	isNewer := p.Time > last && p.Time > p.previous
+	return isNewer && (p.previous == last || p.Stream.IsGauge())
 }
 
 // conversion is the state from which Write computes the samples of an active stream.

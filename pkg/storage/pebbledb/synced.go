@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -80,22 +79,39 @@ func checkSynced(dir, syncedName string) error {
 	if n, _ := fmt.Sscan(string(line), &name, &size, &sum); n != 3 || !bytes.Equal(line, repeated) {
 		return nil
 	}
+
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {
 		if isReplaced(dir, name) {
 			return nil
 		}
+
 		return fmt.Errorf("%s is missing", name)
 	}
-	if err == nil && (len(data) < int(size) || crc32.ChecksumIEEE(data[:size]) != sum) {
+
+	if err != nil {
+		return err
+	}
+
+	if len(data) < int(size) || crc32.ChecksumIEEE(data[:size]) != sum {
 		return fmt.Errorf("%s does not contain the %d bytes that were synced", name, size)
 	}
-	return err
+
+	return nil
 }
 
 // isReplaced reports whether dir has a later file of the same kind. Pebble creates it before it
 // deletes a WAL or manifest.
 func isReplaced(dir, name string) bool {
 	files, _ := iofs.Glob(os.DirFS(dir), regexp.MustCompile(`\d+`).ReplaceAllString(name, "*")) // the pattern is valid
-	return slices.ContainsFunc(files, func(f string) bool { return len(f) > len(name) || len(f) == len(name) && f > name })
+	for _, f := range files {
+		// File numbers are decimal, so a longer name has a higher number.
+		if len(f) > len(name) {
+			return true
+		}
+		if len(f) == len(name) && f > name {
+			return true
+		}
+	}
+	return false
 }

@@ -54,8 +54,10 @@ func (p *parser) builtin(name string) filter.Intrinsic {
 // compare translates a comparison whose operator is not negated.
 func (p *parser) compare(key operand, op string, value operand) term {
 	i := p.builtin(key.text)
+	isLogStatus := p.signal == otlp.SignalLogs && key.text == "status" && !key.quoted
+
 	switch {
-	case p.signal == otlp.SignalLogs && key.text == "status" && !key.quoted && op == "=" && slices.Contains(severities, strings.ToLower(value.text)):
+	case isLogStatus && op == "=" && slices.Contains(severities, strings.ToLower(value.text)):
 		return term{expr: filter.AnyOf(p.compareAttribute(key, op, value), p.compareSeverity(op, value).expr)}
 	case i == "" || key.quoted:
 		return term{expr: p.compareAttribute(key, op, value)}
@@ -66,6 +68,7 @@ func (p *parser) compare(key operand, op string, value operand) term {
 		if err != nil || op == "=~" {
 			p.Fail(value.at, "%s must be compared with a number and a unit, such as 500ms or 1.5s, got %q", key.text, value.text)
 		}
+
 		return term{expr: comparison(i, filter.Op(op), filter.Duration(d))}
 	case op != "=" && op != "=~":
 		p.Fail(key.at, "%s does not support %s", key.text, op)
@@ -75,8 +78,10 @@ func (p *parser) compare(key operand, op string, value operand) term {
 		if template := new(drain.ID); op != "=" || template.UnmarshalText([]byte(value.text)) != nil || *template == (drain.ID{}) {
 			p.Fail(value.at, "want a template ID of 16 hex digits, got %q", value.text)
 		}
+
 		return term{field: string(i), value: value.text, topLevel: "a template"}
 	}
+
 	return p.compareString(i, op, value)
 }
 
@@ -150,9 +155,12 @@ func (p *parser) compareSeverity(op string, value operand) term {
 	if level := slices.Index(severities, strings.Replace(strings.ToLower(value.text), "warning", "warn", 1)); level >= 0 {
 		low, high, err = int64(4*level+1), int64(4*level+4), nil
 	}
-	if err != nil || low < 0 || high > 24 || op == "=~" {
+
+	isSeverity := err == nil && low >= 0 && high <= 24
+	if !isSeverity || op == "=~" {
 		p.Fail(value.at, "severity must be compared with one of %s or a number up to 24, got %q", strings.Join(severities, ", "), value.text)
 	}
+
 	switch filter.Op(op) {
 	case filter.Greater:
 		low, high = high+1, 24
@@ -163,9 +171,11 @@ func (p *parser) compareSeverity(op string, value operand) term {
 	case filter.LessOrEqual:
 		low = 0
 	}
+
 	bound := func(op filter.Op, n int64) filter.Expr {
 		return comparison(filter.SeverityNumber, op, filter.Value{Type: filter.TypeInt, Int: n})
 	}
+
 	return term{expr: filter.AllOf(bound(filter.GreaterOrEqual, low), bound(filter.LessOrEqual, high))}
 }
 

@@ -71,25 +71,35 @@ func (p *parser) acceptOr() bool { return p.Accept("||") || p.acceptKeyword("OR"
 
 func (p *parser) conjunction() []term {
 	terms := p.unary()
-	for p.Rest() != "" && !p.atKeyword("OR") && !p.hasPrefix("||") && !p.hasPrefix(")") {
+	for !p.atConjunctionEnd() {
 		_ = p.Accept("&&") || p.acceptKeyword("AND")
 		terms = append(terms, p.unary()...)
 	}
+
 	return terms
+}
+
+// atConjunctionEnd reports whether the input ends, or an OR or a closing parenthesis is next.
+func (p *parser) atConjunctionEnd() bool {
+	atOr := p.atKeyword("OR") || p.hasPrefix("||")
+	return p.Rest() == "" || atOr || p.hasPrefix(")")
 }
 
 // combine joins a conjunction into one term, for use as the operand of OR or NOT.
 func (p *parser) combine(terms []term, usage string) term {
 	var operands []filter.Expr
 	for _, t := range terms {
+		anySpanInGroup := t.anySpan && len(terms) > 1
 		switch {
 		case t.topLevel != "":
 			p.Fail(t.at, "%s cannot be %s", t.topLevel, usage)
-		case p.signal == otlp.SignalTraces && (t.negated || t.anySpan && len(terms) > 1):
+		case p.signal == otlp.SignalTraces && (t.negated || anySpanInGroup):
 			p.Fail(t.at, "this condition applies to all spans of a trace, so its group cannot be %s; use TraceQL", usage)
 		}
+
 		operands = append(operands, t.condition())
 	}
+
 	return term{at: terms[0].at, expr: filter.AllOf(operands...), anySpan: terms[0].anySpan}
 }
 
@@ -186,7 +196,8 @@ func (p *parser) rejectOtherSyntax(at, word string) {
 	m, next := colonPattern.FindStringSubmatch(word), strings.ToLower(wordPattern.FindString(p.Rest()))
 	switch {
 	case m != nil && isField(m[1]):
-		p.Fail(at, "write %s=%s to compare a field, or put the text in quotes", m[1], cmp.Or(m[2], "VALUE"))
+		value := cmp.Or(m[2], "VALUE")
+		p.Fail(at, "write %s=%s to compare a field, or put the text in quotes", m[1], value)
 	case next == "in" && strings.HasPrefix(strings.TrimSpace(p.Rest()[len(next):]), "("):
 		p.Fail(p.Rest(), "IN is not supported; write %[1]s=a OR %[1]s=b", word)
 	case isField(word) && slices.Contains([]string{"contains", "like", "matches", "exists"}, next):
@@ -219,6 +230,7 @@ func (p *parser) comparison(key operand) term {
 	} else if !slices.Contains(operators, op) {
 		p.Fail(at, "unknown operator %s; want one of %s", op, strings.Join(operators, " "))
 	}
+
 	value := operand{at: p.Rest()}
 	spaced := strings.TrimSpace(at[:len(at)-len(value.at)]) != at[:len(at)-len(value.at)]
 	value.text, value.quoted = p.token(valuePattern)
@@ -228,10 +240,10 @@ func (p *parser) comparison(key operand) term {
 		p.Fail(value.at, "want a value after %s%s", key.text, op)
 	case strings.ContainsAny(value.text, typographicQuotes):
 		p.Fail(value.at, `want straight quotes (")`)
-	case strings.ContainsAny(value.text, `,;"`),
-		len(p.Rest()) == len(value.at)-len(value.text) && (p.hasPrefix("(") || p.hasPrefix("|") && !p.hasPrefix("||")):
+	case strings.ContainsAny(value.text, `,;"`), p.adjoinsOperator(value):
 		p.Fail(value.at, `put a value that contains , ; " ( or | in quotes, and separate conditions with spaces`)
 	}
+
 	var t term
 	switch op {
 	case "!=":
@@ -243,10 +255,23 @@ func (p *parser) comparison(key operand) term {
 	default:
 		t = p.compare(key, op, value)
 	}
+
 	if t.negated && t.topLevel != "" {
 		p.Fail(key.at, "%s cannot be negated", t.topLevel)
 	}
+
 	return t
+}
+
+// adjoinsOperator reports whether ( or a single | directly follows the unquoted value just parsed.
+func (p *parser) adjoinsOperator(value operand) bool {
+	spaceFollows := len(p.Rest()) != len(value.at)-len(value.text)
+	if spaceFollows {
+		return false
+	}
+
+	atSinglePipe := p.hasPrefix("|") && !p.hasPrefix("||")
+	return p.hasPrefix("(") || atSinglePipe
 }
 
 // token parses a quoted string or the text that matches pattern.
@@ -257,19 +282,22 @@ func (p *parser) token(pattern *regexp.Regexp) (text string, quoted bool) {
 		p.Accept(text)
 		return text, false
 	}
+
 	var out strings.Builder
 	for i, quote := 1, at[0]; i < len(at); i++ {
+		precedesEscapable := i+1 < len(at) && escapes[at[i+1]] != 0
 		switch c := at[i]; {
 		case c == quote:
 			p.Accept(at[:i+1])
 			return out.String(), true
-		case c == '\\' && quote != '`' && i+1 < len(at) && escapes[at[i+1]] != 0:
+		case c == '\\' && quote != '`' && precedesEscapable:
 			i++
 			out.WriteByte(escapes[at[i]])
 		default: // other backslashes are kept for regular expressions
 			out.WriteByte(c)
 		}
 	}
+
 	p.Fail(at, "missing closing quote")
 	return "", true
 }
@@ -282,7 +310,10 @@ func (p *parser) hasPrefix(s string) bool { return strings.HasPrefix(p.Rest(), s
 // case, because "not found" is more often meant as text.
 func (p *parser) atKeyword(keyword string) bool {
 	word := wordPattern.FindString(p.Rest())
-	return word == keyword || keyword != "NOT" && strings.EqualFold(word, keyword)
+	if keyword == "NOT" {
+		return word == keyword
+	}
+	return strings.EqualFold(word, keyword)
 }
 
 func (p *parser) acceptKeyword(keyword string) bool {

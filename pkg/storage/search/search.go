@@ -1,7 +1,6 @@
 package search
 
 import (
-	"slices"
 	"strings"
 	"unicode"
 
@@ -31,12 +30,13 @@ func ParseTraces(text string) (Traces, error) {
 			out.Excluded = append(out.Excluded, t.expr)
 		case t.anySpan:
 			out.Filters = append(out.Filters, t.expr)
-		case t.field != "" && slices.ContainsFunc(spans[last], func(other term) bool { return other.field == t.field }):
+		case t.field != "" && hasField(spans[last], t.field):
 			spans = append(spans, []term{t})
 		default:
 			spans[last] = append(spans[last], t)
 		}
 	}
+
 	for n, span := range spans {
 		var conditions []filter.Expr
 		needsFilter := false
@@ -52,14 +52,27 @@ func ParseTraces(text string) (Traces, error) {
 				needsFilter = true
 			}
 		}
+
 		if needsFilter {
 			out.Filters = append(out.Filters, filter.AllOf(conditions...))
 		}
 	}
+
 	if err := p.Err(); err != nil {
 		return Traces{}, err
 	}
+
 	return out, nil
+}
+
+// hasField reports whether one of the terms is a condition on field.
+func hasField(terms []term, field string) bool {
+	for _, t := range terms {
+		if t.field == field {
+			return true
+		}
+	}
+	return false
 }
 
 // scopeNegations limits negated terms, which by themselves exclude every trace with a matching span.
@@ -103,7 +116,13 @@ func usesOnly(e filter.Expr, accept func(filter.Field) bool) bool {
 	case filter.Or:
 		operands = e
 	}
-	return len(operands) > 0 && !slices.ContainsFunc(operands, func(operand filter.Expr) bool { return !usesOnly(operand, accept) })
+
+	for _, operand := range operands {
+		if !usesOnly(operand, accept) {
+			return false
+		}
+	}
+	return len(operands) > 0
 }
 
 // Logs is a parsed log search.

@@ -42,14 +42,18 @@ func (s BackupSet) Export() (all []*backupv1.Table, err error) {
 // Restore stores the result of Export, replacing checkpoints and rows with the same ID. It calls edit
 // with each row before storing it.
 func (s BackupSet) Restore(all []*backupv1.Table, edit func(proto.Message)) error {
-	if i := slices.IndexFunc(all, func(t *backupv1.Table) bool { return s[t.GetName()] == nil }); i >= 0 {
-		return fmt.Errorf("unknown table %s; restore the backup with the version of Triflow that created it", all[i].GetName())
+	for _, from := range all {
+		if s[from.GetName()] == nil {
+			return fmt.Errorf("unknown table %s; restore the backup with the version of Triflow that created it", from.GetName())
+		}
 	}
+
 	for _, from := range all {
 		if err := s[from.GetName()].restore(from, edit); err != nil {
 			return fmt.Errorf("restore %s of tenant %s: %w", from.GetName(), from.GetTenant(), err)
 		}
 	}
+
 	return nil
 }
 

@@ -96,21 +96,26 @@ func (t *Table[T]) Get(tenant, id string) (T, error) {
 func (t *Table[T]) List(tenant, before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
 	var last string
 	prefix := key(tenant, "")
-	err = t.store.scan(prefix, key(tenant, cmp.Or(before, maxID)), func(key, value []byte) (bool, error) {
+	before = cmp.Or(before, maxID)
+	err = t.store.scan(prefix, key(tenant, before), func(key, value []byte) (bool, error) {
 		id, m := string(key[len(prefix):]), t.newMessage()
 		if err := proto.Unmarshal(value, m); err != nil {
 			return false, fmt.Errorf("read row %s: %w", id, err)
 		}
+
 		if keep != nil && !keep(m) {
 			return true, nil
 		}
+
 		if len(rows) == limit {
 			next = last
 			return false, nil
 		}
+
 		rows, last = append(rows, m), id
 		return true, nil
 	})
+
 	return rows, next, err
 }
 

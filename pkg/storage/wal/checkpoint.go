@@ -91,23 +91,33 @@ func (l *Log) DeleteCheckpoint(name string) error {
 	if !validCheckpointName(name) {
 		return fmt.Errorf("checkpoint name must match [a-z0-9-]{1,64}, got %q", name)
 	}
+
 	l.releaseMu.Lock()
 	defer l.releaseMu.Unlock()
 	c, err := l.lookup(name)
 	if c == nil || err != nil {
 		return err
 	}
+
 	// Remove the file first. If a power loss restores it, it merely retains extra records.
 	if err := l.disk.Remove(c.file.name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("delete checkpoint %s: %w", name, err)
 	}
+
 	l.mu.Lock()
 	c.deleted = true
-	l.checkpoints = slices.DeleteFunc(slices.Clone(l.checkpoints), func(other *Checkpoint) bool { return other == c })
+	var remaining []*Checkpoint
+	for _, other := range l.checkpoints {
+		if other != c {
+			remaining = append(remaining, other)
+		}
+	}
+	l.checkpoints = remaining
 	l.mu.Unlock()
 	if err := errors.Join(c.file.close(), l.disk.Sync(), l.freeSegmentsLocked()); err != nil {
 		return fmt.Errorf("delete checkpoint %s: %w", name, err)
 	}
+
 	return nil
 }
 
@@ -215,7 +225,13 @@ func validCheckpointName(name string) bool {
 	if len(name) < 1 || len(name) > 64 {
 		return false
 	}
-	return strings.IndexFunc(name, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
-	}) < 0
+
+	for _, r := range name {
+		isLetter := 'a' <= r && r <= 'z'
+		isDigit := '0' <= r && r <= '9'
+		if !isLetter && !isDigit && r != '-' {
+			return false
+		}
+	}
+	return true
 }

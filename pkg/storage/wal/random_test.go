@@ -88,7 +88,10 @@ func (w *workload) check(records []Record) error {
 		w.highest = max(w.highest, r.Position)
 	}
 	for p, data := range w.acked {
-		if previous, ok := read[p]; ok && previous != data || !ok && p > min(w.released[0], w.released[1]) {
+		previous, ok := read[p]
+		changed := ok && previous != data
+		lost := !ok && p > min(w.released[0], w.released[1])
+		if changed || lost {
 			return fmt.Errorf("record %d is %.20q, stored %.20q, released %v", p, previous, data, w.released)
 		}
 	}

@@ -55,10 +55,13 @@ func (l *Log) prepareSpare() {
 	size := l.opts.SegmentBytes
 	l.mu.Lock()
 	last := len(l.segments) - 1
-	if l.opts.noSpares || len(l.spares) > 0 || last < 0 || l.spareBase == l.segments[last].base || l.bytes()+2*size > l.opts.MaxBytes {
+	needsSpare := !l.opts.noSpares && len(l.spares) == 0
+	hasNewSegment := last >= 0 && l.spareBase != l.segments[last].base
+	if !needsSpare || !hasNewSegment || l.bytes()+2*size > l.opts.MaxBytes {
 		l.mu.Unlock()
 		return
 	}
+
 	l.spareBase = l.segments[last].base
 	created := spare{name: fmt.Sprintf("%016x.next%s", l.spareBase, spareSuffix), size: size}
 	l.mu.Unlock()
@@ -66,6 +69,7 @@ func (l *Log) prepareSpare() {
 	if err != nil || f.Close() != nil {
 		return
 	}
+
 	l.mu.Lock()
 	l.spares = append(l.spares, created)
 	l.mu.Unlock()
@@ -107,7 +111,8 @@ func (l *Log) minReleased() uint64 {
 func (l *Log) dispose(s *segment) error {
 	l.mu.Lock()
 	corrupt := s.corrupt
-	reuse := !corrupt && !s.failed && !s.torn && s.refs == 0 && l.canRecycle(s.size)
+	intact := !corrupt && !s.failed && !s.torn
+	reuse := intact && s.refs == 0 && l.canRecycle(s.size)
 	l.mu.Unlock()
 	err := l.retire(s)
 	switch {
@@ -116,10 +121,12 @@ func (l *Log) dispose(s *segment) error {
 	case !reuse:
 		return errors.Join(err, l.disk.Remove(s.name))
 	}
+
 	free := spare{name: fmt.Sprintf("%016x%s", s.base, spareSuffix), size: s.size}
 	if err := errors.Join(err, l.disk.Rename(s.name, free.name)); err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	l.spares = append(l.spares, free)
 	l.mu.Unlock()
@@ -129,7 +136,8 @@ func (l *Log) dispose(s *segment) error {
 // canRecycle reports whether a file may be kept as a spare. It checks MaxBytes, which may have been
 // lowered, so that spares never keep the log full. The caller must hold mu.
 func (l *Log) canRecycle(size int64) bool {
-	return !l.opts.noSpares && size == l.opts.SegmentBytes && len(l.spares) < maxSpares && l.bytes()+size <= l.opts.MaxBytes
+	acceptsSpare := !l.opts.noSpares && len(l.spares) < maxSpares
+	return acceptsSpare && size == l.opts.SegmentBytes && l.bytes()+size <= l.opts.MaxBytes
 }
 
 // retire closes the segment's file, or defers that to its last reader.

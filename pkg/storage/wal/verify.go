@@ -17,9 +17,11 @@ func (l *Log) verifySegment(headers []*segmentHeader, i int, next uint64, summar
 	case header.previous != l.segments[i-1].base:
 		l.countMissing(s, header, l.segments[i-1].endCursor(), summary)
 	}
+
 	if header != nil {
 		s.baseTotal = header.baseTotal
 	}
+
 	seal := &segmentEnd{position: summary.last, total: summary.total} // the end according to the checkpoints
 	if !newest {
 		seal = nil
@@ -27,28 +29,35 @@ func (l *Log) verifySegment(headers []*segmentHeader, i int, next uint64, summar
 			seal = &segmentEnd{position: h.previousLast(), total: h.baseTotal, end: int64(h.previousEnd)}
 		}
 	}
+
 	torn := l.scan(s, header != nil || i > 0 || s.base == 1, seal)
 	sc := scanner{file: s.file, offset: s.end}
 	// If the newest segment is smaller than its header states, it was truncated.
-	torn = !sc.atCleanEnd(s.size) || newest && header != nil && s.size < header.size || torn
+	truncated := newest && header != nil && s.size < header.size
+	torn = !sc.atCleanEnd(s.size) || truncated || torn
 	s.torn = torn
-	s.corrupt = s.corrupt || newest && header != nil && s.size < header.size
+	s.corrupt = s.corrupt || truncated
+
 	sealed := seal != nil && seal.end > 0
 	if torn && !sealed {
 		l.stats.TornTails++
 		l.opts.Log.Warn("WAL segment has a torn tail", "file.name", s.name, "offset", s.end)
 	}
+
 	next = max(next, s.last+1)
 	if !newest {
 		return next, nil
 	}
+
 	if torn {
 		// The tail may have held acknowledged records, so skip every position it could contain.
 		next += uint64((max(s.size, l.opts.SegmentBytes)-s.end)/recordHeaderBytes) + 1
 	}
+
 	if err := s.file.Sync(); err != nil {
 		return 0, fmt.Errorf("sync %s: %w", s.name, err)
 	}
+
 	return next, nil
 }
 
@@ -83,35 +92,44 @@ func (l *Log) scan(s *segment, totalKnown bool, seal *segmentEnd) (torn bool) {
 	if sealed {
 		sc.end = min(s.size, seal.end)
 	}
+
 	t := lossCounter{position: s.base - 1, total: s.baseTotal, totalKnown: totalKnown}
 	for {
 		f, ok := sc.next(0)
 		if sc.corruptAt != 0 && (ok || sealed) {
 			l.reportCorruption(s, sc.corruptAt)
 		}
+
 		if !ok {
 			break
 		}
+
 		sc.buf = f.payload
 		if !t.totalKnown && len(s.index) == 0 {
 			s.baseTotal = max(s.baseTotal, f.total-f.weight)
 		}
+
 		t.add(f.recordHeader)
 		s.addToIndex(cursor{position: f.position - 1, total: f.total - f.weight, base: s.base, offset: sc.offset - f.size()})
 	}
+
 	s.end = sc.offset
 	short := sealed && sc.offset < seal.end
 	if short {
 		l.reportCorruption(s, sc.offset)
 	}
-	if sealed && (short || sc.corruptAt != 0) || seal != nil && !sealed {
+
+	damaged := short || sc.corruptAt != 0
+	if seal != nil && (damaged || !sealed) {
 		t.advanceTo(seal.position, seal.total)
 	}
+
 	// Include lost trailing records so that the segment is retained until they are released.
 	s.last, s.total = max(sc.after, t.position), max(s.baseTotal, sc.lastHeader.total, t.total)
 	if torn = !sealed && sc.corruptAt != 0; torn {
 		s.end = sc.corruptAt
 	}
+
 	s.corrupt = s.corrupt || t.lostRecords > 0
 	l.countLost(t.lostRecords, t.lostWeight)
 	l.newest = max(l.newest, t.position)

@@ -84,10 +84,16 @@ func (p *params) duration(name string, fallback time.Duration) time.Duration {
 
 // limit parses the maximum number of results. Zero selects maxListed.
 func (p *params) limit() int {
-	n, err := strconv.Atoi(cmp.Or(p.values.Get("limit"), "0"))
+	text := p.values.Get("limit")
+	if text == "" {
+		return maxListed
+	}
+
+	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > maxListed {
 		p.reject("limit", fmt.Sprintf("between 1 and %d", maxListed))
 		return maxListed
 	}
+
 	return cmp.Or(n, maxListed)
 }

@@ -28,8 +28,11 @@ func (c Config) Validate(prefix string) error {
 
 // checkURL does not quote the value, which may contain a password.
 func checkURL(name string, value settings.Secret) error {
-	if u, err := url.Parse(string(value)); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	u, err := url.Parse(string(value))
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return fmt.Errorf("%s must be an http or https URL", name)
 	}
+
 	return nil
 }

@@ -101,11 +101,14 @@ func (s *Storage) registerMetrics() (err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, name := range tenants {
-			oldest = min(oldest, cmp.Or(s.sent[name], opened))
+			sent := cmp.Or(s.sent[name], opened)
+			oldest = min(oldest, sent)
 		}
+
 		o.ObserveFloat64(lag, float64(now-oldest)/1000)
 		return nil
 	})
+
 	return err
 }
 

@@ -21,7 +21,8 @@ type loadSample struct {
 type recentLoad []loadSample
 
 func (r *recentLoad) add(t int64, seconds float64) {
-	*r = append(slices.DeleteFunc(*r, func(s loadSample) bool { return s.time < t-loadWindow }), loadSample{t, seconds})
+	*r = slices.DeleteFunc(*r, func(s loadSample) bool { return s.time < t-loadWindow })
+	*r = append(*r, loadSample{t, seconds})
 }
 
 func (r recentLoad) gauge(f form) float64 {

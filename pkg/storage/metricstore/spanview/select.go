@@ -16,6 +16,7 @@ func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints 
 	if hints.Func == metricstore.LabelsOnly {
 		return c.each(ctx, base, hints, matchers, func(_ *view, o output, _ storage.Series) { add(&series{output: o}) })
 	}
+
 	all := make(map[string]*series)
 	err := c.each(ctx, base, hints, matchers, func(v *view, o output, stored storage.Series) {
 		key := o.labels.String()
@@ -23,18 +24,30 @@ func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints 
 			all[key] = &series{output: o, form: v.form, unitsPerSecond: v.unitsPerSecond, start: hints.Start}
 			add(all[key])
 		}
+
 		all[key].inputs = append(all[key].inputs, stored)
 	})
+
 	if err != nil || len(all) == 0 || hints.Start <= 0 {
 		return err
 	}
+
 	// A total must not decrease when one of its inputs, such as that of failed calls, becomes idle.
 	return c.each(ctx, base, storage.SelectHints{End: hints.Start - 1}, matchers, func(_ *view, o output, stored storage.Series) {
-		same := func(in storage.Series) bool { return labels.Equal(in.Labels(), stored.Labels()) }
-		if s := all[o.labels.String()]; s != nil && !slices.ContainsFunc(s.inputs, same) {
+		if s := all[o.labels.String()]; s != nil && !s.hasInput(stored) {
 			s.inputs = append(s.inputs, stored)
 		}
 	})
+}
+
+// hasInput reports whether an input of s has the labels of stored.
+func (s *series) hasInput(stored storage.Series) bool {
+	for _, in := range s.inputs {
+		if labels.Equal(in.Labels(), stored.Labels()) {
+			return true
+		}
+	}
+	return false
 }
 
 // each calls visit for every pair of a matching view series and a stored series that it includes.

@@ -58,33 +58,42 @@ func (q *exemplarQuerier) Select(start, end int64, selectors ...[]*labels.Matche
 	if err != nil {
 		return nil, err
 	}
+
 	for _, v := range q.views {
-		if v.form != formNative && v.form != formBucket || !slices.ContainsFunc(selectors, v.named) {
+		hasExemplars := v.form == formNative || v.form == formBucket
+		if !hasExemplars || !slices.ContainsFunc(selectors, v.named) {
 			continue
 		}
+
 		found, err := q.base.Select(start, end, v.selectors...)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, r := range found {
 			all = append(all, v.exemplars(r, selectors)...)
 		}
 	}
+
 	return metricstore.MergeExemplars(all), nil
 }
 
 // exemplars assigns the exemplars of a stored series to the selected series of v.
 func (v *view) exemplars(stored exemplar.QueryResult, selectors [][]*labels.Matcher) (all []exemplar.QueryResult) {
 	for _, o := range v.outputs(stored.SeriesLabels) {
-		within := slices.DeleteFunc(slices.Clone(stored.Exemplars), func(e exemplar.Exemplar) bool {
-			return e.Value <= o.lower || e.Value > o.upper
-		})
-		for i := range within {
-			within[i].Value *= v.unitsPerSecond
+		var within []exemplar.Exemplar
+		for _, e := range stored.Exemplars {
+			if e.Value <= o.lower || e.Value > o.upper {
+				continue
+			}
+			e.Value *= v.unitsPerSecond
+			within = append(within, e)
 		}
+
 		if len(within) > 0 && slices.ContainsFunc(selectors, o.matches) {
 			all = append(all, exemplar.QueryResult{SeriesLabels: o.labels, Exemplars: within})
 		}
 	}
+
 	return all
 }

@@ -206,7 +206,12 @@ func (v *view) outputs(source labels.Labels) (all []output) {
 
 // named reports whether the name of v satisfies the matchers.
 func (v *view) named(matchers []*labels.Matcher) bool {
-	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel && !m.Matches(v.name) })
+	for _, m := range matchers {
+		if m.Name == model.MetricNameLabel && !m.Matches(v.name) {
+			return false
+		}
+	}
+	return true
 }
 
 func (o *output) matches(matchers []*labels.Matcher) bool {

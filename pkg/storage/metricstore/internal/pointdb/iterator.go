@@ -110,16 +110,21 @@ func (it *iterator) accumulate(next Point) {
 	if it.series.kind == kindDelta {
 		interval = deltaRepeat
 	}
+
 	if idle := IntervalEnd(it.at+1-it.previous, interval); idle <= idleLimit {
 		at = min(at, it.previous+idle)
 	}
-	gap := next.Time-it.previous > idleLimit || next.Start < next.Time && next.Start-it.previous >= window
+
+	startsLate := next.Start < next.Time && next.Start-it.previous >= window
+	gap := next.Time-it.previous > idleLimit || startsLate
 	if lead := leadTime(next); gap && lead > it.at {
 		at = min(at, lead)
 	}
+
 	if it.previous == never {
 		it.value = next.Zero()
 	}
+
 	it.at = at
 	if at == next.Time {
 		it.value.Add(next.Value)

@@ -1,7 +1,6 @@
 package pointdb
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -33,16 +32,27 @@ func (q querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints,
 	if hints != nil {
 		q.mint, q.maxt = clamp(hints.Start), clamp(hints.End)
 	}
+
 	var found []storage.Series
 	for _, s := range q.table.Select(matchers) {
 		if ctx.Err() == nil && q.hasSamples(s) {
 			found = append(found, &selectedSeries{q, s})
 		}
 	}
-	if err := cmp.Or(ctx.Err(), q.err); err != nil {
+
+	if err := q.queryErr(ctx); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
+
 	return NewSeriesSet(found)
+}
+
+// queryErr returns the error of ctx, or else that of the reader.
+func (q querier) queryErr(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return q.err
 }
 
 // selectedSeries is a series within the range of a querier.
@@ -91,12 +101,15 @@ func (q querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick 
 	found := map[string]bool{}
 	for _, s := range q.table.Select(matchers) {
 		s.Labels.Range(func(l labels.Label) {
-			if text, ok := pick(l); ok && !found[text] && ctx.Err() == nil && q.hasSamples(s) {
+			text, ok := pick(l)
+			isNew := ok && !found[text]
+			if isNew && ctx.Err() == nil && q.hasSamples(s) {
 				found[text] = true
 			}
 		})
 	}
-	return slices.Sorted(maps.Keys(found)), nil, cmp.Or(ctx.Err(), q.err)
+
+	return slices.Sorted(maps.Keys(found)), nil, q.queryErr(ctx)
 }
 
 // NewSeriesSet returns a set that yields the given series.

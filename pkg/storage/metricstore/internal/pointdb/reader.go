@@ -49,9 +49,14 @@ func (r *Reader) Close() error { return errors.Join(r.err, r.it.Close()) }
 func (r *Reader) Points(s Series, from, to, step int64) iter.Seq[Point] {
 	from, to = min(max(from, -1), MaxTime), min(to, MaxTime)
 	var level byte
-	for s.kind != kindSample && level < topLevel && step%levelLength(level+1) == 0 && to-from >= levelLength(level+1) {
+	for s.kind != kindSample && level < topLevel {
+		length := levelLength(level + 1)
+		if step%length != 0 || to-from < length {
+			break
+		}
 		level++
 	}
+
 	return func(yield func(Point) bool) {
 		w := walker{Reader: r, series: s, yield: yield}
 		first, _ := slices.BinarySearch(s.partitions, partitionOf(from+1))

@@ -162,21 +162,36 @@ func (t *Table) Size() (Size, error) {
 // Trim deletes the partitions last written before the wall time cutoff. It then deletes the least
 // recently written ones until the table fits in limit or only one remains.
 func (t *Table) Trim(cutoff int64, limit Size) error {
-	for _, p := range slices.SortedFunc(maps.Keys(t.modified), func(a, b partition) int {
-		return cmp.Or(cmp.Compare(t.modified[a], t.modified[b]), cmp.Compare(a, b))
-	}) {
+	oldestFirst := slices.SortedFunc(maps.Keys(t.modified), t.compareModified)
+	for _, p := range oldestFirst {
 		if t.modified[p] >= cutoff {
 			size, err := t.Size()
-			if err != nil || len(t.modified) == 1 || size.Bytes <= limit.Bytes && size.Series <= limit.Series {
+			if err != nil {
 				return err
 			}
+
+			fits := size.Bytes <= limit.Bytes && size.Series <= limit.Series
+			if fits || len(t.modified) == 1 {
+				return nil
+			}
 		}
+
 		if err := t.db.DeleteRange(t.partitionKey(p), t.partitionKey(p+1), pebble.NoSync); err != nil {
 			return err
 		}
+
 		t.unindex(p)
 	}
+
 	return nil
+}
+
+// compareModified orders partitions by the time of their last write, then by number.
+func (t *Table) compareModified(a, b partition) int {
+	if c := cmp.Compare(t.modified[a], t.modified[b]); c != 0 {
+		return c
+	}
+	return cmp.Compare(a, b)
 }
 
 // unindex removes a deleted partition, and the series that have no other, from the index.

@@ -57,7 +57,8 @@ func (p Point) IsDistribution() bool { return p.H != nil || p.Classic != nil }
 
 // IsGap reports whether p has no recorded value.
 func (p Point) IsGap() bool {
-	return value.IsStaleNaN(p.F) || p.H != nil && value.IsStaleNaN(p.H.Sum)
+	isStaleHistogram := p.H != nil && value.IsStaleNaN(p.H.Sum)
+	return value.IsStaleNaN(p.F) || isStaleHistogram
 }
 
 // IsFinite reports whether p can be converted to a sample. A classic distribution needs no sum.
@@ -129,11 +130,12 @@ func (p Point) addSigned(o Point, sign float64) Point {
 
 // at returns the value for a bound, or NaN if there is none.
 func (c *Classic) at(bound float64) float64 {
-	i := slices.IndexFunc(c.Buckets, func(b promql.Bucket) bool { return b.UpperBound == bound })
-	if i < 0 {
-		return math.NaN()
+	for _, b := range c.Buckets {
+		if b.UpperBound == bound {
+			return b.Count
+		}
 	}
-	return c.Buckets[i].Count
+	return math.NaN()
 }
 
 // Part identifies a series within its stream by its name suffix and its bucket bound or quantile.

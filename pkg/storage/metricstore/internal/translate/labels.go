@@ -124,26 +124,41 @@ func (p *Point) commonLabels() *labels.Builder {
 
 // labelName renames a point attribute that would replace a label with a defined meaning.
 func (p *Point) labelName(name string) string {
-	if bound, _ := p.boundLabel(); name == bound ||
-		name == model.JobLabel && p.Resource.attribute("service.name") != "" ||
-		name == model.InstanceLabel && p.Resource.attribute("service.instance.id") != "" {
+	bound, _ := p.boundLabel()
+	replacesJob := name == model.JobLabel && p.Resource.attribute("service.name") != ""
+	replacesInstance := name == model.InstanceLabel && p.Resource.attribute("service.instance.id") != ""
+	if name == bound || replacesJob || replacesInstance {
 		return model.ExportedLabelPrefix + name
 	}
+
 	return name
+}
+
+// attribute is an attribute with the name of its label.
+type attribute struct{ name, key, value string }
+
+// compareAttributes orders attributes by label name, then by key, then by value.
+func compareAttributes(a, b attribute) int {
+	if c := cmp.Compare(a.name, b.name); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.key, b.key); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.value, b.value)
 }
 
 // attributeLabels converts attributes to labels sorted by name. The values of keys that map to the
 // same name are joined with ";" in key order. lossy is set if any were joined or truncated.
 func attributeLabels(attributes otlp.Attributes, rename func(string) string) (ls []labels.Label, lossy bool) {
-	type attribute struct{ name, key, value string }
 	sorted := make([]attribute, 0, 8)
 	for k, v := range attributes.All {
 		key := string(k)
 		sorted = append(sorted, attribute{rename(normalize(key)), key, text(v)})
 	}
-	slices.SortFunc(sorted, func(a, b attribute) int {
-		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.key, b.key), cmp.Compare(a.value, b.value))
-	})
+
+	slices.SortFunc(sorted, compareAttributes)
+
 	ls = make([]labels.Label, 0, len(sorted))
 	for _, a := range sorted {
 		if last := len(ls) - 1; last >= 0 && ls[last].Name == a.name {
@@ -151,9 +166,11 @@ func attributeLabels(attributes otlp.Attributes, rename func(string) string) (ls
 			ls = ls[:last]
 			lossy = true
 		}
+
 		ls = append(ls, labels.Label{Name: a.name, Value: clip(a.value)})
 		lossy = lossy || len(a.value) > maxTextBytes
 	}
+
 	return ls, lossy
 }
 

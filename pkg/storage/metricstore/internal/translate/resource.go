@@ -38,11 +38,13 @@ func newResource(data *metricdata.Resource) *Resource {
 	for key, v := range data.Attributes.All {
 		s, isString := v.StringBytes()
 		identifying := string(key) == "service.name" || string(key) == "service.namespace" || string(key) == "service.instance.id"
-		if !identifying || !isString || len(s) == 0 || len(s) > maxPromotedBytes {
+		promotable := isString && len(s) > 0 && len(s) <= maxPromotedBytes
+		if !identifying || !promotable {
 			r.HasInfo = true
 			break
 		}
 	}
+
 	return r
 }
 

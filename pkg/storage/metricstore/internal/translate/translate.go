@@ -130,15 +130,19 @@ func (p *Point) finish(d *metricdata.Point) {
 	for _, b := range p.bounds {
 		p.Stream = otlp.MixHash(p.Stream, math.Float64bits(b))
 	}
+
 	if d.NoRecordedValue {
 		p.clearValues()
 	}
+
 	for _, v := range p.Values {
 		// A delta that is not finite would make all later totals meaningless.
-		if p.Temporality == Delta && (!Finite(v.F) || v.H != nil && !Finite(v.H.Sum)) {
+		finite := Finite(v.F) && (v.H == nil || Finite(v.H.Sum))
+		if p.Temporality == Delta && !finite {
 			p.Invalid = true
 		}
 	}
+
 	if p.Temporality == unspecified || d.NumAttributes > maxAttributes || len(p.metric.Name)+len(p.metric.Unit) > maxTextBytes {
 		p.Invalid = true
 	}
