@@ -26,14 +26,21 @@ const NameRule = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -, other than . 
 // Validate returns an error unless id follows NameRule, which makes it safe to use in metric
 // labels, storage keys and paths.
 func Validate(id string) error {
-	if id == "" || len(id) > 64 || id == "." || id == ".." || strings.ContainsFunc(id, isInvalid) {
+	validLength := id != "" && len(id) <= 64
+	isDotSegment := id == "." || id == ".."
+	if !validLength || isDotSegment || strings.ContainsFunc(id, isInvalid) {
 		return fmt.Errorf("tenant %.100q must be %s", id, NameRule)
 	}
+
 	return nil
 }
 
 func isInvalid(c rune) bool {
-	return !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == '.' || c == '-')
+	isLower := 'a' <= c && c <= 'z'
+	isUpper := 'A' <= c && c <= 'Z'
+	isDigit := '0' <= c && c <= '9'
+	isAlphanumeric := isLower || isUpper || isDigit
+	return !isAlphanumeric && !strings.ContainsRune("_.-", c)
 }
 
 const (
@@ -86,5 +93,6 @@ func HasClusterAccess(ctx context.Context) bool {
 // sampling policies and agent configuration, any document of the Default tenant can hold the
 // ingestion limits or routes of all tenants.
 func IsClusterDocument(tenant, name string) bool {
-	return tenant == Default && name != "policies" && name != "shadow" && !strings.HasPrefix(name, "agent.")
+	isTenantDocument := name == "policies" || name == "shadow" || strings.HasPrefix(name, "agent.")
+	return tenant == Default && !isTenantDocument
 }
