@@ -88,6 +88,7 @@ func (c Comparison) TopDifferences(limit int) []Node {
 	if len(c.Nodes) <= limit {
 		return c.Nodes
 	}
+
 	order := make([]int, len(c.Nodes))
 	caller := make([]int, len(c.Nodes))
 	above := []int{}
@@ -98,31 +99,43 @@ func (c Comparison) TopDifferences(limit int) []Node {
 			caller[i] = above[n.Depth-1]
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int {
-		x, y := &c.Nodes[a], &c.Nodes[b]
-		return cmp.Or(cmp.Compare(absDiff(y.Path), absDiff(x.Path)), cmp.Compare(absDiff(y.Spans), absDiff(x.Spans)))
-	})
+
+	slices.SortStableFunc(order, c.compareDifferences)
+
 	listed := make([]bool, len(c.Nodes))
 	for _, i := range order {
 		var added []int
 		for ; i >= 0 && !listed[i]; i = caller[i] {
 			added = append(added, i)
 		}
+
 		limit -= len(added)
 		if limit < 0 {
 			break
 		}
+
 		for _, i := range added {
 			listed[i] = true
 		}
 	}
+
 	var list []Node
 	for i, node := range c.Nodes {
 		if listed[i] {
 			list = append(list, node)
 		}
 	}
+
 	return list
+}
+
+// compareDifferences orders nodes by descending difference in critical path time, then in span count.
+func (c Comparison) compareDifferences(a, b int) int {
+	x, y := &c.Nodes[a], &c.Nodes[b]
+	if order := cmp.Compare(absDiff(y.Path), absDiff(x.Path)); order != 0 {
+		return order
+	}
+	return cmp.Compare(absDiff(y.Spans), absDiff(x.Spans))
 }
 
 func absDiff[N int | uint64](pair [2]N) N { return max(pair[0], pair[1]) - min(pair[0], pair[1]) }

@@ -3,7 +3,6 @@ package clocks
 import (
 	"bytes"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -52,7 +51,8 @@ func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] 
 func (c *call) setTimes(client, server *tree.Span) {
 	c.Sent, c.Received = client.Start, server.Start+truncation(server)
 	// A failed client may have stopped waiting before the response.
-	if server.Kind == tree.Server && client.Kind == tree.Client && !client.Error && !client.Failed {
+	isSynchronous := server.Kind == tree.Server && client.Kind == tree.Client
+	if isSynchronous && !client.Error && !client.Failed {
 		// Replied must not precede Received, so the server's truncation is added on both sides.
 		c.Replied = tree.EarliestReply(server.Start, server.End) + truncation(server)
 		c.Returned = client.End + truncation(client) + truncation(server)
@@ -89,23 +89,36 @@ func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
 		skew.Offset
 		span int32
 	}
+
 	var calls []call
 	for c := range t.calls(estimator, now) {
 		calls = append(calls, *c)
 	}
+
 	if len(calls) == 0 {
 		return nil
 	}
+
 	first := t.Tree.Order[0]
 	if len(t.Tree.Roots) > 0 {
 		first = t.Tree.Roots[0]
 	}
+
 	reference, ok := estimator.Host(t.Host(first), now)
 	if !ok {
 		return nil
 	}
+
 	all := []reached{{reference, skew.Zero(), first}}
-	find := func(h skew.Host) int { return slices.IndexFunc(all, func(r reached) bool { return r.Host == h }) }
+	find := func(h skew.Host) int {
+		for i := range all {
+			if all[i].Host == h {
+				return i
+			}
+		}
+		return -1
+	}
+
 	for before := 0; before < len(all); {
 		before = len(all)
 		for i := range calls {
@@ -114,23 +127,28 @@ func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
 			if (from < 0) == (to < 0) {
 				continue
 			}
+
 			next := reached{c.Server, estimator.Offset(&c.Call), c.server}
 			if from < 0 {
 				from, next = to, reached{c.Client, next.Negate(), c.client}
 			}
+
 			next.Offset = all[from].Add(next.Offset)
 			if next.Status != skew.Unknown {
 				all = append(all, next)
 			}
 		}
 	}
+
 	if len(all) == 1 {
 		return nil
 	}
+
 	offsets := make([]HostOffset, len(all))
 	for i, r := range all {
 		offsets[i] = HostOffset{t.HostName(r.span), r.Offset}
 	}
+
 	return offsets
 }
 

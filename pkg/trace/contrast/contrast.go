@@ -217,11 +217,16 @@ func (c *Contrast) groupFeatures() []group {
 // first, because errors propagate upwards.
 func (c *Contrast) compareGenerality(i, j int32) int {
 	a, b := &c.features[i], &c.features[j]
-	order := cmp.Compare(a.key[0], b.key[0])
-	if Kind(a.key[0]) == Failure {
-		order = cmp.Or(order, cmp.Compare(b.depth, a.depth))
+	if order := cmp.Compare(a.key[0], b.key[0]); order != 0 {
+		return order
 	}
-	return cmp.Or(order, cmp.Compare(c.population(j), c.population(i)), cmp.Compare(a.key, b.key))
+	if Kind(a.key[0]) == Failure && a.depth != b.depth {
+		return cmp.Compare(b.depth, a.depth)
+	}
+	if order := cmp.Compare(c.population(j), c.population(i)); order != 0 {
+		return order
+	}
+	return cmp.Compare(a.key, b.key)
 }
 
 // population returns the number of traces in which a feature could occur.

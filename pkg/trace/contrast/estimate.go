@@ -119,28 +119,27 @@ type hypothesis struct {
 func adjustFDR(hypotheses []*hypothesis, rate float64) (compared int, z float64) {
 	slices.SortFunc(hypotheses, func(a, b *hypothesis) int { return cmp.Compare(a.minP, b.minP) })
 	within := func(k int) int {
-		n, _ := slices.BinarySearchFunc(hypotheses, rate/float64(k), func(t *hypothesis, at float64) int {
-			if t.minP <= at {
-				return -1
-			}
-			return 1
-		})
+		n, _ := slices.BinarySearchFunc(hypotheses, rate/float64(k), compareMinP)
 		return n
 	}
+
 	k := 1
 	for within(k) > k {
 		k++
 	}
+
 	compared = within(k)
 	for _, t := range hypotheses[compared:] {
 		t.adjusted = 1
 	}
+
 	hypotheses = hypotheses[:compared]
 	slices.SortFunc(hypotheses, func(a, b *hypothesis) int { return cmp.Compare(a.p, b.p) })
 	harmonic := 0.0
 	for i := range hypotheses {
 		harmonic += 1 / float64(i+1)
 	}
+
 	lowest, accepted := 1.0, 0
 	for i, t := range slices.Backward(hypotheses) {
 		lowest = min(lowest, t.p*float64(compared)*harmonic/float64(i+1))
@@ -149,8 +148,18 @@ func adjustFDR(hypotheses []*hypothesis, rate float64) (compared int, z float64)
 			accepted = max(accepted, i+1)
 		}
 	}
+
 	if accepted == 0 {
 		return compared, 0
 	}
+
 	return compared, math.Sqrt2 * math.Erfcinv(rate*float64(accepted)/(float64(compared)*harmonic))
+}
+
+// compareMinP makes a binary search find the first hypothesis that cannot reach level.
+func compareMinP(t *hypothesis, level float64) int {
+	if t.minP <= level {
+		return -1
+	}
+	return 1
 }

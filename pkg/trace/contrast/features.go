@@ -98,9 +98,11 @@ type path struct {
 
 // recordPath records the path that extends above by f.
 func (c *Contrast) recordPath(above path, f flame.Frame) path {
-	if above.depth == maxDepth || above.depth > 0 && above.feature == none {
+	parentOmitted := above.depth > 0 && above.feature == none
+	if above.depth == maxDepth || parentOmitted {
 		return path{none, maxDepth}
 	}
+
 	feature, _ := c.record(above.feature, Path, f.Service, []byte(f.Operation), strconv.AppendInt(nil, int64(above.feature), 10))
 	return path{feature, above.depth + 1}
 }

@@ -83,10 +83,12 @@ func (c *Contrast) Report(rate float64) Report {
 	for prefix := range c.partial {
 		r.Partial = append(r.Partial, c.feature(prefix))
 	}
+
 	slices.SortFunc(r.Partial, compareFeatures)
 	if c.sets[Selected].weight == 0 || c.sets[Baseline].weight == 0 {
 		return r
 	}
+
 	hypotheses := append(c.testFeatures(), c.testOperations()...)
 	compared, z := adjustFDR(hypotheses, rate)
 	r.Compared = compared
@@ -95,19 +97,36 @@ func (c *Contrast) Report(rate float64) Report {
 			t.report(&r, t.adjusted, z)
 		}
 	}
+
 	p, _ := c.durations.rank().test()
 	r.Duration = c.durations.shift(p, math.Sqrt2*math.Erfcinv(rate))
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(b.Difference.minEffect(), a.Difference.minEffect()), compareFeatures(a.Features[0], b.Features[0]))
-	})
+
+	slices.SortStableFunc(r.Findings, compareFindings)
 	r.Findings = collapseValues(r.Findings)
-	slices.SortStableFunc(r.Shifts, func(a, b Shift) int {
-		if a.Calls != b.Calls {
-			return map[bool]int{true: 1, false: -1}[a.Calls]
-		}
-		return cmp.Or(cmp.Compare(math.Abs(b.Selected-b.Baseline), math.Abs(a.Selected-a.Baseline)), cmp.Compare(a.Frame.String(), b.Frame.String()))
-	})
+	slices.SortStableFunc(r.Shifts, compareShifts)
 	return r
+}
+
+// compareFindings orders findings by descending minimum effect, then by their first feature.
+func compareFindings(a, b Finding) int {
+	if c := cmp.Compare(b.Difference.minEffect(), a.Difference.minEffect()); c != 0 {
+		return c
+	}
+	return compareFeatures(a.Features[0], b.Features[0])
+}
+
+// compareShifts puts shifts in call counts last, then orders by descending size, then by frame.
+func compareShifts(a, b Shift) int {
+	if a.Calls != b.Calls {
+		if a.Calls {
+			return 1
+		}
+		return -1
+	}
+	if c := cmp.Compare(math.Abs(b.Selected-b.Baseline), math.Abs(a.Selected-a.Baseline)); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Frame.String(), b.Frame.String())
 }
 
 // collapseValues keeps the first finding per attribute so that no attribute dominates the report.
@@ -237,9 +256,19 @@ func (c *Contrast) feature(key string) Feature {
 	return f
 }
 
+// compareFeatures orders features by kind, number of ancestors, service, name and value.
 func compareFeatures(a, b Feature) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.Ancestors), len(b.Ancestors)), cmp.Compare(a.Service, b.Service),
-		cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
+	switch {
+	case a.Kind != b.Kind:
+		return cmp.Compare(a.Kind, b.Kind)
+	case len(a.Ancestors) != len(b.Ancestors):
+		return cmp.Compare(len(a.Ancestors), len(b.Ancestors))
+	case a.Service != b.Service:
+		return cmp.Compare(a.Service, b.Service)
+	case a.Name != b.Name:
+		return cmp.Compare(a.Name, b.Name)
+	}
+	return cmp.Compare(a.Value, b.Value)
 }
 
 // String returns a one-line description.

@@ -31,10 +31,14 @@ func findWaiter(t *tree.Tree, i int32) int32 {
 		if t.EndsWithin(i, at) {
 			return at
 		}
-		if a := &t.Spans[at]; tolerance == 0 || s.Kind.Receives() || a.Kind > tree.Internal || a.End > s.Start+tolerance {
+
+		a := &t.Spans[at]
+		isMiddleware := a.Kind <= tree.Internal && a.End <= s.Start+tolerance
+		if tolerance == 0 || s.Kind.Receives() || !isMiddleware {
 			break
 		}
 	}
+
 	return tree.None
 }
 
@@ -42,10 +46,12 @@ func findWaiter(t *tree.Tree, i int32) int32 {
 // tree.None. It applies where the walk enters i before its end, as after a client timeout.
 func (w *walk) runningAt(i int32, now uint64) int32 {
 	for _, c := range w.tree.Children(i) {
-		if w.from[c] < now && now <= w.until[c] && w.until[c] <= w.end(i) && w.tree.Timed(c) && !w.unawaited(c) {
+		isRunning := w.from[c] < now && now <= w.until[c] && w.tree.Timed(c)
+		if isRunning && w.until[c] <= w.end(i) && !w.unawaited(c) {
 			return c
 		}
 	}
+
 	return tree.None
 }
 
@@ -56,16 +62,22 @@ func (w *walk) waitedFor(i, next int32, now uint64) int32 {
 	child := w.lastEnded(q, &q.children, next, now)
 	// Less certain candidates only replace what would mostly be self time.
 	fillsSelfTime := func(c int32) bool {
-		return c != tree.None && w.from[c] < now && (child == tree.None || w.until[child] < w.from[c]+w.tree.Duration(c)/2)
+		if c == tree.None || w.from[c] >= now {
+			return false
+		}
+		return child == tree.None || w.until[child] < w.from[c]+w.tree.Duration(c)/2
 	}
+
 	indirect := w.lastEnded(q, &q.indirect, next, now)
 	if c := q.overlapping; fillsSelfTime(c) && w.endsNear(c, now) {
 		w.warnings[c] |= Overlapping
 		return c
 	}
+
 	if fillsSelfTime(indirect) && w.endsNear(indirect, now) {
 		return indirect
 	}
+
 	return child
 }
 
@@ -74,11 +86,19 @@ func (w *walk) candidatesOf(i int32) *candidates {
 	if !q.sorted {
 		*q = candidates{sorted: true, children: slices.Clone(w.tree.Children(i)), indirect: w.indirect[i], overlapping: tree.None}
 		q.final = w.finalChild(i)
-		byEnd := func(x, y int32) int { return cmp.Or(cmp.Compare(w.until[x], w.until[y]), w.compareStarts(y, x)) }
-		slices.SortFunc(q.children, byEnd)
-		slices.SortFunc(q.indirect, byEnd)
+		slices.SortFunc(q.children, w.compareCandidates)
+		slices.SortFunc(q.indirect, w.compareCandidates)
 	}
+
 	return q
+}
+
+// compareCandidates orders spans by end, then by descending start.
+func (w *walk) compareCandidates(x, y int32) int {
+	if c := cmp.Compare(w.until[x], w.until[y]); c != 0 {
+		return c
+	}
+	return w.compareStarts(y, x)
 }
 
 // lastEnded returns the span in one of q's lists that ended last at or before now, allowing for

@@ -105,12 +105,20 @@ func (ag *Aggregator[K]) List() []Bottleneck[K] {
 			half := studentQuantile(n-1) * math.Sqrt(ag.all[slow].variance(g[slow])+ag.all[rest].variance(g[rest]))
 			b.Low, b.High = max(b.Difference-half, -1), min(b.Difference+half, 1)
 		}
+
 		list = append(list, b)
 	}
-	slices.SortStableFunc(list, func(a, b Bottleneck[K]) int {
-		return cmp.Or(cmp.Compare(b.Slow.Share, a.Slow.Share), cmp.Compare(b.All.Share, a.All.Share))
-	})
+
+	slices.SortStableFunc(list, compareBottlenecks[K])
 	return list
+}
+
+// compareBottlenecks orders groups by descending slow share, then by descending overall share.
+func compareBottlenecks[K comparable](a, b Bottleneck[K]) int {
+	if c := cmp.Compare(b.Slow.Share, a.Slow.Share); c != 0 {
+		return c
+	}
+	return cmp.Compare(b.All.Share, a.All.Share)
 }
 
 func (t total) contribution(time float64) Contribution {

@@ -123,8 +123,18 @@ func (w *walk) run() {
 func (w *walk) addOverrun() uint64 {
 	t := w.tree
 	end := w.end(w.last[w.best[len(w.best)-1]])
-	last := t.Order[slices.IndexFunc(t.Order, func(i int32) bool { return t.Spans[i].End == t.End })]
+	last := lastToEnd(t)
 	return w.addSelfTime(last, max(end, t.Spans[last].Start), t.End)
+}
+
+// lastToEnd returns the first span of t.Order that ends with the trace, or tree.None.
+func lastToEnd(t *tree.Tree) int32 {
+	for _, i := range t.Order {
+		if t.Spans[i].End == t.End {
+			return i
+		}
+	}
+	return tree.None
 }
 
 // leave moves from the start of i to its cause or, failing that, to another tree.

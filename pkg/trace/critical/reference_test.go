@@ -111,7 +111,8 @@ func (r *reference) run() {
 			for c != tree.None { // a server that outlives its client may be in the middle of a call
 				at = c
 				c = r.pick(func(i int32) bool {
-					return r.tree.Parent[i] == at && r.from(i) < now && now <= r.until(i) && r.until(i) <= r.end(at)
+					isRunning := r.from(i) < now && now <= r.until(i)
+					return r.tree.Parent[i] == at && isRunning && r.until(i) <= r.end(at)
 				}, nil)
 			}
 			continue
@@ -162,7 +163,8 @@ func (r *reference) end(i int32) uint64 { return max(r.tree.Spans[i].End, r.from
 
 func (r *reference) until(i int32) uint64 {
 	s, p := r.tree.Spans[i], r.tree.Parent[i]
-	if p != tree.None && r.tree.Timed(p) && s.Kind == tree.Server && r.tree.Spans[p].Kind == tree.Client {
+	hasTimedParent := p != tree.None && r.tree.Timed(p)
+	if hasTimedParent && s.Kind == tree.Server && r.tree.Spans[p].Kind == tree.Client {
 		return min(s.End, r.tree.Spans[p].End)
 	}
 	return s.End
@@ -183,7 +185,8 @@ func (r *reference) cause(i int32, now uint64) int32 {
 	}
 	for _, l := range r.links {
 		first := r.pick(func(k int32) bool { return k == l.From || k == i }, nil)
-		if l.To != i || l.From == i || first != l.From || !r.tree.Timed(i) {
+		isIncoming := l.To == i && l.From != i
+		if !isIncoming || first != l.From || !r.tree.Timed(i) {
 			continue
 		}
 		if best == tree.None || min(r.end(l.From), now) > min(r.end(best), now) {
@@ -206,7 +209,9 @@ func (r *reference) guess(now uint64) int32 {
 		if first == tree.None || r.from(first) >= now {
 			continue
 		}
-		if began, end := r.from(first), r.end(last); best == tree.None || end > bestEnd || end == bestEnd && began < bestBegan {
+		began, end := r.from(first), r.end(last)
+		winsTie := end == bestEnd && began < bestBegan
+		if best == tree.None || end > bestEnd || winsTie {
 			best, bestEnd, bestBegan = top, end, began
 		}
 	}

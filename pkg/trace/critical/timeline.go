@@ -129,9 +129,11 @@ func (ti *timeline) clippedStart(i int32) uint64 {
 func (ti *timeline) misplaced(i int32) bool {
 	duration, p := ti.tree.Duration(i), ti.tree.Parent[i]
 	out := ti.clippedStart(i)
-	if p != tree.None && duration <= ti.tree.Duration(p) && ti.waiter[i] == tree.None && !ti.tree.Abandoned(i) {
+	fitsParent := p != tree.None && duration <= ti.tree.Duration(p)
+	if fitsParent && ti.waiter[i] == tree.None && !ti.tree.Abandoned(i) {
 		out += ti.tree.Spans[i].End - ti.until[i]
 	}
+
 	return duration > 0 && out > duration/10
 }
 
@@ -189,7 +191,10 @@ func (ti *timeline) markUnmeasured() {
 // processing span.
 func (ti *timeline) consumesFrom(i, parent int32) bool {
 	to, from := &ti.tree.Spans[i], &ti.tree.Spans[parent]
-	return to.Kind == tree.Consumer && (from.Kind.Sends() || from.Service != to.Service)
+	if to.Kind != tree.Consumer {
+		return false
+	}
+	return from.Kind.Sends() || from.Service != to.Service
 }
 
 // end returns the end of span i, no earlier than its clipped start.
@@ -263,5 +268,8 @@ func (ti *timeline) compareEnds(x, y int32) int {
 
 // compareStarts orders spans by start, then in pre-order.
 func (ti *timeline) compareStarts(x, y int32) int {
-	return cmp.Or(cmp.Compare(ti.from[x], ti.from[y]), cmp.Compare(ti.rank[x], ti.rank[y]))
+	if c := cmp.Compare(ti.from[x], ti.from[y]); c != 0 {
+		return c
+	}
+	return cmp.Compare(ti.rank[x], ti.rank[y])
 }

@@ -65,10 +65,13 @@ func (ti *timeline) isFirst(top int32) bool { return len(ti.tree.Roots) > 0 && t
 func (w *walk) warnDetached() {
 	detached := make(map[Warning][]int32)
 	for _, i := range w.tops {
-		if warnings := w.origin(i); warnings != Unlinked || !w.isFirst(i) && !w.linked[i] {
+		warnings := w.origin(i)
+		isConnected := w.linked[i] || w.isFirst(i)
+		if warnings != Unlinked || !isConnected {
 			detached[warnings] = append(detached[warnings], i)
 		}
 	}
+
 	for warnings, tops := range detached {
 		w.warnOverlapping(tops, warnings)
 	}

@@ -165,9 +165,15 @@ func (g *Graph) list() []Node {
 
 // sort orders siblings by descending name, so that a stack pops them in ascending order.
 func (g *Graph) sort(siblings []int32) []int32 {
-	slices.SortFunc(siblings, func(x, y int32) int {
-		a, b := &g.nodes[x], &g.nodes[y]
-		return cmp.Or(cmp.Compare(b.Service, a.Service), cmp.Compare(b.Operation, a.Operation))
-	})
+	slices.SortFunc(siblings, g.compareNames)
 	return siblings
+}
+
+// compareNames orders nodes by descending service, then by descending operation.
+func (g *Graph) compareNames(x, y int32) int {
+	a, b := &g.nodes[x], &g.nodes[y]
+	if c := cmp.Compare(b.Service, a.Service); c != 0 {
+		return c
+	}
+	return cmp.Compare(b.Operation, a.Operation)
 }

@@ -29,7 +29,10 @@ func Event(span int32, at uint64) Moment {
 // Before reports whether a happened before b. An event is unordered with a simultaneous event or
 // child boundary.
 func (o *Order) Before(a, b Moment) bool {
-	return o.implied(a, b) || o.links != nil && o.time(a) <= o.time(b) && o.linked(a, b)
+	if o.implied(a, b) {
+		return true
+	}
+	return o.links != nil && o.time(a) <= o.time(b) && o.linked(a, b)
 }
 
 // time returns the corrected time of m, clamped to its span.
@@ -72,7 +75,13 @@ func (o *Order) forks(a Moment, child int32) bool { return a.At == 0 || o.time(a
 
 // joins reports whether the end of child precedes b, a moment of its parent.
 func (o *Order) joins(child int32, b Moment) bool {
-	return b.At == math.MaxUint64 || b.At != 0 && o.late[child] < o.time(b)
+	switch b.At {
+	case 0: // the start of the parent
+		return false
+	case math.MaxUint64: // the end of the parent
+		return true
+	}
+	return o.late[child] < o.time(b)
 }
 
 // ancestorAt returns the ancestor of i at the given depth, or i if it is no deeper.
@@ -140,33 +149,42 @@ func (o *Order) linked(a, b Moment) bool {
 func (s *search) follow(m Moment) {
 	i := m.Span
 	children := s.children[i]
-	first, _ := slices.BinarySearchFunc(children, m, func(c int32, m Moment) int {
-		if s.forks(m, c) {
-			return 1
-		}
-		return -1
-	})
+	first, _ := slices.BinarySearchFunc(children, m, s.compareFork)
 	s.pushStarts(children[first:])
 	if s.ended[i] {
 		return
 	}
+
 	s.ended[i] = true
 	if m.At != math.MaxUint64 {
 		s.follow(End(i))
 	}
+
 	p := s.tree.Parent[i]
 	if p == tree.None || s.joinsAt[i] == i {
 		return
 	}
+
 	siblings := s.children[p][s.rank[i]+1:]
-	next, _ := slices.BinarySearchFunc(siblings, s.late[i], func(c int32, end int64) int {
-		if s.early[c] < end {
-			return -1
-		}
-		return 1
-	})
+	next, _ := slices.BinarySearchFunc(siblings, s.late[i], s.compareEarliestStart)
 	s.pushStarts(siblings[next:])
 	s.stack = append(s.stack, End(p))
+}
+
+// compareFork makes a binary search find the first child that starts after m.
+func (s *search) compareFork(child int32, m Moment) int {
+	if s.forks(m, child) {
+		return 1
+	}
+	return -1
+}
+
+// compareEarliestStart makes a binary search find the first span that cannot start before end.
+func (s *search) compareEarliestStart(i int32, end int64) int {
+	if s.early[i] < end {
+		return -1
+	}
+	return 1
 }
 
 // pushStarts pushes the starts of siblings, stopping at one that was already pushed.

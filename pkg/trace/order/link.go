@@ -1,7 +1,6 @@
 package order
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
@@ -67,13 +66,23 @@ func Messages(t *tree.Tree, message func(span int32) string) []Link {
 // link records the links that point forward in time, which keeps the graph acyclic.
 func (o *Order) link(links []Link) {
 	for _, l := range links {
-		if cmp.Or(cmp.Compare(o.from[l.From], o.from[l.To]), cmp.Compare(o.pre[l.From], o.pre[l.To])) >= 0 {
+		if !o.pointsForward(l) {
 			o.Rejected = append(o.Rejected, l)
 			continue
 		}
+
 		if o.links == nil {
 			o.links = make([][]int32, len(o.from))
 		}
+
 		o.links[l.From] = append(o.links[l.From], l.To)
 	}
+}
+
+// pointsForward reports whether the source of l precedes its target by start, then in pre-order.
+func (o *Order) pointsForward(l Link) bool {
+	if o.from[l.From] != o.from[l.To] {
+		return o.from[l.From] < o.from[l.To]
+	}
+	return o.pre[l.From] < o.pre[l.To]
 }

@@ -167,21 +167,26 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 	if p != tree.None {
 		earliest, o.shift[i] = o.from[p], o.shift[p]
 	}
+
 	from, to := o.moment(i, s.Start), o.moment(i, s.End)
 	clock := o.clock(i)
 	by := -int64(clock.Ahead)
-	within := finding == 0 && o.tree.Serves(i) && !o.tree.Abandoned(i) && o.to[p] != never && to-from <= o.to[p]-o.from[p]
+	answersCall := finding == 0 && o.tree.Serves(i) && !o.tree.Abandoned(i)
+	within := answersCall && o.to[p] != never && to-from <= o.to[p]-o.from[p]
 	if within {
 		first, last := o.from[p]-from, o.to[p]-to
 		if minShift := min(max(0, first), last); minShift != 0 && !o.imprecise(i, minShift) {
 			o.Moved = append(o.Moved, Move{Span: i, By: minShift})
 		}
+
 		by = min(max(by, first), last)
 	}
+
 	if by != 0 {
 		o.shift[i] = min(max(o.shift[i]+by, -maxTime), maxTime)
 		from, to = o.moment(i, s.Start), o.moment(i, s.End)
 	}
+
 	switch {
 	case !o.tree.Timed(i):
 		from, to = earliest, never
@@ -190,18 +195,22 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 	case finding == tree.NoEnd || finding == tree.NegativeDuration:
 		to = never
 	}
+
 	if finding == 0 && o.awaited(i) {
 		within, to = true, min(to, o.to[p])
 	}
+
 	o.from[i] = max(from, earliest)
 	o.to[i] = max(to, o.from[i])
 	if o.clocks == nil {
 		return
 	}
+
 	o.early[i], o.late[i] = max(o.from[i]-int64(clock.Uncertainty), earliest), o.to[i]
 	if o.to[i] != never {
 		o.late[i] += int64(clock.Uncertainty)
 	}
+
 	if within {
 		o.late[i] = max(min(o.late[i], o.to[p]), o.to[i])
 	}

@@ -215,7 +215,8 @@ func TestMatchesTransitiveClosure(t *testing.T) {
 		for x, a := range r.moments {
 			for y, b := range r.moments {
 				want := r.before[x]>>y&1 == 1
-				if want != o.Before(a, b) || want && r.before[y]>>x&1 == 1 {
+				isCycle := want && r.before[y]>>x&1 == 1
+				if want != o.Before(a, b) || isCycle {
 					t.Fatalf("%v before %v: want %v and no cycles", a, b, want)
 				}
 			}

@@ -34,7 +34,9 @@ func newReference(t *tree.Tree, spans []tree.Span, links, rejected []Link, clock
 	for x, a := range r.moments {
 		for y, b := range r.moments {
 			link := Link{a.Span, b.Span}
-			if r.step(t, a, b) || a.At == 0 && b.At == 0 && slices.Contains(links, link) && !slices.Contains(rejected, link) {
+			areStarts := a.At == 0 && b.At == 0
+			isLinked := areStarts && slices.Contains(links, link) && !slices.Contains(rejected, link)
+			if r.step(t, a, b) || isLinked {
 				r.before[x] |= 1 << y
 			}
 		}
@@ -100,7 +102,8 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	from, to := float64(s.Start)+r.moved[i], float64(s.End)+r.moved[i]
 	known := s.Start != 0 && s.End >= s.Start
 	sameClock := math.Abs(by) <= uncertainty
-	call := p >= 0 && known && s.Kind == tree.Server && spans[p].Kind == tree.Client
+	hasClientParent := p >= 0 && spans[p].Kind == tree.Client
+	call := known && s.Kind == tree.Server && hasClientParent
 	within := call && !math.IsInf(r.to[p], 1) && to-from <= r.to[p]-r.from[p]
 	if within {
 		for from+by < r.from[p] {
@@ -123,7 +126,8 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	}
 	// A server span that its client span encloses is awaited, unless their clocks are known to differ.
 	// This holds even if the correction has shortened the client span.
-	if call && s.Start >= t.Spans[p].Start && s.End <= t.Spans[p].End && sameClock {
+	enclosed := call && s.Start >= t.Spans[p].Start && s.End <= t.Spans[p].End
+	if enclosed && sameClock {
 		within, to = true, math.Min(to, r.to[p])
 	}
 	r.from[i] = math.Max(from, earliest)
@@ -147,7 +151,8 @@ func (r *reference) step(t *tree.Tree, a, b Moment) bool {
 	case t.Parent[j] == i && b.At == 0: // a child begins
 		return a.At == 0 || r.at(a) < r.early[j]
 	case t.Parent[i] == j && a.At == math.MaxUint64: // a child ends
-		return waited(i) && (b.At == math.MaxUint64 || b.At != 0 && r.late[i] < r.at(b))
+		endsBeforeEvent := b.At != 0 && r.late[i] < r.at(b)
+		return waited(i) && (b.At == math.MaxUint64 || endsBeforeEvent)
 	case t.Parent[i] == t.Parent[j] && a.At == math.MaxUint64 && b.At == 0: // sequential siblings
 		first := r.early[i] < r.early[j] || slices.Index(t.Order, i) < slices.Index(t.Order, j)
 		return waited(i) && r.late[i] <= r.early[j] && first

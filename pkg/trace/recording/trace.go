@@ -119,6 +119,7 @@ func (r *Recording) Traces() []*Trace {
 		service  string
 		instance uint32
 	}
+
 	traces := make(map[id.Trace]*Trace)
 	seen := make(map[name]int)
 	var all []*Trace
@@ -128,6 +129,7 @@ func (r *Recording) Traces() []*Trace {
 		for i := range resources {
 			resources[i] = entities.Resolve(&request.Groups, int32(i))
 		}
+
 		for _, s := range request.Spans {
 			t := traces[s.Trace]
 			if t == nil {
@@ -135,6 +137,7 @@ func (r *Recording) Traces() []*Trace {
 				traces[s.Trace] = t
 				all = append(all, t)
 			}
+
 			from := resources[s.Resource]
 			span := Span{s, request, from.Service.Name, from.ServiceID, spanclass.Instance(request, &s, from.Instance)}
 			key := name{s.Trace, s.ID, s.Kind, span.serviceID, span.instance}
@@ -147,17 +150,26 @@ func (r *Recording) Traces() []*Trace {
 			case s.End > t.Spans[at].End:
 				t.Spans[at] = span
 			}
+
 			t.Duplicates++
 		}
 	}
+
 	for _, t := range all {
 		t.build()
 		t.findMissingLinks(traces)
 	}
-	slices.SortStableFunc(all, func(a, b *Trace) int {
-		return cmp.Or(cmp.Compare(a.Tree.Start, b.Tree.Start), a.ID.Compare(b.ID))
-	})
+
+	slices.SortStableFunc(all, compareTraces)
 	return all
+}
+
+// compareTraces orders traces by start, then by ID.
+func compareTraces(a, b *Trace) int {
+	if c := cmp.Compare(a.Tree.Start, b.Tree.Start); c != 0 {
+		return c
+	}
+	return a.ID.Compare(b.ID)
 }
 
 func (t *Trace) findMissingLinks(traces map[id.Trace]*Trace) {

@@ -91,6 +91,7 @@ func (est *Estimator) Observe(c *Call, now time.Time) {
 	if c.Client == c.Server || !plausible(c.Sent) || !plausible(c.Received) {
 		return
 	}
+
 	est.mu.Lock()
 	defer est.mu.Unlock()
 	key, at, swapped := c.pair()
@@ -103,25 +104,32 @@ func (est *Estimator) Observe(c *Call, now time.Time) {
 				return
 			}
 		}
+
 		l = new(pairState)
 		est.pairs[key] = l
 	}
+
 	l.seen = now
 	l.calls++
 	if age := at - l.latest; -int64(Spacing) < age && age < int64(Spacing) {
 		return
 	}
+
 	l.latest = at
 	upper := bound{at, time.Duration(c.Received - c.Sent)}
 	lower := bound{at, time.Duration(c.Replied - c.Returned)}
+	hasReply := plausible(c.Replied) && plausible(c.Returned) && c.Replied >= c.Received
+
 	// If the server took longer than the client waited, the client timed out.
-	waited := plausible(c.Replied) && plausible(c.Returned) && c.Replied-c.Received <= c.Returned-c.Sent && c.Replied >= c.Received
+	waited := hasReply && c.Replied-c.Received <= c.Returned-c.Sent
 	if swapped {
 		upper.value, lower.value = -lower.value, -upper.value
 	}
+
 	if waited || !swapped {
 		l.upper = put(l.upper, upper)
 	}
+
 	if waited || swapped {
 		l.lower = put(l.lower, lower)
 	}

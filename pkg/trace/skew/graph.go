@@ -25,6 +25,7 @@ func (est *Estimator) Clocks(reference string, now time.Time) (string, []Clock) 
 	for name, h := range est.ids {
 		clocks[h] = Clock{Host: name, Seen: est.hosts[h].seen}
 	}
+
 	peers := make([]int, len(est.hosts))
 	edges := make([]edge, 0, len(est.pairs))
 	for key, l := range est.pairs {
@@ -34,17 +35,27 @@ func (est *Estimator) Clocks(reference string, now time.Time) (string, []Clock) 
 			clocks[h].Calls += l.calls
 		}
 	}
+
 	from, known := est.ids[reference]
 	est.mu.Unlock()
 
 	if reference == "" {
+		// A host with more peers is preferred, then one with a lower name.
+		isPreferred := func(a, b Host) bool {
+			if peers[a] != peers[b] {
+				return peers[a] > peers[b]
+			}
+			return clocks[a].Host < clocks[b].Host
+		}
+
 		for h := range clocks {
-			best, at := Host(h), from
-			if !known || cmp.Or(cmp.Compare(peers[at], peers[best]), cmp.Compare(clocks[best].Host, clocks[at].Host)) < 0 {
-				from, known = best, clocks[h].Host != ""
+			if !known || isPreferred(Host(h), from) {
+				from = Host(h)
+				known = clocks[h].Host != ""
 			}
 		}
 	}
+
 	if known {
 		reference = clocks[from].Host
 		for h, o := range propagate(len(clocks), edges, from) {
@@ -53,6 +64,7 @@ func (est *Estimator) Clocks(reference string, now time.Time) (string, []Clock) 
 	} else {
 		reference = ""
 	}
+
 	clocks = slices.DeleteFunc(clocks, func(c Clock) bool { return c.Host == "" })
 	slices.SortFunc(clocks, func(x, y Clock) int { return cmp.Compare(x.Host, y.Host) })
 	return reference, clocks
@@ -106,12 +118,17 @@ func (o Offset) width() time.Duration { return o.Upper - o.Lower }
 
 // better reports whether o is more informative than p.
 func (o Offset) better(p Offset) bool {
-	if o.Status != Known || p.Status != Known {
-		return o.Status == Known && p.Status != Known || o.Status == Inconsistent && p.Status == Unknown
+	switch o.Status {
+	case Known:
+		return p.Status != Known || o.width() < p.width()
+	case Inconsistent:
+		return p.Status == Unknown
+	default:
+		return false
 	}
-	return o.width() < p.width()
 }
 
 func (o Offset) contradicts(p Offset) bool {
-	return o.Status == Known && p.Status == Known && (o.Upper < p.Lower || p.Upper < o.Lower)
+	disjoint := o.Upper < p.Lower || p.Upper < o.Lower
+	return o.Status == Known && p.Status == Known && disjoint
 }

@@ -77,18 +77,36 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 func isSuperseded(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool {
 	canceled, request := &t.Spans[i], &nodes[nodes[i].request]
 	failed := request.Outcome != OK && !request.Canceled
-	return canceled.Kind == tree.Client && slices.ContainsFunc(candidates, func(j int32) bool {
-		s, half := &t.Spans[j], t.Duration(j)/2
-		if s.Kind != tree.Client || s.Connect || nodes[j].Outcome != OK && !failed || nodes[j].Canceled || t.Parent[j] == tree.None {
-			return false
+	if canceled.Kind != tree.Client {
+		return false
+	}
+
+	for _, j := range candidates {
+		s := &t.Spans[j]
+		isCall := s.Kind == tree.Client && !s.Connect && t.Parent[j] != tree.None
+		decidesOutcome := !nodes[j].Canceled && (nodes[j].Outcome == OK || failed)
+		if !isCall || !decidesOutcome {
+			continue
 		}
+
+		isSibling := t.Parent[j] == t.Parent[i]
+		sameRequest := nodes[t.Parent[j]].request == nodes[i].request && t.Parent[i] != j
+		if !isSibling && !sameRequest {
+			continue
+		}
+
+		half := t.Duration(j) / 2
 		delay := max(half, cancelDelay)
 		if failed && nodes[j].Outcome == OK { // a timeout is as likely, unless the two end together
 			delay = cancelDelay
 		}
-		sameRequest := t.Parent[j] == t.Parent[i] || nodes[t.Parent[j]].request == nodes[i].request && t.Parent[i] != j
-		return sameRequest && canceled.Start < s.End && s.Start+half < canceled.End && canceled.End <= s.End+delay
-	})
+
+		isConcurrent := canceled.Start < s.End && s.Start+half < canceled.End
+		if isConcurrent && canceled.End <= s.End+delay {
+			return true
+		}
+	}
+	return false
 }
 
 // isAbandoned reports whether the cancellation of span i is not the result of a timeout in its trace.
@@ -104,11 +122,13 @@ func isAbandoned(t *tree.Tree, nodes []Node, i int32) bool {
 	case request.Marks&Abandoned != 0, t.Duration(i) < cancelDelay: // the callee had no time to answer
 		return true
 	}
+
 	// Node.js reports 200 for a request that the client aborts, and then aborts its calls without an
 	// error. After a timeout, the order is reversed: the request continues after the call.
 	call, server := &t.Spans[i], &t.Spans[n.request]
 	endsWithRequest := server.End <= call.End+t.RoundingError(i) && call.End <= server.End+cancelDelay
-	return endsWithRequest && !call.Error && server.Kind == tree.Server && !request.Failed() && isAbandoned(t, nodes, n.request)
+	endsWithoutError := endsWithRequest && !call.Error && !request.Failed()
+	return endsWithoutError && server.Kind == tree.Server && isAbandoned(t, nodes, n.request)
 }
 
 // markLongRunning marks span i, whose children have been visited. The mark extends to the call of a

@@ -12,8 +12,9 @@ func MayLackResponse(keys *otlp.KeyFilter) bool {
 	if *keys == (otlp.KeyFilter{}) { // not built
 		return true
 	}
-	return (keys.MayContain("http.request.method") || keys.MayContain("http.method")) &&
-		!keys.MayContain("http.response.status_code") && !keys.MayContain("http.status_code")
+
+	hasMethod := keys.MayContain("http.request.method") || keys.MayContain("http.method")
+	return hasMethod && !keys.MayContain("http.response.status_code") && !keys.MayContain("http.status_code")
 }
 
 // outcome refines the outcome that the status of a client or server span implies.
@@ -36,14 +37,21 @@ func (a *attributes) outcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outco
 // violatesConstraint reports whether a database refused invalid data, as in SQLSTATE classes 22 and 23.
 // Many instrumentations record only the message.
 func violatesConstraint(code, message []byte) bool {
-	return len(code) == 5 && (hasPrefix(code, "22") || hasPrefix(code, "23")) || known.ConstraintCodes.contains(code) || containsAny(message, known.ConstraintPhrases...)
+	isSQLState := len(code) == 5
+	inConstraintClass := hasPrefix(code, "22") || hasPrefix(code, "23")
+	if isSQLState && inConstraintClass {
+		return true
+	}
+	return known.ConstraintCodes.contains(code) || containsAny(message, known.ConstraintPhrases...)
 }
 
 // expectsHTTPStatus reports whether the span would have a status code had a response arrived. A
 // span with only a method or only a target does not follow the conventions, and clients of
 // protocols on top of HTTP, such as Elasticsearch, need not record the code.
 func (a *attributes) expectsHTTPStatus() bool {
-	return a.httpMethod != nil && (a.url != nil || a.address != nil) && !a.rpc && a.dbSystem == nil && a.broker == nil
+	hasTarget := a.url != nil || a.address != nil
+	hasOtherProtocol := a.rpc || a.dbSystem != nil || a.broker != nil
+	return a.httpMethod != nil && hasTarget && !hasOtherProtocol
 }
 
 // panicked reports whether an HTTP handler ended with an exception before it responded. otelhttp 0.72
@@ -68,12 +76,18 @@ func (a *attributes) isCanceled(t *otlp.Traces, s *otlp.Span, outcome Outcome) b
 	case s.Status != otlp.StatusError: // the conventions leave the status of a canceled HTTP call unset
 		return a.grpcStatus == grpcCanceled || a.httpStatus == 499 || outcome == NoResponse
 	}
+
 	message := t.StatusMessageBytes(s)
 	if s.Kind == otlp.KindServer && string(message) == "aborted" { // Node.js, if the client disconnects
 		return true
 	}
-	return !containsAny(message, known.TimeoutPhrases...) && (a.grpcStatus == grpcCanceled || a.httpStatus == 499 ||
-		containsAny(message, known.CancelPhrases...) || containsAny(a.errorType, known.CancelPhrases...))
+
+	if containsAny(message, known.TimeoutPhrases...) {
+		return false
+	}
+
+	hasCanceledStatus := a.grpcStatus == grpcCanceled || a.httpStatus == 499
+	return hasCanceledStatus || containsAny(message, known.CancelPhrases...) || containsAny(a.errorType, known.CancelPhrases...)
 }
 
 func httpOutcome(code int, status Outcome) Outcome {

@@ -2,7 +2,6 @@ package spanclass
 
 import (
 	"bytes"
-	"cmp"
 	"strconv"
 )
 
@@ -112,11 +111,16 @@ func (a *attributes) hostPort() (host []byte, port int) {
 	if address == nil {
 		address, _ = splitURL(a.url)
 	}
+
 	host, port = splitHostPort(address)
 	if len(host) == 0 {
 		host, port = a.socketAddress, a.socketPort
 	}
-	return host, cmp.Or(a.port, port)
+
+	if a.port != 0 {
+		port = a.port
+	}
+	return host, port
 }
 
 // splitURL returns the host and port of a URL, without credentials, and the part after them.

@@ -35,6 +35,7 @@ func (a *attributes) purpose(c *Class, name []byte, duration uint64) Purpose {
 	case c.Role == Poll, c.Operation == Receive && long: // some receive spans cover the processing
 		return Wait
 	}
+
 	path, query := a.target()
 	method := lastElement(name)
 	switch {
@@ -46,9 +47,12 @@ func (a *attributes) purpose(c *Class, name []byte, duration uint64) Purpose {
 		return Work
 	case a.stream, a.httpStatus == 101, known.StreamMethods.contains(method), len(query) > 0 && isBlockingQuery(query):
 		return Stream
-	case long && a.isRead() && (isStreamName(method) || isStreamName(lastElement(bytes.TrimRight(path, "/")))):
-		return Stream
+	case long && a.isRead():
+		if isStreamName(method) || isStreamName(lastElement(bytes.TrimRight(path, "/"))) {
+			return Stream
+		}
 	}
+
 	return Work
 }
 
@@ -88,7 +92,8 @@ func (a *attributes) target() (path, query []byte) {
 
 // isRead reports whether the span has no HTTP method that changes data.
 func (a *attributes) isRead() bool {
-	return a.httpMethod == nil || a.rpc || string(a.httpMethod) == "GET" || string(a.httpMethod) == "HEAD"
+	isSafeMethod := string(a.httpMethod) == "GET" || string(a.httpMethod) == "HEAD"
+	return a.httpMethod == nil || a.rpc || isSafeMethod
 }
 
 func (a *attributes) isProbe(name, path []byte) bool {
@@ -96,21 +101,36 @@ func (a *attributes) isProbe(name, path []byte) bool {
 	if string(product) == "Mozilla" { // a site may have a page named /health or /live
 		return containsAny(a.userAgent, known.BrowserLikeProbes...)
 	}
+
 	if path == nil {
 		path = name[bytes.LastIndexByte(name, ' ')+1:]
 	}
+
 	path = bytes.Trim(path, "/")
-	return known.ProbeProducts.contains(product) || hasPrefix(a.userAgent, "Envoy/HC") || bytes.Contains(path, []byte("grpc.health.v1.")) ||
-		a.isRead() && (known.ProbePaths.contains(path) || known.ProbePathEndings.contains(lastElement(path)) || hasPrefix(path, "actuator/health/"))
+
+	isProbeClient := known.ProbeProducts.contains(product) || hasPrefix(a.userAgent, "Envoy/HC")
+	if isProbeClient || bytes.Contains(path, []byte("grpc.health.v1.")) {
+		return true
+	}
+	if !a.isRead() {
+		return false
+	}
+	return known.ProbePaths.contains(path) || known.ProbePathEndings.contains(lastElement(path)) || hasPrefix(path, "actuator/health/")
 }
 
 func isBlockingQuery(query []byte) bool {
 	for parameter := range bytes.SplitSeq(query, []byte("&")) {
 		key, value, _ := bytes.Cut(parameter, []byte("="))
-		if known.BlockingParameters.contains(parameter) || known.WaitParameters.contains(key) && len(value) > 0 && '1' <= value[0] && value[0] <= '9' {
+		if known.BlockingParameters.contains(parameter) {
+			return true
+		}
+
+		isPositive := len(value) > 0 && '1' <= value[0] && value[0] <= '9'
+		if isPositive && known.WaitParameters.contains(key) {
 			return true
 		}
 	}
+
 	return false
 }
 

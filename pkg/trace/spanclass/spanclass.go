@@ -73,6 +73,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	if s.Status == otlp.StatusError {
 		c.Outcome = Error
 	}
+
 	name := t.BytesOf(s.Name)
 	switch {
 	case s.Kind == otlp.KindServer, s.Kind == otlp.KindConsumer:
@@ -85,23 +86,30 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Canceled = c.Outcome == Error && new(attributes).isCanceled(t, s, Error)
 		return c
 	}
+
 	var a attributes
 	for key, value := range t.SpanAttrs(s) {
 		a.add(key, value)
 	}
+
 	if a.rpcStatus != nil && a.grpcStatus == 0 {
 		a.grpcStatus = grpcCode(a.rpcStatus)
 	}
+
 	if s.Kind != otlp.KindServer {
 		a.describePeer(&c.Peer)
 	}
-	if c.Role == Call && s.Kind == otlp.KindClient && !a.isRequest() && isGenericConnect(name) {
+
+	isClientCall := c.Role == Call && s.Kind == otlp.KindClient
+	if isClientCall && !a.isRequest() && isGenericConnect(name) {
 		c.Role = Connect
 	}
+
 	if c.Peer.Kind == Queue && c.Role != Connect {
 		c.Operation = messagingOperation(a.operation, s.Kind)
 		c.Role = messagingRole(c.Operation, s.Kind)
 	}
+
 	if s.Kind == otlp.KindClient && s.Status != otlp.StatusOK && c.Role != Connect {
 		c.Outcome = a.outcome(t, s, c.Outcome)
 	} else if s.Kind == otlp.KindServer && a.outcome(t, s, c.Outcome) == CallerError {
@@ -109,6 +117,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	} else if s.Kind == otlp.KindServer && a.panicked(t, s) {
 		c.Outcome = Error
 	}
+
 	duration := s.End - min(s.Start, s.End)
 	c.Purpose = a.purpose(&c, name, duration)
 	expired := c.Purpose == Stream && a.grpcStatus == grpcDeadlineExceeded && duration >= minStreamLifetime

@@ -46,7 +46,7 @@ func (b *Builder) checkParents() {
 	for i := range t.Spans {
 		s, at := &t.Spans[i], int32(i)
 		switch p := t.Parent[i]; {
-		case p != None && t.Timed(at) && t.Timed(p) && s.Start < t.Spans[p].Start && t.Spans[p].Start-s.Start > t.RoundingError(at):
+		case p != None && t.startsBefore(at, p):
 			t.Findings = append(t.Findings, Finding{
 				Kind: StartsBeforeParent, Span: at, Other: p, By: toDuration(t.Spans[p].Start - s.Start),
 			})
@@ -54,12 +54,30 @@ func (b *Builder) checkParents() {
 			t.Findings = append(t.Findings, Finding{Kind: Orphan, Span: at, Other: None})
 		}
 	}
+
 	for _, r := range t.Roots[min(1, len(t.Roots)):] {
 		t.Findings = append(t.Findings, Finding{Kind: SeveralRoots, Span: r, Other: t.Roots[0]})
 	}
-	slices.SortStableFunc(t.Findings, func(x, y Finding) int {
-		return cmp.Or(b.compare(x.Span, y.Span), cmp.Compare(x.Kind, y.Kind))
-	})
+
+	slices.SortStableFunc(t.Findings, b.compareFindings)
+}
+
+// startsBefore reports whether span i starts before span p by more than its rounding error.
+func (t *Tree) startsBefore(i, p int32) bool {
+	if !t.Timed(i) || !t.Timed(p) {
+		return false
+	}
+
+	start, parentStart := t.Spans[i].Start, t.Spans[p].Start
+	return start < parentStart && parentStart-start > t.RoundingError(i)
+}
+
+// compareFindings orders findings by span, then by kind.
+func (b *Builder) compareFindings(x, y Finding) int {
+	if c := b.compare(x.Span, y.Span); c != 0 {
+		return c
+	}
+	return cmp.Compare(x.Kind, y.Kind)
 }
 
 // checkTimes returns the problem with a span's timestamps, or 0.

@@ -129,7 +129,7 @@ func referenceParent(spans []Span, i int) int {
 		switch {
 		case s.Kind.Receives() && p.ID == s.ID && p.Kind.Sends():
 			score = 10
-		case s.Parent.IsZero() || p.ID != s.Parent || p.ID == s.ID && j != i:
+		case s.Parent.IsZero(), p.ID != s.Parent, p.ID == s.ID && j != i:
 		case p.Service == s.Service && p.Kind.Receives():
 			score = 4
 		case p.Service == s.Service:
@@ -143,7 +143,8 @@ func referenceParent(spans []Span, i int) int {
 			continue
 		}
 		first := best < 0 || cmp.Or(cmp.Compare(p.Kind, spans[best].Kind), cmp.Compare(p.Service, spans[best].Service)) < 0
-		if score > bestScore || score == bestScore && first {
+		winsTie := score == bestScore && first
+		if score > bestScore || winsTie {
 			best, bestScore = j, score
 		}
 	}

@@ -13,7 +13,8 @@ const (
 // Truncated reports whether a span has a start in whole milliseconds and a more precise duration,
 // as in the JavaScript SDK. Both of its timestamps are then early by up to 1 ms.
 func Truncated(start, end uint64) bool {
-	return start != 0 && start < end && start%millisecond == 0 && end%millisecond != 0
+	hasDuration := start != 0 && start < end
+	return hasDuration && start%millisecond == 0 && end%millisecond != 0
 }
 
 // EarliestReply returns the earliest time at which a server span can have sent its response.
@@ -87,17 +88,21 @@ func (t *Tree) EndsWithin(i, ancestor int32) bool {
 	if s.End <= a.End {
 		return true
 	}
+
 	limit := a.End + t.RoundingError(ancestor)
+	isSender := a.Kind.Sends() || a.Service != s.Service
+
 	switch overrun := s.End - a.End; {
 	case overrun > maxOverrun, s.Start > limit, t.Abandoned(i):
 		return false
-	case s.Kind == Consumer && (a.Kind.Sends() || a.Service != s.Service):
+	case s.Kind == Consumer && isSender:
 		return false
 	case s.End <= limit, overrun <= t.Tolerance(i):
 		return true
 	case t.Serves(i):
 		return EarliestReply(s.Start, s.End) <= limit
 	}
+
 	return a.Kind.Receives() && t.Duration(i) >= millisecond && t.wrapsCallsUntil(i, limit)
 }
 

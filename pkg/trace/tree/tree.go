@@ -199,7 +199,9 @@ func (b *Builder) indexIDs() {
 	for k := 1; k < len(b.byID); k++ {
 		if x, y := b.byID[k-1], b.byID[k]; x.key == y.key {
 			p, q := &t.Spans[x.span], &t.Spans[y.span]
-			t.Ambiguous = t.Ambiguous || p.Kind == q.Kind && p.Service == q.Service
+			if p.Kind == q.Kind && p.Service == q.Service {
+				t.Ambiguous = true
+			}
 		}
 	}
 }
@@ -210,10 +212,15 @@ func (b *Builder) sortKeyed(s []keyed) {
 		slices.SortFunc(s, b.compareKeyed)
 		return
 	}
+
 	for i, k := range s {
-		for ; i > 0 && (k.key < s[i-1].key || k.key == s[i-1].key && b.compareID(k.span, s[i-1].span) < 0); i-- {
+		for ; i > 0 && k.key <= s[i-1].key; i-- {
+			if k.key == s[i-1].key && b.compareID(k.span, s[i-1].span) >= 0 {
+				break
+			}
 			s[i] = s[i-1]
 		}
+
 		s[i] = k
 	}
 }
@@ -238,11 +245,21 @@ func number(s id.Span) uint64 { return binary.BigEndian.Uint64(s[:]) }
 
 func (b *Builder) compareID(x, y int32) int {
 	p, q := &b.tree.Spans[x], &b.tree.Spans[y]
-	if c := cmp.Compare(number(p.ID), number(q.ID)); c != 0 {
-		return c
+	switch {
+	case p.ID != q.ID:
+		return cmp.Compare(number(p.ID), number(q.ID))
+	case p.Kind != q.Kind:
+		return cmp.Compare(p.Kind, q.Kind)
+	case p.Service != q.Service:
+		return cmp.Compare(p.Service, q.Service)
+	case p.Start != q.Start:
+		return cmp.Compare(p.Start, q.Start)
+	case p.End != q.End:
+		return cmp.Compare(p.End, q.End)
+	case p.Parent != q.Parent:
+		return cmp.Compare(number(p.Parent), number(q.Parent))
 	}
-	return cmp.Or(cmp.Compare(p.Kind, q.Kind), cmp.Compare(p.Service, q.Service), cmp.Compare(p.Start, q.Start),
-		cmp.Compare(p.End, q.End), cmp.Compare(number(p.Parent), number(q.Parent)), cmp.Compare(p.Instance, q.Instance))
+	return cmp.Compare(p.Instance, q.Instance)
 }
 
 // link builds the lists of children, roots and tops.

@@ -70,16 +70,19 @@ func (w *Workload) accumulate(t *Tree, i int32) {
 	request := w.RequestOf[i]
 	s := &t.Spans[i]
 	p := t.Parent[i]
-	if request != None && (s.Kind.Sends() || s.Connect) {
+	isWait := s.Kind.Sends() || s.Connect
+	if request != None && isWait {
 		r := &w.Requests[request]
 		r.subtractWait(t, s)
 		r.OwnError = r.OwnError && !s.Failed && i != r.Root
 	}
+
 	if p != None && w.RequestOf[p] != None && w.RequestOf[p] != request {
 		caller := &w.Requests[w.RequestOf[p]]
 		if !t.Spans[p].Kind.Sends() { // the call has no client span
 			caller.subtractWait(t, s)
 		}
+
 		caller.OwnError = caller.OwnError && !s.Error
 	}
 }
@@ -98,7 +101,14 @@ func (t *Tree) LocalRoot(i int32) bool {
 	if s.Connect {
 		return false
 	}
-	return s.Kind.Receives() || s.Parent.IsZero() && p == None || p != None && t.Spans[p].Service != s.Service
+
+	if s.Kind.Receives() {
+		return true
+	}
+	if p == None {
+		return s.Parent.IsZero()
+	}
+	return t.Spans[p].Service != s.Service
 }
 
 // selfTime sweeps the children of i, which are sorted by start.
