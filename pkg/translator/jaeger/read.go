@@ -118,11 +118,13 @@ func (s *Span) otlp() (*tracev1.Span, scopeKey) {
 // and CHILD_OF takes precedence over FOLLOWS_FROM.
 func (s *Span) parent() int {
 	for _, kind := range []string{childOf, followsFrom} {
-		isParent := func(r Reference) bool { return r.RefType == kind && r.TraceID == s.TraceID }
-		if i := slices.IndexFunc(s.References, isParent); i >= 0 {
-			return i
+		for i, r := range s.References {
+			if r.RefType == kind && r.TraceID == s.TraceID {
+				return i
+			}
 		}
 	}
+
 	return -1
 }
 
@@ -156,15 +158,21 @@ func applyTag(s *tracev1.Span, scope *scopeKey, t Tag) bool {
 // field, which is kept.
 func (l *Log) event() *tracev1.Span_Event {
 	out := &tracev1.Span_Event{TimeUnixNano: microsToNanos(l.Timestamp)}
-	indexOf := func(key string) int { return slices.IndexFunc(l.Fields, func(f Tag) bool { return f.Key == key }) }
 	rest := l.Fields
-	if i := indexOf("event"); i >= 0 {
-		out.Name, rest = rest[i].Text(), slices.Concat(rest[:i], rest[i+1:])
-	} else if i = indexOf("message"); i >= 0 {
+	if i := l.indexOf("event"); i >= 0 {
+		out.Name = rest[i].Text()
+		rest = slices.Concat(rest[:i], rest[i+1:])
+	} else if i = l.indexOf("message"); i >= 0 {
 		out.Name = rest[i].Text()
 	}
+
 	out.Attributes = attributes(rest)
 	return out
+}
+
+// indexOf returns the index of the first field with the given key, or -1.
+func (l *Log) indexOf(key string) int {
+	return slices.IndexFunc(l.Fields, func(f Tag) bool { return f.Key == key })
 }
 
 func attributes(tags []Tag) []*commonv1.KeyValue {

@@ -55,7 +55,9 @@ func (d *decoder) spanField(key string) {
 		s.Name = d.string()
 	case "kind":
 		s.Kind = model.Kind(d.string())
-		if s.Kind != model.Client && s.Kind != model.Server && s.Kind != model.Producer && s.Kind != model.Consumer {
+		switch s.Kind {
+		case model.Client, model.Server, model.Producer, model.Consumer:
+		default:
 			d.reject(otlp.ViolationValue, "%s, want CLIENT, SERVER, PRODUCER or CONSUMER", jsonreader.Quote([]byte(s.Kind)))
 		}
 	case "timestamp":
@@ -73,6 +75,7 @@ func (d *decoder) spanField(key string) {
 			if !d.expect(`"0tf`, "a string") {
 				return
 			}
+
 			if value := d.Text(); d.addElement() {
 				s.Tags[key] = string(value)
 			}

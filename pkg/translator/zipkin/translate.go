@@ -39,8 +39,12 @@ func translate(z model.SpanModel) ([]byte, error) {
 			z.Tags[key] = tags[key]
 		}
 	}
+
 	z.Timestamp = cmp.Or(z.Timestamp, time.Unix(0, 0))
-	z.LocalEndpoint = cmp.Or(z.LocalEndpoint, &model.Endpoint{})
+	if z.LocalEndpoint == nil {
+		z.LocalEndpoint = &model.Endpoint{}
+	}
+
 	unnamed := z.LocalEndpoint.ServiceName == ""
 	if unnamed { // without a name, the translator drops the resource tags
 		z.LocalEndpoint.ServiceName = otlp.UnknownService
@@ -56,8 +60,11 @@ func translate(z model.SpanModel) ([]byte, error) {
 	if unnamed {
 		resource.Remove("service.name")
 	}
+
 	setSorted(resource, resource.AsRaw())
-	scope.Scope().SetVersion(cmp.Or(tags["otel.scope.version"], tags["otel.library.version"]))
+	version := cmp.Or(tags["otel.scope.version"], tags["otel.library.version"])
+	scope.Scope().SetVersion(version)
+
 	span := scope.Spans().At(0)
 	status.MoveTo(span.Status())
 	for _, a := range annotations {
@@ -65,30 +72,38 @@ func translate(z model.SpanModel) ([]byte, error) {
 		event.SetTimestamp(pcommon.NewTimestampFromTime(a.Timestamp))
 		event.SetName(a.Value)
 	}
+
 	restoreFields(span, &z, attrs)
 	return (&ptrace.ProtoMarshaler{}).MarshalTraces(traces)
 }
 
 // restoreFields adds attrs and the fields of z that the translator drops or changes.
 func restoreFields(span ptrace.Span, z *model.SpanModel, attrs map[string]any) {
-	span.SetKind(cmp.Or(span.Kind(), ptrace.SpanKindInternal))
+	if span.Kind() == ptrace.SpanKindUnspecified {
+		span.SetKind(ptrace.SpanKindInternal)
+	}
 	if span.StartTimestamp() == 0 || z.Duration == 0 {
 		span.SetEndTimestamp(0)
 	}
+
 	if z.ParentID != nil { // the translator turns a span that is its own parent into a root
 		span.SetParentSpanID(pcommon.SpanID(binary.BigEndian.AppendUint64(nil, uint64(*z.ParentID))))
 	}
+
 	if z.Debug {
 		attrs["zipkin.debug"] = true
 	}
+
 	if z.Shared {
 		attrs["zipkin.shared"] = true
 	}
+
 	for key, value := range span.Attributes().All() {
 		if key = endpointKey(key); attrs[key] == nil {
 			attrs[key] = value.AsRaw()
 		}
 	}
+
 	setSorted(span.Attributes(), attrs)
 }
 
