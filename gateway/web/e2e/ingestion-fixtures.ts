@@ -78,12 +78,10 @@ export function senders(total: number): Handlers {
   return {
     "IngestionService/ListSenders": (request) => {
       const r = request as unknown as { signal: number; tenant: string; service: string; pageToken: string };
-      const found = all.filter(
-        (s) =>
-          (!r.signal || s.signal === r.signal) &&
-          (!r.tenant || s.tenant === r.tenant) &&
-          (!r.service || s.service === r.service),
-      );
+      const found = all
+        .filter((s) => !r.signal || s.signal === r.signal)
+        .filter((s) => !r.tenant || s.tenant === r.tenant)
+        .filter((s) => !r.service || s.service === r.service);
       const [from, size] = [Number(r.pageToken), 100];
       return {
         senders: found.slice(from, from + size),

@@ -107,7 +107,8 @@ export const withSession: Interceptor = (next) => async (request) => {
       request.header.delete("X-Scope-OrgID");
       if (!request.stream) return withSession(next)(request);
     }
-    if (error.code === Code.Unauthenticated || (error.code === Code.PermissionDenied && isGetCaller)) {
+    const isCallerDenied = error.code === Code.PermissionDenied && isGetCaller;
+    if (error.code === Code.Unauthenticated || isCallerDenied) {
       otherTabs(); // listen for a sign-in in another tab
       authError.set(error.rawMessage);
       throw new ConnectError("Sign in to continue.", error.code); // the dialog shows the reason

@@ -96,19 +96,19 @@ export function searchCompleter(signal: Signal, range: TimeRange): Completer {
     if (!slot) return;
     const offer = (all: Suggestion[]) => show({ ...slot, suggestions: rankMatches(all, (s) => s.label, slot.prefix) });
     const traceql = signal === "traces" && inTraceql(text, cursor);
+    const aliases: Record<string, string> = traceql ? traceqlNames : {};
     if (slot.field === undefined) {
       const scope = /^(span|resource|event)?\./.exec(slot.prefix)?.[0] ?? (traceql ? "." : "");
       const suggest = (label: string, op = "=") => ({ label, text: label + op });
       const fields = builtinFields[signal].map((f) => ({
         ...f,
-        ...suggest((traceql && traceqlNames[f.name]) || f.name, f.op),
+        ...suggest(aliases[f.name] || f.name, f.op),
       }));
       offer(fields);
       const keys = await recentKeys(signal, range);
       return offer([...fields, ...keys.map((key) => suggest(scope ? scope + key : attributeName(key)))]);
     }
-    const field =
-      (traceql && Object.keys(traceqlNames).find((name) => traceqlNames[name] === slot.field)) || slot.field;
+    const field = Object.keys(aliases).find((name) => aliases[name] === slot.field) || slot.field;
     const keywords = builtinFields[signal].find((f) => f.name === field)?.values;
     const service = field === "service" ? "" : (/(?:^|\s)service=([\w.-]+)(?:\s|$)/.exec(text)?.[1] ?? "");
     const values =

@@ -28,7 +28,8 @@ export function useKeys(bindings: Bindings): void {
 /** Installs the keydown listener. Call once. */
 export function startKeys(): void {
   document.addEventListener("keydown", (e) => {
-    if (e.defaultPrevented || e.metaKey || e.ctrlKey || e.altKey) return;
+    const hasModifier = e.metaKey || e.ctrlKey || e.altKey;
+    if (e.defaultPrevented || hasModifier) return;
     if (isTextInput(e.target)) {
       if (e.key === "Escape") (e.target as HTMLElement).blur();
       return;
@@ -67,7 +68,8 @@ export function moveRow(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLElement>("main [data-row]")];
   if (rows.length === 0) return;
   const index = rows.indexOf(document.activeElement as HTMLElement);
-  const next = index < 0 ? (step > 0 ? 0 : rows.length - 1) : Math.min(rows.length - 1, Math.max(0, index + step));
+  const initial = step > 0 ? 0 : rows.length - 1;
+  const next = index < 0 ? initial : Math.min(rows.length - 1, Math.max(0, index + step));
   rows[next]!.focus();
   rows[next]!.scrollIntoView({ block: "nearest" });
 }

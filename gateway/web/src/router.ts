@@ -89,9 +89,12 @@ export function href(path: string, query: Record<string, string | undefined> = {
 export function startRouter(): void {
   addEventListener("popstate", () => route.set(parseLocation()));
   document.addEventListener("click", (e) => {
-    if (e.defaultPrevented || e.button !== 0 || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey) return;
+    const hasModifier = [e.metaKey, e.ctrlKey, e.shiftKey, e.altKey].includes(true);
+    if (e.defaultPrevented || e.button !== 0 || hasModifier) return;
+
     const link = (e.target as Element | null)?.closest?.("a");
-    if (!link || link.origin !== location.origin || link.target || link.hasAttribute("download")) return;
+    if (!link || link.origin !== location.origin) return;
+    if (link.target || link.hasAttribute("download")) return;
     if (link.hash && link.pathname === location.pathname) return; // the skip link
     e.preventDefault();
     navigate(link.pathname + link.search);

@@ -9,7 +9,8 @@ const storageKey = "triflow.theme";
 export const theme = createStore<Theme>((document.documentElement.dataset.theme as Theme | undefined) ?? "system");
 
 export function isDark(): boolean {
-  return theme.get() === "dark" || (theme.get() === "system" && matchMedia("(prefers-color-scheme: dark)").matches);
+  if (theme.get() === "system") return matchMedia("(prefers-color-scheme: dark)").matches;
+  return theme.get() === "dark";
 }
 
 /** Applies and persists a theme. */

@@ -5,6 +5,7 @@ import { formatCount, formatPercent } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { formatDuration } from "../model/time";
 import type { Viewport } from "../model/timeline";
+import { revealRow } from "../scroll";
 
 const rowHeight = 21;
 const overscanRows = 4;
@@ -42,8 +43,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
   const show = (i: number) => {
     setSelected(i);
     const y = (boxes[i]?.depth ?? 0) * rowHeight;
-    const s = scroll.current;
-    if (s && (y < s.scrollTop || y > s.scrollTop + s.clientHeight - rowHeight)) s.scrollTop = y - s.clientHeight / 2;
+    if (scroll.current) revealRow(scroll.current, y, rowHeight);
   };
   const zoomTo = (next: Viewport, depth: number) => {
     setView({ from: next.from, to: next.to });
@@ -59,13 +59,19 @@ export function FlameGraph({ flame }: { flame: Flame }) {
   const zoomed = view.from !== bounds.from || view.to !== bounds.to;
   const onKey = (e: KeyboardEvent) => {
     if (e.metaKey || e.ctrlKey || e.altKey) return;
+
+    const resetsZoom = e.key === "Escape" && zoomed;
     if (e.key.startsWith("Arrow")) show(adjacentBox(boxes, activeIndex, e.key));
     else if (e.key === "Enter" || e.key === " ") zoomIn(activeIndex);
-    else if (e.key === "0" || (e.key === "Escape" && zoomed)) zoomTo(bounds, 0);
+    else if (e.key === "0" || resetsZoom) zoomTo(bounds, 0);
     else return;
     e.preventDefault();
   };
   const boxUnder = (e: Event) => Number((e.target as Element).closest<HTMLElement>("[data-box]")?.dataset.box ?? -1);
+  const onPointerMove = (e: PointerEvent) => {
+    const hasMoved = e.movementX || e.movementY;
+    if (hasMoved && boxUnder(e) >= 0) setSelected(boxUnder(e));
+  };
   const activeBox = boxes[activeIndex];
   return (
     <div class="flame">
@@ -85,7 +91,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
         style={{ height: `${height}px` }}
         onScroll={(e) => setTop(e.currentTarget.scrollTop)}
         onKeyDown={onKey}
-        onPointerMove={(e) => (e.movementX || e.movementY) && boxUnder(e) >= 0 && setSelected(boxUnder(e))}
+        onPointerMove={onPointerMove}
         onClick={(e) => zoomIn(boxUnder(e))}
       >
         <div role="presentation" style={{ height: `${rows * rowHeight}px` }}>

@@ -36,6 +36,8 @@ export function FlowGraph({
     [topology],
   );
   const highlighted = useMemo(() => connectedLinks(links, selected), [topology, selected]);
+  const highlightedLinks = links.filter((_, i) => highlighted.has(i));
+  const hasHighlightedLink = (id: string) => highlightedLinks.some((w) => w.client === id || w.server === id);
   const place = (id: string) => graph.nodes.get(id);
   const width = Math.max(graph.width, spacing.nodeWidth);
   const known = graph.nodes.has(selected);
@@ -67,9 +69,7 @@ export function FlowGraph({
             box={b}
             position={place(b.id)!}
             spacing={spacing}
-            highlighted={
-              b.id === selected || links.some((w, i) => highlighted.has(i) && (w.client === b.id || w.server === b.id))
-            }
+            highlighted={b.id === selected || hasHighlightedLink(b.id)}
             href={href(b)}
             onSelect={setSelected}
           />

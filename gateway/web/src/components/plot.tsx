@@ -77,6 +77,7 @@ export function Chart(props: ChartProps) {
     u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
     if (width >= minDrag) (latest.current.bounds ? zoomTo : setZoom)(selected);
   };
+  const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
   const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
   const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
   const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
@@ -107,7 +108,7 @@ export function Chart(props: ChartProps) {
       hooks: {
         setCursor: [(u) => setReadout(nearestValue(u, latest.current))],
         setSelect: [onSelect],
-        drawAxes: [drawBackground, drawMarkers].map((draw) => (u: uPlot) => clipped(u, () => draw(u, latest.current))),
+        drawAxes: [(u) => drawClipped(u, drawBackground), (u) => drawClipped(u, drawMarkers)],
       },
     },
     `${lines.length} ${barMillis}`,

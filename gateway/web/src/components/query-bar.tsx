@@ -81,10 +81,12 @@ export function QueryBar({
   const onKeyDown = (e: KeyboardEvent) => {
     const count = suggestions.length;
     if (e.isComposing) return;
+
+    const isAcceptKey = e.key === "Enter" || e.key === "Tab";
     if (e.key === "ArrowDown" && count === 0) suggest();
     else if (e.key === "ArrowDown") setActive((active + 1) % count);
     else if (e.key === "ArrowUp" && count > 0) setActive((Math.max(active, 0) + count - 1) % count);
-    else if ((e.key === "Enter" || e.key === "Tab") && suggestions[active]) accept(suggestions[active]);
+    else if (isAcceptKey && suggestions[active]) accept(suggestions[active]);
     else if (e.key === "Escape" && count > 0) close();
     else return void (/^(Arrow(Left|Right)|Home|End)$/.test(e.key) && close());
     e.preventDefault();

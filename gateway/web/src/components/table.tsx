@@ -34,7 +34,10 @@ export function Table<T>({
   /** Returns the details of an expanded row, or a falsy value for a collapsed row. */
   renderDetails?: (row: T) => ComponentChildren;
 }) {
-  const responsiveClass = (c: Column<T>) => (c.hideMedium ? "hide-medium" : c.hideSmall ? "hide-small" : undefined);
+  const responsiveClass = (c: Column<T>) => {
+    if (c.hideMedium) return "hide-medium";
+    return c.hideSmall ? "hide-small" : undefined;
+  };
   const className = (c: Column<T>) =>
     [c.alignRight && "right", responsiveClass(c)].filter(Boolean).join(" ") || undefined;
   return (

@@ -16,6 +16,7 @@ import {
   zoom,
 } from "../model/timeline";
 import type { Trace } from "../model/trace";
+import { revealRow } from "../scroll";
 
 const rowHeight = 26;
 const overscanRows = 12;
@@ -49,8 +50,7 @@ export function Waterfall({
     if (r < 0) return;
     onRow(r);
     const y = positionOf(visible, r) * rowHeight;
-    const b = box.current;
-    if (b && (y < b.scrollTop || y > b.scrollTop + b.clientHeight - rowHeight)) b.scrollTop = y - b.clientHeight / 2;
+    if (box.current) revealRow(box.current, y, rowHeight);
   };
   const setRowCollapsed = (r: number, close: boolean) => {
     const next = new Set(collapsed);
@@ -66,12 +66,13 @@ export function Waterfall({
   useKeys({
     ArrowDown: () => show(visible[row < 0 ? 0 : Math.min(index + 1, visible.length - 1)] ?? -1),
     ArrowUp: () => show(visible[Math.max(index - 1, 0)] ?? -1),
-    ArrowLeft: () =>
-      row < 0
-        ? undefined
-        : trace.subtree[row]! > 1 && !collapsed.has(row)
-          ? setRowCollapsed(row, true)
-          : show(trace.parent[row]!),
+    ArrowLeft: () => {
+      if (row < 0) return;
+
+      const isExpanded = trace.subtree[row]! > 1 && !collapsed.has(row);
+      if (isExpanded) setRowCollapsed(row, true);
+      else show(trace.parent[row]!);
+    },
     ArrowRight: () => (collapsed.has(row) ? setRowCollapsed(row, false) : undefined),
     "[": () => setCollapsed(branches(trace)),
     "]": () => setCollapsed(new Set()),
@@ -152,6 +153,7 @@ function Row({
   onToggle: () => void;
 }) {
   const branch = trace.subtree[row]! > 1;
+  const toggleIcon = closed ? "▸" : "▾";
   const [start, length] = [trace.start[row]!, Math.max(0, trace.duration[row]!)];
   const service = trace.services[trace.service[row]!];
   const { span } = trace.sources[row]!;
@@ -176,7 +178,7 @@ function Row({
             onToggle();
           }}
         >
-          {branch ? (closed ? "▸" : "▾") : ""}
+          {branch ? toggleIcon : ""}
         </span>
         <strong>{service}</strong> {span.name}
         {trace.error[row] === 1 && (

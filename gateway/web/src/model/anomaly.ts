@@ -47,7 +47,9 @@ export function qualifier(a: Anomaly): string {
   if (!a.series) return "";
   const { name, labels } = a.series;
   if (name.startsWith("edge.")) return `from ${serviceLabel(labels.client_id ?? labels.client ?? "")}`;
-  if (a.description && (name.startsWith("log.template.") || !hasMeasurement(a))) return a.description;
+
+  const prefersDescription = name.startsWith("log.template.") || !hasMeasurement(a);
+  if (a.description && prefersDescription) return a.description;
   return seriesAttributes(a.series, a.entities).join(" · ");
 }
 

@@ -1,6 +1,7 @@
 // Formatting of OTLP attributes.
 
 import type { AnyValue, KeyValue } from "../gen/opentelemetry/proto/common/v1/common_pb";
+import { compare } from "./compare";
 
 export interface Attribute {
   key: string;
@@ -9,9 +10,7 @@ export interface Attribute {
 
 /** Returns the formatted attributes, sorted by key. */
 export function attributes(list: readonly KeyValue[]): Attribute[] {
-  return list
-    .map((kv) => ({ key: kv.key, value: valueText(kv.value) }))
-    .sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
+  return list.map((kv) => ({ key: kv.key, value: valueText(kv.value) })).sort((a, b) => compare(a.key, b.key));
 }
 
 /** Returns the formatted value of a key, or undefined if it is absent. */

@@ -39,8 +39,10 @@ export function inferDeploys(activity: Map<string, number[]>): Deploy[] {
       const run = steps.slice(i, end < 0 ? undefined : end).slice(-minStepsAlone);
       return run.length === minStepsAlone && run.every(([, active]) => !before.some((v) => active.includes(v)));
     };
+    const isFirstSeen = (version: string) => Math.min(...activity.get(version)!) === time;
     return versions
-      .filter((v) => !before.includes(v) && (Math.min(...activity.get(v)!) === time || replacesOthers(v)))
+      .filter((v) => !before.includes(v))
+      .filter((v) => isFirstSeen(v) || replacesOthers(v))
       .map((version) => ({ time, version, previousVersion: before.join(", ") }));
   });
 }

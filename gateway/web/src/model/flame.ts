@@ -87,12 +87,8 @@ export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box
       continue;
     }
     const last = out.at(-1);
-    if (
-      last &&
-      last.depth === depth &&
-      last.to - last.from < width * minFraction &&
-      f.parent[last.row] === f.parent[row]
-    ) {
+    const followsSibling = last && last.depth === depth && f.parent[last.row] === f.parent[row];
+    if (followsSibling && last.to - last.from < width * minFraction) {
       last.frames++;
       last.to = to;
     } else out.push({ row, frames: 1, depth, from, to });

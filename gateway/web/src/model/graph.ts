@@ -56,7 +56,8 @@ export function layout(
   const edges = links.map(({ client, server }) => {
     const [v, w] = [ids.get(client), ids.get(server)];
     const contradictsPins = pins.get(client) === "last" || pins.get(server) === "first";
-    return v && w && v !== w && !contradictsPins ? ([v, w] as const) : undefined;
+    const joinsTwoNodes = v && w && v !== w;
+    return joinsTwoNodes && !contradictsPins ? ([v, w] as const) : undefined;
   });
   for (const [v, w] of edges.filter((e) => e !== undefined).sort()) graph.setEdge(v, w, {});
 

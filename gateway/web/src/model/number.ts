@@ -36,12 +36,16 @@ export function formatPercent(v: number): string {
   if (v > 0 && v < 0.001) return "<0.1 %";
   if (v < 1 && v > 0.999) return ">99.9 %";
   const percent = v * 100;
-  return `${percent < 9.95 || (percent > 99 && percent < 100) ? Number(percent.toFixed(1)) : Math.round(percent)} %`;
+  const isNearlyAll = percent > 99 && percent < 100;
+  const needsDecimal = percent < 9.95 || isNearlyAll;
+  return `${needsDecimal ? Number(percent.toFixed(1)) : Math.round(percent)} %`;
 }
 
 /** Formats a difference with an explicit sign. format receives the absolute value. */
 export function formatSigned(v: number, format: (size: number) => string): string {
-  return `${v > 0 ? "+" : v < 0 ? "−" : ""}${format(Math.abs(v))}`;
+  const size = format(Math.abs(v));
+  if (v > 0) return `+${size}`;
+  return v < 0 ? `−${size}` : size;
 }
 
 function trim(v: number): string {

@@ -182,7 +182,8 @@ export function policyYaml(set: PolicySet): string {
   const editable = JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shortenEnums);
   // Also quote strings such as "no" that a YAML 1.1 parser would read as another type.
   const document = new Document(editable, { compat: "yaml-1.1" });
-  const isFlat = (node: unknown) => isScalar(node) || (isSeq(node) && node.items.every(isScalar));
+  const isScalarList = (node: unknown) => isSeq(node) && node.items.every(isScalar);
+  const isFlat = (node: unknown) => isScalar(node) || isScalarList(node);
   // Keep short, flat values on one line.
   visit(document, {
     Collection(key, node) {

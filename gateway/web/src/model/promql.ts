@@ -39,9 +39,11 @@ export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefin
   if (matchers !== undefined && !/\}\s*[^{]*$/.test(matchers.replace(/"[^"]*"/g, "")))
     return /(^|,)\s*\w*$/.test(matchers) ? { ...slot, kind: "label", metric } : undefined;
   if (/\b(by|without|on|ignoring)\s*\([^)]*$/.test(before)) return { ...slot, kind: "label", metric: "" };
-  return /^\d/.test(prefix) || (!prefix && before.trim() && !/\($/.test(before))
-    ? undefined
-    : { ...slot, kind: "metric", metric: "" };
+
+  const isNumber = /^\d/.test(prefix);
+  const startsExpression = !before.trim() || /\($/.test(before);
+  const hasNothingToComplete = !prefix && !startsExpression;
+  return isNumber || hasNothingToComplete ? undefined : { ...slot, kind: "metric", metric: "" };
 }
 
 /** Replaces Grafana's interval variables. Padding preserves the positions of errors. */
@@ -92,7 +94,11 @@ export function distinctLabels(all: Record<string, string>[]): Record<string, st
 /** Returns the labels that have one equality matcher in a query, and no other matcher. */
 export function matchedLabels(query: string): Record<string, string> {
   const found = [...query.matchAll(/(\w+)\s*(=~|!~|!=|=)\s*"([^"\\]*)"/g)];
-  const unique = found.filter((m) => found.every((o) => o[1] !== m[1] || (o[2] === "=" && o[3] === m[3])));
+  const isUnique = ([, label, , value]: RegExpMatchArray) => {
+    const matchers = found.filter((m) => m[1] === label);
+    return matchers.every(([, , op, other]) => op === "=" && other === value);
+  };
+  const unique = found.filter(isUnique);
   return Object.fromEntries(unique.map((m) => [m[1], m[3]]));
 }
 
@@ -100,7 +106,9 @@ export function matchedLabels(query: string): Record<string, string> {
 export function serviceOf(labels: Record<string, string>): string {
   const job = labels.job === "triflow" ? "" : (labels.job?.replace(/^[^/]*\//, "") ?? "");
   const { service_id, service, service_name, client_id, client } = labels;
-  return service_id || service || service_name || client_id || client || job;
+  const ownService = service_id || service || service_name;
+  const clientService = client_id || client;
+  return ownService || clientService || job;
 }
 
 /** The attributes of the metric labels that spans also have. */
@@ -125,6 +133,7 @@ export function relatedSearches(labels: Record<string, string>, query = ""): { t
   };
   const failed =
     labels.status_code === "STATUS_CODE_ERROR" || /error_ratio\b|_failed_total\b/.test(`${labels.__name__} ${query}`);
+  const selectsErrorLogs = failed || labels.severity === "error";
   return {
     traces: join(
       labels.span_name && condition("operation", labels.span_name),
@@ -133,7 +142,7 @@ export function relatedSearches(labels: Record<string, string>, query = ""): { t
     ),
     logs: join(
       /^[0-9a-f]{16}$/.test(labels.template_id ?? "") && `template=${labels.template_id}`,
-      (failed || labels.severity === "error") && "severity>=error",
+      selectsErrorLogs && "severity>=error",
     ),
   };
 }

@@ -46,7 +46,8 @@ export function parseTime(text: string, now: number, isEnd = false): number {
   if (relative) return Math.max(0, now - Number(relative[1] ?? 0) * unitMillis[(relative[2] ?? "s") as "s"]);
   const [, year, month, day, time = "00:00", zone = ""] = absolutePattern.exec(text) ?? [];
   const isDate = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day))).getUTCDate() === Number(day);
-  const ms = isDate ? Date.parse(`${year}-${month}-${day}T${time}${zone}`) : /^(0|\d{12,})$/.test(text) ? +text : -1;
+  const unixMillis = /^(0|\d{12,})$/.test(text) ? +text : -1;
+  const ms = isDate ? Date.parse(`${year}-${month}-${day}T${time}${zone}`) : unixMillis;
   return ms >= 0 && ms < maxTime ? ms : Number.NaN;
 }
 
@@ -57,8 +58,9 @@ export function resolve({ from, to }: TimeRange, now: number): Bounds {
 /** Returns the reason why a range is invalid, or "". */
 export function rangeError(range: TimeRange, now: number): string {
   const { from, to } = resolve(range, now);
-  const invalid = Number.isNaN(from) ? range.from : Number.isNaN(to) ? range.to : undefined;
-  if (invalid !== undefined) return `"${invalid}" is not a time such as now-6h or 2026-01-02 22:00.`;
+  const notATime = (text: string) => `"${text}" is not a time such as now-6h or 2026-01-02 22:00.`;
+  if (Number.isNaN(from)) return notATime(range.from);
+  if (Number.isNaN(to)) return notATime(range.to);
   return from < to ? "" : "The start must be before the end.";
 }
 

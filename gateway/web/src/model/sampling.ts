@@ -42,5 +42,6 @@ export function diffLines(diff: string): string[] {
 
 export function diffKind(line: string): "head" | "added" | "removed" | "same" {
   if (/^(?:@@|\+\+\+|---)/.test(line)) return "head";
-  return line.startsWith("+") ? "added" : line.startsWith("-") ? "removed" : "same";
+  if (line.startsWith("+")) return "added";
+  return line.startsWith("-") ? "removed" : "same";
 }

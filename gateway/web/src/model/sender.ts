@@ -2,6 +2,7 @@
 
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import type { RejectedCount, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import { compare } from "./compare";
 import { formatCount } from "./number";
 import { millis } from "./time";
 
@@ -64,9 +65,7 @@ const activeWindowMillis = 60_000;
 export function sortSenders(rows: readonly Sender[]): Sender[] {
   const now = Math.max(...rows.map((s) => millis(s.lastTime)));
   const rank = (s: Sender) => Math.max(0, now - millis(s.lastTime) - activeWindowMillis);
-  return [...rows].sort(
-    (a, b) => rank(a) - rank(b) || (a.service < b.service ? -1 : a.service > b.service ? 1 : a.signal - b.signal),
-  );
+  return [...rows].sort((a, b) => rank(a) - rank(b) || compare(a.service, b.service) || a.signal - b.signal);
 }
 
 export function rejectedItems(rejected: readonly RejectedCount[]): bigint {

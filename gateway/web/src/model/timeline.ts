@@ -125,7 +125,8 @@ export function findRow(trace: Trace, from: number, step: 1 | -1, test: (row: nu
 
 /** Returns the start of a segment on the clock of a row. Segments use adjusted time. */
 function segmentStart(trace: Trace, row: number | undefined, s: Segment): number {
-  const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
+  const source = row === undefined ? undefined : trace.sources[row];
+  const { clockOffset, shift } = source ?? { clockOffset: 0n, shift: 0n };
   return Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6;
 }
 

@@ -9,6 +9,7 @@ import { Span_SpanKind, Status_StatusCode } from "../gen/opentelemetry/proto/tra
 import type { SpanNote } from "../gen/triflow/assembly/v1/assembly_pb";
 import type { ClockOffset } from "../gen/triflow/assembly/v1/clock_pb";
 import { attribute } from "./attributes";
+import { compare } from "./compare";
 import { hex } from "./hex";
 import { serviceLabel } from "./service";
 import { durationMillis, nanos } from "./time";
@@ -131,7 +132,8 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
   let [first, last] = [0n, 0n];
   for (const s of sources) {
     const start = startOf(s);
-    if (start !== 0n && (first === 0n || start < first)) first = start;
+    const isEarliest = first === 0n || start < first;
+    if (start !== 0n && isEarliest) first = start;
     for (const time of [start, endOf(s)]) if (time > last) last = time;
   }
   const rowOfIndex = new Int32Array(size);
@@ -184,10 +186,6 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
   for (let row = size - 1; row >= 0; row--) if (t.parent[row]! >= 0) t.subtree[t.parent[row]!]! += t.subtree[row]!;
   t.services = [...services.keys()];
   return t;
-}
-
-function compare(a: bigint, b: bigint): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 export function spanKindLabel(kind: Span_SpanKind): string {

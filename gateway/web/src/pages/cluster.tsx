@@ -2,7 +2,7 @@ import { Section, Stat } from "../components/page";
 import { QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
-import type { GetClusterResponse } from "../gen/triflow/sampling/v1/sampling_pb";
+import type { GetClusterResponse, RaftGroup } from "../gen/triflow/sampling/v1/sampling_pb";
 import { pluralize } from "../model/labels";
 import { formatCount } from "../model/number";
 import { useQuery } from "../query";
@@ -54,20 +54,7 @@ function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
           id={(l) => String(l.number)}
           columns={[
             { title: "Group", width: "70px", cell: (l) => l.number },
-            {
-              title: "State",
-              cell: (l) =>
-                l.error ? (
-                  <>
-                    <Status tone="bad">Unavailable</Status>
-                    <span class="secondary name">{l.error}</span>
-                  </>
-                ) : l.leaderId ? (
-                  <Status tone="good">Healthy</Status>
-                ) : (
-                  <Status tone="warn">No leader</Status>
-                ),
-            },
+            { title: "State", cell: groupState },
             { title: "Leader", width: "180px", cell: (l) => l.leaderId || "none" },
             { title: "Term", alignRight: true, width: "80px", cell: (l) => formatCount(l.term) },
             {
@@ -89,6 +76,18 @@ function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
       </Section>
     </>
   );
+}
+
+function groupState(group: RaftGroup) {
+  if (group.error) {
+    return (
+      <>
+        <Status tone="bad">Unavailable</Status>
+        <span class="secondary name">{group.error}</span>
+      </>
+    );
+  }
+  return group.leaderId ? <Status tone="good">Healthy</Status> : <Status tone="warn">No leader</Status>;
 }
 
 function groupList(groups: number[]) {

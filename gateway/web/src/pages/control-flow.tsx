@@ -142,9 +142,10 @@ export function ControlFlow({ id }: { id: string }) {
             {stateLabels.map(([state, label, description], i) => {
               const move = data.moves[i];
               const at = millis(move?.time);
+              const progress = move ? "done" : <span class="muted">pending</span>;
               return (
                 <Stat key={state} label={label} note={move?.detail || description}>
-                  {Number.isFinite(at) ? formatTime(at) : move ? "done" : <span class="muted">pending</span>}
+                  {Number.isFinite(at) ? formatTime(at) : progress}
                 </Stat>
               );
             })}

@@ -55,6 +55,7 @@ function IngestionStats() {
     intervalMillis: 5000,
   });
   const latest = faults.data?.faults[0];
+  const placeholder = faults.data ? "none" : "–";
   return (
     <>
       {ledger.error && <ErrorAlert error={ledger.error} onRetry={ledger.reload} />}
@@ -64,7 +65,7 @@ function IngestionStats() {
           <Accepted key={signal} signal={signal} ledger={ledger.data?.signals.find((s) => s.signal === signal)} />
         ))}
         <Stat label="Latest fault" note={latest ? `${latest.kind}, ${latest.subject}` : "\u00a0"}>
-          {latest ? <RelativeTime ms={millis(latest.lastTime)} /> : faults.data ? "none" : "–"}
+          {latest ? <RelativeTime ms={millis(latest.lastTime)} /> : placeholder}
         </Stat>
       </dl>
     </>

@@ -93,6 +93,8 @@ export function MapPage() {
   const list = useId();
   const services = result.data?.services ?? [];
   const focus = (services.find((s) => s.id === typed) ?? services.find((s) => s.name === typed))?.id ?? "";
+  const showGraph = focus !== "" || typed === "";
+  const showTiles = (serviceCount: number) => serviceCount > maxNodes || typed !== "";
   return (
     <Page title="Service map" actions={<TimeRangePicker range={range} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -124,8 +126,8 @@ export function MapPage() {
         {(data) => (
           <>
             <Causes incidents={data.incidents} />
-            {(focus || !typed) && <Graph data={data} focus={focus} depth={depth} />}
-            {(data.services.length > maxNodes || typed) && <ServiceTiles data={data} filter={focus ? "" : typed} />}
+            {showGraph && <Graph data={data} focus={focus} depth={depth} />}
+            {showTiles(data.services.length) && <ServiceTiles data={data} filter={focus ? "" : typed} />}
           </>
         )}
       </QueryView>
@@ -150,10 +152,11 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
   const basis = JSON.stringify([focus, depth, data.incidents.map(causeOf), ranked.length > maxNodes]);
   const [kept, selection] = useMemo(() => select(data, ranked, focus, depth), [basis]);
   const shown = new Set(ranked.filter((id) => !selection || kept.has(id)));
-  const hidden = (id: string) =>
-    data.edges.filter(
-      (e) => (e.clientId === id && !shown.has(e.serverId)) || (e.serverId === id && !shown.has(e.clientId)),
-    ).length;
+  const hidden = (id: string) => {
+    const callsHidden = (e: Edge) => e.clientId === id && !shown.has(e.serverId);
+    const isCalledByHidden = (e: Edge) => e.serverId === id && !shown.has(e.clientId);
+    return data.edges.filter((e) => callsHidden(e) || isCalledByHidden(e)).length;
+  };
   const onPath = (e: Edge) => data.incidents.some((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
   const legend = "calls flow left to right; red calls fail or propagate a fault; dashed ones are asynchronous";
   return (

@@ -50,6 +50,7 @@ export function OverviewPage() {
       state: stateOf(data, service.id),
       health: data.health.get(service.id),
     }));
+  const emptyState = current ? <GettingStarted /> : <Empty title="No services in this time range" />;
   return (
     <Page title="Overview" actions={<TimeRangePicker range={range} />}>
       {current && <OpenIncidents />}
@@ -75,10 +76,8 @@ export function OverviewPage() {
                 rows={rows.filter((r) => r.service.id.toLowerCase().includes(filter.toLowerCase()))}
                 trends={trends.data}
               />
-            ) : current ? (
-              <GettingStarted />
             ) : (
-              <Empty title="No services in this time range" />
+              emptyState
             )
           }
         </QueryView>
@@ -254,9 +253,7 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
               title: "State",
               width: "150px",
               cell: (r) => (
-                <span title={r.health?.reason || (r.health?.posterior && formatPosterior(r.health.posterior))}>
-                  {r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}
-                </span>
+                <span title={healthTooltip(r)}>{r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}</span>
               ),
             },
             {
@@ -325,9 +322,14 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
   );
 }
 
+function healthTooltip({ health }: Row) {
+  if (health?.reason) return health.reason;
+  return health?.posterior && formatPosterior(health.posterior);
+}
+
 function ErrorRate({ value }: { value: number | undefined }) {
   if (value === undefined) return <>–</>;
-  return (
-    <span class={value === 0 ? "muted" : value >= 0.05 ? "tone-bad strong" : undefined}>{formatPercent(value)}</span>
-  );
+
+  const severityClass = value >= 0.05 ? "tone-bad strong" : undefined;
+  return <span class={value === 0 ? "muted" : severityClass}>{formatPercent(value)}</span>;
 }

@@ -36,15 +36,14 @@ export function SamplingPage() {
   const [draft, setDraft] = useState<Draft>();
   const restricted = useCaller()?.clusterAccess === false;
   const items = tabs.filter(({ id }) => !restricted || id !== "cluster");
+  const renderView = () => {
+    if (view === "cluster") return <ClusterView />;
+    if (view === "agents") return <Agents />;
+    return <Policies view={view} draft={draft} onDraft={setDraft} />;
+  };
   return (
     <Page title="Sampling" actions={<Tabs label="View" current={view} items={items} />}>
-      {view === "cluster" ? (
-        <ClusterView />
-      ) : view === "agents" ? (
-        <Agents />
-      ) : (
-        <Policies view={view} draft={draft} onDraft={setDraft} />
-      )}
+      {renderView()}
     </Page>
   );
 }

@@ -35,6 +35,13 @@ export function Senders() {
       .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.evicted }));
   const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   const filtered = filter.signal !== 0 || filter.service !== "";
+  const emptyState = filtered ? (
+    <Empty title="No matching senders">
+      <a href="/ingestion">Clear filters</a>
+    </Empty>
+  ) : (
+    <GettingStarted />
+  );
   return (
     <>
       <Filters />
@@ -45,12 +52,8 @@ export function Senders() {
               <Paged key={key} first={data} next={fetchPage}>
                 {(rows) => <SenderTable rows={sortSenders(rows)} />}
               </Paged>
-            ) : filtered ? (
-              <Empty title="No matching senders">
-                <a href="/ingestion">Clear filters</a>
-              </Empty>
             ) : (
-              <GettingStarted />
+              emptyState
             )
           }
         </QueryView>

@@ -3,7 +3,7 @@ import { useCaller } from "../components/auth";
 import { Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
-import type { Tenant } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import type { ListTenantsResponse, Tenant } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { formatBytes, formatCount, formatShort } from "../model/number";
 import { rejectionSummary } from "../model/sender";
 import { useQuery } from "../query";
@@ -17,19 +17,22 @@ export function Tenants() {
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
-        {({ tenants, globalLimits, coverage }) =>
-          tenants.length === 0 ? (
+        {(data) =>
+          data.tenants.length === 0 ? (
             <Empty title="No tenants" />
           ) : (
-            <TenantTable
-              rows={tenants}
-              limitScope={coverage && coverage.instances > 1 ? (globalLimits ? "global" : "per instance") : ""}
-            />
+            <TenantTable rows={data.tenants} limitScope={limitScopeOf(data)} />
           )
         }
       </QueryView>
     </Section>
   );
+}
+
+function limitScopeOf({ coverage, globalLimits }: ListTenantsResponse): string {
+  const hasMultipleInstances = coverage && coverage.instances > 1;
+  if (!hasMultipleInstances) return "";
+  return globalLimits ? "global" : "per instance";
 }
 
 /** limitScope is "global" or "per instance", and empty if there is only one ingestion instance. */

@@ -87,7 +87,8 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const [aligned, setAligned] = useState(true);
   const skewed = hasClockSkew(data.summary?.clocks ?? []);
   const estimated = data.summary?.clocks.some((c) => c.status === ClockStatus.ESTIMATED);
-  const clocks = !skewed ? "none" : aligned ? "adjusted" : "raw";
+  const selectedSkewMode = aligned ? "adjusted" : "raw";
+  const clocks = skewed ? selectedSkewMode : "none";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
   const selected = useRoute().query.get("span") ?? "";
@@ -160,6 +161,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
+  const pathStatus = path?.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial";
   return (
     <>
       <dl class="stats">
@@ -178,7 +180,7 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
         <Stat label="Errors">{s?.errorCount ?? "–"}</Stat>
         <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
         <Stat label="Critical path" note={path?.reason}>
-          {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
+          {path ? pathStatus : "–"}
         </Stat>
         <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
           {formatTimestamp(millis(s?.startTime)).slice(11, 23)}

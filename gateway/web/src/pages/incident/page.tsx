@@ -56,7 +56,8 @@ function Content({ incident }: { incident: Incident }) {
   const stepCount = incident.causes[0]?.nextSteps.length ?? 0;
   // A plan replaces the next steps, unless it has ended and no other one follows.
   const showSteps = !current || noPlanReason !== "";
-  const hasEnded = current && showSteps && !isPending(current) && !isRunning(current);
+  const isInactive = current && !isPending(current) && !isRunning(current);
+  const hasEnded = showSteps && isInactive;
   // The key closes the approval dialog of a plan that is replaced.
   const plan = current && <Plan key={current.id} id={current.id} compact />;
   return (

@@ -103,7 +103,8 @@ function Decision({ plan }: { plan: Remediation }) {
   const [review, setReview] = useState<Review>();
   const readOnly = useReadOnly();
   const blocked = blockingGuards(plan).length > 0;
-  const approve = () => !readOnly && awaitsApproval(plan) && !blocked && setReview({ action: "approve", plan });
+  const canApprove = () => !readOnly && awaitsApproval(plan) && !blocked;
+  const approve = () => canApprove() && setReview({ action: "approve", plan });
   const reject = () => !readOnly && isPending(plan) && setReview({ action: "reject", plan });
   useKeys({ a: approve, x: reject });
   return (

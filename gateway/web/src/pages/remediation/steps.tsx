@@ -22,9 +22,10 @@ function StepItem({ step, title, compact }: { step: Step; title: string | undefi
   const { target, blastRadius } = step;
   const parameters = compact ? [] : Object.entries(step.parameters).sort();
   const heading = step.dryRun === title ? "" : step.dryRun || step.dryRunError;
+  const showState = heading !== "" || step.state > StepState.PENDING;
   return (
     <li>
-      {(heading || step.state > StepState.PENDING) && (
+      {showState && (
         <div class="state-line">
           {heading && <h3>{heading}</h3>}
           <Status tone={tone}>{label}</Status>
