@@ -22,6 +22,7 @@ export async function openPage(browser: Browser, url: string): Promise<Monitored
     viewport: { width: 1400, height: 900 },
     baseURL: url,
   });
+
   context.setDefaultTimeout(90_000); // the browser runs at low priority
   const page = await context.newPage();
   const errors: string[] = [];
@@ -51,10 +52,12 @@ export async function expectAccessible(page: Page, inspect?: (theme: string) => 
   for (const colorScheme of ["dark", "light"] as const) {
     await page.emulateMedia({ colorScheme });
     const rules = colorScheme === "dark" ? { runOnly: ["color-contrast", "link-in-text-block"] } : {};
+
     const found = await page.evaluate(
       (options) => (window as unknown as { axe: { run(options: object): Promise<AxeResults> } }).axe.run(options),
       { ...rules, resultTypes: ["violations"] },
     );
+
     for (const { id, help, nodes } of found.violations)
       violations.push(
         `${colorScheme}: ${id}: ${help}: ${nodes
@@ -64,6 +67,7 @@ export async function expectAccessible(page: Page, inspect?: (theme: string) => 
       );
     await inspect?.(colorScheme);
   }
+
   if (violations.length > 0) throw new Error(violations.join("\n"));
 }
 

@@ -13,6 +13,7 @@ const start = Date.parse("2026-01-02T10:00:00Z");
 const at = (seconds: number) => timestamp(start + seconds * 1000);
 export const traceId = "0af7651916cd43dd8448eb211c80319c";
 const otherTraceId = "1bf7651916cd43dd8448eb211c80319d";
+
 const red = {
   rate: 12.5,
   errorRatio: 0.08,
@@ -24,8 +25,10 @@ const red = {
   peakConcurrency: 3,
   utilisation: 0.34,
 };
+
 const names = ["cart", "cart-db", "frontend"];
 const services = names.map((name, i) => ({ id: name, name, kind: i === 1 ? 2 : 1, red, lastSeenTime: at(60) }));
+
 const edges = [
   {
     client: "cart",
@@ -39,6 +42,7 @@ const edges = [
 ];
 
 const series = { name: "service.latency.p90", labels: { service: "cart" } };
+
 const anomaly = {
   id: "a1",
   series,
@@ -83,6 +87,7 @@ function text(key: string, value: string): KeyValue {
 
 function span(id: number, parent: number, name: string, from: number, to: number, failed = false) {
   const nano = (ms: number) => BigInt(start + 30_000 + ms) * 1_000_000n;
+
   return {
     traceId: Uint8Array.from(Buffer.from(traceId, "hex")),
     spanId: new Uint8Array(8).fill(id),

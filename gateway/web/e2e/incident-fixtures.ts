@@ -15,12 +15,14 @@ import type { Handlers } from "./server";
 /** at converts seconds since the start of the fixtures to a timestamp. */
 export function incidentHandlers(at: (seconds: number) => object, traceId: string, anomaly: object): Handlers {
   const points = Array.from({ length: 13 }, (_, i) => ({ time: at(5 * i), value: i < 4 ? 0.02 : 0.2 }));
+
   const latency = {
     statement: "Latency rose from 20 ms to 200 ms.",
     series: anomaly,
     trace: { traceId },
     chart: { title: "cart: Latency", unit: "s", points },
   };
+
   const cause = {
     serviceId: "cart",
     kind: CauseKind.BAD_DEPLOY,
@@ -41,6 +43,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     propagationPath: ["cart", "frontend"],
     nextSteps: ["Roll back cart to 1.9."],
   };
+
   const diagnosis = {
     title: "cart is slow",
     startTime: at(20),
@@ -63,6 +66,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       },
     ],
   };
+
   const incident = {
     ...diagnosis,
     id: "i1",
@@ -77,13 +81,16 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     timeline: [{ time: at(20), description: "The incident started." }],
     anomalies: [anomaly],
   };
+
   const userAction = (request: object) => ({
     actor: "ada",
     time: at(70),
     comment: (request as { comment: string }).comment,
   });
+
   let feedback: object | undefined;
   let mute: object | undefined;
+
   return {
     "DiagnosisService/ListIncidents": () => ({ incidents: [{ ...incident, mute }] }),
     "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback, mute } }),

@@ -47,6 +47,7 @@ const minimalSender: Partial<typeof cart> & { service: string } = {
 };
 
 const forward = { direction: 1, effect: 1 };
+
 const edges = [
   { from: "producer/cart", to: "received/traces", type: 1, itemsPerSecond: 8, items: 480n, ...forward },
   { from: "producer/mailer", to: "received/logs", type: 3, itemsPerSecond: 0, items: 3n, ...forward },
@@ -57,11 +58,13 @@ const edges = [
   { from: "sink/assembly", to: "producer/cart", type: 4, items: 1n, direction: 2, effect: 1 },
   { from: "received/traces", to: "received/logs", type: 5, items: 1n, direction: 3, effect: 1 },
 ];
+
 const nodes = ["producer/cart", "producer/mailer", "received/traces", "received/logs", "pipeline/tidy/0"]
   .map((id) => ({ id, name: id.split("/")[1]!, role: id.startsWith("producer/") ? 1 : 2 }))
   .concat(["sink/assembly", "sink/logs", "dropped"].map((id) => ({ id, name: id.replace("sink/", ""), role: 3 })));
 
 const closed = { address: "http://archive-2:4318", priority: 1, healthy: true, breaker: 1, sent: 30n };
+
 const open = {
   address: "grpc://archive-1:4317",
   breaker: 2,
@@ -75,14 +78,18 @@ export function senders(total: number): Handlers {
   const all = [cart, minimalSender];
   for (let i = all.length; i < total; i++)
     all.push({ ...cart, service: `edge-${i}`, serviceId: `edge-${i}`, rejected: [] });
+
   return {
     "IngestionService/ListSenders": (request) => {
       const r = request as unknown as { signal: number; tenant: string; service: string; pageToken: string };
+
       const found = all
         .filter((s) => !r.signal || s.signal === r.signal)
         .filter((s) => !r.tenant || s.tenant === r.tenant)
         .filter((s) => !r.service || s.service === r.service);
+
       const [from, size] = [Number(r.pageToken), 100];
+
       return {
         senders: found.slice(from, from + size),
         nextPageToken: from + size < found.length ? String(from + size) : "",

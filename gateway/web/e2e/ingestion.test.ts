@@ -84,6 +84,7 @@ async function sendFaultySpan(service: string, tenant: string): Promise<void> {
   const settings = await (await fetch(`${url}/api/v1/config`)).json();
   const address = settings.settings.find((s: { name: string }) => s.name === "ingestion-http").value;
   const now = BigInt(Date.now()) * 1_000_000n;
+
   const span = (name: string, spanId: string) => ({
     name,
     spanId,
@@ -91,12 +92,15 @@ async function sendFaultySpan(service: string, tenant: string): Promise<void> {
     startTimeUnixNano: String(now),
     endTimeUnixNano: String(now + 1_000_000n),
   });
+
   const resource = { attributes: [{ key: "service.name", value: { stringValue: service } }] };
   const spans = [span("GET /good", "b7ad6b7169203331"), span("GET /faulty", "b7ad")];
+
   const response = await fetch(`http://${address}/v1/traces`, {
     method: "POST",
     headers: { "Content-Type": "application/json", "X-Scope-OrgID": tenant },
     body: JSON.stringify({ resourceSpans: [{ resource, scopeSpans: [{ spans }] }] }),
   });
+
   expect(await response.json()).toMatchObject({ partialSuccess: { rejectedSpans: "1" } });
 }

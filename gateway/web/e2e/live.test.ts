@@ -53,5 +53,6 @@ async function withPage(steps: (page: Page) => Promise<void>): Promise<void> {
     await page.screenshot({ path: shot, fullPage: true });
     throw new Error(`failed at ${page.url()}, screenshot: ${shot}`, { cause: caught });
   }
+
   expect(errors).toEqual([]);
 }

@@ -37,17 +37,20 @@ test("summarizes an incident on the first screen", async () => {
   await page.setViewportSize({ width: 1440, height: 900 });
   await page.goto("/incidents/i1");
   await page.getByText("No plan: No playbook matches.").waitFor();
+
   const answers = {
     Impact: /750 requests.*frontend: latency.*Baseline 20 ms.*Deploy: cart 2.0/s,
     "Possible cause":
       /cartbad deploy · version 2.0.*frontend.*Tied with cart-db, slow dependency.*lock wait timeout.*1.9 → 2.0/s,
     "Next steps": /Roll back cart/,
   };
+
   for (const [name, text] of Object.entries(answers)) {
     const region = page.getByRole("region", { name });
     expect(await region.textContent()).toMatch(text);
     expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(900);
   }
+
   expect(await page.locator(".incident-facts").textContent()).toMatch(/Warning.*Inconclusive, 45 % confidence/s);
   expect(await page.locator(".propagation .is-cause").count()).toBe(0);
   expect(await page.getByRole("link", { name: "Commit" }).getAttribute("href")).toBe(
@@ -94,10 +97,12 @@ test("copies and downloads the report", async () => {
   await page.getByRole("button", { name: "Copy report" }).click();
   await page.getByText("Copied.").waitFor();
   expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(report);
+
   const [download] = await Promise.all([
     page.waitForEvent("download"),
     page.getByRole("button", { name: "Download report" }).click(),
   ]);
+
   expect(download.suggestedFilename()).toBe("incident-i1.md");
   expect(await readFile(await download.path(), "utf8")).toBe(report);
 });

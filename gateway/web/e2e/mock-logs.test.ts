@@ -47,6 +47,7 @@ test("groups logs by attribute and filters by value", async () => {
       requests.push(request as AggregateLogsRequest);
       const by = requests.at(-1)!.groupBy;
       if (by.length > 1) return handlers["LogsService/AggregateLogs"]!(request);
+
       return {
         groups: [
           { values: ["cart-0"], count: 3n },

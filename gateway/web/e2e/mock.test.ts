@@ -45,6 +45,7 @@ test("all views are accessible and comply with the CSP", async () => {
     await waitForData(page);
     await expectAccessible(page).catch((caught) => errors.push(`${path}: ${(caught as Error).message}`));
   }
+
   expect(errors).toEqual([]);
 });
 
@@ -57,9 +58,11 @@ test("views do not overflow narrow screens", async () => {
   )) {
     await page.goto(path);
     await waitForData(page);
+
     const widths = await page.evaluate(() =>
       [document.documentElement, document.querySelector("main")!].map((e) => e.scrollWidth - e.clientWidth),
     );
+
     expect(widths, path).toEqual([0, 0]);
   }
 });
@@ -71,6 +74,7 @@ test("all views render without data", async () => {
     await page.goto(path);
     await waitForData(page);
   }
+
   expect(errors).toEqual([]);
 });
 
@@ -85,6 +89,7 @@ test("shows errors and recovers on retry", async () => {
     await page.goto(path);
     await page.getByRole("alert").getByText("no leader yet").first().waitFor();
   }
+
   await page.goto("/system");
   await page.getByRole("alert").first().waitFor();
   mock.handlers = shopHandlers();
@@ -147,10 +152,12 @@ test("flame graph supports keyboard navigation, zoom and export", async () => {
   await page.goto(`/traces/${traceId}`);
   await page.getByRole("link", { name: "Flame graph" }).click();
   const graph = page.getByRole("tree", { name: "Flame graph" });
+
   const activeLabel = () =>
     graph.evaluate((tree) =>
       document.getElementById(tree.getAttribute("aria-activedescendant")!)?.getAttribute("aria-label"),
     );
+
   await graph.press("ArrowDown");
   expect(await activeLabel()).toBe("cart cart.Get: total 100 ms (83 %), self 20 ms (17 %), 1×");
   await graph.press("ArrowDown");
@@ -191,6 +198,7 @@ test("execution order links violations to their spans", async () => {
     await page.getByRole("region", { name }).waitFor();
     await page.goBack();
   }
+
   expect(errors).toEqual([]);
 });
 
@@ -210,9 +218,11 @@ test("charts show values on hover and follow the theme", async () => {
 
 test("the map of 300 services draws the root cause and can focus on any service", async () => {
   const ids = ["cart-db", "cart", "frontend", ...Array.from({ length: 297 }, (_, i) => `service-${i}`)];
+
   const edges = ids
     .slice(3)
     .flatMap((serverId, i) => [2, 3, 5].map((n) => ({ clientId: ids[Math.floor(i / n)], serverId })));
+
   mock.handlers = {
     ...shopHandlers(),
     "AssemblyService/GetGraph": () => ({ services: ids.map((id) => ({ id, name: id })), edges }),
@@ -372,10 +382,12 @@ test("looks up sampling decisions", async () => {
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling");
   const lookup = page.getByRole("region", { name: "Sampling decision lookup" });
+
   const lookUp = async (text: string) => {
     await lookup.getByLabel("Trace ID").fill(text);
     await page.keyboard.press("Enter");
   };
+
   await lookUp(`00-${traceId}-b7ad6b7169203331-01`);
   await lookup.getByText("Dropped", { exact: true }).waitFor();
   await lookup.getByText("exceeds the budget of policy rest").waitFor();

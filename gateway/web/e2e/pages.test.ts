@@ -43,6 +43,7 @@ async function drag(chart: Locator): Promise<void> {
 
 test("every page loads without errors, is accessible in both themes and works by keyboard", async () => {
   const trace = (await firstOf("traces?status=STATUS_FILTER_ERROR&settled_only=true", "traces")).traceId;
+
   const views = {
     overview: "/",
     service: "/services/checkout",
@@ -68,6 +69,7 @@ test("every page loads without errors, is accessible in both themes and works by
     sampling: "/sampling",
     system: "/system",
   };
+
   page.on("response", (r) => r.status() >= 400 && errors.push(`${r.status()} from ${r.url()}`));
   for (const [name, path] of Object.entries(views)) {
     await page.goto(path);
@@ -127,6 +129,7 @@ test("the query bar completes, searches and locates errors", async () => {
     await bar.press("ArrowDown");
     await bar.press("Enter");
   }
+
   await bar.pressSequentially("status=error");
   await bar.press("Enter");
   expect(parameter("q")).toBe("service=checkout status=error");
@@ -139,6 +142,7 @@ test("the query bar completes, searches and locates errors", async () => {
     await bar.fill(text);
     await bar.press("Enter");
   };
+
   await search("service=checkout duration>500");
   await page.getByRole("alert").getByText("Invalid query at character 27").waitFor();
   expect(await page.getByRole("alert").locator("mark").textContent()).toBe("5");

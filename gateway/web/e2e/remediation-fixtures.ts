@@ -60,6 +60,7 @@ export function rollbackPlan(id = "r1"): Remediation {
 /** Serves plans, latest first. Tests may modify them at any time. */
 export function remediationHandlers(plans = [rollbackPlan()]): Handlers {
   const find = (request: object) => plans.find((p) => p.id === (request as { id: string }).id)!;
+
   const entry = (sequence: bigint, event: string, actor: string) => ({
     sequence,
     event,
@@ -67,7 +68,9 @@ export function remediationHandlers(plans = [rollbackPlan()]): Handlers {
     time: now(),
     hash: "c0ffee00",
   });
+
   let stopSwitch = {};
+
   return {
     "RemediationService/ListRemediations": () => ({
       remediations: plans,

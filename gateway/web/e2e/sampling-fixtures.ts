@@ -10,12 +10,14 @@ const at = (seconds: number) => timestamp(Date.parse("2026-01-02T10:00:00Z") + s
 const [keep, drop] = [1, 2];
 
 const errors = { name: "errors", rule: { case: "status" as const, value: { codes: [3] } } };
+
 const rest = {
   name: "rest",
   rule: { case: "always" as const, value: {} },
   share: { case: "budget" as const, value: "everyday" },
   keyFields: ["service", "operation"],
 };
+
 const shadowSet = { policies: [errors], etag: "t1", updateTime: at(30) };
 
 /**
@@ -24,6 +26,7 @@ const shadowSet = { policies: [errors], etag: "t1", updateTime: at(30) };
  */
 export function samplingHandlers(decided: string): Handlers {
   let [version, hasShadow] = [2n, true];
+
   const activeSet = (): MessageInitShape<typeof PolicySetSchema> => ({
     policies: [errors, rest],
     budgets: [{ name: "everyday", target: { case: "tracesPerSecond", value: 5 } }],
@@ -33,12 +36,14 @@ export function samplingHandlers(decided: string): Handlers {
     updateTime: at(20),
     shadow: hasShadow ? shadowSet : undefined,
   });
+
   return {
     "SamplingService/GetPolicySet": () => ({ policySet: activeSet() }),
     "SamplingService/GetDecision": (request) => {
       const { traceId } = request as unknown as { traceId: string };
       if (traceId !== decided) throw new RpcError("not_found", `no decision for trace "${traceId}"`);
       const reason = "trace exceeds the budget of policy rest";
+
       return {
         decision: {
           traceId,
@@ -56,6 +61,7 @@ export function samplingHandlers(decided: string): Handlers {
     "SamplingService/GetShadow": () => {
       if (!hasShadow) throw new RpcError("not_found", "no shadow policies");
       const count = { verdict: keep, policy: "rest", traces: 30n, spans: 90n, exampleTraceId: decided };
+
       return {
         policySet: shadowSet,
         startTime: at(30),

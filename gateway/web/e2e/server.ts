@@ -44,6 +44,7 @@ const services: DescService[] = [
 
 const dist = join(import.meta.dirname, "../dist");
 const types: Record<string, string> = { ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml" };
+
 const contentSecurityPolicy =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
   "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
@@ -77,6 +78,7 @@ export interface Mock {
 /** Starts on a free port of the loopback interface. */
 export async function startMock(): Promise<Mock> {
   const watchers = new Set<ServerResponse>();
+
   const mock: Mock = {
     url: "",
     handlers: {},
@@ -84,6 +86,7 @@ export async function startMock(): Promise<Mock> {
     resync: () => watchers.forEach(sendResync),
     close: () => undefined,
   };
+
   const server = createServer(async (req, res) => {
     res.setHeader("Content-Security-Policy", contentSecurityPolicy);
     const path = new URL(req.url ?? "/", "http://mock").pathname;
@@ -93,16 +96,19 @@ export async function startMock(): Promise<Mock> {
       watchers.add(res.on("close", () => watchers.delete(res)));
       return sendResync(res.setHeader("Content-Type", "application/connect+proto"));
     }
+
     const chunks: Buffer[] = [];
     for await (const chunk of req) chunks.push(chunk as Buffer);
     handleRpc(path, Buffer.concat(chunks), res, mock.handlers);
   });
+
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   mock.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   mock.close = () => {
     server.closeAllConnections();
     server.close();
   };
+
   return mock;
 }
 
@@ -124,12 +130,15 @@ function handleRpc(path: string, body: Buffer, res: ServerResponse, handlers: Ha
     res.writeHead(404).end();
     return;
   }
+
   try {
     const handler = handlers[`${found.name}/${name}`] ?? handlers["*"];
+
     const message = create(
       method.output,
       handler?.(fromBinary(method.input, body)) as Record<string, unknown> | undefined,
     );
+
     res.setHeader("Content-Type", "application/proto").end(toBinary(method.output, message));
   } catch (caught) {
     if (!(caught instanceof RpcError)) throw caught;

@@ -60,6 +60,7 @@ export function toApiError(caught: unknown): ApiError {
       retryable: true,
     };
   }
+
   return {
     code: (Code[err.code] ?? "Unknown").replace(/(?<=[a-z])[A-Z]/g, (c) => ` ${c}`).toLowerCase(),
     message: err.rawMessage || "no error message",
@@ -85,6 +86,7 @@ function violations(bytes: Uint8Array): ApiError["fields"] {
   } catch {
     // Ignore malformed details; the error is still displayed without them.
   }
+
   return out;
 }
 
@@ -97,5 +99,6 @@ function violation(bytes: Uint8Array): ApiError["fields"][number] {
     else if (number === 2) out.description = reader.string();
     else reader.skip(wire, number);
   }
+
   return out;
 }

@@ -66,6 +66,7 @@ export function App() {
     d: toggleTheme,
     Escape: () => (parts.length > 1 ? navigate(listHref(`/${parts[0] === "services" ? "" : parts[0]}`)) : false),
   });
+
   return (
     <div class="shell">
       <a class="skip-link" href="#main">
@@ -125,6 +126,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <SystemPage />;
     }
   }
+
   return (
     <Page title="Not found">
       <Empty title="Page not found">
@@ -137,42 +139,51 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
 const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts")).AlertsPage, pageFallback("Alerts"));
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
+
 const IncidentPage = lazy(
   "incident",
   async () => (await import("./pages/incident/page")).IncidentPage,
   pageFallback("Incident"),
 );
+
 const DiagnosePage = lazy(
   "diagnose",
   async () => (await import("./pages/incident/diagnose")).DiagnosePage,
   pageFallback("Diagnose"),
 );
+
 const RemediationsPage = lazy(
   "remediations",
   async () => (await import("./pages/remediation/page")).RemediationsPage,
   pageFallback("Remediations"),
 );
+
 const RemediationPage = lazy(
   "remediation",
   async () => (await import("./pages/remediation/page")).RemediationPage,
   pageFallback("Plan"),
 );
+
 const MetricsPage = lazy("metrics", async () => (await import("./pages/metrics")).MetricsPage, pageFallback("Metrics"));
+
 const EntitiesPage = lazy(
   "entities",
   async () => (await import("./pages/entities")).EntitiesPage,
   pageFallback("Entities"),
 );
+
 const IngestionPage = lazy(
   "ingestion",
   async () => (await import("./pages/ingestion")).IngestionPage,
   pageFallback("Ingestion"),
 );
+
 const SenderPage = lazy(
   "sender",
   async () => (await import("./pages/ingestion")).SenderPage,
   pageFallback("Ingestion"),
 );
+
 const SamplingPage = lazy(
   "sampling",
   async () => (await import("./pages/sampling")).SamplingPage,
@@ -188,6 +199,7 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
     first.current = false;
     main.current?.scrollTo(0, 0);
   }, [path]);
+
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the region scrolls, and some pages have no other tab stop
     <main id="main" class="main" tabIndex={0} ref={main}>
@@ -200,22 +212,27 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
 
 function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
   useRoute(); // the links include the time range
+
   const open = useQuery(
     "sidebar incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
+
   const awaiting = usePlansAwaitingApproval().length;
+
   const counts: Record<string, [number, string]> = {
     "/incidents": [open.data?.incidents.length ?? 0, "open"],
     "/remediations": [awaiting, "awaiting approval"],
   };
+
   const pages = useRef<HTMLElement>(null);
   useEffect(() => {
     // The navigation scrolls on narrow screens. Keep the current item visible, even when badges
     // shift it.
     pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [first, open.data, awaiting]);
+
   return (
     <header class="sidebar">
       <a class="brand" href="/">
@@ -226,6 +243,7 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
         {navItems.map((e) => {
           const current = e.path === "/" ? first === "" || e.prefixes.includes(first) : e.prefixes.includes(first);
           const [n, label] = counts[e.path] ?? [0, ""];
+
           return (
             <a key={e.path} href={href(e.path)} class="sidebar-link" aria-current={current ? "page" : undefined}>
               <Icon name={e.icon} />
@@ -265,11 +283,13 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
 
 function LiveIndicator() {
   const state = useStore(liveState);
+
   const text = {
     connecting: ["Connecting", "Connecting to live updates"],
     live: ["Live", "Receiving live updates"],
     polling: ["Polling", "Live updates are unavailable. Refreshing every 5 s."],
   }[state];
+
   return (
     <span class={`live is-${state}`} role="status" title={text[1]}>
       <span class="live-dot" aria-hidden="true" />
@@ -281,6 +301,7 @@ function LiveIndicator() {
 function ThemeButton() {
   useStore(theme);
   const dark = isDark();
+
   return (
     <button
       type="button"

@@ -20,6 +20,7 @@ function otherTabs(): BroadcastChannel {
     tabs = new BroadcastChannel("triflow.session");
     tabs.onmessage = (e: MessageEvent<string>) => switchUser(e.data);
   }
+
   return tabs;
 }
 
@@ -98,6 +99,7 @@ export const withSession: Interceptor = (next) => async (request) => {
       identity = `${caller.tenant}/${caller.name}`;
       otherTabs().postMessage(identity);
     }
+
     return response;
   } catch (caught) {
     const error = ConnectError.from(caught);
@@ -107,12 +109,14 @@ export const withSession: Interceptor = (next) => async (request) => {
       request.header.delete("X-Scope-OrgID");
       if (!request.stream) return withSession(next)(request);
     }
+
     const isCallerDenied = error.code === Code.PermissionDenied && isGetCaller;
     if (error.code === Code.Unauthenticated || isCallerDenied) {
       otherTabs(); // listen for a sign-in in another tab
       authError.set(error.rawMessage);
       throw new ConnectError("Sign in to continue.", error.code); // the dialog shows the reason
     }
+
     throw caught;
   }
 };
@@ -131,6 +135,7 @@ export async function openWithTenant(event: MouseEvent): Promise<void> {
     window.open(file, "_blank", "noreferrer");
     return;
   }
+
   const save = document.createElement("a");
   save.href = file;
   save.download = link.download;

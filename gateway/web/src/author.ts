@@ -20,5 +20,6 @@ export function submittedAuthor(form: FormData): string {
   } catch {
     // Without storage, the user enters the name each time.
   }
+
   return name;
 }

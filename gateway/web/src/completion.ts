@@ -20,6 +20,7 @@ function cached(key: unknown[], load: () => Promise<string[]>): Promise<string[]
     );
     setTimeout(() => cache.delete(name), cacheMillis);
   }
+
   return cache.get(name)!;
 }
 
@@ -56,10 +57,12 @@ export async function serviceNames(range: TimeRange): Promise<string[]> {
 async function traceValues(range: TimeRange, field: string, service: string): Promise<string[]> {
   if (field === "service") return serviceNames(range);
   const name = traceqlNames[field] ?? (/^(span|resource|event)?\./.test(field) ? field : `.${field}`);
+
   const found = await getJson<{ tagValues: { value: string }[] }>(
     `/tempo/api/v2/search/tag/${encodeURIComponent(name)}/values`,
     { ...unixTimes(range), q: service && `{span:service=${JSON.stringify(service)}}` },
   );
+
   return found.tagValues.map((v) => v.value);
 }
 
@@ -70,10 +73,12 @@ async function logKeys(range: TimeRange): Promise<string[]> {
   const page = (await logs.searchLogs({ ...searchTimes(range, Date.now()), pageSize: 500 })).logs;
   const examples = [...new Map(page.map((r) => [r.serviceId, r.id])).values()].slice(0, maxSampledServices);
   const records = await Promise.all(examples.map((id) => logs.getLog({ id })));
+
   const attributes = [
     ...page.flatMap((r) => r.attributes),
     ...records.flatMap((r) => r.log?.resource?.attributes ?? []),
   ];
+
   return attributes.map((a) => a.key).sort();
 }
 
@@ -100,22 +105,27 @@ export function searchCompleter(signal: Signal, range: TimeRange): Completer {
     if (slot.field === undefined) {
       const scope = /^(span|resource|event)?\./.exec(slot.prefix)?.[0] ?? (traceql ? "." : "");
       const suggest = (label: string, op = "=") => ({ label, text: label + op });
+
       const fields = builtinFields[signal].map((f) => ({
         ...f,
         ...suggest(aliases[f.name] || f.name, f.op),
       }));
+
       offer(fields);
       const keys = await recentKeys(signal, range);
       return offer([...fields, ...keys.map((key) => suggest(scope ? scope + key : attributeName(key)))]);
     }
+
     const field = Object.keys(aliases).find((name) => aliases[name] === slot.field) || slot.field;
     const keywords = builtinFields[signal].find((f) => f.name === field)?.values;
     const service = field === "service" ? "" : (/(?:^|\s)service=([\w.-]+)(?:\s|$)/.exec(text)?.[1] ?? "");
+
     const values =
       keywords ??
       (await cached([signal, range.from, range.to, field, service], () =>
         (signal === "traces" ? traceValues : logValues)(range, field, service),
       ));
+
     const isTyped = (value: string) => keywords || /^(-?\d+|true|false)$/.test(value);
     const literal = (value: string) => (traceql && !isTyped(value) ? JSON.stringify(value) : quote(value));
     offer(values.map((value) => ({ label: value, text: `${literal(value)} ` })));

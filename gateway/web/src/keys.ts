@@ -34,6 +34,7 @@ export function startKeys(): void {
       if (e.key === "Escape") (e.target as HTMLElement).blur();
       return;
     }
+
     // An open dialog owns the keyboard; it closes itself on Escape.
     if (document.querySelector("dialog[open]")) return;
     const name = chord(e);
@@ -54,6 +55,7 @@ function chord(e: KeyboardEvent): string {
     pending = e.key;
     pendingSince = e.timeStamp;
   }
+
   return e.key;
 }
 

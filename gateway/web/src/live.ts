@@ -33,6 +33,7 @@ export function startLive(): void {
   setInterval(() => {
     if (liveState.get() === "polling" && !document.hidden) notifyChange(ChangeKind.RESYNC, "");
   }, pollMillis);
+
   const watch = async () => {
     try {
       for await (const change of client.watch({})) {
@@ -43,9 +44,11 @@ export function startLive(): void {
     } catch {
       // Fall back to polling. If the server is down, the next request displays the error.
     }
+
     liveState.set("polling");
     setTimeout(watch, backoff);
     backoff = Math.min(backoff * 2, maxBackoffMillis);
   };
+
   void watch();
 }

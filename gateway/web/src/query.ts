@@ -40,9 +40,11 @@ export function useQuery<T>(
     const controller = new AbortController();
     running.current = controller;
     busy.current = true;
+
     const done = () => {
       if (running.current === controller) busy.current = false;
     };
+
     latest.current(controller.signal).then(
       (data) => {
         done();
@@ -66,11 +68,13 @@ export function useQuery<T>(
     if (refreshOn === undefined) return;
     // Debounce bursts of notifications.
     let timer: ReturnType<typeof setTimeout> | undefined;
+
     const stop = onChange((kind) => {
       if (kind !== refreshOn && kind !== ChangeKind.RESYNC) return;
       clearTimeout(timer);
       timer = setTimeout(start, 150);
     });
+
     return () => {
       clearTimeout(timer);
       stop();
@@ -79,14 +83,17 @@ export function useQuery<T>(
 
   useEffect(() => {
     if (!intervalMillis) return;
+
     const timer = setInterval(() => {
       // Do not abort a request that takes longer than the interval.
       if (!document.hidden && !busy.current) start();
     }, intervalMillis);
+
     return () => clearInterval(timer);
   }, [start, intervalMillis]);
 
   const current = state.key === key ? state : { key };
+
   return {
     data: current.data,
     error: current.error,

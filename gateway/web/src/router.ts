@@ -73,6 +73,7 @@ export function withQuery(changes: Record<string, string | undefined>): string {
     if (value) query.set(key, value);
     else query.delete(key);
   }
+
   const text = query.toString();
   return location.pathname + (text ? `?${text}` : "");
 }

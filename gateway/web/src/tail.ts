@@ -23,6 +23,7 @@ export function useTail(query: string | undefined): Tail {
     if (query === undefined) return;
     const controller = new AbortController();
     const { signal } = controller;
+
     const follow = async () => {
       try {
         for await (const response of logs.tailLogs({ logs: { query } }, { signal }))
@@ -33,8 +34,10 @@ export function useTail(query: string | undefined): Tail {
         setTail((t) => ({ ...t, error }));
         if (error.fields.length > 0) return;
       }
+
       setTimeout(() => signal.aborted || follow(), reconnectMillis);
     };
+
     void follow();
     return () => controller.abort();
   }, [query]);

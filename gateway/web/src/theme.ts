@@ -23,6 +23,7 @@ export function setTheme(next: Theme): void {
   } catch {
     // Without storage, the preference lasts until reload.
   }
+
   theme.set(next);
 }
 

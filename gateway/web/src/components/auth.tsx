@@ -21,11 +21,13 @@ function SignInDialog({ reason }: { reason: string }) {
   const providers = options.data?.providers ?? [];
   // A first visit has no credential, which is not an error.
   const error = tokenError || options.data?.error || (reason.startsWith("missing token") ? "" : reason);
+
   const submit = (e: SubmitEvent) => {
     e.preventDefault();
     const token = String(new FormData(e.currentTarget as HTMLFormElement).get("token")).trim();
     signInWithToken(token).catch((caught: Error) => setTokenError(caught.message));
   };
+
   return (
     <Dialog title="Sign in" onClose={() => authError.set("")}>
       <form class="form-stack sign-in" onSubmit={submit}>
@@ -65,6 +67,7 @@ export function CurrentUser() {
   const { name, role, tenant } = useCaller() ?? {};
   const [open, setOpen] = useState(false);
   if (!name) return null;
+
   return (
     <>
       <button type="button" class="button current-user" title={`Signed in as ${name}`} onClick={() => setOpen(true)}>
@@ -84,6 +87,7 @@ export function CurrentUser() {
 /** Prompts for the author of a change, unless the user is signed in. Read it with submittedAuthor. */
 export function AuthorField() {
   if (useCaller()?.name !== "") return null;
+
   return (
     <label class="field">
       Your name (optional, recorded as unverified)
@@ -108,18 +112,21 @@ export function CurrentTenant() {
   const { role, tenant } = useCaller() ?? {};
   const [open, setOpen] = useState(false);
   if (!tenant) return null;
+
   const label = (
     <>
       <span class="sidebar-label">Tenant: </span>
       {tenant}
     </>
   );
+
   if (role)
     return (
       <span class="sidebar-tenant muted" title={`Tenant ${tenant}`}>
         {label}
       </span>
     );
+
   return (
     <>
       <button type="button" class="button sidebar-tenant" title="Switch tenant" onClick={() => setOpen(true)}>

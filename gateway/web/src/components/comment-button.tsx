@@ -15,6 +15,7 @@ export function CommentButton({
   children: ComponentChildren;
 }) {
   const [open, setOpen] = useState(false);
+
   return (
     <>
       <button type="button" class="button" onClick={() => setOpen(true)}>

@@ -21,6 +21,7 @@ export function Dialog({
     dialog?.showModal();
     return () => dialog?.close();
   }, []);
+
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: Escape is the keyboard equivalent of a backdrop click
     <dialog

@@ -27,6 +27,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
   const height = Math.min(rows * rowHeight, 560);
   const first = Math.floor(top / rowHeight) - overscanRows;
   const last = first + Math.ceil(height / rowHeight) + 2 * overscanRows;
+
   const elements = useMemo(
     () =>
       boxes.map(
@@ -40,23 +41,28 @@ export function FlameGraph({ flame }: { flame: Flame }) {
   );
 
   const activeIndex = boxes[selected] ? selected : adjacentBox(boxes, -1, "ArrowDown");
+
   const show = (i: number) => {
     setSelected(i);
     const y = (boxes[i]?.depth ?? 0) * rowHeight;
     if (scroll.current) revealRow(scroll.current, y, rowHeight);
   };
+
   const zoomTo = (next: Viewport, depth: number) => {
     setView({ from: next.from, to: next.to });
     setSelected(visibleBoxes(flame, next, minBoxFraction).findIndex((b) => b.depth === depth));
   };
+
   const zoomIn = (i: number) => {
     const box = boxes[i];
     if (!box) return;
     const bounds = box.frames === 1 && { from: flame.left[box.row]!, to: flame.left[box.row]! + flame.total[box.row]! };
     zoomTo(bounds || box, box.depth); // zooms out if the frame extends beyond the viewport
   };
+
   const bounds = fullFlameViewport(flame);
   const zoomed = view.from !== bounds.from || view.to !== bounds.to;
+
   const onKey = (e: KeyboardEvent) => {
     if (e.metaKey || e.ctrlKey || e.altKey) return;
 
@@ -67,12 +73,16 @@ export function FlameGraph({ flame }: { flame: Flame }) {
     else return;
     e.preventDefault();
   };
+
   const boxUnder = (e: Event) => Number((e.target as Element).closest<HTMLElement>("[data-box]")?.dataset.box ?? -1);
+
   const onPointerMove = (e: PointerEvent) => {
     const hasMoved = e.movementX || e.movementY;
     if (hasMoved && boxUnder(e) >= 0) setSelected(boxUnder(e));
   };
+
   const activeBox = boxes[activeIndex];
+
   return (
     <div class="flame">
       <div class="flame-head">
@@ -105,6 +115,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
 
 function boxStyle(box: Box, view: Viewport) {
   const width = view.to - view.from;
+
   return {
     top: `${box.depth * rowHeight}px`,
     left: `${((box.from - view.from) / width) * 100}%`,
@@ -115,6 +126,7 @@ function boxStyle(box: Box, view: Viewport) {
 function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Viewport; id: number; hue: number }) {
   const { serviceId, operation } = flame.frames[box.row]!;
   const hasLabel = box.frames === 1 && box.to - box.from >= (view.to - view.from) * minLabelFraction;
+
   return (
     // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
     <div
@@ -133,6 +145,7 @@ function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Vi
 
 function BoxText({ flame, box }: { flame: Flame; box: Box }) {
   const [name, timing] = boxText(flame, box);
+
   return (
     <>
       <strong>{name}</strong> {timing}
@@ -147,6 +160,7 @@ function boxText(flame: Flame, box: Box): [string, string] {
     return [`${formatCount(box.frames)} merged frames`, `${formatTiming(box.to - box.from)}, zoom in to expand`];
   const { serviceId, operation, spans } = flame.frames[box.row]!;
   const transit = flame.transit[box.row] ? `, network or queueing ${formatTiming(flame.transit[box.row]!)}` : "";
+
   return [
     `${serviceLabel(serviceId)} ${operation}`,
     `total ${formatTiming(flame.total[box.row]!)}, self ${formatTiming(flame.self[box.row]!)}${transit}, ${formatCount(spans)}×`,

@@ -25,6 +25,7 @@ export function FlowGraph({
   const [selected, setSelected] = useState("");
   // Recompute the layout only when the topology changes, not on every rate update.
   const topology = JSON.stringify([boxes.map((b) => b.id), links.map((w) => [w.client, w.server])]);
+
   const graph = useMemo(
     () =>
       layout(
@@ -35,12 +36,14 @@ export function FlowGraph({
       ),
     [topology],
   );
+
   const highlighted = useMemo(() => connectedLinks(links, selected), [topology, selected]);
   const highlightedLinks = links.filter((_, i) => highlighted.has(i));
   const hasHighlightedLink = (id: string) => highlightedLinks.some((w) => w.client === id || w.server === id);
   const place = (id: string) => graph.nodes.get(id);
   const width = Math.max(graph.width, spacing.nodeWidth);
   const known = graph.nodes.has(selected);
+
   return (
     <div class="graph-box">
       <svg
@@ -98,6 +101,7 @@ function Box({
   const maxLength = compact ? 12 : 16;
   const name = box.name.length > maxLength ? `${box.name.slice(0, maxLength - 1)}…` : box.name;
   const label = `${box.name}, ${roleLabels[box.role]}: ${formatRate(box.rate)}, ${formatCount(box.items)} items`;
+
   const props = {
     class: highlighted ? "flow-box is-highlighted" : "flow-box",
     "data-row": true,
@@ -106,6 +110,7 @@ function Box({
     onFocus: () => onSelect(box.id),
     onBlur: () => onSelect(""),
   };
+
   const content = (
     <g transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
       <rect
@@ -123,6 +128,7 @@ function Box({
       </text>
     </g>
   );
+
   if (href) {
     return (
       <a href={href} {...props}>
@@ -131,6 +137,7 @@ function Box({
       </a>
     );
   }
+
   return (
     // biome-ignore lint/a11y/noInteractiveElementToNoninteractiveRole: focus only highlights paths
     <g role="img" tabIndex={0} {...props}>
@@ -176,6 +183,7 @@ function FlowLinkPath({
   const first = link.edges[0]!;
   const next = bends[0] ?? to;
   const middle = { x: (from.x + next.x) / 2, y: (from.y + next.y) / 2 };
+
   return (
     <g
       class={`flow-link${effectClasses[link.effect]}${directionClasses[first.direction]}${link.rate > 0 ? "" : " is-idle"}${highlighted ? " is-highlighted" : ""}`}
@@ -229,6 +237,7 @@ export function FlowLegend() {
       {name}
     </li>
   );
+
   return (
     <ul class="legend">
       {[FlowEffect.LOSSLESS, FlowEffect.ENRICHING, FlowEffect.LOSSY].map((e) =>

@@ -21,6 +21,7 @@ export function FormDialog({
 }) {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
+
   const submit = async (e: Event) => {
     e.preventDefault();
     setBusy(true);
@@ -33,6 +34,7 @@ export function FormDialog({
       setBusy(false);
     }
   };
+
   return (
     <Dialog title={title} onClose={onClose}>
       <form class="form-stack" onSubmit={submit}>

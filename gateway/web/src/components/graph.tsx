@@ -46,6 +46,7 @@ export function ServiceGraph({
   const place = (id: string) => graph.nodes.get(id);
   const isAmbiguous = (s: Service) => services.some((other) => other !== s && other.name === s.name);
   const width = Math.max(graph.width, spacing.nodeWidth);
+
   return (
     <div class="graph-box" ref={box}>
       <svg
@@ -102,6 +103,7 @@ function Node({
 }) {
   const { nodeWidth: w, nodeHeight: h } = spacing;
   const name = fullName.length > 20 ? `${fullName.slice(0, 19)}…` : fullName;
+
   return (
     <a href={href} class={focused ? "is-focused" : undefined} data-row>
       <title>{`${serviceLabel(service.id)}, ${nodeLabels[service.kind]}`}</title>
@@ -143,6 +145,7 @@ function Call({
   to: PositionedNode | undefined;
 }) {
   if (!from || !to || from === to) return null;
+
   return (
     <path
       class={`edge${highlighted ? " is-bad" : ""}${edge.asynchronous ? " is-async" : ""}`}

@@ -26,6 +26,7 @@ export function Page({
   useEffect(() => {
     document.title = `${title} · Triflow`;
   }, [title]);
+
   return (
     <div class={fill ? "page is-fill" : "page"}>
       <div class="page-head">
@@ -79,6 +80,7 @@ export function Section({
 /** A collapsed panel in an element of the class "folds". Its content is rendered only while it is open. */
 export function Fold({ title, count, children }: { title: string; count?: number; children: ComponentChildren }) {
   const [open, setOpen] = useState(false);
+
   return (
     <details class="fold" onToggle={(e) => setOpen(e.currentTarget.open)}>
       <summary>
@@ -122,6 +124,7 @@ export function OptionalNumber({
 }) {
   if (value !== undefined && Number.isFinite(value)) return format(value);
   if (verbose) return <span class="muted">unknown</span>;
+
   return (
     <span class="muted" title="Unknown">
       <span aria-hidden="true">–</span>
@@ -134,6 +137,7 @@ export function OptionalNumber({
 export function RelativeTime({ ms }: { ms: number }) {
   const now = Math.max(useNow(), Date.now()); // the shared clock advances only every few seconds
   if (!Number.isFinite(ms)) return <span class="muted">–</span>;
+
   return (
     <time dateTime={new Date(ms).toISOString()} title={formatTimestamp(ms)}>
       {formatRelativeTime(ms, now)}
@@ -144,6 +148,7 @@ export function RelativeTime({ ms }: { ms: number }) {
 /** A time of day, with the full timestamp in a tooltip. */
 export function TimeOfDay({ ms }: { ms: number }) {
   if (!Number.isFinite(ms)) return <span class="muted">–</span>;
+
   return (
     <time class="num" dateTime={new Date(ms).toISOString()} title={formatTimestamp(ms)}>
       {formatTime(ms)}
@@ -154,6 +159,7 @@ export function TimeOfDay({ ms }: { ms: number }) {
 /** A button that copies a value to the clipboard. */
 export function CopyButton({ value, label, text }: { value: string; label: string; text?: string }) {
   const [copied, setCopied] = useState(false);
+
   const copy = () => {
     navigator.clipboard?.writeText(value).then(
       () => {
@@ -163,6 +169,7 @@ export function CopyButton({ value, label, text }: { value: string; label: strin
       () => undefined,
     );
   };
+
   return (
     <button type="button" class="copy" onClick={copy} title={`Copy ${label}: ${value}`}>
       <code>{text ?? value}</code>

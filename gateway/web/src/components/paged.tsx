@@ -30,6 +30,7 @@ export function usePages<P extends ResultPage<unknown>>(
     key && `${key} ${range.key}`,
     async (signal) => {
       const times = searchTimes(range, Date.now());
+
       // A search scans a limited number of items per page, so a page can be empty without being the last.
       const next = async (pageToken: string, abort?: AbortSignal) => {
         let page = await fetchPage({ ...times, pageToken }, abort);
@@ -37,6 +38,7 @@ export function usePages<P extends ResultPage<unknown>>(
           page = await fetchPage({ ...times, pageToken: page.token }, abort);
         return page;
       };
+
       return { first: await next("", signal), next };
     },
     options,
@@ -60,6 +62,7 @@ export function Paged<T>({
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
   const latest = useRef(0);
+
   const fetchPage = async (count: number) => {
     const requestId = ++latest.current;
     const fetched = [first];
@@ -72,15 +75,19 @@ export function Paged<T>({
       if (requestId === latest.current) setError(toApiError(caught));
     }
   };
+
   useEffect(() => {
     if (pages.length > 1) void fetchPage(pages.length);
   }, [first]);
+
   const onMore = async () => {
     setBusy(true);
     await fetchPage(pages.length + 1);
     setBusy(false);
   };
+
   const shown = pages.length === 1 ? [first] : pages;
+
   return (
     <>
       {children(shown.flatMap((p) => p.rows))}
@@ -101,6 +108,7 @@ export function IncrementalList<T>({
   children: (rows: T[]) => ComponentChildren;
 }) {
   const [shown, setShown] = useState(step);
+
   return (
     <>
       {children(rows.slice(0, shown))}

@@ -21,6 +21,7 @@ export function Sparkline({
 }) {
   const latest = useRef(bounds);
   latest.current = bounds;
+
   const ref = usePlot(
     samples ? chartData(samples) : [[], []],
     {
@@ -36,6 +37,7 @@ export function Sparkline({
     tone,
     [samples],
   );
+
   return <div ref={ref} class={`sparkline ${tone}`} aria-hidden="true" />;
 }
 
@@ -77,10 +79,12 @@ export function Chart(props: ChartProps) {
     u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
     if (width >= minDrag) (latest.current.bounds ? zoomTo : setZoom)(selected);
   };
+
   const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
   const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
   const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
   const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
+
   const ref = usePlot(
     data,
     {
@@ -114,15 +118,18 @@ export function Chart(props: ChartProps) {
     `${lines.length} ${barMillis}`,
     [lines, bounds, zoom, periods, markers],
   );
+
   const times = data[0];
   const visible = zoom ?? { from: times[0] ?? 0, to: times[times.length - 1] ?? 0 };
   const range = bounds || times.length === 0 ? {} : absolute(visible);
+
   const link = (text: string, path: string, name: string, query: string | undefined) =>
     query !== undefined && (
       <a href={href(path, { [name]: query, ...range })} aria-label={`${text} for ${label}`}>
         {text}
       </a>
     );
+
   return (
     <div class="chart">
       <div ref={ref} class="chart-plot" role="img" aria-label={label} title="Drag to zoom" />
@@ -163,6 +170,7 @@ function isolated(u: uPlot, series: number): number[] {
   const present = Array.from(u.data[series]!, (value, index) => ({ value, index })).filter(
     (p) => p.value !== undefined,
   );
+
   return present
     .filter((p, i) => p.value !== null && present[i - 1]?.value == null && present[i + 1]?.value == null)
     .map((p) => p.index);
@@ -172,12 +180,14 @@ function isolated(u: uPlot, series: number): number[] {
 function nearestValue(u: uPlot, { lines, format }: ChartProps): string {
   const index = u.cursor.idx ?? -1;
   const distance = (value: number) => Math.abs(u.valToPos(value, "y") - (u.cursor.top ?? 0));
+
   const [nearest] = lines
     .flatMap((line, i) => {
       const value = u.data[i + 1]?.[index];
       return value == null ? [] : [{ line, value }];
     })
     .sort((a, b) => distance(a.value) - distance(b.value));
+
   if (!nearest) return "";
   const time = formatTimestamp(u.data[0][index]!).slice(5, 19);
   return `${format(nearest.value)} at ${time}${nearest.line.label ? `, ${nearest.line.label}` : ""}`;
@@ -204,6 +214,7 @@ function usePlot(
     const unsubscribe = theme.subscribe(redraw);
     const systemTheme = matchMedia("(prefers-color-scheme: dark)");
     systemTheme.addEventListener("change", redraw);
+
     return () => {
       systemTheme.removeEventListener("change", redraw);
       unsubscribe();

@@ -63,6 +63,7 @@ export function QueryBar({
     setActive(-1);
     return ++latest.current;
   };
+
   const suggest = () => {
     const request = close();
     const element = input.current!;
@@ -71,6 +72,7 @@ export function QueryBar({
       if (request === latest.current) setCompletion(found);
     }).catch(() => undefined);
   };
+
   const accept = (suggestion: Suggestion) => {
     const element = input.current!;
     element.setRangeText(suggestion.text, completion!.start, completion!.end, "end");
@@ -78,6 +80,7 @@ export function QueryBar({
     if (/[=>({]$/.test(suggestion.text)) suggest();
     else close();
   };
+
   const onKeyDown = (e: KeyboardEvent) => {
     const count = suggestions.length;
     if (e.isComposing) return;
@@ -91,6 +94,7 @@ export function QueryBar({
     else return void (/^(Arrow(Left|Right)|Home|End)$/.test(e.key) && close());
     e.preventDefault();
   };
+
   return (
     <form
       class="filters query-bar"
@@ -156,6 +160,7 @@ export function QueryBar({
 
 function ErrorPosition({ id, query, error: { index, message } }: { id: string; query: string; error: QueryError }) {
   const characters = [...query];
+
   return (
     <div id={id} class="query-error" role="alert">
       <p>

@@ -10,6 +10,7 @@ async function fetchNotReadyReason(signal: AbortSignal): Promise<string> {
 export function ReadinessWarning() {
   const reason = useQuery("readiness", fetchNotReadyReason, { intervalMillis: 10_000 }).data;
   if (!reason) return null;
+
   return (
     <p class="banner" role="alert">
       <Status tone="bad">Triflow is not ready. Data may be out of date.</Status>

@@ -64,6 +64,7 @@ export function QueryView<T>({
   children: (data: T) => ComponentChildren;
 }) {
   if (query.loading) return <Loading rows={rows} />;
+
   return (
     <>
       {query.error && <ErrorAlert error={query.error} onRetry={query.reload} />}

@@ -39,6 +39,7 @@ export function Status({ tone, children, soft = false }: { tone: Tone; children:
 /** The severity of a log record or template. */
 export function Severity({ number }: { number: number }) {
   const [tone, label] = severity(number);
+
   return (
     <span class={`severity tone-${tone}`}>
       <StatusIcon tone={tone} />

@@ -38,8 +38,10 @@ export function Table<T>({
     if (c.hideMedium) return "hide-medium";
     return c.hideSmall ? "hide-small" : undefined;
   };
+
   const className = (c: Column<T>) =>
     [c.alignRight && "right", responsiveClass(c)].filter(Boolean).join(" ") || undefined;
+
   return (
     <div class="table-box">
       <table class={href ? "table is-linked" : "table"} aria-label={label}>
@@ -60,6 +62,7 @@ export function Table<T>({
         <tbody>
           {rows.map((row) => {
             const details = renderDetails?.(row);
+
             return (
               <Fragment key={id(row)}>
                 <tr>
@@ -92,6 +95,7 @@ export function Table<T>({
 /** A button that loads the next page, if there is one. */
 export function LoadMore({ token, onMore, busy }: { token: string; onMore: () => void; busy: boolean }) {
   if (!token) return null;
+
   return (
     <div class="more">
       <button type="button" class="button" onClick={onMore} disabled={busy}>

@@ -20,6 +20,7 @@ export function TimeRangePicker({ range }: { range: PageRange }) {
   const [open, setOpen] = useState(false);
   useKeys({ t: () => setOpen(true) });
   const unbounded = range.from === allTime.from;
+
   const button = (label: string, icon: IconName, next: () => TimeRange | undefined, disabled = unbounded) => (
     <button
       type="button"
@@ -32,6 +33,7 @@ export function TimeRangePicker({ range }: { range: PageRange }) {
       <Icon name={icon} />
     </button>
   );
+
   return (
     <div class="range-picker">
       {range.error && (
@@ -61,10 +63,12 @@ export function TimeRangePicker({ range }: { range: PageRange }) {
 function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void }) {
   const [draft, setDraft] = useState({ from: editableTime(range.from), to: editableTime(range.to) });
   const [error, setError] = useState("");
+
   const select = (next: TimeRange) => {
     setTimeRange(next);
     onClose();
   };
+
   const submit = (e: Event) => {
     e.preventDefault();
     const entered = { from: draft.from.trim(), to: draft.to.trim() };
@@ -74,6 +78,7 @@ function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void
     if (problem) setError(problem);
     else select({ from: portable(entered.from), to: portable(entered.to) });
   };
+
   const field = (label: string, name: keyof TimeRange) => (
     <label class="field">
       {label}
@@ -84,6 +89,7 @@ function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void
       />
     </label>
   );
+
   return (
     <Dialog title="Time range" onClose={onClose}>
       <div class="range-dialog">
@@ -123,6 +129,7 @@ function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void
 /** For an empty state: offers to remove the time bounds, if there are any. */
 export function SearchAllTime({ range }: { range: TimeRange }) {
   if (range.from === allTime.from && range.to === allTime.to) return null;
+
   return (
     <p>
       <button type="button" class="button" onClick={() => setTimeRange(allTime)}>

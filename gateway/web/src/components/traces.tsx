@@ -11,6 +11,7 @@ export function TraceStateStats({ summary: s }: { summary: TraceSummary | undefi
   const [tone, label] = traceLabels[s?.state ?? 0];
   const [phase, description] = phaseLabels[s?.phase ?? 0];
   const flushTime = s?.settleTime && formatTime(millis(s.settleTime));
+
   return (
     <>
       <Stat label="State" note={s?.incompleteReason}>
@@ -38,6 +39,7 @@ export function TraceTable({
   selection?: { selectedIds: readonly string[]; onToggle: (id: string) => void };
 }) {
   const longest = Math.max(...rows.map((r) => durationMillis(r.duration)), 1e-6);
+
   return (
     <Table
       label="Traces"
@@ -91,6 +93,7 @@ export function TraceTable({
           cell: (r) => {
             const [tone, label] = traceLabels[r.state];
             const [phase, description] = phaseLabels[r.phase];
+
             return (
               <span title={[r.incompleteReason, description].filter(Boolean).join("; ")}>
                 <Status tone={tone}>{label}</Status>

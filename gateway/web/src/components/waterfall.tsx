@@ -46,18 +46,21 @@ export function Waterfall({
   useEffect(() => setView(fullViewport(trace)), [trace]);
 
   const index = Math.max(0, positionOf(visible, row));
+
   const show = (r: number) => {
     if (r < 0) return;
     onRow(r);
     const y = positionOf(visible, r) * rowHeight;
     if (box.current) revealRow(box.current, y, rowHeight);
   };
+
   const setRowCollapsed = (r: number, close: boolean) => {
     const next = new Set(collapsed);
     if (close) next.add(r);
     else next.delete(r);
     setCollapsed(next);
   };
+
   const step = (direction: 1 | -1, test: (r: number) => boolean) => () => show(findRow(trace, row, direction, test));
   const onPath = (r: number) => critical.byRow.has(r);
   const failed = (r: number) => trace.error[r] === 1;
@@ -91,6 +94,7 @@ export function Waterfall({
   const height = Math.min(visible.length * rowHeight, 560);
   const first = Math.max(0, Math.floor(top / rowHeight) - overscanRows);
   const last = Math.min(visible.length, first + Math.ceil(height / rowHeight) + 2 * overscanRows);
+
   return (
     <div class={fade ? "waterfall is-faded" : "waterfall"}>
       <div class="wf-axis" aria-hidden="true">
@@ -157,6 +161,7 @@ function Row({
   const [start, length] = [trace.start[row]!, Math.max(0, trace.duration[row]!)];
   const service = trace.services[trace.service[row]!];
   const { span } = trace.sources[row]!;
+
   return (
     // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
     // biome-ignore lint/a11y/useKeyWithClickEvents: the tree handles the keys for its rows

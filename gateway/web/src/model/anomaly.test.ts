@@ -11,6 +11,7 @@ test("groups by entity, with ongoing services first", () => {
     { id: "4", serviceId: "cart", endTime: {} },
     { id: "5", serviceId: "api", endTime: {} },
   ].map((a) => create(AnomalySchema, a));
+
   expect(groupByEntity(anomalies).map(([label, rows]) => `${label}: ${rows.map((a) => a.id)}`)).toEqual([
     "cart: 4",
     "cart · pod cart-0: 2",

@@ -19,6 +19,7 @@ test("sorts and looks up attributes by key", () => {
   const list = ["b", "a"].map((key) =>
     create(KeyValueSchema, { key, value: value({ case: "boolValue", value: true }) }),
   );
+
   expect(attributes(list).map((a) => a.key)).toEqual(["a", "b"]);
   expect(attribute(list, "a")).toBe("true");
   expect(attribute(list, "c")).toBeUndefined();

@@ -38,6 +38,7 @@ function plainValue(value: AnyValue | undefined): unknown {
       const n = Number(v.value);
       return Number.isSafeInteger(n) ? n : String(v.value);
     }
+
     case "bytesValue":
       return btoa(Array.from(v.value, (b) => String.fromCharCode(b)).join(""));
     case "arrayValue":

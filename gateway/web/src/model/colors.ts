@@ -15,6 +15,7 @@ export function assignHues(names: readonly string[]): Map<string, number> {
     taken.add(hue);
     out.set(name, hue);
   }
+
   return out;
 }
 

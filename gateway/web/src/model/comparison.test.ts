@@ -21,6 +21,7 @@ import { duration, millis, timestamp } from "./time";
 test("reports an incomplete comparison", () => {
   const summary = (more: boolean) =>
     comparisonSummary(create(CompareTracesResponseSchema, { selected: { traces: 1 }, baseline: { traces: 2 }, more }));
+
   expect(summary(false)).toBe("1 trace vs. 2 baseline traces");
   expect(summary(true)).toBe("1 trace vs. 2 baseline traces; the list is incomplete");
 });
@@ -42,17 +43,21 @@ const length = (ms: number) => create(DurationSchema, duration(ms));
 test("shifts the baseline time range and preserves its length", () => {
   const bounds = (r: ReturnType<typeof withEarlierBaseline>) =>
     [r.selected, r.baseline].flatMap((s) => [millis(s.startTime), millis(s.endTime)]);
+
   expect(bounds(withEarlierBaseline({}, 100, 1000))).toEqual([900, 1000, 800, 900]);
+
   const range = {
     startTime: create(TimestampSchema, timestamp(500)),
     endTime: create(TimestampSchema, timestamp(700)),
   };
+
   expect(bounds(withEarlierBaseline(range, 300, 1000))).toEqual([500, 700, 200, 400]);
 });
 
 test("converts a fact to a condition on any span", () => {
   const convert = (f: MessageInitShape<typeof FactSchema>) =>
     factCondition(create(FactSchema, { serviceId: "cart", name: "host", ...f }));
+
   expect(convert({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" })).toBe(
     '{ span:service = "cart" && .host = text("db 3") }',
   );
@@ -76,6 +81,7 @@ test("keeps differing spans and their ancestors", () => {
       otherPathTime: length(10),
       ...rest,
     });
+
   const compared = create(CompareTwoTracesResponseSchema, {
     duration: duration(1000),
     otherDuration: duration(900),
@@ -90,5 +96,6 @@ test("keeps differing spans and their ancestors", () => {
       span("other root", 0),
     ],
   });
+
   expect(differingSpans(compared).map((s) => s.operation)).toEqual(["root", "caller", "repeated", "longer"]);
 });

@@ -22,6 +22,7 @@ import { durationMillis, formatDuration, millis, timestamp } from "./time";
 /** Describes the compared sets, and whether the server omitted differences. */
 export function comparisonSummary({ selected, baseline, duration, more }: CompareTracesResponse): string {
   const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, "baseline trace")}`;
+
   return [sets, duration && `duration ${shiftText(duration)}`, more && "the list is incomplete"]
     .filter(Boolean)
     .join("; ");
@@ -52,11 +53,13 @@ export function withEarlierBaseline(search: Search, offsetMillis: number, now: n
   const request = create(SearchTracesRequestSchema, search);
   const end = request.endTime ? millis(request.endTime) : now;
   const start = request.startTime ? millis(request.startTime) : end - offsetMillis;
+
   const between = (from: number, to: number) => ({
     ...request,
     startTime: create(TimestampSchema, timestamp(from)),
     endTime: create(TimestampSchema, timestamp(to)),
   });
+
   return { selected: between(start, end), baseline: between(start - offsetMillis, end - offsetMillis) };
 }
 
@@ -67,6 +70,7 @@ export function factCondition(f: Fact): string | undefined {
   const service: [string, string][] = f.serviceId
     ? [["span:service", JSON.stringify(parseServiceId(f.serviceId).name)]]
     : [];
+
   const name = JSON.stringify(f.name);
   switch (f.kind) {
     case FactKind.SERVICE:
@@ -110,11 +114,14 @@ const minSignificantFraction = 0.01; // fraction of the longer trace's duration
 /** Returns the spans that differ between two traces, with their ancestors. */
 export function differingSpans(compared: CompareTwoTracesResponse): AlignedSpans[] {
   const longest = Math.max(durationMillis(compared.duration) || 0, durationMillis(compared.otherDuration) || 0);
+
   const differs = (s: AlignedSpans) =>
     s.count !== s.otherCount ||
     s.moved ||
     Math.abs(durationDelta(s.pathTime, s.otherPathTime)) > minSignificantFraction * longest;
+
   let includedDepth = 0; // depth of the last included span; a shallower predecessor is its ancestor
+
   return compared.spans
     .toReversed()
     .filter((s) => {

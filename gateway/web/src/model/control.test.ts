@@ -14,9 +14,11 @@ test("every cause documented in the protobuf API has a label", () => {
 
 test("lists flow kinds with their counts", () => {
   const flow = (kind: FlowKind, spans: number) => create(ControlFlowSchema, { kind, spans });
+
   const some = create(GetControlFlowResponseSchema, {
     flows: [flow(FlowKind.SYNCHRONOUS, 3), flow(FlowKind.MESSAGE_QUEUE, 2)],
   });
+
   expect(flowText(some)).toBe("synchronous 3×, message queue 2×");
   expect(flowText(create(GetControlFlowResponseSchema))).toBe("");
 });

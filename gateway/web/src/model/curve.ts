@@ -13,5 +13,6 @@ export function curve(from: Point, bends: readonly Point[], to: Point, spacing: 
     at = { x: next.x + half, y: next.y };
     if (next !== to) d += `H${at.x}`;
   }
+
   return d;
 }

@@ -5,6 +5,7 @@ import { inferDeploys, transitionPeriod } from "./deploys";
 function deploys(timeline: string): string[] {
   const steps = timeline.split(" ");
   const times = (version: string) => steps.flatMap((active, i) => (active.includes(version) ? [i] : []));
+
   return inferDeploys(new Map([..."ab"].map((v) => [v, times(v)]))).map(
     (d) => `${d.previousVersion}>${d.version}@${d.time}`,
   );

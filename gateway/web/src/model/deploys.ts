@@ -19,9 +19,11 @@ function timeline(activity: Map<string, number[]>): [time: number, versions: str
 export function transitionPeriod(activity: Map<string, number[]>): { from: number; to: number } | undefined {
   const steps = timeline(activity);
   const differs = (a: string[], b = a) => a.join() !== b.join();
+
   const changing = steps.filter(
     ([, v], i) => v.length > 1 || differs(v, steps[i - 1]?.[1]) || differs(v, steps[i + 1]?.[1]),
   );
+
   return changing[0] && { from: changing[0][0], to: changing.at(-1)![0] };
 }
 
@@ -31,15 +33,19 @@ export function transitionPeriod(activity: Map<string, number[]>): { from: numbe
  */
 export function inferDeploys(activity: Map<string, number[]>): Deploy[] {
   const steps = timeline(activity);
+
   return steps.flatMap(([time, versions], i) => {
     const before = steps[i - 1]?.[1];
     if (!before) return [];
+
     const replacesOthers = (version: string) => {
       const end = steps.findIndex(([, active], j) => j > i && !active.includes(version));
       const run = steps.slice(i, end < 0 ? undefined : end).slice(-minStepsAlone);
       return run.length === minStepsAlone && run.every(([, active]) => !before.some((v) => active.includes(v)));
     };
+
     const isFirstSeen = (version: string) => Math.min(...activity.get(version)!) === time;
+
     return versions
       .filter((v) => !before.includes(v))
       .filter((v) => isFirstSeen(v) || replacesOthers(v))

@@ -14,6 +14,7 @@ const frame = (operation: string, depth: number, total: number, self: number, tr
     transit: duration(transit),
     spans: 1,
   });
+
 const shop = buildFlame([
   frame("root", 0, 80, 10),
   frame("a", 1, 30, 30),
@@ -22,6 +23,7 @@ const shop = buildFlame([
   frame("other", 0, 20, 0),
   frame("a", 1, 20, 20),
 ]);
+
 const names = (boxes: ReturnType<typeof visibleBoxes>) => boxes.map((b) => shop.frames[b.row]!.operation);
 
 test("places sibling frames side by side below their parent", () => {
@@ -46,13 +48,16 @@ test("merges 100,000 narrow frames and keeps them reachable by zooming", () => {
     expect(boxes.slice(1).reduce((sum, b) => sum + b.frames, 0)).toBe(Math.round(view.to - view.from));
     view = boxes.at(-1)!;
   }
+
   expect(visibleBoxes(many, view, 0.01).at(-1)!.row).toBe(size);
 });
 
 test("arrow keys select the parent, widest child and neighbors", () => {
   const boxes = visibleBoxes(shop, fullFlameViewport(shop), 0.01);
+
   const from = (index: number) =>
     ["ArrowUp", "ArrowDown", "ArrowLeft", "ArrowRight"].map((key) => adjacentBox(boxes, index, key));
+
   expect(from(0)).toEqual([0, 2, 0, 4]);
   expect(from(2)).toEqual([0, 3, 1, 5]);
   expect(adjacentBox(boxes, -1, "ArrowDown")).toBe(0);
@@ -73,12 +78,14 @@ test("export URLs include the search filters", () => {
   expect(flameExportUrl({ traceId: "ab" }, FlameFormat.PPROF)).toBe(
     "/api/v1/traces/ab/flame-graph?format=FLAME_FORMAT_PPROF",
   );
+
   const traces = {
     service: "cart",
     status: StatusFilter.ERROR,
     minDuration: duration(250),
     attribute: ["a=1", "b=2"],
   };
+
   expect(decodeURIComponent(flameExportUrl({ traces }, FlameFormat.FOLDED))).toBe(
     "/api/v1/flame-graph?format=FLAME_FORMAT_FOLDED&traces.service=cart&traces.minDuration=0.250s" +
       "&traces.status=STATUS_FILTER_ERROR&traces.attribute=a=1&traces.attribute=b=2",

@@ -26,6 +26,7 @@ export interface Flame {
 export function buildFlame(frames: readonly FlameFrame[]): Flame {
   const size = frames.length;
   const transit = Float64Array.from(frames, (frame) => durationMillis(frame.transit) || 0);
+
   const f: Flame = {
     frames,
     length: 0,
@@ -36,6 +37,7 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
     parent: new Int32Array(size),
     subtree: new Int32Array(size).fill(1),
   };
+
   const next = [0]; // offset of the next frame at each depth
   const latest: number[] = [];
   frames.forEach(({ depth }, row) => {
@@ -80,12 +82,14 @@ export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box
       row += f.subtree[row]!; // outside the viewport, allowing for rounding error
       continue;
     }
+
     const { depth } = f.frames[row]!;
     if (to - from >= width * minFraction) {
       out.push({ row, frames: 1, depth, from, to });
       row++;
       continue;
     }
+
     const last = out.at(-1);
     const followsSibling = last && last.depth === depth && f.parent[last.row] === f.parent[row];
     if (followsSibling && last.to - last.from < width * minFraction) {
@@ -94,6 +98,7 @@ export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box
     } else out.push({ row, frames: 1, depth, from, to });
     row += f.subtree[row]!;
   }
+
   return out;
 }
 
@@ -103,11 +108,13 @@ export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box
  */
 export function adjacentBox(boxes: readonly Box[], index: number, key: string): number {
   const depth = boxes[index]?.depth ?? -1;
+
   const findAtDepth = (direction: 1 | -1, targetDepth: number) => {
     for (let i = index + direction; i >= 0 && i < boxes.length; i += direction)
       if (boxes[i]!.depth === targetDepth) return i;
     return index;
   };
+
   if (key === "ArrowUp") return findAtDepth(-1, depth - 1);
   if (key === "ArrowLeft") return findAtDepth(-1, depth);
   if (key === "ArrowRight") return findAtDepth(1, depth);
@@ -116,6 +123,7 @@ export function adjacentBox(boxes: readonly Box[], index: number, key: string): 
     const { from, to } = boxes[i]!;
     if (boxes[i]!.depth === depth + 1 && to - from > length) [widest, length] = [i, to - from];
   }
+
   return widest;
 }
 

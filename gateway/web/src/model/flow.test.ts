@@ -11,6 +11,7 @@ import { buildFlowDiagram, collapsedId, connectedLinks } from "./flow";
 import { layout } from "./graph";
 
 const node = (id: string, role: FlowRole) => create(FlowNodeSchema, { id, name: id, role });
+
 const edge = (from: string, to: string, items: number, effect = FlowEffect.LOSSLESS) =>
   create(FlowEdgeSchema, {
     from,
@@ -28,6 +29,7 @@ const nodes = [
   node("service", FlowRole.SINK),
   node("dropped", FlowRole.SINK),
 ];
+
 const edges = [
   edge("a", "received", 10),
   edge("b", "received", 30),
@@ -67,8 +69,10 @@ test("ignores duplicate nodes and dangling edges", () => {
 
 test("finds upstream and downstream links", () => {
   const { links } = buildFlowDiagram(nodes, edges, 10);
+
   const through = (id: string) =>
     [...connectedLinks(links, id)].sort().map((i) => `${links[i]!.client} ${links[i]!.server}`);
+
   expect(through("a")).toEqual(["a received", "received filter", "filter service", "filter dropped"]);
   expect(through("dropped")).toEqual(["a received", "b received", "c received", "received filter", "filter dropped"]);
   expect(through("nowhere")).toEqual([]);
@@ -79,18 +83,22 @@ test("lays out 200 producers without overlap", () => {
   const stages = ["traces", "logs", "metrics"].map((id) => node(id, FlowRole.STAGE));
   const all = [...producers, ...stages, node("service", FlowRole.SINK)];
   const flows = producers.flatMap((p) => stages.map((s) => edge(p.id, s.id, 1)));
+
   const { boxes, links, pins } = buildFlowDiagram(
     all,
     [...flows, ...stages.map((s) => edge(s.id, "service", 200))],
     Number.POSITIVE_INFINITY,
   );
+
   const spacing = { nodeWidth: 100, nodeHeight: 20, layerGap: 50, nodeGap: 4 };
+
   const graph = layout(
     boxes.map((b) => b.id),
     links,
     spacing,
     pins,
   );
+
   const column = [...graph.nodes.values()].filter((n) => n.layer === 0).sort((a, b) => a.y - b.y);
   expect(column.length).toBe(200);
   column.slice(1).forEach((n, i) => {

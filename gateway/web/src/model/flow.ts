@@ -55,17 +55,20 @@ export function buildFlowDiagram(
     link.rate += e.itemsPerSecond;
     if (weight(e.effect) > weight(link.effect)) link.effect = e.effect;
   }
+
   const pins = new Map<string, "first" | "last">();
   for (const b of boxes.values()) {
     if (b.role === FlowRole.PRODUCER) pins.set(b.id, "first");
     if (b.role === FlowRole.SINK) pins.set(b.id, "last");
   }
+
   return { boxes: [...boxes.values()], links: [...links.values()], pins, collapsed };
 }
 
 /** Returns the indexes of all links upstream or downstream of a box. */
 export function connectedLinks(links: readonly FlowLink[], id: string): Set<number> {
   const found = new Set<number>();
+
   const walk = (from: "client" | "server", to: "client" | "server") => {
     const seen = new Set([id]);
     for (const node of seen)
@@ -75,6 +78,7 @@ export function connectedLinks(links: readonly FlowLink[], id: string): Set<numb
         seen.add(w[to]);
       });
   };
+
   walk("client", "server");
   walk("server", "client");
   return found;
@@ -109,6 +113,7 @@ function collapseProducers(boxes: Map<string, FlowBox>, limit: number): FlowBox[
     add(rest, b.rate, b.items);
     boxes.delete(b.id);
   }
+
   boxes.set(collapsedId, rest);
   return small;
 }

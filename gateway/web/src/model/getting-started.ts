@@ -45,6 +45,7 @@ export function spanCommand(
   spanId: string,
 ): string {
   const nano = (ms: number) => `${Math.round(ms)}000000`;
+
   const span = {
     traceId,
     spanId,
@@ -53,6 +54,7 @@ export function spanCommand(
     startTimeUnixNano: nano(startMillis),
     endTimeUnixNano: nano(startMillis + 20),
   };
+
   const resource = { attributes: [{ key: "service.name", value: { stringValue: "my-service" } }] };
   const body = JSON.stringify({ resourceSpans: [{ resource, scopeSpans: [{ spans: [span] }] }] });
   const tenant = security.tenant ? `-H 'X-Scope-OrgID: ${security.tenant}' ` : "";

@@ -12,6 +12,7 @@ test("places callers to the left of callees", () => {
     ],
     spacing,
   );
+
   const x = (n: string) => graph.nodes.get(n)!.x;
   expect(x("web")).toBeLessThan(x("cart"));
   expect(x("cart")).toBeLessThan(x("db"));
@@ -24,14 +25,17 @@ test("tolerates cycles, self-loops and unknown nodes", () => {
     { client: "a", server: "a" },
     { client: "a", server: "gone" },
   ];
+
   expect([...layout(["a", "b"], links, spacing).nodes.keys()].sort()).toEqual(["a", "b"]);
 });
 
 test("is deterministic and avoids overlap", () => {
   const names = Array.from({ length: 12 }, (_, i) => `s${i}`);
+
   const links = names.flatMap((n, i) =>
     [2 * i + 1, 2 * i + 2].filter((k) => k < 12).map((k) => ({ client: n, server: `s${k}` })),
   );
+
   const graph = layout(names, links, spacing);
   const nodes = [...graph.nodes.values()];
   for (const a of nodes)
@@ -46,6 +50,7 @@ test("routes long edges around intermediate nodes", () => {
     { client: "b", server: "c" },
     { client: "a", server: "c" },
   ];
+
   const graph = layout(["a", "b", "c"], links, spacing);
   expect(graph.bends.map((b) => b.length)).toEqual([0, 0, 1]);
   expect([...graph.nodes.keys()].sort()).toEqual(["a", "b", "c"]);
@@ -71,6 +76,7 @@ test("places pinned nodes in the first and last layers", () => {
     ["out", "last"],
     ["lost", "last"],
   ] as const);
+
   const links = [
     { client: "in", server: "one" },
     { client: "one", server: "two" },
@@ -78,6 +84,7 @@ test("places pinned nodes in the first and last layers", () => {
     { client: "one", server: "lost" },
     { client: "out", server: "in" }, // back edge
   ];
+
   const graph = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, pins);
   const layers = Object.fromEntries([...graph.nodes].map(([n, p]) => [n, p.layer]));
   expect(layers).toEqual({ in: 0, one: 1, idle: 1, two: 2, out: 3, lost: 3 });

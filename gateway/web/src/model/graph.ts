@@ -59,6 +59,7 @@ export function layout(
     const joinsTwoNodes = v && w && v !== w;
     return joinsTwoNodes && !contradictsPins ? ([v, w] as const) : undefined;
   });
+
   for (const [v, w] of edges.filter((e) => e !== undefined).sort()) graph.setEdge(v, w, {});
 
   // dagre has no rank constraints. Heavy edges to invisible anchors hold the pinned nodes in place.
@@ -71,18 +72,23 @@ export function layout(
       if (pin === "last") graph.setEdge(id, "last", { weight });
     }
   }
+
   if (ids.size > 0) dagreLayout(graph);
 
   // Recompute x from the layer index, so that the anchors take no space.
   const layers: number[] = [...new Set([...ids.values()].map((id) => graph.node(id).x))].sort((a, b) => a - b);
+
   const position = ({ x, y }: Point): PositionedNode => {
     const layer = layers.indexOf(x);
     return { layer, x: nodeWidth / 2 + layer * (nodeWidth + layerGap), y };
   };
+
   const nodes = new Map([...ids].map(([name, id]) => [name, position(graph.node(id))]));
+
   const bends = edges.map((edge) => {
     if (!edge || graph.node(edge[0]).x > graph.node(edge[1]).x) return [];
     const points: Point[] = graph.edge(...edge).points;
+
     return points
       .slice(1, -1)
       .map(position)
@@ -94,6 +100,7 @@ export function layout(
   const margin = (nodeHeight + nodeGap) / 2;
   const top = Math.min(...points.map((p) => p.y)) - margin;
   for (const p of points) p.y -= top;
+
   return {
     width: Math.max(0, layers.length * (nodeWidth + layerGap) - layerGap),
     height: Math.max(0, ...points.map((p) => p.y + margin)),

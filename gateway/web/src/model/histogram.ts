@@ -22,5 +22,6 @@ export function bars(groups: readonly LogGroup[]): Bar[] {
     if (values[1] === "error" || values[1] === "fatal") bar.errors += Number(count);
     if (values[1] === "warn") bar.warnings += Number(count);
   }
+
   return [...out.values()].sort((a, b) => a.time - b.time);
 }

@@ -37,6 +37,7 @@ test("ranks an implicated change above closer ones", () => {
     { service: "far", time: timestamp(10_000) },
     { service: "near", time: timestamp(61_000) },
   ];
+
   const ranked = rankChanges(create(IncidentSchema, { startTime: timestamp(60_000), changes }));
   expect(ranked.map((c) => c.service)).toEqual(["implicated", "near", "far"]);
 });
@@ -75,6 +76,7 @@ test("omits unrelated services from the map", () => {
 test("marks implicated changes, later deploys of the cause and the start of fixes", () => {
   const at = (seconds: number) => ({ seconds: BigInt(seconds) });
   const deploy = { kind: ChangeKind.DEPLOY, serviceId: "cart,namespace=shop" };
+
   const incident = create(IncidentSchema, {
     startTime: at(100),
     causes: [{ serviceId: deploy.serviceId }],
@@ -89,6 +91,7 @@ test("marks implicated changes, later deploys of the cause and the start of fixe
       { time: at(230), kind: TimelineEventKind.REMEDIATION, description: "Recovery verified: Roll back" },
     ],
   });
+
   expect(incidentMarkers(incident)).toEqual([
     { time: 99_000, label: "Deploy: cart 2" },
     { time: 150_000, label: "Deploy: cart 3" },
@@ -101,6 +104,7 @@ test("an incident without a chart of its impact shows that of its evidence", () 
     impact: {},
     causes: [{ evidence: [{}, { chart: { title: "latency" } }] }],
   });
+
   expect(impactChart(incident)?.title).toBe("latency");
 });
 

@@ -59,13 +59,16 @@ export function impactLine({ points, baseline }: Chart, end: number): Line {
     times = Float64Array.of(...times, end);
     values = Float64Array.of(...values, Number.NaN);
   }
+
   if (baseline === undefined) return { samples: { times, values } };
+
   const band = [times[0]!, times.at(-1)!].map((time) => ({
     time,
     expected: baseline,
     lower: baseline,
     upper: baseline,
   }));
+
   return { samples: { times, values }, band };
 }
 
@@ -75,17 +78,21 @@ const fixPrefix = "Remediation started: ";
 export function incidentMarkers(incident: Incident): { time: number; label: string }[] {
   const cause = incident.causes[0]?.serviceId;
   const deliberate = [ChangeKind.DEPLOY, ChangeKind.CONFIG, ChangeKind.FLAG, ChangeKind.SCALE];
+
   const isAttempt = (c: Change) =>
     c.serviceId === cause && deliberate.includes(c.kind) && millis(c.time) > millis(incident.startTime);
+
   const changes = rankChanges(incident)
     .filter((c) => c.implicated || isAttempt(c))
     .map((c) => ({
       time: millis(c.time),
       label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
     }));
+
   const fixes = incident.timeline
     .filter((e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith(fixPrefix))
     .map((e) => ({ time: millis(e.time), label: `Fix: ${e.description.slice(fixPrefix.length)}` }));
+
   return [...changes, ...fixes];
 }
 
@@ -99,6 +106,7 @@ export type MuteScope = Pick<Mute, "service" | "namespace">;
 /** Returns the scopes of the mutes that would match an incident, narrowest first. */
 export function muteScopes({ causes, serviceIds, namespace }: Incident): MuteScope[] {
   const service = causes[0]?.serviceId ?? (serviceIds.length === 1 ? serviceIds[0]! : "");
+
   return [
     { service, namespace: "" },
     { service: "", namespace },
@@ -134,12 +142,14 @@ function mergeRollouts(changes: Change[]): Change[] {
     const first = merged.get(key);
     merged.set(key, first ? { ...first, instance: `${first.instance}, ${c.instance}` } : c);
   }
+
   return [...merged.values()];
 }
 
 /** Orders changes by relevance: implicated ones first, then by distance from the start. */
 export function rankChanges({ changes, startTime }: Incident): Change[] {
   const distance = (c: Change) => Math.abs(millis(c.time) - millis(startTime));
+
   return mergeRollouts(changes).sort(
     (a, b) => Number(b.implicated) - Number(a.implicated) || distance(a) - distance(b),
   );
@@ -149,6 +159,7 @@ export function rankChanges({ changes, startTime }: Incident): Change[] {
 export function changeDetails(c: Change): string {
   const versions = [c.previousVersion, c.version].filter(Boolean);
   const isNew = (text: string) => !c.description.includes(text);
+
   return [c.description, versions.some(isNew) && versions.join(" → "), ...[c.instance, c.reason].filter(isNew)]
     .filter(Boolean)
     .join(" · ");

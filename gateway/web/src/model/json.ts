@@ -17,5 +17,6 @@ export function indentJson(text: string): string {
     } else if (token === ",") out += token + line();
     else out += token === ":" ? ": " : token;
   }
+
   return out;
 }

@@ -25,5 +25,6 @@ export function neighborhood(ranked: string[], links: Link[], seeds: string[], d
       for (const id of added) shown.add(id);
     }
   }
+
   return shown;
 }

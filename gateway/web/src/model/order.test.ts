@@ -7,6 +7,7 @@ import { buildTrace } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
 const hexId = (n: number) => `0${n}`.repeat(8);
+
 /** Builds a trace with a 100 ms root span and children given as [name, start, end]. */
 const trace = (...calls: [string, number, number][]) => {
   const spans = [["root", 0, 100] as const, ...calls].map(([name, from, to], i) => ({
@@ -15,11 +16,13 @@ const trace = (...calls: [string, number, number][]) => {
     startTimeUnixNano: BigInt(1000 + from) * 1_000_000n,
     endTimeUnixNano: BigInt(1000 + to) * 1_000_000n,
   }));
+
   return buildTrace(
     [create(ResourceSpansSchema, { scopeSpans: [{ spans }] })],
     spans.map((_, i) => create(SpanNoteSchema, i === 0 ? {} : { parent: 0 })),
   );
 };
+
 const section = (...ids: number[]) => create(SectionSchema, { spanIds: ids.map(hexId) });
 
 test("omits single-span sections", () => {

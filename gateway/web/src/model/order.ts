@@ -34,6 +34,7 @@ export function sectionCalls(trace: Trace, section: Section): { row: number; tit
     if (seen) seen.calls++;
     else out.set(title, { row, title, calls: 1 });
   }
+
   return [...out.values()];
 }
 
@@ -52,6 +53,7 @@ export function sectionBars(trace: Trace, section: Section, limit: number, track
   const first = Math.min(...rows.map((row) => trace.start[row]!));
   const length = Math.max(...rows.map(end)) - first || 1;
   const trackEnds: number[] = []; // end time of each track
+
   return rows.map((row) => {
     const found = trackEnds.findIndex((trackEnd) => trackEnd <= trace.start[row]!);
     const track = found >= 0 ? found : Math.min(trackEnds.length, tracks - 1);

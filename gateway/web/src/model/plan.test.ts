@@ -9,6 +9,7 @@ test("only plans in approval mode await approval", () => {
   const labels = [Mode.APPROVAL, Mode.RECOMMEND, Mode.AUTOMATIC].map(
     (mode) => planLabel(plan(RemediationState.PLANNED, mode))[1],
   );
+
   expect(labels).toEqual(["Awaiting approval", "Recommended", "Planned"]);
 });
 

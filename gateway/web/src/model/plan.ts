@@ -96,6 +96,7 @@ export function planLabel(plan: PlanState): [Tone, string] {
 export function formatBlastRadius(b: BlastRadius): string {
   const traffic =
     b.trafficShare === undefined ? "traffic share unknown" : `${formatPercent(b.trafficShare)} of traffic`;
+
   const affected = `${pluralize(b.affectedReplicas, "replica")} affected`;
   if (b.totalReplicas === 0) return `${b.affectedReplicas > 0 ? affected : "Replicas unknown"}, ${traffic}`;
   return `${affected} (now ${b.readyReplicas} of ${b.totalReplicas} ready, at least ${b.minReadyReplicas} during the step), ${traffic}`;

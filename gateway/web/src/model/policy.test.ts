@@ -119,10 +119,12 @@ budgets:
 
 test("YAML shortens enum names but not attribute values", () => {
   const attribute = { key: "code", values: ["SCOPE_SPAN"], source: 4 };
+
   const conditions = [
     { rule: { case: "latency" as const, value: { min: duration(2000), measure: 3 } } },
     { rule: { case: "attribute" as const, value: attribute } },
   ];
+
   const policies = [{ name: "a", rule: { case: "allOf" as const, value: { scope: 2, conditions } } }];
   expect(policyYaml(create(PolicySetSchema, { policies }))).toBe(`policies:
   - name: a

@@ -45,6 +45,7 @@ function describeRule(rule: Policy["rule"] | Condition["rule"]): string {
       const { min, max } = rule.value;
       return max ? `with ${min} to ${max} spans` : `with at least ${min} spans`;
     }
+
     case "traceState":
       return `with ${rule.value.key}${describeValues(rule.value.values)} in tracestate`;
     case "traceFlags":
@@ -54,6 +55,7 @@ function describeRule(rule: Policy["rule"] | Condition["rule"]): string {
       const text = [spanKinds[kind], "span", operation, service && `in ${service}`];
       return `with a ${text.filter(Boolean).join(" ")}`;
     }
+
     case "root":
       return "with a root span";
     case "allOf":
@@ -83,10 +85,13 @@ function describeLatency({ measure, min, max }: LatencyRule): string {
 function describeAttribute(r: AttributeRule): string {
   const source =
     r.source === AttributeSource.UNSPECIFIED ? "" : `${AttributeSource[r.source].toLowerCase()} attribute `;
+
   const values = describeValues([...r.values, ...r.patterns.map((p) => `/${p}/`)]);
+
   const bounds = [r.min !== undefined && ` ≥ ${r.min}`, r.max !== undefined && ` ≤ ${r.max}`]
     .filter(Boolean)
     .join(" and");
+
   return `${r.invert ? "without" : "with"} ${source}${r.key}${values}${values && bounds && " or"}${bounds}`;
 }
 
@@ -101,6 +106,7 @@ function describeConditions(list: ConditionList, separator: string): string {
     const text = describeRule(c.rule);
     return c.rule.case?.endsWith("Of") ? `(${text})` : text;
   });
+
   const scope = { [Scope.SPAN]: ", in the same span", [Scope.ROOT]: ", in the root span" }[list.scope as number] ?? "";
   return parts.join(separator) + scope;
 }
@@ -116,6 +122,7 @@ export function describeRate(p: Policy, budgets: readonly Budget[]): string {
       const name = p.share.value;
       return describeBudget(budgets.find((b) => b.name === name));
     }
+
     case "drop":
       return p.share.value ? "none" : "all";
     default:
@@ -153,6 +160,7 @@ export interface AdaptiveRate {
  */
 export function adaptiveRates(set: PolicySet): AdaptiveRate[] {
   const limited = new Set(set.policies.filter((p) => p.share.case === "budget").map((p) => p.name));
+
   return set.thresholds
     .filter((t) => limited.has(t.policy))
     .map((t) => ({
@@ -195,6 +203,7 @@ export function policyYaml(set: PolicySet): string {
       if (typeof node.value === "string" && /[^\w./-]/.test(node.value)) node.type = "QUOTE_DOUBLE";
     },
   });
+
   return document
     .toString({ flowCollectionPadding: false, lineWidth: 0 })
     .replace(needsEscape, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);

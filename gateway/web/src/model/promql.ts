@@ -24,6 +24,7 @@ export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefin
   const value = matchers && (unclosed ? /(\w+)\s*[=!][=~]?\s*("[^"]*)$/ : /(\w+)\s*[=!][=~]?\s*()$/).exec(matchers);
   if (value) {
     const end = cursor + (unclosed ? (/^[^",}]*"/.exec(text.slice(cursor))?.[0].length ?? 0) : 0);
+
     return {
       kind: "value",
       metric,
@@ -33,6 +34,7 @@ export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefin
       prefix: value[2]!.slice(1),
     };
   }
+
   if (unclosed || /\[[^\]]*$/.test(before)) return undefined;
   const prefix = /[\w:]*$/.exec(before)![0];
   const slot = { start: cursor - prefix.length, end: cursor + /^[\w:]*/.exec(text.slice(cursor))![0].length, prefix };
@@ -49,6 +51,7 @@ export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefin
 /** Replaces Grafana's interval variables. Padding preserves the positions of errors. */
 export function expandIntervals(query: string, stepMillis: number, rangeMillis: number): string {
   const seconds = stepMillis / 1000;
+
   return query
     .replace(/\$__range\b/g, (name) => `${Math.ceil(rangeMillis / 1000)}s`.padEnd(name.length))
     .replace(/\$__(rate_)?interval\b/g, (name, rate) =>
@@ -67,10 +70,12 @@ export function defaultQuery(name: string, type: string): string {
 /** Returns the UCUM unit of a query's result if the form of the query determines it, or "". */
 export function unitOf(query: string): string {
   const bare = query.replace(/\{[^}]*\}|\[[^\]]*\]|\b(by|without)\s*\([^)]*\)|\s/g, "");
+
   const [, selected = ""] =
     /^(?:(?:avg|min|max|sum)(?:_over_time)?\(|(?:topk|bottomk)\(\d+,)*(\w+)\)*$/.exec(bare) ??
     /^histogram_quantile\([\d.]+,(?:sum\()?rate\((\w+?)(?:_bucket)?\)+$/.exec(bare) ??
     [];
+
   const units = { _seconds: "s", _milliseconds: "ms", _bytes: "By", _ratio: "1", _rate: "/s" };
   return Object.entries(units).find(([suffix]) => selected.endsWith(suffix))?.[1] ?? "";
 }
@@ -94,10 +99,12 @@ export function distinctLabels(all: Record<string, string>[]): Record<string, st
 /** Returns the labels that have one equality matcher in a query, and no other matcher. */
 export function matchedLabels(query: string): Record<string, string> {
   const found = [...query.matchAll(/(\w+)\s*(=~|!~|!=|=)\s*"([^"\\]*)"/g)];
+
   const isUnique = ([, label, , value]: RegExpMatchArray) => {
     const matchers = found.filter((m) => m[1] === label);
     return matchers.every(([, , op, other]) => op === "=" && other === value);
   };
+
   const unique = found.filter(isUnique);
   return Object.fromEntries(unique.map((m) => [m[1], m[3]]));
 }
@@ -124,16 +131,21 @@ const spanAttributes = [
 /** Returns the searches for the traces and logs behind a series of a query. */
 export function relatedSearches(labels: Record<string, string>, query = ""): { traces: string; logs: string } {
   const service = serviceOf(labels);
+
   const join = (...conditions: (string | false | undefined)[]) =>
     [service && condition("service", service), ...conditions].filter(Boolean).join(" ");
+
   const attribute = (key: string) => {
     const label = key.replaceAll(".", "_");
     const pattern = new RegExp(`\\b${label}\\s*=~\\s*("[^"]*")`).exec(query)?.[1];
     return labels[label] ? condition(key, labels[label]) : pattern && `${key}=~${pattern}`;
   };
+
   const failed =
     labels.status_code === "STATUS_CODE_ERROR" || /error_ratio\b|_failed_total\b/.test(`${labels.__name__} ${query}`);
+
   const selectsErrorLogs = failed || labels.severity === "error";
+
   return {
     traces: join(
       labels.span_name && condition("operation", labels.span_name),
@@ -154,6 +166,7 @@ export function dependencyCondition(name: string, kind: NodeKind): string {
   if (kind === NodeKind.DATABASE) return anyOf(["db.system.name", "db.system"], system);
   if (kind !== NodeKind.QUEUE)
     return anyOf(["server.address", "peer.service", "net.peer.name"], name.replace(/:\d+$/, ""));
+
   return location
     ? anyOf(["messaging.destination.name", "messaging.destination.template"], location)
     : condition("messaging.system", system);

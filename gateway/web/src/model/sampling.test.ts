@@ -26,6 +26,7 @@ test("groups validation errors by line", () => {
       { field: "author", description: "must be at most 256 bytes" },
     ],
   };
+
   expect([...errorsByLine(toApiError)]).toEqual([
     [2, 'invalid name "A b"; rule is required'],
     [7, 'unknown field "allways"'],
@@ -36,5 +37,6 @@ test("classifies diff lines", () => {
   const lines = diffLines(
     "--- policies version 1\n+++ policies version 2\n@@ -1,2 +1,2 @@\n a\n-b\n+c\n\\ No newline at end of file\n",
   );
+
   expect(lines.map(diffKind)).toEqual(["head", "head", "head", "same", "removed", "added"]);
 });

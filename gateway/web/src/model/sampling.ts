@@ -32,6 +32,7 @@ export function errorsByLine(p: ApiError | undefined): Map<number, string> {
     const [, line, text] = /\bline (\d+): (.*)/s.exec(description) ?? [];
     if (line) found.set(Number(line), [found.get(Number(line)), text].filter(Boolean).join("; "));
   }
+
   return found;
 }
 

@@ -50,6 +50,7 @@ const reservedKey =
 /** Quotes a value unless it consists of characters without special meaning. */
 export function quote(value: string): string {
   if (/^[\w./:@-]+$/.test(value)) return value;
+
   return `"${value
     .replace(/["\\*]/g, "\\$&")
     .replaceAll("\n", "\\n")
@@ -104,9 +105,11 @@ export function slotAt(text: string, cursor: number): Slot | undefined {
       const start = keyEnd + op.length;
       return { start, end, prefix: text.slice(start, cursor).replace(/^"|"$/g, ""), field: key.replace(/^-/, "") };
     }
+
     const start = index + (key.startsWith("-") ? 1 : 0);
     return op || key.startsWith('"') ? undefined : { start, end, prefix: text.slice(start, cursor) };
   }
+
   return { start: cursor, end: cursor, prefix: "" };
 }
 

@@ -37,6 +37,7 @@ test("distinct senders have distinct IDs", () => {
     { ...specialChars, credential: "1" },
     { ...specialChars, signal: Signal.TRACES },
   ].map(senderId);
+
   expect(new Set(ids).size).toBe(4);
 });
 
@@ -57,6 +58,7 @@ test("sorts active senders by name, ahead of idle senders", () => {
     ["stock", 30],
     ["cart", 98],
   ] as const;
+
   const rows = sent.map(([service, at]) => create(SenderSchema, { service, lastTime: timestamp(at * 1000) }));
   expect(sortSenders(rows).map((s) => s.service)).toEqual(["bank", "cart", "cart", "stock", "a"]);
   expect(sortSenders([])).toEqual([]);
@@ -67,6 +69,7 @@ test("lists rejection reasons by descending count", () => {
     ["rate", 3n],
     ["trace_id", 12n],
   ] as const;
+
   const counts = rejected.map(([reason, items]) => create(RejectedCountSchema, { reason, items }));
   expect(rejectionSummary(counts)).toBe("12 trace_id, 3 rate");
   expect(rejectedItems(counts)).toBe(15n);

@@ -40,6 +40,7 @@ export function senderQuery({
 
 export function parseSenderKey(query: URLSearchParams): SenderKey {
   const text = (key: string) => query.get(key) ?? "";
+
   return {
     signal: parseSignal(query.get("signal")),
     tenant: text("tenant"),

@@ -89,6 +89,7 @@ export function seriesSubject({ name, labels }: Series, entities?: Entities): st
 /** Names the entities other than the service. */
 export function entityNames(entities?: Entities): string[] {
   const { workload = "", pod = "", host = "", instance = "" } = entities ?? {};
+
   return [
     workload,
     pod && `pod ${pod}`,
@@ -118,6 +119,7 @@ export function chartData({ times, values }: Samples): [number[], (number | null
     .slice(1)
     .map((time, i) => time - times[i]!)
     .sort();
+
   const median = intervals[intervals.length >> 1] ?? 0;
   const xs: number[] = [];
   const ys: (number | null)[] = [];
@@ -126,6 +128,7 @@ export function chartData({ times, values }: Samples): [number[], (number | null
       xs.push(time - median);
       ys.push(null);
     }
+
     xs.push(time);
     ys.push(Number.isFinite(values[i]) ? values[i]! : null);
   });
@@ -144,5 +147,6 @@ export function chartFormat({ title, unit, points }: { title: string; unit: stri
     unit,
     points.map((p) => p.value),
   );
+
   return (value: number) => formatValue(name, value, unit);
 }

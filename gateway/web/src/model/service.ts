@@ -10,6 +10,7 @@ export function parseServiceId(id: string): ServiceParts {
   const [, name = id, namespace = "", environment = ""] = (idPattern.exec(id) ?? []).map((text) =>
     text?.replaceAll(",,", ","),
   );
+
   return { name, namespace, environment };
 }
 
@@ -40,6 +41,7 @@ export function seriesServiceId(series: { labels: Record<string, string> } | und
 export function entityLabel(id: string): string {
   const [, kind, path = id] = /^(\w+):(.*)$/s.exec(id) ?? [];
   const name = path.split("/").at(-1)!.replaceAll("%2F", "/").replaceAll("%25", "%");
+
   return kind && ["pod", "container", "host", "workload", "instance"].includes(kind)
     ? `${kind} ${name}`
     : serviceLabel(name);

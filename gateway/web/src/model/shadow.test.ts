@@ -4,8 +4,10 @@ import { ShadowCountSchema } from "../gen/triflow/sampling/v1/sampling_pb";
 import { changedFirst, summarizeShadow } from "./shadow";
 
 const [keep, drop] = [1, 2];
+
 const count = (verdict: number, shadowVerdict: number, traces: bigint, spans: bigint) =>
   create(ShadowCountSchema, { verdict, shadowVerdict: shadowVerdict, traces, spans });
+
 const counts = [
   count(keep, keep, 10n, 40n),
   count(keep, drop, 6n, 20n),

@@ -16,7 +16,9 @@ export function summarizeShadow(counts: readonly ShadowCount[]): ShadowSummary {
     counts
       .filter((c) => include(c.verdict === Verdict.KEEP, c.shadowVerdict === Verdict.KEEP))
       .reduce((total, c) => total + c[field], 0n);
+
   const spans = Number(sum("spans", () => true));
+
   return {
     traces: sum("traces", () => true),
     activeRatio: Number(sum("spans", (active) => active)) / spans,

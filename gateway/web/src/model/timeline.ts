@@ -14,6 +14,7 @@ export function visibleRows(trace: Trace, collapsed: ReadonlySet<number>): Int32
     out[n++] = row;
     row += collapsed.has(row) ? trace.subtree[row]! : 1;
   }
+
   return out.subarray(0, n);
 }
 
@@ -25,6 +26,7 @@ export function positionOf(visible: Int32Array, row: number): number {
     if (visible[middle]! <= row) low = middle;
     else high = middle - 1;
   }
+
   return low;
 }
 
@@ -109,11 +111,13 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
       out.gaps.push(segment);
       continue;
     }
+
     out.order.push(row);
     const list = out.byRow.get(row);
     if (list) list.push(segment);
     else out.byRow.set(row, [segment]);
   }
+
   return out;
 }
 

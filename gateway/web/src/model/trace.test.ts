@@ -11,6 +11,7 @@ const id = (n: number) => new Uint8Array(8).fill(n);
 const epoch = 1000;
 const none = -epoch;
 const nano = (ms: number) => BigInt(epoch + ms) * 1_000_000n;
+
 const span = (n: number, parent: number, from: number, to: number) => ({
   parent,
   span: {
@@ -20,6 +21,7 @@ const span = (n: number, parent: number, from: number, to: number) => ({
     endTimeUnixNano: nano(to),
   },
 });
+
 /** Builds a trace. Spans whose parent is missing become roots. */
 const build = (...spans: ReturnType<typeof span>[]) =>
   buildTrace(
@@ -29,6 +31,7 @@ const build = (...spans: ReturnType<typeof span>[]) =>
       return create(SpanNoteSchema, parent < 0 ? {} : { parent });
     }),
   );
+
 const names = (t: ReturnType<typeof build>) => t.sources.map((s) => s.span.name);
 
 test("sorts children by start time", () => {
@@ -42,6 +45,7 @@ test("sorts children by start time", () => {
 test("detects clock skew when the offset bounds exclude zero", () => {
   const clock = (lower: bigint, upper: bigint) =>
     create(ClockOffsetSchema, { lower: { seconds: lower }, upper: { seconds: upper } });
+
   expect(hasClockSkew([clock(0n, 0n), clock(-1n, 2n), create(ClockOffsetSchema, {})])).toBe(false);
   expect(hasClockSkew([clock(0n, 0n), clock(-2n, -1n)])).toBe(true);
 });
@@ -50,11 +54,13 @@ test("applies clock skew corrections", () => {
   const spans = [span(1, 0, 100, 140), span(2, 1, 0, 20)].map((s) => s.span);
   const at = (ms: number) => ({ seconds: BigInt(epoch + ms) / 1000n, nanos: ((epoch + ms) % 1000) * 1e6 });
   const notes = [{ correctedStartTime: at(100) }, { parent: 0, correctedStartTime: at(110) }];
+
   const t = buildTrace(
     [create(ResourceSpansSchema, { scopeSpans: [{ spans }] })],
     notes.map((n) => create(SpanNoteSchema, n)),
     "adjusted",
   );
+
   expect([...t.start]).toEqual([0, 10]);
   expect([...t.duration]).toEqual([40, 20]);
   expect(t.length).toBe(40);
@@ -82,6 +88,7 @@ test("invalid timestamps neither extend the trace nor yield negative durations",
     span(4, 1, none, none),
     span(5, 1, none, 35),
   );
+
   expect(names(t)).toEqual(["s1", "s2", "s3", "s5", "s4"]);
   expect([t.base, t.length]).toEqual([epoch, 40]);
   expect([...t.start]).toEqual([0, 20, 30, 35, 0]);
@@ -109,12 +116,14 @@ test("zooming stays inside the trace", () => {
 
 test("maps critical path segments to rows and gaps", () => {
   const t = build(span(1, 0, 0, 40));
+
   const segment = (spanId: string, from: number) => ({
     spanId,
     startTime: { seconds: 1n, nanos: from * 1e6 },
     duration: { seconds: 0n, nanos: 5e6 },
     warning: from ? "clocks differ" : "",
   });
+
   const rows = criticalRows(t, [segment("01".repeat(8), 0), segment("", 10)] as never);
   expect(rows.byRow.get(0)).toEqual([{ from: 0, to: 5, warning: "" }]);
   expect(rows.gaps).toEqual([{ from: 10, to: 15, warning: "clocks differ" }]);
@@ -122,32 +131,38 @@ test("maps critical path segments to rows and gaps", () => {
 
 test("resolves shared span IDs on the critical path by service", () => {
   const sent = [span(1, 0, 0, 40).span, span(1, 0, 10, 30).span];
+
   const resourceSpans = (service: string, i: number) => ({
     resource: {
       attributes: [{ key: "service.name", value: { value: { case: "stringValue" as const, value: service } } }],
     },
     scopeSpans: [{ spans: [sent[i]!] }],
   });
+
   const t = buildTrace(
     [create(ResourceSpansSchema, resourceSpans("front", 0)), create(ResourceSpansSchema, resourceSpans("back", 1))],
     [create(SpanNoteSchema, {}), create(SpanNoteSchema, { parent: 0 })],
   );
+
   const segment = {
     spanId: "01".repeat(8),
     startTime: { seconds: 1n, nanos: 10e6 },
     duration: { seconds: 0n, nanos: 5e6 },
   };
+
   expect(criticalRows(t, [{ ...segment, serviceId: "back" }] as never).order).toEqual([1]);
   expect(criticalRows(t, [{ ...segment, serviceId: "front" }] as never).order).toEqual([0]);
 });
 
 test("resolves replicas that share a span ID by time", () => {
   const t = build(span(1, 0, 0, 8), span(1, 0, 10, 30));
+
   const segments = [0, 10e6].map((nanos) => ({
     spanId: "01".repeat(8),
     serviceId: t.services[0],
     startTime: { seconds: 1n, nanos },
     duration: { seconds: 0n, nanos: 5e6 },
   }));
+
   expect(criticalRows(t, segments as never).order).toEqual([0, 1]);
 });

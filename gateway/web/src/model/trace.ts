@@ -92,6 +92,7 @@ function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNo
           shift: clocks === "adjusted" ? clockOffset : 0n,
         });
       }
+
   return out;
 }
 
@@ -113,8 +114,10 @@ function preorder(sources: SpanData[], parents: Int32Array): number[] {
     (children[p] ?? roots).push(i);
   });
   const sortLast = 1n << 64n;
+
   const byStart = (a: number, b: number) =>
     compare(startOf(sources[a]!) || sortLast, startOf(sources[b]!) || sortLast) || a - b;
+
   for (const c of [roots, ...children]) if (c.length > 1) c.sort(byStart);
 
   const order: number[] = [];
@@ -124,6 +127,7 @@ function preorder(sources: SpanData[], parents: Int32Array): number[] {
     const c = children[i]!;
     for (let k = c.length - 1; k >= 0; k--) stack.push(c[k]!);
   }
+
   return order;
 }
 
@@ -136,12 +140,14 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
     if (start !== 0n && isEarliest) first = start;
     for (const time of [start, endOf(s)]) if (time > last) last = time;
   }
+
   const rowOfIndex = new Int32Array(size);
   order.forEach((i, row) => {
     rowOfIndex[i] = row;
   });
   const services = new Map<string, number>();
   const resourceService = new Map<Resource | undefined, number>();
+
   const t: Trace = {
     size,
     baseNano: first,
@@ -160,6 +166,7 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
     keys: [],
     rowByKey: new Map(),
   };
+
   order.forEach((i, row) => {
     const { span, resource, note } = sources[i]!;
     const end = endOf(sources[i]!);
@@ -168,6 +175,7 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
       t.start[row] = Number(start - first) / 1e6;
       t.duration[row] = Math.max(0, Number(end - start)) / 1e6;
     }
+
     t.error[row] = span.status?.code === Status_StatusCode.ERROR ? 1 : 0;
     t.parent[row] = parents[i]! < 0 ? -1 : rowOfIndex[parents[i]!]!;
     t.depth[row] = t.parent[row]! < 0 ? 0 : t.depth[t.parent[row]!]! + 1;
@@ -175,10 +183,12 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
     if (service === undefined) {
       const name =
         serviceLabel(note?.serviceId ?? "") || attribute(resource?.attributes ?? [], "service.name") || "unknown";
+
       service = services.get(name) ?? services.size;
       services.set(name, service);
       resourceService.set(resource, service);
     }
+
     t.service[row] = service;
     t.keys.push(t.rowByKey.has(t.ids[row]!) ? `${t.ids[row]}.${row}` : t.ids[row]!);
     t.rowByKey.set(t.keys[row]!, row);

@@ -17,7 +17,9 @@ export function Agents() {
     const r = await agents.listAgents({ pageToken }, { signal });
     return { rows: r.agents, token: r.nextPageToken, missing: r.missingNodeIds };
   };
+
   const first = useQuery("agents", (signal) => fetchPage("", signal), { intervalMillis: 5000 });
+
   return (
     <Section title="Agents" flush note="Managed over OpAMP">
       <QueryView query={first}>
@@ -43,6 +45,7 @@ export function Agents() {
 function NoAgents() {
   const settings = useQuery("opamp address", (signal) => config.getConfig({}, { signal }));
   const address = settings.data?.settings.find((s) => s.name === "sampling-opamp")?.value;
+
   return (
     <Empty title="No agents connected">
       {address && (
@@ -104,6 +107,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           width: "22%",
           cell: (a) => {
             const [tone, label] = configLabels[a.configState];
+
             return (
               <>
                 <Status tone={tone}>{label}</Status>

@@ -23,6 +23,7 @@ export function AlertsPage() {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 10_000,
   });
+
   return (
     <Page title="Alerts">
       <QueryView query={query} rows={8}>
@@ -80,6 +81,7 @@ function Diagnosis({ alert: { diagnosis, reason, serviceId } }: { alert: Alert }
       </span>
     );
   }
+
   if (diagnosis.id) return <a href={href(`/incidents/${diagnosis.id}`)}>Incident: {diagnosis.title}</a>;
   const from = new Date(millis(diagnosis.startTime)).toISOString();
   const to = new Date(millis(diagnosis.endTime)).toISOString();

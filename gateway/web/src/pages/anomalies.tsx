@@ -32,6 +32,7 @@ export function AnomaliesPage() {
   const { query } = useRoute();
   const [service, active] = [query.get("service") ?? "", query.get("active") === "yes"];
   const range = useTimeRange(allTime);
+
   const pages = usePages(
     `anomalies ${service} ${active}`,
     range,
@@ -41,10 +42,12 @@ export function AnomaliesPage() {
         .then((r) => ({ rows: r.anomalies, token: r.nextPageToken })),
     { refreshOn: ChangeKind.ANOMALY, intervalMillis: 10_000 },
   );
+
   const tabs = [
     { id: "all", label: "All", href: withQuery({ active: undefined }) },
     { id: "active", label: "Ongoing", href: withQuery({ active: "yes" }) },
   ];
+
   return (
     <Page
       title="Anomalies"
@@ -91,6 +94,7 @@ function EntityChart({ rows }: { rows: Anomaly[] }) {
   const [top] = rows
     .filter((a) => hasMeasurement(a) && !a.series?.name.startsWith("log.template."))
     .sort((a, b) => Number(!b.endTime) - Number(!a.endTime) || b.score - a.score);
+
   return top ? (
     <div class="entity-chart">
       <SeriesChart detected={top} />

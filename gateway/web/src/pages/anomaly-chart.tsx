@@ -13,6 +13,7 @@ import { useQuery } from "../query";
 /** Loads and charts the points of an anomaly, which may have been deleted before its incident. */
 export function SeriesChart({ detected }: { detected: Anomaly }) {
   const { id, series } = detected;
+
   const result = useQuery(
     `chart of ${id}`,
     (signal) =>
@@ -25,7 +26,9 @@ export function SeriesChart({ detected }: { detected: Anomaly }) {
       ),
     { intervalMillis: detected.endTime ? undefined : 10_000 },
   );
+
   if (!series) return null;
+
   return (
     <figure class="series">
       <figcaption>
@@ -52,6 +55,7 @@ export function SeriesChart({ detected }: { detected: Anomaly }) {
 /** Charts the points of an anomaly with the expected range and the anomalous period. */
 export function BandChart({ detected, points }: { detected: Anomaly; points: ChartPoint[] }) {
   const name = detected.series?.name ?? "";
+
   return (
     <Chart
       lines={[toLine(points)]}

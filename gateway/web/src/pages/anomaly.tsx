@@ -19,7 +19,9 @@ export function AnomalyPage({ id }: { id: string }) {
   const result = useQuery(`anomaly ${id}`, (signal) => anomaly.getAnomaly({ id }, { signal }), {
     intervalMillis: 10_000,
   });
+
   const a = result.data?.anomaly;
+
   return (
     <Page
       title={a?.series ? `${a.service}: ${seriesTitle(a.series.name)}` : "Anomaly"}
@@ -34,6 +36,7 @@ export function AnomalyPage({ id }: { id: string }) {
 
 function Details({ detected: a, points }: { detected: Anomaly; points: ChartPoint[] }) {
   const format = (v: number) => formatValue(a.series?.name ?? "", v, a.unit);
+
   return (
     <>
       <p>
@@ -103,6 +106,7 @@ function Examples({ detected: a }: { detected: Anomaly }) {
   const to = new Date(millis(a.lastTime) + paddingMillis).toISOString();
   const template = a.series?.name.startsWith("log.template.") && a.series.labels.template_id;
   if (!template) return null;
+
   return (
     <Section title="Examples">
       {a.logTemplate?.example && <pre>{a.logTemplate.example}</pre>}

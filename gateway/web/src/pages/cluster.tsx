@@ -16,6 +16,7 @@ export function ClusterView() {
 
 function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
   const groupsLedBy = (node: string) => c.raftGroups.filter((l) => l.leaderId === node).map((l) => l.number);
+
   return (
     <>
       <dl class="stats">
@@ -87,6 +88,7 @@ function groupState(group: RaftGroup) {
       </>
     );
   }
+
   return group.leaderId ? <Status tone="good">Healthy</Status> : <Status tone="warn">No leader</Status>;
 }
 

@@ -44,12 +44,14 @@ const baselines = [
 export function Comparison({ name, search }: { name: string; search: Search }) {
   const requested = useRoute().query.get("baseline") ?? "";
   const offsetMillis = baselines.find((a) => a.id === requested)?.earlier;
+
   const compared = useQuery(`differences ${name} ${offsetMillis}`, (signal) =>
     assembly.compareTraces(
       offsetMillis ? withEarlierBaseline(search, offsetMillis, Date.now()) : { selected: search },
       { signal },
     ),
   );
+
   return (
     <Section
       title="Comparison"
@@ -80,6 +82,7 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
     ...data.times.map((s) => ({ ...s, summary: shiftText(s) })),
     ...data.calls.map((s) => ({ ...s, summary: callText(s) })),
   ];
+
   if (!data.baseline?.traces)
     return (
       <Empty title="No baseline traces">
@@ -90,6 +93,7 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
     return (
       <Empty title="No significant differences">Detecting smaller differences requires more traces in both sets.</Empty>
     );
+
   return (
     <>
       {data.facts.length > 0 && <Facts rows={data.facts} />}
@@ -188,6 +192,7 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
   const found = useQuery(`bottlenecks ${name}`, (signal) => assembly.getBottlenecks({ traces: search }, { signal }));
   const query = useSearchText();
   const threshold = found.data?.slowDuration && durationMillis(found.data.slowDuration);
+
   return (
     <Section
       title="Bottlenecks"

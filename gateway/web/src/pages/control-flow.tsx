@@ -24,6 +24,7 @@ export function ControlFaults({ range }: { range: PageRange }) {
   const { query } = useRoute();
   const selected = patterns.find((p) => p.name === query.get("pattern"));
   const service = query.get("service") ?? "";
+
   const pages = usePages(
     `control faults ${selected?.name} ${service}`,
     range,
@@ -33,6 +34,7 @@ export function ControlFaults({ range }: { range: PageRange }) {
         .then((r) => ({ rows: r.faults, token: r.nextPageToken })),
     { intervalMillis: 5000 },
   );
+
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -76,6 +78,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
           width: "170px",
           cell: (f) => {
             const [tone, label, description] = patternLabels[f.pattern];
+
             return (
               <span title={description}>
                 <Status tone={tone}>{label}</Status>
@@ -134,6 +137,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
 /** The control flow state transitions of one trace. */
 export function ControlFlow({ id }: { id: string }) {
   const flow = useQuery(`control ${id}`, (signal) => assembly.getControlFlow({ traceId: id }, { signal }));
+
   return (
     <Section title="Control flow" note={flow.data && flowText(flow.data)}>
       <QueryView query={flow} rows={2}>
@@ -143,6 +147,7 @@ export function ControlFlow({ id }: { id: string }) {
               const move = data.moves[i];
               const at = millis(move?.time);
               const progress = move ? "done" : <span class="muted">pending</span>;
+
               return (
                 <Stat key={state} label={label} note={move?.detail || description}>
                   {Number.isFinite(at) ? formatTime(at) : progress}

@@ -18,6 +18,7 @@ const edgePageSize = 50;
 /** Producers, stages and sinks as a graph and a table. */
 export function DataFlow() {
   const result = useQuery("dataflow", (signal) => ingestion.getDataFlow({}, { signal }), { intervalMillis: 5000 });
+
   return (
     <QueryView query={result} rows={12}>
       {(graph) =>
@@ -39,6 +40,7 @@ export function DataFlow() {
 function FlowSection({ graph }: { graph: GetDataFlowResponse }) {
   const all = useRoute().query.get("producers") === "all";
   const diagram = buildFlowDiagram(graph.nodes, graph.edges, maxProducers);
+
   return (
     <>
       <Section title="Data flow" note="Items per second over the last 30 to 60 s">
@@ -89,6 +91,7 @@ function Edges({ graph }: { graph: GetDataFlowResponse }) {
   // The API reports an unknown byte rate as 0.
   const hasByteRates = rows.some((e) => e.bytesPerSecond > 0);
   const bytes = (e: FlowEdge) => (e.bytesPerSecond > 0 ? `${formatBytes(e.bytesPerSecond)}/s` : "–");
+
   return (
     <Section title="Edges" flush note={`${pluralize(rows.length, "edge")}, sorted by item count`}>
       <Table

@@ -22,17 +22,21 @@ export function DecisionLookup() {
   const [text, setText] = useState(requested);
   const id = extractTraceId(requested);
   const decision = useQuery(id ? `decision ${id}` : "", (signal) => sampling.getDecision({ traceId: id }, { signal }));
+
   // The sampling service stores no spans, so the trace state comes from assembly.
   const trace = useQuery(id ? `trace summary ${id}` : "", (signal) =>
     assembly.getTrace({ traceId: id, summaryOnly: true }, { signal }),
   );
+
   const summary = trace.data?.summary;
+
   const find = (e: Event) => {
     e.preventDefault();
     setQuery({ trace: extractTraceId(text) ?? text.trim() });
     decision.reload();
     trace.reload();
   };
+
   return (
     <Section title="Sampling decision lookup">
       <form class="filters" onSubmit={find}>
@@ -72,6 +76,7 @@ export function DecisionLookup() {
 function DecisionDetail({ decision: d, summary }: { decision: Decision; summary: TraceSummary | undefined }) {
   const [tone, label] = verdictLabels[d.verdict];
   const kept = d.verdict === Verdict.KEEP;
+
   return (
     <div class="decision">
       <p class="state-line">
@@ -120,6 +125,7 @@ function DecisionDetail({ decision: d, summary }: { decision: Decision; summary:
 function DecisionCompleteness({ completeness }: { completeness: Completeness }) {
   if (completeness === Completeness.UNSPECIFIED) return null;
   const complete = completeness === Completeness.COMPLETE;
+
   return (
     <Stat label="State" note={`${completenessLabels[completeness]} at decision time`}>
       <Status tone={complete ? "good" : "warn"}>{complete ? "Complete" : "Incomplete"}</Status>

@@ -15,6 +15,7 @@ export function Destinations() {
   const result = useQuery("destinations", (signal) => ingestion.listDestinations({}, { signal }), {
     intervalMillis: 5000,
   });
+
   return (
     <QueryView query={result} rows={6}>
       {({ destinations }) => (
@@ -82,6 +83,7 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
       <Empty title="No remote endpoints">Use --ingestion-routes to forward telemetry to other OTLP backends.</Empty>
     );
   }
+
   return (
     <Table
       label="Endpoints"
@@ -111,6 +113,7 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
             if (e.totalPartitions > 0) {
               return null; // Triflow services have no circuit breaker
             }
+
             const [tone, label] = breakerLabels[e.breaker];
             return <Status tone={tone}>{label}</Status>;
           },

@@ -22,6 +22,7 @@ export function EntitiesPage() {
   const range = useTimeRange(last("24h"));
   const service = query.get("service") ?? "";
   const kind = kinds.find((k) => kindName(k) === query.get("kind")) ?? EntityKind.UNSPECIFIED;
+
   const pages = usePages(
     `entities ${kind} ${service}`,
     range,
@@ -31,6 +32,7 @@ export function EntitiesPage() {
         .then((r) => ({ rows: r.entities, token: r.nextPageToken })),
     { intervalMillis: refreshMillis(range, 30_000) },
   );
+
   return (
     <Page title="Entities" actions={<TimeRangePicker range={range} />}>
       <div class="filters">

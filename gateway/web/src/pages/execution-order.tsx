@@ -20,11 +20,13 @@ import { withQuery } from "../router";
 /** Execution order, ordering violations and concurrency of a trace. */
 export function ExecutionOrderView({ id, data }: { id: string; data: GetTraceResponse }) {
   const order = useQuery(`order ${id}`, (signal) => assembly.getExecutionOrder({ traceId: id }, { signal }));
+
   const trace = useMemo(
     () =>
       buildTrace(data.resourceSpans, data.spanNotes, hasClockSkew(data.summary?.clocks ?? []) ? "adjusted" : "none"),
     [data],
   );
+
   return (
     <QueryView query={order} rows={10}>
       {(found) => (
@@ -48,6 +50,7 @@ function Violations({ trace, data, violations }: { trace: Trace; data: GetTraceR
           <ul class="findings">
             {rows.map((v) => {
               const row = violationRow(trace, data.findings, v);
+
               return (
                 <li key={v}>
                   {v} {row >= 0 && <a href={spanHref(trace, row)}>View span</a>}
@@ -63,6 +66,7 @@ function Violations({ trace, data, violations }: { trace: Trace; data: GetTraceR
 
 function Sections({ trace, order }: { trace: Trace; order: GetExecutionOrderResponse }) {
   const sections = useMemo(() => multiSpanSections(order), [order]);
+
   return (
     <Section title="Execution order" flush note="Groups of sibling spans">
       {sections.length === 0 ? (
@@ -114,6 +118,7 @@ const maxNames = 5;
 
 function Calls({ trace, section }: { trace: Trace; section: Siblings }) {
   const calls = sectionCalls(trace, section);
+
   return (
     <span class="links">
       {calls.slice(0, maxNames).map((c) => (
@@ -132,6 +137,7 @@ const [maxBars, maxTracks, trackHeight] = [60, 4, 6];
 function MiniTimeline({ trace, section }: { trace: Trace; section: Siblings }) {
   const bars = sectionBars(trace, section, maxBars, maxTracks);
   const height = Math.max(1, ...bars.map((r) => r.track + 1)) * trackHeight;
+
   return (
     <svg
       class="mini-timeline"

@@ -23,12 +23,15 @@ const classes = [
 /** Lists detected ingestion faults with their evidence. */
 export function Faults() {
   const selected = classes.find((c) => c.name === useRoute().query.get("class"));
+
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     ingestion
       .listFaults({ class: selected?.class, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.faults, token: r.nextPageToken }));
+
   const key = `faults ${selected?.name}`;
   const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
+
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -73,6 +76,7 @@ function FaultTable({ rows }: { rows: IngestionFault[] }) {
           width: "126px",
           cell: (f) => {
             const [tone, label, description] = faultLabels[f.class];
+
             return (
               <span title={description}>
                 <Status tone={tone}>{label}</Status>

@@ -18,11 +18,13 @@ const exportFormats: [FlameFormat, string, string][] = [
   [FlameFormat.SPEEDSCOPE, "speedscope", "speedscope.json"],
   [FlameFormat.FOLDED, "folded", "folded.txt"],
 ];
+
 const maxOperations = 25;
 
 /** The flame graph of a trace or a search. name uniquely identifies the request. */
 export function FlameView({ source, name }: { source: FlameSource; name: string }) {
   const result = useQuery(`flame ${name}`, (signal) => assembly.getFlameGraph(source, { signal }));
+
   return (
     <QueryView query={result} rows={10}>
       {(data) => <Graph data={data} source={source} />}
@@ -40,6 +42,7 @@ function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSou
         <Empty title={single ? "All spans have zero duration" : "No matching traces"} />
       </Section>
     );
+
   return (
     <>
       <Section

@@ -15,12 +15,14 @@ export function GettingStarted() {
   // Wait for the configuration so that the user cannot copy a wrong address.
   if (settings.loading) return <Empty title="No telemetry received yet" />;
   const endpoints = otlpEndpoints(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
+
   const security = {
     // Reading the configuration requires cluster access.
     tls: settings.data ? Boolean(setting("tls-cert-file")) : location.protocol === "https:",
     token: Boolean(setting("auth-file") || role),
     tenant: tenant === "default" ? undefined : tenant,
   };
+
   return (
     <Empty title="No telemetry received yet">
       <ol class="commands">

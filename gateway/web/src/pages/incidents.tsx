@@ -28,6 +28,7 @@ export function IncidentsPage() {
   const service = query.get("service") ?? "";
   const state = states[selected] ?? IncidentState.UNSPECIFIED;
   const range = useTimeRange(allTime);
+
   const pages = usePages(
     `incidents ${selected} ${service}`,
     range,
@@ -37,13 +38,16 @@ export function IncidentsPage() {
         .then((r) => ({ rows: r.incidents, token: r.nextPageToken })),
     { refreshOn: ChangeKind.INCIDENT },
   );
+
   const health = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
   const known = health.data?.states.map((s) => s.serviceId) ?? [];
+
   const tabs = [
     { id: "", label: "All" },
     { id: "open", label: "Open" },
     { id: "resolved", label: "Resolved" },
   ].map((t) => ({ ...t, href: withQuery({ state: t.id || undefined }) }));
+
   return (
     <Page
       title="Incidents"
@@ -86,6 +90,7 @@ export function IncidentsPage() {
 
 function Incidents({ rows }: { rows: Incident[] }) {
   const awaiting = new Set(usePlansAwaitingApproval().map((p) => p.incidentId));
+
   return (
     <Table
       label="Incidents"

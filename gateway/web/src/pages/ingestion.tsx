@@ -31,6 +31,7 @@ const views: { id: string; label: string; show: () => ComponentChildren }[] = [
 export function IngestionPage() {
   const view = useView(views);
   const restricted = useCaller()?.clusterAccess === false;
+
   const tabs = views
     .filter(({ id }) => !restricted || id !== "destinations")
     .map(({ id, label }) => ({
@@ -38,6 +39,7 @@ export function IngestionPage() {
       label,
       href: href("/ingestion", { view: id === "senders" ? "" : id }),
     }));
+
   return (
     <Page title="Ingestion" actions={<Tabs label="View" current={view.id} items={tabs} />}>
       <IngestionStats />
@@ -51,11 +53,14 @@ function IngestionStats() {
   const ledger = useQuery("ingestion ledger", (signal) => ingestion.getLedger({}, { signal }), {
     intervalMillis: 5000,
   });
+
   const faults = useQuery("ingestion fault", (signal) => ingestion.listFaults({ pageSize: 1 }, { signal }), {
     intervalMillis: 5000,
   });
+
   const latest = faults.data?.faults[0];
   const placeholder = faults.data ? "none" : "–";
+
   return (
     <>
       {ledger.error && <ErrorAlert error={ledger.error} onRetry={ledger.reload} />}
@@ -75,6 +80,7 @@ function IngestionStats() {
 function Accepted({ signal, ledger }: { signal: keyof typeof signalLabels; ledger: SignalLedger | undefined }) {
   const rejected = rejectedItems(ledger?.rejected ?? []);
   const discarded = Object.values(ledger?.outcomes?.discarded ?? {}).reduce((sum, n) => sum + n, 0n);
+
   return (
     <Stat
       label={`${signalLabels[signal]} accepted`}

@@ -14,6 +14,7 @@ export function Localization({ detected: { id, endTime } }: { detected: Anomaly 
   const result = useQuery(`localization ${id}`, (signal) => anomaly.localizeAnomaly({ id }, { signal }), {
     intervalMillis: endTime ? undefined : 15_000,
   });
+
   return (
     <Section title="Localization" note={result.data?.measure}>
       <QueryView query={result} rows={3}>
@@ -37,6 +38,7 @@ function Causes({ breakdown, format }: { breakdown: Breakdown; format: (v: numbe
   if (breakdown.outcome === LocalizationOutcome.UNIFORM)
     return <p>The change affects all values of these attributes similarly.</p>;
   if (breakdown.causes.length === 0) return <p>No combination accounts for the change with enough evidence.</p>;
+
   return (
     <Table
       label={`Causes by ${breakdown.attributes.join(", ")}`}

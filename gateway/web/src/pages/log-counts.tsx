@@ -26,6 +26,7 @@ export function LogCounts({ by, query, range }: { by: string; query: string; ran
       { signal },
     ),
   );
+
   return (
     <Section
       title={`By ${by}`}
@@ -49,15 +50,18 @@ export function LogCounts({ by, query, range }: { by: string; query: string; ran
 function Values({ by, rows, all }: { by: string; rows: LogGroup[]; all: bigint }) {
   const query = useSearchText();
   const value = (g: LogGroup) => g.values[0]!;
+
   const cell = (g: LogGroup) => {
     const added = groupCondition(by, value(g));
     if (!value(g)) return <span class="muted">none</span>;
+
     return added ? (
       <a href={withQuery({ q: narrow(query, added) })}>{by === "service" ? serviceLabel(value(g)) : value(g)}</a>
     ) : (
       value(g)
     );
   };
+
   return (
     <Table
       label="Values"

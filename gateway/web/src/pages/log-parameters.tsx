@@ -7,6 +7,7 @@ import { useQuery } from "../query";
 /** The most frequent values of each parameter of a template. */
 export function LogParameters({ templateId }: { templateId: string }) {
   const found = useQuery(`parameters ${templateId}`, (signal) => logs.listParameters({ templateId }, { signal }));
+
   return (
     <Section title="Parameters" flush note={found.data ? `Latest ${found.data.records} records of the template` : ""}>
       <QueryView query={found} rows={2}>

@@ -13,6 +13,7 @@ import { href, withQuery } from "../router";
 
 export function RecordDetail({ id }: { id: string }) {
   const found = useQuery(`log ${id}`, (signal) => logs.getLog({ id }, { signal }).then((r) => r.log));
+
   return (
     <section class="record" aria-label="Record">
       <QueryView query={found} rows={4}>
@@ -27,6 +28,7 @@ const contextMillis = 30_000;
 function RecordFields({ record: r }: { record: LogRecord }) {
   const at = millis(r.time);
   const iso = (ms: number) => new Date(ms).toISOString();
+
   return (
     <>
       <p class="links">
@@ -88,6 +90,7 @@ const around = ({ time }: LogRecord) => absolute({ from: millis(time) - 1_800_00
 function attributeLinks(record: LogRecord, source: "record" | "resource" | "scope"): AttributeLinks {
   const current = new URLSearchParams(location.search).get("q") ?? "";
   const filter = (added: string) => filteredLogsHref(record, { q: narrow(current, added) });
+
   return {
     include: (a) => filter(attributeCondition(a.key, a.value)),
     exclude: (a) => filter(attributeCondition(a.key, a.value, "!=")),

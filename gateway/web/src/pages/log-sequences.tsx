@@ -17,9 +17,11 @@ export function LogSequences({ range }: { range: PageRange }) {
   const { query } = useRoute();
   const service = query.get("service") ?? "";
   const groupBy = query.get("group") === "session" ? "session" : "trace";
+
   const result = useQuery(`sequences ${groupBy} ${service} ${range.key}`, (signal) =>
     logs.listSequences({ service, groupBy, ...searchTimes(range, Date.now()) }, { signal }),
   );
+
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -86,6 +88,7 @@ function examples(p: SequencePattern) {
     ...p.exampleTraceIds.map((id) => ({ text: id.slice(0, 8), to: href("/logs", { q: `trace_id=${id}` }) })),
     ...p.exampleSessionIds.map((id) => ({ text: id, to: href("/logs", { q: condition("session.id", id) }) })),
   ];
+
   return links.map(({ text, to }) => (
     <div key={to}>
       <a href={to}>

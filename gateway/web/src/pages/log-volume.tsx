@@ -27,6 +27,7 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
     const now = Date.now();
     const bounds = resolve(range, now);
     const step = Math.min(maxStepMillis, stepOf(bounds, maxBars));
+
     const found = await logs.aggregateLogs(
       {
         logs: { query, ...searchTimes(range, now) },
@@ -36,9 +37,11 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
       },
       { signal },
     );
+
     const all = bars(found.groups);
     return { bounds: { ...bounds, from: bounds.from || (all[0]?.time ?? bounds.to - step) }, step, bars: all };
   });
+
   return (
     <Section
       title="Log volume"
@@ -56,6 +59,7 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
             color,
             samples: { times: Float64Array.from(bars, (b) => b.time), values: Float64Array.from(bars, value) },
           });
+
           return (
             <div class="chart-short">
               <Chart

@@ -37,6 +37,7 @@ export function LogsPage() {
   const view = useView(views).id;
   const range = useTimeRange(last("1h"));
   const tabs = views.map((v) => ({ ...v, href: withQuery({ view: v.id, show: undefined }) }));
+
   return (
     <Page
       title="Logs"
@@ -71,6 +72,7 @@ function LogSearch({ view, range }: { view: string; range: PageRange }) {
   const tail = useTail(view === "tail" ? query : undefined);
   const error = syntaxError(records.error ?? templates.error ?? tail.error);
   const templateId = /(?:^|\s)template=([0-9a-f]{16})\b/.exec(query)?.[1];
+
   return (
     <>
       <SearchBar
@@ -123,10 +125,12 @@ function LiveTail({ tail }: { tail: Tail }) {
   const expanded = useRoute().query.has("show");
   if (expanded && !paused && tail.records) setPaused(tail.records);
   const rows = paused ?? tail.records;
+
   const toggle = () => {
     setQuery({ show: undefined });
     setPaused(paused ? undefined : rows);
   };
+
   return (
     <Section
       title="Live tail"
@@ -148,6 +152,7 @@ function LiveTail({ tail }: { tail: Tail }) {
 /** A table of log records in which one row can be expanded. */
 export function LogTable({ rows }: { rows: LogRecord[] }) {
   const expandedId = useRoute().query.get("show");
+
   return (
     <Table
       label="Log records"
@@ -209,6 +214,7 @@ function Templates({ result, range }: { result: QueryResult<LogTemplate[]>; rang
 
 function TemplateTable({ rows }: { rows: LogTemplate[] }) {
   const query = useSearchText();
+
   return (
     <Table
       label="Log templates"

@@ -31,16 +31,19 @@ export interface MapData {
 /** Loads the graph with the open incidents or, for a range in the past, with those of that range. */
 export function useMap(range: PageRange) {
   const current = range.to === "now";
+
   return useQuery(
     `graph ${range.key}`,
     async (signal): Promise<MapData> => {
       const now = Date.now();
       const filter = current ? { state: IncidentState.OPEN } : searchTimes(range, now);
+
       const [{ services, edges }, { incidents }, listed] = await Promise.all([
         assembly.getGraph(statisticsTimes(range, now), { signal }),
         diagnosis.listIncidents(filter, { signal }),
         current ? diagnosis.listServiceStates({}, { signal }) : undefined,
       ]);
+
       return { services, edges, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s])) };
     },
     { intervalMillis: refreshMillis(range, 5000) },
@@ -63,9 +66,11 @@ export function byImportance(data: MapData): Service[] {
   const severity = new Map(
     data.services.map(({ id }) => [id, ["warn", "bad"].indexOf(stateOf(data, id)[0]) + Number(isCause(data, id))]),
   );
+
   // The other keys are coarse, so that the order rarely changes.
   const failing = (s: Service) => Number((s.red?.errorRatio ?? 0) >= 0.05);
   const magnitude = (s: Service) => Math.round(Math.log10(s.red?.rate || 1e-9));
+
   return data.services.toSorted(
     (a, b) => severity.get(b.id)! - severity.get(a.id)! || failing(b) - failing(a) || magnitude(b) - magnitude(a),
   );
@@ -95,6 +100,7 @@ export function MapPage() {
   const focus = (services.find((s) => s.id === typed) ?? services.find((s) => s.name === typed))?.id ?? "";
   const showGraph = focus !== "" || typed === "";
   const showTiles = (serviceCount: number) => serviceCount > maxNodes || typed !== "";
+
   return (
     <Page title="Service map" actions={<TimeRangePicker range={range} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -152,13 +158,16 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
   const basis = JSON.stringify([focus, depth, data.incidents.map(causeOf), ranked.length > maxNodes]);
   const [kept, selection] = useMemo(() => select(data, ranked, focus, depth), [basis]);
   const shown = new Set(ranked.filter((id) => !selection || kept.has(id)));
+
   const hidden = (id: string) => {
     const callsHidden = (e: Edge) => e.clientId === id && !shown.has(e.serverId);
     const isCalledByHidden = (e: Edge) => e.serverId === id && !shown.has(e.clientId);
     return data.edges.filter((e) => callsHidden(e) || isCalledByHidden(e)).length;
   };
+
   const onPath = (e: Edge) => data.incidents.some((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
   const legend = "calls flow left to right; red calls fail or propagate a fault; dashed ones are asynchronous";
+
   return (
     <Section
       title="Service graph"
@@ -185,12 +194,14 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
 /** Every service as a tile that focuses the graph on it. */
 function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
   const services = byImportance(data).filter((s) => s.id.toLowerCase().includes(filter.toLowerCase()));
+
   return (
     <Section title={filter ? "Matching services" : "All services"} note="Unhealthy first; select one to focus on it">
       {services.length === 0 && <Empty title={`No service matches "${filter}" in this time range`} />}
       <div class="service-tiles">
         {services.map(({ id, red }) => {
           const [tone, label] = stateOf(data, id);
+
           return (
             <button
               key={id}

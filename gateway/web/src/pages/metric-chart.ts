@@ -36,10 +36,12 @@ async function fetchChart(
   // The steps are counted from the end, so that a long step does not hide the latest data.
   const end = Math.floor(bounds.to / minStepMillis) * minStepMillis;
   const start = end - Math.max(1, Math.ceil((end - bounds.from) / step)) * step;
+
   const { series, warnings } = await anomaly.chartMetrics(
     { query: query(step), startTime: timestamp(start), endTime: timestamp(end), step: duration(step), detect },
     { signal },
   );
+
   return { series, warnings, bounds, step, detect };
 }
 
@@ -49,6 +51,7 @@ export function useMetricChart(query: string, range: PageRange, { detect = false
     query && `chart ${query} ${range.key} ${detect}`,
     (signal) => {
       const bounds = closedBounds(range, Date.now());
+
       return fetchChart(
         (step) => expandIntervals(query, step, bounds.to - bounds.from),
         bounds,
@@ -74,9 +77,11 @@ async function fetchActivity(id: string, bounds: Bounds, signal: AbortSignal) {
     const times = (s: ChartSeries) => s.points.map((p) => millis(p.time));
     return { step, activity: new Map(series.map((s) => [s.labels.service_version ?? "", times(s)])) };
   };
+
   const coarse = await read(bounds, maxPoints);
   const period = transitionPeriod(coarse.activity);
   if (!period || coarse.step === minStepMillis) return coarse;
+
   return read(
     { from: Math.max(bounds.from, period.from - coarse.step), to: Math.min(bounds.to, period.to + coarse.step) },
     maxDetailPoints,
@@ -98,14 +103,18 @@ export function useChanges(id: string, range: PageRange): QueryResult<Change[]> 
         diagnosis.listChanges({ service: id, ...searchTimes(range, Date.now()), pageSize: 200 }, { signal }),
         fetchActivity(id, closedBounds(range, Date.now()), signal),
       ]);
+
       const isReported = ({ version, time }: Deploy) =>
         changes.some((c) => c.version === version && Math.abs(millis(c.time) - time) < rolloutMillis + step);
+
       const description = `seen in service.version, to within ${formatDuration(step)}`;
+
       const observed = inferDeploys(activity)
         .filter((d) => !isReported(d))
         .map((d) =>
           create(ChangeSchema, { ...d, time: timestamp(d.time - step), kind: ChangeKind.DEPLOY, description }),
         );
+
       return [...changes, ...observed].sort((a, b) => millis(b.time) - millis(a.time));
     },
     { intervalMillis: refreshMillis(range, 10_000) },

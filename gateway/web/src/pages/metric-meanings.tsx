@@ -11,9 +11,11 @@ const normalize = (name: string) => name.replaceAll(".", "_");
 /** How diagnosis understands the OTLP metrics whose names contain the filter. */
 export function MetricMeanings({ filter }: { filter: string }) {
   const [unmapped, setUnmapped] = useState(false);
+
   const meanings = useQuery(`metric meanings ${unmapped}`, (signal) =>
     diagnosis.listMetricMeanings({ unmapped }, { signal }),
   );
+
   return (
     <Section
       title="Meaning for diagnosis"
@@ -29,6 +31,7 @@ export function MetricMeanings({ filter }: { filter: string }) {
       <QueryView query={meanings}>
         {({ metrics }) => {
           const matching = metrics.filter((m) => normalize(m.name).includes(normalize(filter)));
+
           return matching.length === 0 ? (
             <Empty title="No matching OTLP metrics" />
           ) : (

@@ -47,6 +47,7 @@ export function MetricsPage() {
   const detect = query.get("bands") !== "off";
   const chart = useMetricChart(expr, range, { detect });
   const error = syntaxError(chart.error);
+
   return (
     <Page title="Metrics" actions={<TimeRangePicker range={range} />}>
       <QueryBar
@@ -81,6 +82,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
   const [selected, setSelected] = useState<string>();
   const matched = matchedLabels(expr);
   const names = distinctLabels(data.series.map((s) => s.labels));
+
   const rows = data.series.map((series, i) => ({
     series,
     id: formatLabels(series.labels),
@@ -88,15 +90,18 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
     color: `series-${i % colorCount}`,
     labels: { ...matched, ...series.labels },
   }));
+
   const shown = rows.some((r) => r.id === selected) ? rows.filter((r) => r.id === selected) : rows;
   const common = shown.length === 1 ? shown[0]!.labels : matched;
   const changes = useChanges(serviceOf(common), range);
   const withBands = shown.length <= maxBands;
   const unit = unitOf(expr);
   const format = (value: number) => formatValue(unit === "1" ? "_ratio" : "", value, unit);
+
   const bandNote = withBands
     ? "bands are the expected range, and anomalies are shaded red"
     : "select a series to see its band";
+
   return (
     <>
       {data.warnings.map((warning) => (
@@ -206,17 +211,20 @@ interface Metadata {
 /** The metrics with data in the time range, each linked to a query. */
 function MetricList({ range }: { range: PageRange }) {
   const [filter, setFilter] = useState("");
+
   const metrics = useQuery(`metrics ${range.key}`, async () => {
     const [names, { data }] = await Promise.all([
       prometheusList("label/__name__/values", range),
       getJson<Metadata>("/prometheus/api/v1/metadata"),
     ]);
+
     return names.map((name) => {
       const [own] = data[name] ?? [];
       const [family] = data[name.replace(/_(bucket|count|sum|total)$/, "")] ?? [];
       return { name, query: defaultQuery(name, own?.type ?? ""), type: "", help: "", ...family, ...own };
     });
   });
+
   return (
     <>
       <p class="links">

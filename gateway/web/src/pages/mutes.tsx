@@ -21,6 +21,7 @@ export function MuteButton({ incident }: { incident?: Incident }) {
   // The dialog keeps the scopes that the user saw, even if the diagnosis is revised meanwhile.
   const [scopes, setScopes] = useState<MuteScope[]>();
   if (useReadOnly()) return null;
+
   return (
     <>
       <button type="button" class="button" onClick={() => setScopes(incident ? muteScopes(incident) : [])}>
@@ -41,6 +42,7 @@ function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => v
     });
     notifyChange(ChangeKind.INCIDENT, "");
   };
+
   return (
     <FormDialog title="Mute incidents" label="Mute" onSubmit={submit} onClose={onClose}>
       <p>Incidents with a matching cause are still recorded. Their notifications and plans are held.</p>
@@ -85,10 +87,12 @@ function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => v
 function EndMuteButton({ mute }: { mute: Mute }) {
   const [open, setOpen] = useState(false);
   if (useReadOnly()) return null;
+
   const submit = async () => {
     await diagnosis.endMute({ id: mute.id });
     notifyChange(ChangeKind.INCIDENT, "");
   };
+
   return (
     <>
       <button type="button" class="button is-small" onClick={() => setOpen(true)}>
@@ -107,6 +111,7 @@ function EndMuteButton({ mute }: { mute: Mute }) {
 export function MuteNote({ incident: { mute, state } }: { incident: Incident }) {
   if (!mute) return null;
   const active = state === IncidentState.OPEN;
+
   return (
     <div class="state-line name">
       <Status tone="off" soft>
@@ -131,7 +136,9 @@ export function Mutes() {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 30_000,
   });
+
   if (!error && !data?.mutes.length) return null;
+
   return (
     <Section title="Mutes" flush note="Notifications and plans are held">
       {error && <ErrorAlert error={error} onRetry={reload} />}

@@ -38,11 +38,14 @@ export function OverviewPage() {
   const range = useTimeRange(last("1m"));
   const current = range.to === "now";
   const map = useMap(range);
+
   const trends = useQuery(`overview lines ${range.key}`, (signal) => fetchTrends(range, signal), {
     intervalMillis: refreshMillis(range, 10_000),
   });
+
   const [filter, setFilter] = useState("");
   const { data } = map;
+
   const rows =
     data &&
     byImportance(data).map((service) => ({
@@ -50,7 +53,9 @@ export function OverviewPage() {
       state: stateOf(data, service.id),
       health: data.health.get(service.id),
     }));
+
   const emptyState = current ? <GettingStarted /> : <Empty title="No services in this time range" />;
+
   return (
     <Page title="Overview" actions={<TimeRangePicker range={range} />}>
       {current && <OpenIncidents />}
@@ -106,18 +111,22 @@ const trendMillis = 20 * 60_000;
 
 async function fetchTrends(range: PageRange, signal: AbortSignal): Promise<Trends> {
   const { to } = closedBounds(range, Date.now());
+
   const fetchSeries = async (name: string) => {
     const { series } = await anomaly.querySeries(
       { name, startTime: timestamp(to - trendMillis), endTime: timestamp(to) },
       { signal },
     );
+
     return new Map(series.map((s) => [seriesServiceId(s.series), toSamples(s)]));
   };
+
   const [rate, errors, latency] = await Promise.all([
     fetchSeries("service.request.rate"),
     fetchSeries("service.error.ratio"),
     fetchSeries("service.latency.p90"),
   ]);
+
   const from = Math.min(to - 1, ...[...rate.values()].map((s) => s.times[0] ?? to));
   return { bounds: { from, to }, rate, errors, latency };
 }
@@ -128,7 +137,9 @@ function OpenIncidents() {
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 5 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
+
   const waiting = new Map(usePlansAwaitingApproval().map((r) => [r.incidentId, r.id]));
+
   return (
     <QueryView query={incidents} rows={2}>
       {({ incidents }) =>
@@ -150,6 +161,7 @@ function OpenIncidents() {
 
 function IncidentCard({ incident, plan }: { incident: Incident; plan: string | undefined }) {
   const cause = incident.causes[0];
+
   return (
     <article class="alert-card">
       <StatusIcon tone="bad" />
@@ -191,6 +203,7 @@ function OverviewStats({ services, current }: { services: Row[] | undefined; cur
   const rate = services?.reduce((sum, r) => sum + (r.service.red?.rate ?? 0), 0);
   const l = ledger.data;
   const dropped = l?.dropped.reduce((sum, d) => sum + d.spans, 0n);
+
   return (
     <dl class="stats">
       <Stat

@@ -64,6 +64,7 @@ export function ActivePolicies({
 
 export function PolicyTable({ set }: { set: PolicySet }) {
   if (set.policies.length === 0) return <Empty title="No policies">All traces are dropped.</Empty>;
+
   return (
     <Table
       label="Policies"
@@ -93,6 +94,7 @@ function PolicyRate({ policy: p, set }: { policy: Policy; set: PolicySet }) {
     const now = min && `, currently ${min === max ? min : `${min} – ${max}`}`;
     detail = `${p.share.value}${now ?? ""}`;
   }
+
   return (
     <>
       {describeRate(p, set.budgets)}
@@ -105,6 +107,7 @@ function PolicyRate({ policy: p, set }: { policy: Policy; set: PolicySet }) {
 function AdaptiveRates({ rates }: { rates: AdaptiveRate[] }) {
   const [all, setAll] = useState(false);
   if (rates.length === 0) return null;
+
   return (
     <Section title="Adaptive sampling rates" flush note="By key, lowest first">
       <Table

@@ -32,13 +32,16 @@ export function PolicyEditor({
   const [error, setError] = useState<ApiError>();
   const [busy, setBusy] = useState(false);
   const conflict = activeSet.etag !== draft.etag;
+
   const save = async (e: SubmitEvent) => {
     e.preventDefault();
     const author = submittedAuthor(new FormData(e.currentTarget as HTMLFormElement));
     const isShadow = (e.submitter as HTMLButtonElement | null)?.value === "shadow";
+
     const target = isShadow
       ? { name: "shadow", etag: activeSet.shadow?.etag ?? "" }
       : { name: "policies", etag: draft.etag };
+
     setError(undefined);
     setBusy(true);
     try {
@@ -48,9 +51,11 @@ export function PolicyEditor({
     } catch (caught) {
       setError(toApiError(caught));
     }
+
     setBusy(false);
     onChange(); // also refresh on failure, to detect a concurrent update
   };
+
   return (
     <div ref={ref}>
       <Section title="Edit policies" note="YAML or JSON. Saving replaces the entire policy set.">
@@ -112,6 +117,7 @@ function CodeInput({
   onInput: (value: string) => void;
 }) {
   const lines = value.split("\n");
+
   return (
     <div class="editor">
       <ol aria-hidden="true">

@@ -18,6 +18,7 @@ const name = "policies";
 export function Versions({ versions, onChange }: { versions: Document[]; onChange: () => void }) {
   const selected = useRoute().query.get("version");
   const version = versions.find((v) => String(v.version) === selected);
+
   return (
     <>
       <Section title="Version history" flush note="Newest first">
@@ -58,11 +59,13 @@ function Version({
   const ref = useScrollIntoView();
   const [confirming, setConfirming] = useState(false);
   const readOnly = useReadOnly();
+
   const rollback = async (author: string) => {
     await documents.rollbackDocument({ name, version: v.version, etag: activeSet.etag, author });
     setQuery({ version: undefined }, "replace");
     onChange();
   };
+
   return (
     <div ref={ref}>
       <Section
@@ -103,6 +106,7 @@ function Diff({ from, to }: { from: bigint; to: bigint }) {
   const result = useQuery(`diff ${from} ${to}`, (signal) =>
     documents.diffDocument({ name, fromVersion: from, toVersion: to }, { signal }),
   );
+
   return (
     <QueryView query={result} rows={4}>
       {({ diff }) =>

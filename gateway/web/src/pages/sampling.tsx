@@ -36,11 +36,13 @@ export function SamplingPage() {
   const [draft, setDraft] = useState<Draft>();
   const restricted = useCaller()?.clusterAccess === false;
   const items = tabs.filter(({ id }) => !restricted || id !== "cluster");
+
   const renderView = () => {
     if (view === "cluster") return <ClusterView />;
     if (view === "agents") return <Agents />;
     return <Policies view={view} draft={draft} onDraft={setDraft} />;
   };
+
   return (
     <Page title="Sampling" actions={<Tabs label="View" current={view} items={items} />}>
       {renderView()}
@@ -62,15 +64,19 @@ function Policies({
     async (signal) => (await sampling.getPolicySet({}, { signal })).policySet ?? create(PolicySetSchema),
     { intervalMillis: 10_000 },
   );
+
   const readOnly = useReadOnly();
   const { etag } = result.data ?? {};
+
   const versions = useQuery(view === "policies" && etag ? `versions ${etag}` : "", (signal) =>
     documents.listDocumentVersions({ name: "policies" }, { signal }),
   );
+
   const edit = (from: PolicySet, activeSet: PolicySet) => {
     onDraft({ text: policyYaml(from), etag: activeSet.etag });
     if (view === "shadow") navigate("/sampling");
   };
+
   return (
     <>
       {view === "policies" && <DecisionLookup />}

@@ -83,6 +83,7 @@ export function NoMatches({ signal, range }: { signal: Signal; range: PageRange 
   const used = attributeKeys(query);
   const known = useQuery(used.length > 0 ? `keys ${signal} ${range.key}` : "", () => recentKeys(signal, range)).data;
   const unknown = known?.length ? used.filter((key) => !known.includes(key)) : [];
+
   return (
     <Empty title={query ? `No matching ${signal}` : `No ${signal}`}>
       <p>Time range: {rangeLabel(range)}.</p>

@@ -18,18 +18,22 @@ import { useRoute } from "../router";
 export function SenderPage() {
   const key = parseSenderKey(useRoute().query);
   const id = senderId(key);
+
   const result = useQuery(
     `sender ${id}`,
     async (signal) => {
       const { signal: signalType, tenant, serviceId: service } = key;
+
       const { senders, coverage } = await ingestion.listSenders(
         { signal: signalType, tenant, service, pageSize: 1000 },
         { signal },
       );
+
       return { sender: senders.find((s) => senderId(s) === id), coverage };
     },
     { intervalMillis: 5000 },
   );
+
   return (
     <Page title={serviceLabel(key.serviceId) || "Sender"} breadcrumb={{ href: "/ingestion", label: "Ingestion" }}>
       <QueryView query={result}>
@@ -54,6 +58,7 @@ export function SenderPage() {
 function Content({ sender: s }: { sender: Sender }) {
   const lag = (quantile: "p50" | "p99") => (s.lag && s.lag.items > 0n ? durationMillis(s.lag[quantile]) : undefined);
   const rejected = rejectedItems(s.rejected);
+
   return (
     <>
       <dl class="stats">

@@ -24,17 +24,22 @@ import { GettingStarted } from "./getting-started";
 /** Lists senders, one row per service, signal, SDK and address. */
 export function Senders() {
   const { query } = useRoute();
+
   const filter = {
     signal: parseSignal(query.get("signal")),
     service: query.get("service") ?? "",
   };
+
   const key = `senders ${JSON.stringify(filter)}`;
+
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     ingestion
       .listSenders({ ...filter, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.evicted }));
+
   const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   const filtered = filter.signal !== 0 || filter.service !== "";
+
   const emptyState = filtered ? (
     <Empty title="No matching senders">
       <a href="/ingestion">Clear filters</a>
@@ -42,6 +47,7 @@ export function Senders() {
   ) : (
     <GettingStarted />
   );
+
   return (
     <>
       <Filters />
@@ -70,6 +76,7 @@ function note(forgotten: bigint | undefined): string {
 function Filters() {
   const { query } = useRoute();
   const [signal, service] = ["signal", "service"].map((k) => query.get(k) ?? "");
+
   return (
     <form class="filters" onSubmit={(e) => e.preventDefault()}>
       <label class="field">
@@ -184,6 +191,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
 
 function Lag({ sender: { lag } }: { sender: Sender }) {
   const known = lag !== undefined && lag.items > 0n;
+
   return (
     <>
       <OptionalNumber value={known ? durationMillis(lag.p50) : undefined} format={formatDuration} />

@@ -36,12 +36,15 @@ import { changeLabel, toMarkers, useChanges, useMetricChart } from "./metric-cha
 /** RED metrics, operations, instances and edges of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
   const range = useTimeRange(last("15m"));
+
   const result = useQuery(
     `service ${name} ${range.key}`,
     (signal) => assembly.getService({ service: name, ...statisticsTimes(range, Date.now()) }, { signal }),
     { intervalMillis: refreshMillis(range, 5000) },
   );
+
   const id = result.data?.service?.id ?? name;
+
   return (
     <Page
       title={serviceLabel(id)}
@@ -59,8 +62,10 @@ function State({ id }: { id: string }) {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 10_000,
   });
+
   const state = states.data?.states.find((s) => s.serviceId === id);
   const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
+
   return (
     <p class="state-line">
       <span class="muted">Current state:</span>
@@ -79,6 +84,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
   const changes = useChanges(id, range);
   const own = spanCondition(data);
   const red = data.service?.red;
+
   return (
     <>
       <dl class="stats">
@@ -199,14 +205,17 @@ function Charts({
     (signal) => diagnosis.listIncidents({ service: id, ...searchTimes(range, Date.now()), pageSize: 200 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
+
   const periods = incidents.data?.incidents.map((i) => ({
     from: millis(i.startTime),
     to: i.endTime ? millis(i.endTime) : Date.now(),
   }));
+
   const [own, logs] = [spanCondition(data), ownCondition(data)];
   const p90 = durationMillis(data.service?.red?.p90);
   // A dependency is measured by its callers, so it has one series for each.
   const source = data.service?.kind === NodeKind.SERVICE ? "service" : "edge";
+
   const charts = [
     { name: `${source}.request.rate`, unit: "/s", traces: own, logs },
     { name: `${source}.error.ratio`, unit: "1", traces: `${own} status=error`, logs: `${logs} severity>=error` },
@@ -217,6 +226,7 @@ function Charts({
       logs,
     },
   ];
+
   return (
     <>
       {incidents.data?.incidents
@@ -262,8 +272,10 @@ function ServiceChart({
     name.startsWith("edge.") ? "server" : "service",
     id,
   );
+
   const metrics = `avg_over_time(${selector}[$__interval])`;
   const chart = useMetricChart(metrics, range);
+
   return (
     <Section title={seriesTitle(name)} note={chart.data && `${formatDuration(chart.data.step)} average`}>
       <QueryView query={chart} rows={3}>
@@ -293,6 +305,7 @@ function ServiceChart({
 
 function Changes({ changes }: { changes: Change[] }) {
   if (changes.length === 0) return null;
+
   return (
     <Section title="Changes" flush note="Marked on the charts by dashed lines; incidents are shaded red">
       <IncrementalList rows={changes} step={5}>
@@ -336,6 +349,7 @@ const nameOrUnknown = (name: string) => <span class={name ? "name" : "muted"}>{n
 
 function Versions({ versions, own }: { versions: ServiceVersion[]; own: string }) {
   if (!versions.some((v) => v.version)) return null;
+
   return (
     <Section title="Versions" flush>
       <Table
@@ -355,6 +369,7 @@ function Versions({ versions, own }: { versions: ServiceVersion[]; own: string }
 
 function Instances({ instances }: { instances: ServiceInstance[] }) {
   if (!instances.some((i) => i.id)) return null;
+
   return (
     <Section title="Instances" flush>
       <Table

@@ -30,6 +30,7 @@ export function ShadowPolicies({
   const result = useQuery(`shadow ${activeSet.shadow?.etag}`, (signal) => sampling.getShadow({}, { signal }), {
     intervalMillis: 5000,
   });
+
   const readOnly = useReadOnly();
   const none = result.error ? isNotFound(result.error) : result.data && !result.data.policySet;
   if (none) {
@@ -44,6 +45,7 @@ export function ShadowPolicies({
       </Empty>
     );
   }
+
   return (
     <QueryView query={result}>
       {(shadow) =>
@@ -83,10 +85,12 @@ function ShadowResults({
   const [error, setError] = useState<ApiError>();
   const readOnly = useReadOnly();
   const summary = summarizeShadow(shadow.counts);
+
   const end = async () => {
     await sampling.updateShadow({});
     onChange();
   };
+
   const promote = async (author: string) => {
     const { etag = "" } = confirming ?? {};
     await documents.updateDocument({
@@ -99,6 +103,7 @@ function ShadowResults({
     await end();
     navigate("/sampling");
   };
+
   return (
     <>
       <div class="shadow-head">
@@ -186,6 +191,7 @@ function CountTable({ rows }: { rows: ShadowCount[] }) {
 
 function DecisionCell({ verdict, policy }: { verdict: Verdict; policy: string }) {
   const [tone, label] = verdictLabels[verdict];
+
   return (
     <>
       <Status tone={tone}>{label}</Status>

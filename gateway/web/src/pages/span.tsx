@@ -7,6 +7,7 @@ import { spanKindLabel, type Trace } from "../model/trace";
 export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number; onClose: () => void }) {
   const { span, resource, scope, note } = trace.sources[row]!;
   const since = (nano: bigint) => formatDuration(Number(nano - span.startTimeUnixNano) / 1e6);
+
   return (
     <Section
       title={span.name}

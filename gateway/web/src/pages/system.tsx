@@ -14,6 +14,7 @@ import { useQuery } from "../query";
 export function SystemPage() {
   const ledger = useQuery("ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
   const clusterAccess = useCaller()?.clusterAccess;
+
   return (
     <Page title="System">
       <Section title="Span ledger" note="received = kept + dropped + duplicates + pending">
@@ -29,6 +30,7 @@ export function SystemPage() {
 
 function Settings() {
   const settings = useQuery("settings", (signal) => config.getConfig({}, { signal }));
+
   return (
     <Section title="Settings" flush note="Effective values; secrets are masked">
       <QueryView query={settings}>
@@ -65,6 +67,7 @@ function Settings() {
 function Ledger({ ledger }: { ledger: GetLedgerResponse }) {
   const dropped = ledger.dropped.reduce((sum, d) => sum + d.spans, 0n);
   const balanced = ledger.received === ledger.kept + dropped + ledger.duplicates + ledger.pending;
+
   return (
     <>
       <dl class="stats">
@@ -92,6 +95,7 @@ function IngestionTotals() {
   const totals = useQuery("ingestion totals", (signal) => ingestion.getLedger({}, { signal }), {
     intervalMillis: 5000,
   });
+
   return (
     <>
       <Section title="Ingestion" flush note="By signal; rejections since startup">
@@ -137,11 +141,13 @@ function Outcomes({ signals }: { signals: SignalLedger[] }) {
   const rows = signals.flatMap(({ signal, outcomes }) => {
     if (!outcomes) return [];
     if (outcomes.error) return [{ signal, outcome: "Unknown", reason: outcomes.error, count: "–" }];
+
     const byReason = (outcome: string, counts: Record<string, bigint>) =>
       Object.entries(counts)
         .filter(([, n]) => n > 0n)
         .sort(([a], [b]) => a.localeCompare(b))
         .map(([reason, n]) => ({ signal, outcome, reason: reason.replaceAll("_", " "), count: formatCount(n) }));
+
     return [
       { signal, outcome: "Stored", reason: "", count: formatCount(outcomes.stored) },
       ...byReason("Pending", { "": outcomes.pending }),
@@ -152,6 +158,7 @@ function Outcomes({ signals }: { signals: SignalLedger[] }) {
       ...byReason("Derived points not analyzed", outcomes.unanalyzedDerivedPoints),
     ];
   });
+
   return (
     <Table
       label="Outcomes"

@@ -11,9 +11,11 @@ import { useQuery } from "../query";
 /** Limits, usage and rejections per tenant. */
 export function Tenants() {
   const allTenants = useCaller()?.clusterAccess ?? false;
+
   const result = useQuery(`tenants ${allTenants}`, (signal) => ingestion.listTenants({ allTenants }, { signal }), {
     intervalMillis: 5000,
   });
+
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
@@ -82,6 +84,7 @@ function TenantTable({ rows, limitScope }: { rows: Tenant[]; limitScope: string 
 
 function Limit({ value, format, limitScope }: { value: number; format: (v: number) => string; limitScope: string }) {
   if (value === 0) return <span class="muted">unlimited</span>;
+
   return (
     <>
       {format(value)}
@@ -93,6 +96,7 @@ function Limit({ value, format, limitScope }: { value: number; format: (v: numbe
 /** In-flight request memory relative to the tenant's fair share under contention. */
 function MemoryUsage({ tenant: t }: { tenant: Tenant }) {
   const share = t.inFlightShareBytes > 0n ? Number(t.inFlightBytes) / Number(t.inFlightShareBytes) : 0;
+
   return (
     <span class="confidence">
       <span class="confidence-bar" aria-hidden="true">

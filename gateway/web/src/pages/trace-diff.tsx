@@ -17,6 +17,7 @@ import { useRoute, withQuery } from "../router";
 /** Compares a trace with a baseline trace, or shows a picker if the URL does not specify one. */
 export function TraceDiffView({ id, summary }: { id: string; summary: TraceSummary | undefined }) {
   const baselineId = useRoute().query.get("with") ?? "";
+
   return baselineId ? (
     <TraceDiff key={baselineId} id={id} baselineId={baselineId} />
   ) : (
@@ -26,9 +27,11 @@ export function TraceDiffView({ id, summary }: { id: string; summary: TraceSumma
 
 function BaselinePicker({ id, summary }: { id: string; summary: TraceSummary | undefined }) {
   const { rootServiceId: service = "", rootOperation: operation = "" } = summary ?? {};
+
   const similar = useQuery(`similar ${id}`, (signal) =>
     assembly.searchTraces({ service, operation, pageSize: 200 }, { signal }),
   );
+
   return (
     <Section
       title="Select a baseline"
@@ -40,6 +43,7 @@ function BaselinePicker({ id, summary }: { id: string; summary: TraceSummary | u
           const others = data.traces.filter(
             (t) => t.traceId !== id && t.rootServiceId === service && t.rootOperation === operation,
           );
+
           if (others.length === 0) return <Empty title="No other traces with this root operation" />;
           return <TraceTable rows={others} href={(t) => withQuery({ with: t.traceId })} />;
         }}
@@ -52,6 +56,7 @@ function TraceDiff({ id, baselineId }: { id: string; baselineId: string }) {
   const compared = useQuery(`trace diff ${id} ${baselineId}`, (signal) =>
     assembly.compareTwoTraces({ traceId: id, otherTraceId: baselineId }, { signal }),
   );
+
   return (
     <QueryView query={compared} rows={10}>
       {(data) => <DiffResults data={data} baselineId={baselineId} />}
@@ -63,6 +68,7 @@ function DiffResults({ data, baselineId }: { data: CompareTwoTracesResponse; bas
   const [all, setAll] = useState(false);
   const spans = useMemo(() => (all ? data.spans : differingSpans(data)), [data, all]);
   const length = (d: typeof data.duration) => formatDuration(durationMillis(d));
+
   return (
     <>
       <dl class="stats">
@@ -108,6 +114,7 @@ function Spans({ rows, baselineId }: { rows: AlignedSpans[]; baselineId: string 
     ) : (
       formatDuration(durationMillis(d))
     );
+
   return (
     <Table
       label="Span comparison"

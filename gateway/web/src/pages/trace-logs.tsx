@@ -24,6 +24,7 @@ const methodLabels: Record<MatchMethod, string> = {
 /** The log records of a trace, with the method and confidence of each match. */
 export function TraceLogs({ id }: { id: string }) {
   const found = useQuery(`logs of ${id}`, (signal) => logs.getTraceLogs({ traceId: id }, { signal }));
+
   return (
     <Section title="Trace logs" flush note={found.data?.warnings.join(" ") || "Oldest first"}>
       <QueryView query={found} rows={3}>
@@ -37,6 +38,7 @@ export function TraceLogs({ id }: { id: string }) {
 
 function MatchTable({ matches }: { matches: LogMatch[] }) {
   const expandedId = useRoute().query.get("show");
+
   return (
     <Table
       label="Log records"

@@ -43,6 +43,7 @@ export function TracePage({ id }: { id: string }) {
   const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
   const summary = trace.data?.summary;
   const title = summary ? `${summary.rootService || "no root"} ${summary.rootOperation}` : `Trace ${id.slice(0, 8)}`;
+
   return (
     <Page
       title={title}
@@ -94,6 +95,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const selected = useRoute().query.get("span") ?? "";
   const row = trace.rowByKey.get(selected) ?? -1;
   const choose = (r: number) => setQuery({ span: trace.keys[r] }, "replace");
+
   return (
     <>
       {data.findings.length > 0 && (
@@ -162,6 +164,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
   const pathStatus = path?.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial";
+
   return (
     <>
       <dl class="stats">

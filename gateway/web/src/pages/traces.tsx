@@ -31,6 +31,7 @@ export function TracesPage() {
   const view = useView(views).id;
   const range = useTimeRange(last("1h"));
   const tabs = views.map((v) => ({ ...v, href: href("/traces", { view: v.id }) }));
+
   return (
     <Page
       title="Traces"
@@ -76,11 +77,13 @@ function TraceSearch({ range }: { range: PageRange }) {
   const error = syntaxError(pages.error);
   const search = { query, ...searchTimes(range, Date.now()) };
   const services = useQuery(`service names ${range.key}`, () => serviceNames(range));
+
   const submit = (text: string) => {
     if (/^[0-9a-f]{32}$/i.test(text)) navigate(`/traces/${text.toLowerCase()}`);
     else if (text === query) setRevision(revision + 1);
     else setQuery({ q: text });
   };
+
   return (
     <>
       <SearchBar signal="traces" range={range} error={error} onSubmit={submit}>
@@ -114,9 +117,12 @@ function TraceSearch({ range }: { range: PageRange }) {
 
 function TraceList({ title, pages, range }: { title: string; pages: ReturnType<typeof useTraces>; range: PageRange }) {
   const [selectedIds, setSelectedIds] = useState<string[]>([]);
+
   const onToggle = (id: string) =>
     setSelectedIds(selectedIds.includes(id) ? selectedIds.filter((t) => t !== id) : [...selectedIds.slice(-1), id]);
+
   const [firstId, secondId] = selectedIds;
+
   return (
     <Section
       title={title}
@@ -159,12 +165,14 @@ function TraceList({ title, pages, range }: { title: string; pages: ReturnType<t
 /** Plots the duration of each listed trace at its start time. */
 function Durations({ traces }: { traces: TraceSummary[] }) {
   const sorted = traces.toSorted((a, b) => millis(a.startTime) - millis(b.startTime));
+
   const line = (label: string, color: string, rows: TraceSummary[]) => ({
     ...toLine(rows.map((r) => ({ time: r.startTime, value: durationMillis(r.duration) }))),
     label,
     color,
     dots: true,
   });
+
   const lines = [
     line(
       "no errors",
@@ -177,6 +185,7 @@ function Durations({ traces }: { traces: TraceSummary[] }) {
       sorted.filter((r) => r.errorCount > 0),
     ),
   ];
+
   return (
     <figure class="trace-durations chart-short">
       <figcaption class="section-note">Durations of the listed traces. Those with errors are red.</figcaption>

@@ -11,8 +11,10 @@ export function ChangeLine({ change, incident }: { change: Change; incident: Inc
   const url = commitUrl(change);
   // The instances of a rollout would hide its versions.
   const details = changeDetails(implicated && change.version ? { ...change, instance: "" } : change);
+
   const service =
     serviceId === incident.causes[0]?.serviceId ? parseServiceId(serviceId).name : serviceLabel(serviceId);
+
   return (
     <p>
       <strong>

@@ -18,17 +18,20 @@ const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
 export function DiagnosePage() {
   const service = useRoute().query.get("service") ?? "";
   const range = useTimeRange(last("5m"));
+
   const result = useQuery(`diagnosis ${service} ${range.key} ${range.selected}`, (signal) => {
     const { from, to } = closedBounds(range, Date.now());
     const times = range.selected ? { startTime: timestamp(from), endTime: timestamp(to) } : {};
     return diagnosis.diagnose({ service, ...times }, { signal });
   });
+
   const submit = (e: Event) => {
     e.preventDefault();
     const entered = String(new FormData(e.currentTarget as HTMLFormElement).get("service")).trim();
     if (entered === service) result.reload();
     else setQuery({ service: entered });
   };
+
   return (
     <Page
       title="Diagnose"
@@ -65,6 +68,7 @@ function Result({ incident }: { incident: Incident }) {
       </Empty>
     );
   }
+
   return (
     <>
       <h2 class="diagnosis-title">{incident.title}</h2>

@@ -11,6 +11,7 @@ import { hrefDuring, incidentRange } from "./links";
 export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; incident: Incident }) {
   const errors = [incident.causes[0]?.errorText, ...evidence.map((e) => e.errorText)];
   const shownChart = impactChart(incident)?.title;
+
   return (
     <ul class="evidence">
       {evidence.map((e, i) => (
@@ -40,6 +41,7 @@ export function EvidenceLinks({
   incident: Incident;
 }) {
   if (!trace && !logTemplate?.template && !series) return null;
+
   return (
     <p class="links">
       {trace && <a href={`/traces/${trace.traceId}`}>Example trace {trace.traceId.slice(0, 8)}</a>}
@@ -61,6 +63,7 @@ export function ErrorText({ text }: { text: string }) {
   const rest = lines.slice(visibleErrorLines);
   if (!first) return null;
   if (rest.length === 0) return <samp class="error-sample">{first}</samp>;
+
   return (
     <details class="error-sample">
       <summary>{first}</summary>
@@ -71,6 +74,7 @@ export function ErrorText({ text }: { text: string }) {
 
 function EvidenceChart({ chart, evidence, incident }: { chart: ChartData; evidence: Evidence; incident: Incident }) {
   const { title, points } = chart;
+
   return (
     <figure>
       <figcaption class="muted">{title}</figcaption>

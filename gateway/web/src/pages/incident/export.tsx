@@ -9,6 +9,7 @@ import { href } from "../../router";
 /** A button that offers the Markdown report and the evidence bundle of an incident. */
 export function ExportButton({ id }: { id: string }) {
   const [open, setOpen] = useState(false);
+
   return (
     <>
       <button type="button" class="button" onClick={() => setOpen(true)}>
@@ -24,6 +25,7 @@ function ExportDialog({ id, onClose }: { id: string; onClose: () => void }) {
   const markdown = report.data?.markdown;
   const field = useRef<HTMLTextAreaElement>(null);
   const [status, setStatus] = useState("");
+
   const copy = async () => {
     try {
       await navigator.clipboard.writeText(markdown!);
@@ -34,12 +36,14 @@ function ExportDialog({ id, onClose }: { id: string; onClose: () => void }) {
       setStatus("The clipboard is unavailable. Copy the selected text.");
     }
   };
+
   const download = () => {
     const link = document.createElement("a");
     link.href = `data:text/markdown;charset=utf-8,${encodeURIComponent(markdown!)}`;
     link.download = `incident-${id}.md`;
     link.click();
   };
+
   return (
     <Dialog title="Export this incident" wide onClose={onClose}>
       <QueryView query={report}>

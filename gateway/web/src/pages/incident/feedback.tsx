@@ -22,17 +22,21 @@ export function FeedbackButtons({
   const [dialog, setDialog] = useState<{ confirming?: Cause }>();
   if (useReadOnly()) return null;
   const cause = dialog?.confirming;
+
   const submit = async (form: FormData) => {
     const field = (name: string) => String(form.get(name) ?? "").trim();
+
     const actual = cause
       ? { service: cause.serviceId, faultType: cause.faultType }
       : {
           service: field("service"),
           ...(form.has("type") ? { faultType: field("type") } : { kind: Number(field("kind")) }),
         };
+
     await diagnosis.submitFeedback({ id, ...actual, comment: field("comment") });
     notifyChange(ChangeKind.INCIDENT, id);
   };
+
   return (
     <>
       {first && (
@@ -68,6 +72,7 @@ const faultTypes = Object.entries(causeLabels)
 
 function CauseFields() {
   const [kind, setKind] = useState(CauseKind.UNKNOWN);
+
   return (
     <>
       <ServiceInput required defaultValue="" placeholder="Service or dependency at fault" />

@@ -13,6 +13,7 @@ export function Impact({ incident }: { incident: Incident }) {
   // The summary of lost telemetry is advice, which is shown as the next step.
   const summary = incident.telemetryLost ? "" : incident.impact?.summary;
   if (!chart && !summary) return null;
+
   return (
     <Section
       title={incident.impact ? "Impact" : "Main symptom"}
@@ -28,6 +29,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
   const markers = incidentMarkers(incident);
   const period = { from: millis(incident.startTime), to: incidentRange(incident).to };
   const service = incident.causes[0]?.propagationPath.at(-1) ?? incident.serviceIds[0] ?? "";
+
   return (
     <figure class="impact-chart">
       <figcaption class="impact-legend">

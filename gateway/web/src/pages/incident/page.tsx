@@ -25,7 +25,9 @@ export function IncidentPage({ id }: { id: string }) {
     async (signal) => (await diagnosis.getIncident({ id }, { signal })).incident!,
     { refreshOn: ChangeKind.INCIDENT },
   );
+
   const readOnly = useReadOnly();
+
   const actions = result.data && (
     <div class="incident-actions">
       {!readOnly && <StateButtons incident={result.data} />}
@@ -33,6 +35,7 @@ export function IncidentPage({ id }: { id: string }) {
       <ExportButton id={id} />
     </div>
   );
+
   return (
     <Page
       title={result.data?.title ?? "Incident"}
@@ -50,6 +53,7 @@ function Content({ incident }: { incident: Incident }) {
     (signal) => remediation.listRemediations({ incidentId: incident.id, pageSize: 200 }, { signal }),
     { refreshOn: ChangeKind.REMEDIATION, intervalMillis: 10_000 },
   );
+
   const { remediations = [], noPlanReason = "" } = plans.data ?? {};
   const current = currentPlan(remediations);
   const earlier = remediations.filter((p) => p !== current);
@@ -60,6 +64,7 @@ function Content({ incident }: { incident: Incident }) {
   const hasEnded = showSteps && isInactive;
   // The key closes the approval dialog of a plan that is replaced.
   const plan = current && <Plan key={current.id} id={current.id} compact />;
+
   return (
     <>
       <Summary incident={incident}>

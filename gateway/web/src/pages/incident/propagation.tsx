@@ -16,9 +16,11 @@ const toLink = (e: Edge) => ({ client: e.clientId, server: e.serverId });
 export function PropagationPath({ cause, incident }: { cause: Cause; incident: Incident }) {
   const path = cause.propagationPath.length > 0 ? cause.propagationPath : [cause.serviceId];
   const origin = isDoubtful(incident) ? "is-possible" : "is-cause";
+
   // Qualifiers are shown where they differ from those of the previous service.
   const label = (id: string, i: number) =>
     i > 0 && serviceQualifiers(id) === serviceQualifiers(path[i - 1]!) ? parseServiceId(id).name : serviceLabel(id);
+
   return (
     <ol class="propagation" aria-label="Propagation path">
       {path.map((id, i) => (
@@ -42,6 +44,7 @@ export function AffectedServices({ incident }: { incident: Incident }) {
   const others = incident.serviceIds.filter((id) => id !== cause?.serviceId && !cause?.propagationPath.includes(id));
   const links = others.map((id) => <ServiceLinkDuring key={id} id={id} incident={incident} />);
   if (links.length === 0) return null;
+
   return (
     <div class="links">
       <span class="muted">{cause ? "Also affected:" : "Affected:"}</span>
@@ -59,24 +62,29 @@ export function AffectedServices({ incident }: { incident: Incident }) {
 /** The propagation path on the service map, if traces show its calls. */
 export function PropagationMap({ cause, incident }: { cause: Cause; incident: Incident }) {
   const { from, to } = incidentRange(incident);
+
   // The key omits the end, which advances with every update of an open incident.
   const graph = useQuery(
     `incident graph ${from}`,
     (signal) => assembly.getGraph({ startTime: timestamp(from), endTime: timestamp(to) }, { signal }),
     { intervalMillis: incident.endTime ? undefined : 10_000 },
   );
+
   const role = (id: string): [Tone, string] => {
     if (id === cause.serviceId) return ["bad", causeHeading(incident)];
+
     return incident.serviceIds.includes(id) || cause.propagationPath.includes(id)
       ? ["warn", "Affected"]
       : ["off", "Not in this incident"];
   };
+
   return (
     <div class="incident-stack">
       <QueryView query={graph} rows={2}>
         {({ services, edges }) => {
           if (!services.some((s) => s.id === cause.serviceId)) return null;
           const shown = mapServices(cause, edges.map(toLink));
+
           return (
             <ServiceGraph
               services={services.filter((s) => shown.has(s.id))}

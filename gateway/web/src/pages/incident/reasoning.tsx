@@ -19,6 +19,7 @@ export function Reasoning({ incident }: { incident: Incident }) {
   const changes = rankChanges(incident);
   const otherChanges = changes.slice(changes[0]?.implicated ? 1 : 0);
   const stated = new Set(cause.evidence.map((e) => e.statement));
+
   return (
     <>
       {cause.evidence.length > 0 && (
@@ -83,6 +84,7 @@ const minConfidence = 0.005;
 function RankedCauses({ incident }: { incident: Incident }) {
   const causes = incident.causes.filter((c, i) => i === 0 || c.confidence >= minConfidence);
   const rest = 1 - causes.reduce((sum, c) => sum + c.confidence, 0);
+
   return (
     <div class="incident-stack">
       <h3>Ranked causes</h3>

@@ -6,6 +6,7 @@ import { useQuery } from "../../query";
 export function ServiceInput(props: { defaultValue: string; placeholder?: string; required?: boolean }) {
   const list = useId();
   const known = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
+
   return (
     <label class="field">
       Service

@@ -9,10 +9,12 @@ import { millis } from "../../model/time";
 /** Buttons that acknowledge or resolve an open incident. */
 export function StateButtons({ incident: { id, state, acknowledgement } }: { incident: Incident }) {
   if (state !== IncidentState.OPEN) return null;
+
   const submit = (method: "acknowledgeIncident" | "resolveIncident") => async (comment: string) => {
     await diagnosis[method]({ id, comment });
     notifyChange(ChangeKind.INCIDENT, id);
   };
+
   return (
     <>
       {!acknowledgement && (
@@ -30,6 +32,7 @@ export function StateButtons({ incident: { id, state, acknowledgement } }: { inc
 /** Shows the user, time and comment of an acknowledgement or a manual resolution. */
 export function UserActionNote({ verb, action }: { verb: string; action: UserAction | undefined }) {
   if (!action) return null;
+
   return (
     <p class="name" role="status">
       <strong>

@@ -26,6 +26,7 @@ import "./incident.css";
 /** The first screen of an incident or diagnosis. children are the action, which is next to the cause. */
 export function Summary({ incident, children }: { incident: Incident; children: ComponentChildren }) {
   const [cause] = incident.causes;
+
   return (
     <>
       <div class="incident-stack">
@@ -54,6 +55,7 @@ function Facts({ incident }: { incident: Incident }) {
   const [cause] = incident.causes;
   const start = millis(incident.startTime);
   const verdict = cause && `${verdictLabels[incident.verdict]}, ${formatPercent(cause.confidence)} confidence`;
+
   return (
     <p class="incident-facts">
       {incident.id && <IncidentStatus state={incident.state} />}
@@ -104,6 +106,7 @@ function RootCause({ cause, incident }: { cause: Cause; incident: Incident }) {
   const change = rankChanges(incident).find((c) => c.implicated);
   const summary = causeSummary(cause);
   const trace = [...cause.evidence, ...cause.whyChain.map((step) => step.evidence)].find((e) => e?.trace)?.trace;
+
   return (
     <>
       <PropagationPath cause={cause} incident={incident} />
@@ -135,6 +138,7 @@ function NoCause({ incident }: { incident: Incident }) {
 export function NextSteps({ incident }: { incident: Incident }) {
   const steps = incident.causes[0]?.nextSteps ?? [];
   if (steps.length === 0) return null;
+
   return (
     <ol class="incident-numbered">
       {steps.map((step) => (

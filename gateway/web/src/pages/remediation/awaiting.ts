@@ -11,5 +11,6 @@ export function usePlansAwaitingApproval(): Remediation[] {
     (signal) => remediation.listRemediations({ state: RemediationState.PLANNED, pageSize: 200 }, { signal }),
     { refreshOn: ChangeKind.REMEDIATION },
   );
+
   return data?.remediations.filter(awaitsApproval) ?? [];
 }

@@ -10,6 +10,7 @@ import { durationMillis, millis } from "../../model/time";
 export function Verification({ plan: { verification: v, state } }: { plan: Remediation }) {
   if (!v) return null;
   const timeout = durationMillis(v.timeout);
+
   return (
     <div>
       <p>{v.description}</p>
@@ -31,6 +32,7 @@ function Signal({ signal: { title, unit, baseline, during, current, recovery } }
   const [tone, label] = recoveryLabels[recovery];
   const name = seriesNameOf(title, unit, [baseline, during, current ?? 0]);
   const format = (value: number) => formatValue(name, value, unit);
+
   return (
     <li>
       <Status tone={tone}>{label}</Status> <strong>{title}</strong>
@@ -46,6 +48,7 @@ function Signal({ signal: { title, unit, baseline, during, current, recovery } }
 export function Guards({ plan: { guards, overriddenGuards } }: { plan: Remediation }) {
   if (guards.length === 0) return null;
   const passed = guards.filter((g) => g.passed);
+
   return (
     <div>
       <h3>Guards</h3>

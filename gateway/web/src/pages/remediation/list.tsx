@@ -11,6 +11,7 @@ export const planCause = (plan: Remediation) => causeLabel({ ...plan, kind: plan
 
 export function PlanStatus({ plan }: { plan: Remediation }) {
   const [tone, label] = planLabel(plan);
+
   return (
     <Status tone={tone} soft>
       {label}

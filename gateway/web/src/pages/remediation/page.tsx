@@ -15,7 +15,9 @@ export function RemediationsPage() {
     remediation
       .listRemediations({ pageSize: 10, pageToken }, { signal })
       .then((r) => ({ rows: r.remediations, token: r.nextPageToken }));
+
   const first = useQuery("remediations", (signal) => fetchPage("", signal), { refreshOn: ChangeKind.REMEDIATION });
+
   return (
     <Page title="Remediations" actions={<StopButton />}>
       <Section title="Plans" flush note="Newest first">

@@ -32,6 +32,7 @@ export function Plan({ id, compact = false }: { id: string; compact?: boolean })
     refreshOn: ChangeKind.REMEDIATION,
     intervalMillis: 5000,
   });
+
   return (
     <QueryView query={result} rows={4}>
       {({ remediation: plan, audit }) =>
@@ -72,6 +73,7 @@ function Details({ plan, audit }: { plan: Remediation; audit: AuditEntry[] }) {
 
 function CompactDetails({ plan }: { plan: Remediation }) {
   const failed = plan.guards.filter((g) => !g.passed);
+
   return (
     <>
       {failed.length > 0 && <GuardList guards={failed} overridden={plan.overriddenGuards} />}
@@ -107,6 +109,7 @@ function Decision({ plan }: { plan: Remediation }) {
   const approve = () => canApprove() && setReview({ action: "approve", plan });
   const reject = () => !readOnly && isPending(plan) && setReview({ action: "reject", plan });
   useKeys({ a: approve, x: reject });
+
   return (
     <div class="state-line">
       <strong class="plan-title">{plan.title}</strong>

@@ -45,6 +45,7 @@ export function Playbooks() {
     refreshOn: ChangeKind.REMEDIATION,
     intervalMillis: 10_000,
   });
+
   return (
     <Section title="Playbooks" flush note="In the order in which they are matched">
       <QueryView query={result} rows={3}>

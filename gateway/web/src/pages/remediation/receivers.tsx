@@ -39,9 +39,11 @@ export function Receivers() {
   const list = useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), {
     intervalMillis: 10_000,
   });
+
   const [tests, setTests] = useState(0);
   const test = useQuery(tests > 0 ? `test ${tests}` : "", (signal) => notifications.testReceivers({}, { signal }));
   const readOnly = useReadOnly();
+
   const button = !readOnly && (
     <button
       type="button"
@@ -52,6 +54,7 @@ export function Receivers() {
       Send test notification
     </button>
   );
+
   return (
     <Section title="Notification receivers" flush actions={button}>
       <QueryView query={list} rows={2}>

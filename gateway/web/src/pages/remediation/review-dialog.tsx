@@ -19,6 +19,7 @@ export interface Review {
 export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () => void }) {
   const approving = action === "approve";
   const overridden = approving ? blockingGuards(plan) : [];
+
   const submit = async (form: FormData) => {
     const approver = submittedAuthor(form);
     const reason = String(form.get("reason") ?? "");
@@ -31,6 +32,7 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
       notifyChange(ChangeKind.REMEDIATION, plan.id); // a failure usually means that the plan has changed
     }
   };
+
   return (
     <FormDialog
       title={approving ? "Approve this plan?" : "Reject this plan?"}

@@ -23,6 +23,7 @@ function StepItem({ step, title, compact }: { step: Step; title: string | undefi
   const parameters = compact ? [] : Object.entries(step.parameters).sort();
   const heading = step.dryRun === title ? "" : step.dryRun || step.dryRunError;
   const showState = heading !== "" || step.state > StepState.PENDING;
+
   return (
     <li>
       {showState && (
@@ -65,6 +66,7 @@ function StepItem({ step, title, compact }: { step: Step; title: string | undefi
 
 function Field({ label, text }: { label: string; text: string | undefined }) {
   if (!text) return null;
+
   return (
     <div>
       <dt>{label}</dt>

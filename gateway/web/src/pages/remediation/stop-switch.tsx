@@ -20,6 +20,7 @@ function useStopSwitch() {
 export function StopBanner() {
   const stop = useStopSwitch();
   if (!stop?.stopped) return null;
+
   return (
     <p class="banner name" role="status">
       <Status tone="warn" soft>
@@ -39,10 +40,12 @@ export function StopButton() {
   const stop = useStopSwitch();
   const readOnly = useReadOnly();
   if (!useCaller()?.clusterAccess || readOnly) return null;
+
   const update = (stopped: boolean) => async (reason: string) => {
     await remediation.updateStopSwitch({ stopped, reason });
     notifyChange(ChangeKind.REMEDIATION, "");
   };
+
   // The keys close an open dialog if another user sets the switch, instead of reversing its effect.
   return stop?.stopped ? (
     <CommentButton key="resume" label="Resume remediation" title="Resume remediation?" onSubmit={update(false)}>
