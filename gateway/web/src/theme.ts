@@ -9,7 +9,8 @@ const storageKey = "triflow.theme";
 export const theme = createStore<Theme>((document.documentElement.dataset.theme as Theme | undefined) ?? "system");
 
 export function isDark(): boolean {
-  return theme.get() === "dark" || (theme.get() === "system" && matchMedia("(prefers-color-scheme: dark)").matches);
+  if (theme.get() === "system") return matchMedia("(prefers-color-scheme: dark)").matches;
+  return theme.get() === "dark";
 }
 
 /** Applies and persists a theme. */
@@ -22,6 +23,7 @@ export function setTheme(next: Theme): void {
   } catch {
     // Without storage, the preference lasts until reload.
   }
+
   theme.set(next);
 }
 

@@ -63,6 +63,7 @@ export function QueryBar({
     setActive(-1);
     return ++latest.current;
   };
+
   const suggest = () => {
     const request = close();
     const element = input.current!;
@@ -71,6 +72,7 @@ export function QueryBar({
       if (request === latest.current) setCompletion(found);
     }).catch(() => undefined);
   };
+
   const accept = (suggestion: Suggestion) => {
     const element = input.current!;
     element.setRangeText(suggestion.text, completion!.start, completion!.end, "end");
@@ -78,17 +80,21 @@ export function QueryBar({
     if (/[=>({]$/.test(suggestion.text)) suggest();
     else close();
   };
+
   const onKeyDown = (e: KeyboardEvent) => {
     const count = suggestions.length;
     if (e.isComposing) return;
+
+    const isAcceptKey = e.key === "Enter" || e.key === "Tab";
     if (e.key === "ArrowDown" && count === 0) suggest();
     else if (e.key === "ArrowDown") setActive((active + 1) % count);
     else if (e.key === "ArrowUp" && count > 0) setActive((Math.max(active, 0) + count - 1) % count);
-    else if ((e.key === "Enter" || e.key === "Tab") && suggestions[active]) accept(suggestions[active]);
+    else if (isAcceptKey && suggestions[active]) accept(suggestions[active]);
     else if (e.key === "Escape" && count > 0) close();
     else return void (/^(Arrow(Left|Right)|Home|End)$/.test(e.key) && close());
     e.preventDefault();
   };
+
   return (
     <form
       class="filters query-bar"
@@ -154,6 +160,7 @@ export function QueryBar({
 
 function ErrorPosition({ id, query, error: { index, message } }: { id: string; query: string; error: QueryError }) {
   const characters = [...query];
+
   return (
     <div id={id} class="query-error" role="alert">
       <p>

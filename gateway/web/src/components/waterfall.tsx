@@ -16,6 +16,7 @@ import {
   zoom,
 } from "../model/timeline";
 import type { Trace } from "../model/trace";
+import { revealRow } from "../scroll";
 
 const rowHeight = 26;
 const overscanRows = 12;
@@ -45,19 +46,21 @@ export function Waterfall({
   useEffect(() => setView(fullViewport(trace)), [trace]);
 
   const index = Math.max(0, positionOf(visible, row));
+
   const show = (r: number) => {
     if (r < 0) return;
     onRow(r);
     const y = positionOf(visible, r) * rowHeight;
-    const b = box.current;
-    if (b && (y < b.scrollTop || y > b.scrollTop + b.clientHeight - rowHeight)) b.scrollTop = y - b.clientHeight / 2;
+    if (box.current) revealRow(box.current, y, rowHeight);
   };
+
   const setRowCollapsed = (r: number, close: boolean) => {
     const next = new Set(collapsed);
     if (close) next.add(r);
     else next.delete(r);
     setCollapsed(next);
   };
+
   const step = (direction: 1 | -1, test: (r: number) => boolean) => () => show(findRow(trace, row, direction, test));
   const onPath = (r: number) => critical.byRow.has(r);
   const failed = (r: number) => trace.error[r] === 1;
@@ -66,12 +69,13 @@ export function Waterfall({
   useKeys({
     ArrowDown: () => show(visible[row < 0 ? 0 : Math.min(index + 1, visible.length - 1)] ?? -1),
     ArrowUp: () => show(visible[Math.max(index - 1, 0)] ?? -1),
-    ArrowLeft: () =>
-      row < 0
-        ? undefined
-        : trace.subtree[row]! > 1 && !collapsed.has(row)
-          ? setRowCollapsed(row, true)
-          : show(trace.parent[row]!),
+    ArrowLeft: () => {
+      if (row < 0) return;
+
+      const isExpanded = trace.subtree[row]! > 1 && !collapsed.has(row);
+      if (isExpanded) setRowCollapsed(row, true);
+      else show(trace.parent[row]!);
+    },
     ArrowRight: () => (collapsed.has(row) ? setRowCollapsed(row, false) : undefined),
     "[": () => setCollapsed(branches(trace)),
     "]": () => setCollapsed(new Set()),
@@ -90,6 +94,7 @@ export function Waterfall({
   const height = Math.min(visible.length * rowHeight, 560);
   const first = Math.max(0, Math.floor(top / rowHeight) - overscanRows);
   const last = Math.min(visible.length, first + Math.ceil(height / rowHeight) + 2 * overscanRows);
+
   return (
     <div class={fade ? "waterfall is-faded" : "waterfall"}>
       <div class="wf-axis" aria-hidden="true">
@@ -152,9 +157,11 @@ function Row({
   onToggle: () => void;
 }) {
   const branch = trace.subtree[row]! > 1;
+  const toggleIcon = closed ? "▸" : "▾";
   const [start, length] = [trace.start[row]!, Math.max(0, trace.duration[row]!)];
   const service = trace.services[trace.service[row]!];
   const { span } = trace.sources[row]!;
+
   return (
     // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
     // biome-ignore lint/a11y/useKeyWithClickEvents: the tree handles the keys for its rows
@@ -176,7 +183,7 @@ function Row({
             onToggle();
           }}
         >
-          {branch ? (closed ? "▸" : "▾") : ""}
+          {branch ? toggleIcon : ""}
         </span>
         <strong>{service}</strong> {span.name}
         {trace.error[row] === 1 && (

@@ -32,6 +32,7 @@ export function errorsByLine(p: ApiError | undefined): Map<number, string> {
     const [, line, text] = /\bline (\d+): (.*)/s.exec(description) ?? [];
     if (line) found.set(Number(line), [found.get(Number(line)), text].filter(Boolean).join("; "));
   }
+
   return found;
 }
 
@@ -42,5 +43,6 @@ export function diffLines(diff: string): string[] {
 
 export function diffKind(line: string): "head" | "added" | "removed" | "same" {
   if (/^(?:@@|\+\+\+|---)/.test(line)) return "head";
-  return line.startsWith("+") ? "added" : line.startsWith("-") ? "removed" : "same";
+  if (line.startsWith("+")) return "added";
+  return line.startsWith("-") ? "removed" : "same";
 }

@@ -14,6 +14,7 @@ export function visibleRows(trace: Trace, collapsed: ReadonlySet<number>): Int32
     out[n++] = row;
     row += collapsed.has(row) ? trace.subtree[row]! : 1;
   }
+
   return out.subarray(0, n);
 }
 
@@ -25,6 +26,7 @@ export function positionOf(visible: Int32Array, row: number): number {
     if (visible[middle]! <= row) low = middle;
     else high = middle - 1;
   }
+
   return low;
 }
 
@@ -109,11 +111,13 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
       out.gaps.push(segment);
       continue;
     }
+
     out.order.push(row);
     const list = out.byRow.get(row);
     if (list) list.push(segment);
     else out.byRow.set(row, [segment]);
   }
+
   return out;
 }
 
@@ -125,7 +129,8 @@ export function findRow(trace: Trace, from: number, step: 1 | -1, test: (row: nu
 
 /** Returns the start of a segment on the clock of a row. Segments use adjusted time. */
 function segmentStart(trace: Trace, row: number | undefined, s: Segment): number {
-  const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
+  const source = row === undefined ? undefined : trace.sources[row];
+  const { clockOffset, shift } = source ?? { clockOffset: 0n, shift: 0n };
   return Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6;
 }
 

@@ -3,7 +3,7 @@ import { useCaller } from "../components/auth";
 import { Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
-import type { Tenant } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import type { ListTenantsResponse, Tenant } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { formatBytes, formatCount, formatShort } from "../model/number";
 import { rejectionSummary } from "../model/sender";
 import { useQuery } from "../query";
@@ -11,25 +11,30 @@ import { useQuery } from "../query";
 /** Limits, usage and rejections per tenant. */
 export function Tenants() {
   const allTenants = useCaller()?.clusterAccess ?? false;
+
   const result = useQuery(`tenants ${allTenants}`, (signal) => ingestion.listTenants({ allTenants }, { signal }), {
     intervalMillis: 5000,
   });
+
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
-        {({ tenants, globalLimits, coverage }) =>
-          tenants.length === 0 ? (
+        {(data) =>
+          data.tenants.length === 0 ? (
             <Empty title="No tenants" />
           ) : (
-            <TenantTable
-              rows={tenants}
-              limitScope={coverage && coverage.instances > 1 ? (globalLimits ? "global" : "per instance") : ""}
-            />
+            <TenantTable rows={data.tenants} limitScope={limitScopeOf(data)} />
           )
         }
       </QueryView>
     </Section>
   );
+}
+
+function limitScopeOf({ coverage, globalLimits }: ListTenantsResponse): string {
+  const hasMultipleInstances = coverage && coverage.instances > 1;
+  if (!hasMultipleInstances) return "";
+  return globalLimits ? "global" : "per instance";
 }
 
 /** limitScope is "global" or "per instance", and empty if there is only one ingestion instance. */
@@ -79,6 +84,7 @@ function TenantTable({ rows, limitScope }: { rows: Tenant[]; limitScope: string 
 
 function Limit({ value, format, limitScope }: { value: number; format: (v: number) => string; limitScope: string }) {
   if (value === 0) return <span class="muted">unlimited</span>;
+
   return (
     <>
       {format(value)}
@@ -90,6 +96,7 @@ function Limit({ value, format, limitScope }: { value: number; format: (v: numbe
 /** In-flight request memory relative to the tenant's fair share under contention. */
 function MemoryUsage({ tenant: t }: { tenant: Tenant }) {
   const share = t.inFlightShareBytes > 0n ? Number(t.inFlightBytes) / Number(t.inFlightShareBytes) : 0;
+
   return (
     <span class="confidence">
       <span class="confidence-bar" aria-hidden="true">

@@ -43,6 +43,7 @@ export function TracePage({ id }: { id: string }) {
   const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
   const summary = trace.data?.summary;
   const title = summary ? `${summary.rootService || "no root"} ${summary.rootOperation}` : `Trace ${id.slice(0, 8)}`;
+
   return (
     <Page
       title={title}
@@ -87,12 +88,14 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const [aligned, setAligned] = useState(true);
   const skewed = hasClockSkew(data.summary?.clocks ?? []);
   const estimated = data.summary?.clocks.some((c) => c.status === ClockStatus.ESTIMATED);
-  const clocks = !skewed ? "none" : aligned ? "adjusted" : "raw";
+  const selectedSkewMode = aligned ? "adjusted" : "raw";
+  const clocks = skewed ? selectedSkewMode : "none";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
   const selected = useRoute().query.get("span") ?? "";
   const row = trace.rowByKey.get(selected) ?? -1;
   const choose = (r: number) => setQuery({ span: trace.keys[r] }, "replace");
+
   return (
     <>
       {data.findings.length > 0 && (
@@ -160,6 +163,8 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
+  const pathStatus = path?.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial";
+
   return (
     <>
       <dl class="stats">
@@ -178,7 +183,7 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
         <Stat label="Errors">{s?.errorCount ?? "–"}</Stat>
         <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
         <Stat label="Critical path" note={path?.reason}>
-          {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
+          {path ? pathStatus : "–"}
         </Stat>
         <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
           {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
