@@ -1,5 +1,5 @@
-# These linters find bugs and dead code. Formatting is checked by gofumpt, and import rules by the
-# tests in internal/arch.
+# These linters find bugs and dead code, and wsl separates the steps of functions. Other formatting
+# is checked by gofumpt, and import rules by the tests in internal/arch.
 version: "2"
 run:
   timeout: 10m
@@ -26,7 +26,16 @@ linters:
     - unused
     - usestdlibvars
     - wastedassign
+    - wsl_v5         # blank lines; "make format" adds them
   settings:
+    # A light configuration, which gives about as many blank lines as Prometheus has. An assignment
+    # after a block or call starts a paragraph. So does a loop, switch or select, together with the
+    # variables that it uses. Guard clauses and returns stay with the preceding statement.
+    wsl_v5:
+      default: none
+      enable: [assign, for, range, switch, type-switch, select, cuddle-group, err, leading-whitespace, trailing-whitespace]
+      allow-whole-block: true
+      cuddle-max-statements: 9
     nolintlint:
       require-explanation: true
       require-specific: true

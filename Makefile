@@ -99,8 +99,10 @@ generate: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS) ## Regenerate protobuf code, OpenAP
 	go run ./cmd/triflow docs docs/reference
 
 .PHONY: format
-format: $(BIN)/gofumpt ## Format Go code
+format: $(BIN)/gofumpt $(BIN)/golangci-lint $(WEB_DEPS) ## Format Go and TypeScript code
+	@for m in $(MODULES); do (cd $$m && golangci-lint run --config $(CURDIR)/.golangci.yml --enable-only wsl_v5 --fix ./...) || exit 1; done
 	$(BIN)/gofumpt -w $(MODULES)
+	npm --prefix $(WEB) run format
 
 .PHONY: tidy
 tidy: ## Run go mod tidy in each module
