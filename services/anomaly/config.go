@@ -1,7 +1,6 @@
 package anomaly
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
@@ -58,7 +57,10 @@ func (c Config) Validate() error {
 
 // detectedSeries returns the limit of series in anomaly detection.
 func (c Config) detectedSeries() int {
-	return cmp.Or(c.maxSeries, min(c.SeriesActive, maxDetectedSeries))
+	if c.maxSeries != 0 {
+		return c.maxSeries
+	}
+	return min(c.SeriesActive, maxDetectedSeries)
 }
 
 func (c Config) options() detect.Options {

@@ -187,7 +187,9 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_METRICS {
 		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
 	}
-	b.Tenant = cmp.Or(b.Tenant, tenant.Default)
+	if b.Tenant == "" {
+		b.Tenant = tenant.Default
+	}
 	if b.ReceiveTime.IsZero() {
 		b.ReceiveTime = s.deps.Now()
 	}

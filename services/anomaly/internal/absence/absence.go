@@ -92,6 +92,7 @@ func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int
 	for _, e := range s.Entities {
 		latest = max(latest, e.Last)
 	}
+
 	for _, e := range s.Entities {
 		e.checked = watermark
 		if watermark < e.nextCheck {
@@ -103,18 +104,20 @@ func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int
 				n++
 			}
 			a := s.merge(e, gaps[:n], max(gaps[0].From, outageEnd(gaps[0].From, gaps[0].deadline())), latest)
-			if a.Detect <= watermark && (a.End == 0 || a.End > a.Detect) {
+			endedBeforeDetection := a.End != 0 && a.End <= a.Detect
+			if a.Detect <= watermark && !endedBeforeDetection {
 				all = append(all, a)
 			}
 			gaps = gaps[n:]
 		}
 	}
-	s.Entities = slices.DeleteFunc(s.Entities, func(e *Entity) bool {
+
+	for _, e := range s.Entities {
 		if len(e.Metrics) == 0 {
 			delete(s.byKey, e.Key)
 		}
-		return len(e.Metrics) == 0
-	})
+	}
+	s.Entities = slices.DeleteFunc(s.Entities, func(e *Entity) bool { return len(e.Metrics) == 0 })
 	return all
 }
 
@@ -136,11 +139,21 @@ func (e *Entity) gaps(now int64) (all []namedGap) {
 			e.nextCheck = min(e.nextCheck, g.deadline())
 		}
 		for _, g := range m.Gaps {
-			all, e.nextCheck = append(all, namedGap{g, name}), 0
+			all = append(all, namedGap{g, name})
+			e.nextCheck = 0
 		}
 	}
-	slices.SortFunc(all, func(a, b namedGap) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.name, b.name)) })
+
+	slices.SortFunc(all, compareGaps)
 	return all
+}
+
+// compareGaps orders gaps by start and then by metric name.
+func compareGaps(a, b namedGap) int {
+	if c := cmp.Compare(a.From, b.From); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.name, b.name)
 }
 
 // merge returns the absence for gaps that began together, and removes them if it is final. Its
@@ -151,6 +164,7 @@ func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence
 		Entity: e.Key, Start: first.From + first.Period, Detect: since + first.Timeout,
 		Period: time.Duration(first.Period), Metrics: len(gaps), Example: first.name,
 	}
+
 	removed := a.Detect + totalTTL
 	if e.Last < a.Detect && s.findReplacement(e) {
 		removed = e.ReplacedAt
@@ -158,12 +172,18 @@ func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence
 		removed = a.Detect + max(partialTTL, first.Timeout)
 	}
 	for _, g := range gaps {
-		a.End = max(a.End, cmp.Or(g.To, removed))
+		end := g.To
+		if end == 0 { // the gap is open
+			end = removed
+		}
+		a.End = max(a.End, end)
 	}
 	if a.End > max(e.checked, latest) {
 		a.End = 0
 	}
-	if a.Final = a.End != 0 && a.End < e.checked-int64(eventtime.MaxLateness); a.Final {
+
+	a.Final = a.End != 0 && a.End < e.checked-int64(eventtime.MaxLateness)
+	if a.Final {
 		for _, g := range gaps {
 			m := e.Metrics[g.name]
 			m.Gaps = slices.DeleteFunc(m.Gaps, func(other Gap) bool { return other == g.Gap })

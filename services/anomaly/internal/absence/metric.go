@@ -43,7 +43,8 @@ func (g Gap) deadline() int64 { return g.From + g.Timeout }
 func (m *Metric) next() (Gap, bool) {
 	n := len(m.Gaps)
 	g := Gap{From: m.Last, Period: m.Period, Timeout: max(missedPeriods*max(m.Period, m.Longest), minTimeout)}
-	return g, m.Regularity >= minRegularity && n < maxGaps && (n == 0 || m.Gaps[n-1].From != m.Last)
+	isRecorded := n > 0 && m.Gaps[n-1].From == m.Last
+	return g, m.Regularity >= minRegularity && n < maxGaps && !isRecorded
 }
 
 // Observe records the event time and wall clock time of a point. Points may be repeated or out of order.
@@ -81,11 +82,13 @@ func (m *Metric) Observe(at, now int64) {
 // fill shortens or removes the gap that contains at. silence is the wall clock time since the
 // previous point.
 func (m *Metric) fill(at, silence int64) {
-	i := slices.IndexFunc(m.Gaps, func(g Gap) bool { return g.From+minPeriod <= at && (g.To == 0 || at < g.To) })
+	i := m.findGap(at)
 	if i < 0 {
 		return
 	}
-	g, e := &m.Gaps[i], m.entity
+
+	g := &m.Gaps[i]
+	e := m.entity
 	switch {
 	case at > g.deadline():
 		g.To = at
@@ -97,6 +100,17 @@ func (m *Metric) fill(at, silence int64) {
 	if g.To <= g.deadline() {
 		m.Gaps = slices.Delete(m.Gaps, i, i+1)
 	}
+}
+
+// findGap returns the index of the first gap that contains at, or -1.
+func (m *Metric) findGap(at int64) int {
+	for i, g := range m.Gaps {
+		isBeforeEnd := g.To == 0 || at < g.To
+		if g.From+minPeriod <= at && isBeforeEnd {
+			return i
+		}
+	}
+	return -1
 }
 
 // Release undoes one call to Service.Acquire.

@@ -1,9 +1,7 @@
 package anomalystore
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
@@ -24,10 +22,18 @@ func ID(a *anomalyv1.Anomaly) string {
 func (s *Store) Publish(tenant string, a *anomalyv1.Anomaly) {
 	a = proto.CloneOf(a)
 	a.Id, a.Service = ID(a), entity.ServiceName(a.GetServiceId())
-	a.DetectTime = cmp.Or(a.GetDetectTime(), a.GetStartTime())
-	a.LastTime = cmp.Or(a.GetLastTime(), a.GetDetectTime())
-	a.EndDetectTime = cmp.Or(a.GetEndDetectTime(), a.GetEndTime())
-	a.Entities = cmp.Or(a.GetEntities(), &anomalyv1.Entities{ServiceId: a.GetServiceId()})
+	if a.DetectTime == nil {
+		a.DetectTime = a.GetStartTime()
+	}
+	if a.LastTime == nil {
+		a.LastTime = a.GetDetectTime()
+	}
+	if a.EndDetectTime == nil {
+		a.EndDetectTime = a.GetEndTime()
+	}
+	if a.Entities == nil {
+		a.Entities = &anomalyv1.Entities{ServiceId: a.GetServiceId()}
+	}
 	if len(a.GetPeaks()) == 0 {
 		a.Peaks = []*anomalyv1.Peak{{
 			Time: a.GetDetectTime(), Score: a.GetScore(), Value: a.GetValue(),
@@ -45,17 +51,27 @@ func (s *Store) DeleteMatching(tenant string, selectors []*anomalyv1.AnomalySele
 	if err := s.Flush(); err != nil { // List omits staged anomalies
 		return err
 	}
+
 	kept := map[string]bool{}
 	for _, a := range except {
 		kept[ID(a)] = true
 	}
 	rows, _, err := s.List(tenant, "", s.limit, func(a *anomalyv1.Anomaly) bool {
-		return !kept[a.GetId()] && slices.ContainsFunc(selectors, func(m *anomalyv1.AnomalySelector) bool {
-			return m.GetKind() == a.GetKind() && (m.GetServiceId() == "" || m.GetServiceId() == a.GetServiceId())
-		})
+		return !kept[a.GetId()] && matchesAnySelector(a, selectors)
 	})
 	for _, a := range rows {
 		s.Stage(tenant, a.GetId(), nil)
 	}
 	return err
+}
+
+// matchesAnySelector reports whether a has the kind of a selector, and its service if it names one.
+func matchesAnySelector(a *anomalyv1.Anomaly, selectors []*anomalyv1.AnomalySelector) bool {
+	for _, s := range selectors {
+		matchesService := s.GetServiceId() == "" || s.GetServiceId() == a.GetServiceId()
+		if s.GetKind() == a.GetKind() && matchesService {
+			return true
+		}
+	}
+	return false
 }

@@ -63,15 +63,24 @@ func chartOf(in *anomalyv1.ChartMetricsRequest, result *promql.Result) *anomalyv
 	start := in.GetStartTime().AsTime()
 	out := &anomalyv1.ChartMetricsResponse{Warnings: slices.Concat(result.Warnings.AsStrings(in.GetQuery(), 10, 10))}
 	matrix, _ := result.Matrix() // the type of every range query
-	if slices.ContainsFunc(matrix, func(s promql.Series) bool { return len(s.Histograms) > 0 }) {
+
+	var series []promql.Series
+	hasHistograms := false
+	for _, s := range matrix {
+		if len(s.Histograms) > 0 {
+			hasHistograms = true
+		}
+		if len(s.Floats) > 0 && s.Floats[len(s.Floats)-1].T >= start.UnixMilli() {
+			series = append(series, s)
+		}
+	}
+	if hasHistograms {
 		out.Warnings = append(out.Warnings, "native histograms cannot be charted; apply histogram_quantile or histogram_count")
 	}
-	series := slices.DeleteFunc(slices.Clone(matrix), func(s promql.Series) bool {
-		return len(s.Floats) == 0 || s.Floats[len(s.Floats)-1].T < start.UnixMilli()
-	})
 	if len(series) > maxChartSeries {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("showing %d of %d series; aggregate them or use topk", maxChartSeries, len(series)))
 	}
+
 	for _, stream := range series[:min(len(series), maxChartSeries)] {
 		chart := &anomalyv1.ChartSeries{Labels: stream.Metric.Map()}
 		for _, p := range stream.Floats {
@@ -80,11 +89,19 @@ func chartOf(in *anomalyv1.ChartMetricsRequest, result *promql.Result) *anomalyv
 		if in.GetDetect() {
 			addBands(chart)
 		}
-		chart.Points = slices.DeleteFunc(chart.Points, func(p *anomalyv1.ChartPoint) bool { return p.GetTime().AsTime().UnixMilli() < start.UnixMilli() })
-		chart.Anomalies = slices.DeleteFunc(chart.Anomalies, func(a *anomalyv1.AnomalousPeriod) bool { return a.GetEndTime().AsTime().Before(start) })
+		trimChart(chart, start)
 		out.Series = append(out.Series, chart)
 	}
 	return out
+}
+
+// trimChart removes the points and the anomalies that end before start.
+func trimChart(chart *anomalyv1.ChartSeries, start time.Time) {
+	isEarlyPoint := func(p *anomalyv1.ChartPoint) bool { return p.GetTime().AsTime().UnixMilli() < start.UnixMilli() }
+	chart.Points = slices.DeleteFunc(chart.Points, isEarlyPoint)
+
+	isEarlyAnomaly := func(a *anomalyv1.AnomalousPeriod) bool { return a.GetEndTime().AsTime().Before(start) }
+	chart.Anomalies = slices.DeleteFunc(chart.Anomalies, isEarlyAnomaly)
 }
 
 // addBands runs a new detector over the points of a series.

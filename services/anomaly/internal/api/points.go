@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -28,11 +27,17 @@ func metricPoints(stream *metricstore.StreamRef, stored storedPoints) (out []*an
 			var continuity metricstore.Continuity
 			increase, continuity = converter.Increase(p)
 			// The store keeps a start time as a zero, and cannot distinguish it from a first point that is zero.
-			if continuity != metricstore.Continued && p.IsFinite() && p.Count() == 0 && i+1 < len(stored.points) {
-				start, zero = p.Time, continuity
+			isZero := p.IsFinite() && p.Count() == 0
+			hasNext := i+1 < len(stored.points)
+			if continuity != metricstore.Continued && isZero && hasNext {
+				start = p.Time
+				zero = continuity
 				continue
 			}
-			setIncrease(point, increase, cmp.Or(zero, continuity))
+			if zero != metricstore.Continued {
+				continuity = zero
+			}
+			setIncrease(point, increase, continuity)
 			zero = metricstore.Continued
 		}
 		if start != 0 {

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -60,10 +59,22 @@ func queryOf(hints storage.SelectHints, matchers []*labels.Matcher) monitor.Quer
 			}
 		case "template_id", "severity":
 		default: // the label depends only on the name
-			out.Names = slices.DeleteFunc(out.Names, func(name string) bool { return !m.Matches(labelsOf(derive.Key{Name: name}).Get(m.Name)) })
+			out.Names = matchingNames(out.Names, m)
 		}
 	}
 	return out
+}
+
+// matchingNames returns the series names whose labels satisfy m.
+func matchingNames(names []string, m *labels.Matcher) []string {
+	matching := make([]string, 0, len(names))
+	for _, name := range names {
+		value := labelsOf(derive.Key{Name: name}).Get(m.Name)
+		if m.Matches(value) {
+			matching = append(matching, name)
+		}
+	}
+	return matching
 }
 
 type selector struct{ monitor *monitor.Monitor }

@@ -52,12 +52,20 @@ func (s *server) QuerySeries(ctx context.Context, in *anomalyv1.QuerySeriesReque
 func justBefore(t time.Time) int64 { return max(1, int64(t.Sub(time.Unix(0, 0)))) - 1 }
 
 func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesRequest, q monitor.Query) (rows []*anomalyv1.SeriesPoints, err error) {
-	q.Names = slices.DeleteFunc(derive.Names(), func(name string) bool { return in.GetName() != "" && name != in.GetName() })
+	var names []string
+	for _, name := range derive.Names() {
+		if in.GetName() == "" || name == in.GetName() {
+			names = append(names, name)
+		}
+	}
+	q.Names = names
 	if in.GetStartTime() == nil {
 		q.After = s.monitor.DefaultStart(tenant.FromContext(ctx), q.Service, q.Until)
 	}
+
 	found, err := s.monitor.Derived(ctx, q)
-	for _, key := range slices.SortedFunc(maps.Keys(found), derive.Key.Compare) {
+	keys := slices.SortedFunc(maps.Keys(found), derive.Key.Compare)
+	for _, key := range keys {
 		row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: key.Name, Labels: key.Labels()}, Unit: key.Unit()}
 		for _, p := range found[key] {
 			appendPoint(row, p.At, p.Value)
@@ -70,9 +78,8 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 // streamSeries returns up to limit series of OTLP metrics that have points. name may be empty.
 func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, limit int) (rows []*anomalyv1.SeriesPoints, err error) {
 	streams := s.streams(ctx, q, func(metric string) bool { return name == "" || strings.HasPrefix(name, metric) })
-	slices.SortFunc(streams, func(a, b monitor.ActiveStream) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
-	})
+	slices.SortFunc(streams, compareStreams)
+
 	for _, stream := range streams {
 		if len(rows) >= limit {
 			break
@@ -81,10 +88,12 @@ func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, l
 		if err != nil {
 			return nil, err
 		}
+
 		samples := slices.DeleteFunc(stream.Samples(stored.points), func(x metricstore.Sample) bool { return x.Time <= stored.after })
 		for _, series := range otlpseries.Of(stream.StreamRef) {
 			points := series.AppendPoints(nil, samples)
-			if name != "" && series.Name() != name || len(points) == 0 {
+			matchesName := name == "" || series.Name() == name
+			if !matchesName || len(points) == 0 {
 				continue
 			}
 			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name(), Labels: otlpseries.Labels(stream.StreamRef)}, Unit: series.Unit()}
@@ -95,6 +104,14 @@ func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, l
 		}
 	}
 	return rows[:min(len(rows), limit)], nil
+}
+
+// compareStreams orders streams by metric name and then by ID.
+func compareStreams(a, b monitor.ActiveStream) int {
+	if c := strings.Compare(a.Name, b.Name); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.ID, b.ID)
 }
 
 func appendPoint(row *anomalyv1.SeriesPoints, unixNano int64, value float64) {

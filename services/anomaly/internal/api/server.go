@@ -49,19 +49,32 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	rows, next, err := s.anomalies.List(tenant.FromContext(ctx), before, size, func(a *anomalyv1.Anomaly) bool {
-		return involves(a, in.GetService()) &&
-			(!in.GetActive() || a.GetEndTime() == nil) &&
-			(to.IsZero() || a.GetStartTime().AsTime().Before(to)) &&
-			(from.IsZero() || a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(from))
+		if in.GetActive() && a.GetEndTime() != nil {
+			return false
+		}
+		return involves(a, in.GetService()) && overlaps(a, from, to)
 	})
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	if !in.GetOmitLogTemplates() {
 		s.addTemplates(ctx, rows...)
 	}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+// overlaps reports whether an anomaly overlaps [from, to). A zero bound is unlimited.
+func overlaps(a *anomalyv1.Anomaly, from, to time.Time) bool {
+	if !to.IsZero() && !a.GetStartTime().AsTime().Before(to) {
+		return false
+	}
+	if from.IsZero() || a.GetEndTime() == nil {
+		return true
+	}
+	return !a.GetEndTime().AsTime().Before(from)
 }
 
 func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
@@ -103,10 +116,12 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
 	}
 	for i, a := range in.GetAnomalies() {
-		if a.GetSeries().GetName() == "" || a.GetServiceId() == "" || a.GetKind() == 0 || !a.GetStartTime().IsValid() {
+		hasSubject := a.GetSeries().GetName() != "" && a.GetServiceId() != ""
+		if !hasSubject || a.GetKind() == 0 || !a.GetStartTime().IsValid() {
 			return nil, rpc.InvalidArgument(fmt.Sprintf("anomalies[%d]", i), "series, service_id, kind and start_time are required")
 		}
 	}
+
 	if err := s.anomalies.DeleteMatching(tenant.FromContext(ctx), in.GetReplaced(), in.GetAnomalies()); err != nil {
 		return nil, toStatus(err)
 	}
@@ -120,9 +135,16 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 }
 
 func involves(a *anomalyv1.Anomaly, filter string) bool {
+	if entity.MatchService(filter, a.GetServiceId()) {
+		return true
+	}
+	if !strings.HasPrefix(a.GetSeries().GetName(), "edge.") {
+		return false
+	}
+
 	labels := a.GetSeries().GetLabels()
-	return entity.MatchService(filter, a.GetServiceId()) ||
-		strings.HasPrefix(a.GetSeries().GetName(), "edge.") && entity.MatchService(filter, cmp.Or(labels["client_id"], labels["client"]))
+	client := cmp.Or(labels["client_id"], labels["client"])
+	return entity.MatchService(filter, client)
 }
 
 func (s *server) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressRequest) (*anomalyv1.ReportProgressResponse, error) {

@@ -73,9 +73,13 @@ func newStreamQuery(service string, from, to time.Time) streamQuery {
 
 // streams returns the active streams that match q and whose metric name is accepted.
 func (s *server) streams(ctx context.Context, q streamQuery, accept func(name string) bool) []monitor.ActiveStream {
-	return slices.DeleteFunc(s.monitor.Streams(tenant.FromContext(ctx)), func(stream monitor.ActiveStream) bool {
-		return !accept(stream.Name) || !entity.MatchService(q.service, stream.Resource.Value().ServiceID)
-	})
+	var matching []monitor.ActiveStream
+	for _, stream := range s.monitor.Streams(tenant.FromContext(ctx)) {
+		if accept(stream.Name) && entity.MatchService(q.service, stream.Resource.Value().ServiceID) {
+			matching = append(matching, stream)
+		}
+	}
+	return matching
 }
 
 // storedPoints holds the selected points of a stream, preceded by those that their increases need.
@@ -110,7 +114,10 @@ type streamCursor struct {
 func cursorOf(s monitor.ActiveStream) streamCursor { return streamCursor{s.Name, s.Order} }
 
 func (c streamCursor) compare(q streamCursor) int {
-	return cmp.Or(strings.Compare(c.name, q.name), cmp.Compare(c.order, q.order))
+	if order := strings.Compare(c.name, q.name); order != 0 {
+		return order
+	}
+	return cmp.Compare(c.order, q.order)
 }
 
 // String encodes the cursor.
@@ -130,8 +137,13 @@ func parseCursor(cursor string) (streamCursor, error) {
 
 // page returns a page of streams and the next cursor, which is empty on the last page.
 func page(streams []monitor.ActiveStream, after streamCursor, size int) (found []monitor.ActiveStream, next string) {
-	found = slices.DeleteFunc(streams, func(s monitor.ActiveStream) bool { return cursorOf(s).compare(after) <= 0 })
+	for _, s := range streams {
+		if cursorOf(s).compare(after) > 0 {
+			found = append(found, s)
+		}
+	}
 	slices.SortFunc(found, func(a, b monitor.ActiveStream) int { return cursorOf(a).compare(cursorOf(b)) })
+
 	if len(found) > size {
 		found = found[:size]
 		next = cursorOf(found[size-1]).String()

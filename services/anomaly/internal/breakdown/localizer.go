@@ -90,26 +90,60 @@ func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, 
 func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, err error) {
 	for _, t := range tables {
 		attributes := t.attributes()
-		if len(attributes) == 0 || slices.ContainsFunc(out, func(b *anomalyv1.Breakdown) bool { return isSubset(attributes, b.GetAttributes()) }) {
+		if len(attributes) == 0 || isCovered(attributes, out) {
 			continue
 		}
+
 		r, err := localize.Find(t.leaves(attributes))
 		if err != nil {
 			return nil, unavailableError(err.Error())
 		}
-		if r.Outcome == localize.Localized && !slices.ContainsFunc(r.Causes, func(c localize.Cause) bool { return t.explains(c, a.GetDirection()) }) {
-			r.Outcome, r.Causes = localize.Inconclusive, nil
+		if r.Outcome == localize.Localized && !t.explainsAny(r.Causes, a) {
+			r.Outcome = localize.Inconclusive
+			r.Causes = nil
 		}
+
 		out = slices.DeleteFunc(out, func(b *anomalyv1.Breakdown) bool { return isSubset(b.GetAttributes(), attributes) })
 		out = append(out, r.Breakdown(attributes))
 	}
 	if len(out) == 0 {
 		return nil, errNoAttributes
 	}
-	slices.SortStableFunc(out, func(a, b *anomalyv1.Breakdown) int { return min(1, len(b.GetCauses())) - min(1, len(a.GetCauses())) })
+
+	slices.SortStableFunc(out, compareBreakdowns)
 	return out, nil
 }
 
+// compareBreakdowns orders breakdowns with causes before those without.
+func compareBreakdowns(a, b *anomalyv1.Breakdown) int {
+	return min(1, len(b.GetCauses())) - min(1, len(a.GetCauses()))
+}
+
+// explainsAny reports whether any of the causes explains the direction of an anomaly.
+func (t table) explainsAny(causes []localize.Cause, a *anomalyv1.Anomaly) bool {
+	for _, c := range causes {
+		if t.explains(c, a.GetDirection()) {
+			return true
+		}
+	}
+	return false
+}
+
+// isCovered reports whether one of the breakdowns has all the attributes.
+func isCovered(attributes []string, breakdowns []*anomalyv1.Breakdown) bool {
+	for _, b := range breakdowns {
+		if isSubset(attributes, b.GetAttributes()) {
+			return true
+		}
+	}
+	return false
+}
+
 func isSubset(part, whole []string) bool {
-	return !slices.ContainsFunc(part, func(s string) bool { return !slices.Contains(whole, s) })
+	for _, s := range part {
+		if !slices.Contains(whole, s) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,7 +1,5 @@
 package breakdown
 
-import "slices"
-
 // peers provides baselines for groups that did not exist before the anomaly. For example, a route
 // of a new version is compared with the same route of the previous versions.
 type peers struct {
@@ -15,14 +13,25 @@ type peers struct {
 const maxPeerIndexes = 32
 
 func newPeers(groups []group, attributes []string) *peers {
-	groups = slices.DeleteFunc(slices.Clone(groups), func(g group) bool { return g.before.weight == 0 })
-	return &peers{groups, attributes, valueCounts(groups), map[string]map[string]summary{}}
+	var withBaseline []group
+	for _, g := range groups {
+		if g.before.weight != 0 {
+			withBaseline = append(withBaseline, g)
+		}
+	}
+	return &peers{withBaseline, attributes, valueCounts(withBaseline), map[string]map[string]summary{}}
 }
 
 // baseline merges the groups that share the attribute values of g that are not new. While there are
 // none, it ignores one more attribute.
 func (p *peers) baseline(g group) summary {
-	shared := slices.DeleteFunc(slices.Clone(p.attributes), func(name string) bool { return p.known[name][g.attributes[name]] == 0 })
+	shared := make([]string, 0, len(p.attributes))
+	for _, name := range p.attributes {
+		if p.known[name][g.attributes[name]] != 0 {
+			shared = append(shared, name)
+		}
+	}
+
 	for ; ; shared = shared[1:] {
 		if s, ok := p.index(shared)[key(g.values(shared))]; ok || len(shared) == 0 {
 			return s
@@ -33,9 +42,11 @@ func (p *peers) baseline(g group) summary {
 // index returns the baselines by the values of some attributes, or nil above maxPeerIndexes.
 func (p *peers) index(attributes []string) map[string]summary {
 	index, ok := p.baselines[key(attributes)]
-	if ok || len(attributes) > 0 && len(p.baselines) >= maxPeerIndexes {
+	exceedsLimit := len(attributes) > 0 && len(p.baselines) >= maxPeerIndexes
+	if ok || exceedsLimit {
 		return index
 	}
+
 	index = map[string]summary{}
 	for _, g := range p.groups {
 		k := key(g.values(attributes))

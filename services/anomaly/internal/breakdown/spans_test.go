@@ -66,7 +66,9 @@ func TestLocalizesSpanMetrics(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			a := &anomalyv1.Anomaly{Direction: test.direction, StartTime: timestamppb.New(time.Unix(205, 0)), LastTime: timestamppb.New(time.Unix(250, 0))}
 			stored := record(func(r *traffic) {
-				if (test.route == "" || test.route == r.route) && (test.version == "" || test.version == r.version) {
+				matchesRoute := test.route == "" || test.route == r.route
+				matchesVersion := test.version == "" || test.version == r.version
+				if matchesRoute && matchesVersion {
 					test.fault(r)
 				}
 			})

@@ -22,15 +22,16 @@ func (l *Localizer) readStreams(ctx context.Context, a *anomalyv1.Anomaly, serie
 	if len(found) > maxGroups {
 		return table{}, errTooManyGroups
 	}
-	i := slices.IndexFunc(found, func(s otlpseries.Series) bool { return maps.Equal(otlpseries.Labels(s.Stream), series.GetLabels()) })
-	if i < 0 {
+
+	own, ok := findSeries(found, series.GetLabels())
+	if !ok {
 		return table{}, errNoHistory
 	}
-	own := found[i]
 	step, err := l.readStep(ctx, own, a.GetLastTime().AsTime())
 	if err != nil {
 		return table{}, err
 	}
+
 	before, during := periods(a, step)
 	t := table{aggregation: aggregationOf(own), anomalous: attributesOf(own)}
 	for _, s := range found {
@@ -46,10 +47,23 @@ func (l *Localizer) readStreams(ctx context.Context, a *anomalyv1.Anomaly, serie
 			t.groups = append(t.groups, g)
 		}
 	}
-	if !slices.ContainsFunc(t.groups, func(g group) bool { return g.before.points > 1 }) {
-		return table{}, errNoHistory
+
+	for _, g := range t.groups {
+		if g.before.points > 1 {
+			return t, nil
+		}
 	}
-	return t, nil
+	return table{}, errNoHistory
+}
+
+// findSeries returns the first series that has exactly the given labels.
+func findSeries(all []otlpseries.Series, labels map[string]string) (otlpseries.Series, bool) {
+	for _, s := range all {
+		if maps.Equal(otlpseries.Labels(s.Stream), labels) {
+			return s, true
+		}
+	}
+	return otlpseries.Series{}, false
 }
 
 // selectSeries returns the named series of a service in a deterministic order.
@@ -96,7 +110,8 @@ func aggregationOf(s otlpseries.Series) aggregation {
 // groupOf summarizes the points of a series. It returns false for a rate that is unknown rather than
 // zero during the anomaly, because its points have not arrived.
 func groupOf(s otlpseries.Series, points []detect.Point, before, during period) (group, bool) {
-	g, isRate := group{attributes: attributesOf(s)}, aggregationOf(s) == sum
+	g := group{attributes: attributesOf(s)}
+	isRate := aggregationOf(s) == sum
 	for _, p := range points {
 		if isRate || p.Weight == 0 {
 			p.Weight = 1
@@ -107,7 +122,11 @@ func groupOf(s otlpseries.Series, points []detect.Point, before, during period) 
 			g.during.add(p.Value, p.Weight)
 		}
 	}
-	return g, g.during.points > 0 || !isRate && g.before.points > 0
+
+	if g.during.points > 0 {
+		return g, true
+	}
+	return g, !isRate && g.before.points > 0
 }
 
 // attributesOf returns the attributes of the points and of the resource.

@@ -64,13 +64,24 @@ func valueCounts(groups []group) map[string]map[string]int {
 // attributes returns the attributes that vary during the anomaly. Those with the fewest values come
 // last, which gives them priority in ties and above maxAttributes.
 func (t table) attributes() []string {
-	groups := slices.DeleteFunc(slices.Clone(t.groups), func(g group) bool { return g.during.points == 0 })
+	var groups []group
+	for _, g := range t.groups {
+		if g.during.points != 0 {
+			groups = append(groups, g)
+		}
+	}
+
 	counts := valueCounts(groups)
 	maps.DeleteFunc(counts, func(name string, byValue map[string]int) bool {
 		return byValue[groups[0].attributes[name]] == len(groups)
 	})
+
+	// Sort by descending number of values and then by name.
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
-		return cmp.Or(len(counts[b])-len(counts[a]), strings.Compare(a, b))
+		if c := cmp.Compare(len(counts[b]), len(counts[a])); c != 0 {
+			return c
+		}
+		return strings.Compare(a, b)
 	})
 	return names[max(0, len(names)-maxAttributes):]
 }

@@ -3,7 +3,6 @@
 package derive
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -76,8 +75,19 @@ type Key struct {
 
 // Compare orders keys by name and then by labels.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(strings.Compare(k.Name, o.Name), strings.Compare(k.Client, o.Client),
-		strings.Compare(k.Service, o.Service), strings.Compare(k.Template, o.Template), strings.Compare(k.Severity, o.Severity))
+	if c := strings.Compare(k.Name, o.Name); c != 0 {
+		return c
+	}
+	if c := strings.Compare(k.Client, o.Client); c != 0 {
+		return c
+	}
+	if c := strings.Compare(k.Service, o.Service); c != 0 {
+		return c
+	}
+	if c := strings.Compare(k.Template, o.Template); c != 0 {
+		return c
+	}
+	return strings.Compare(k.Severity, o.Severity)
 }
 
 // IsEdge reports whether the series describes calls from Client to Service.
@@ -85,7 +95,10 @@ func (k Key) IsEdge() bool { return strings.HasPrefix(k.Name, "edge.") }
 
 // Involves reports whether a filter, as in entity.MatchService, selects the service or the client.
 func (k Key) Involves(filter string) bool {
-	return entity.MatchService(filter, k.Service) || k.IsEdge() && entity.MatchService(filter, k.Client)
+	if entity.MatchService(filter, k.Service) {
+		return true
+	}
+	return k.IsEdge() && entity.MatchService(filter, k.Client)
 }
 
 // ZeroFill returns how long after its last event a rate is zero rather than absent.

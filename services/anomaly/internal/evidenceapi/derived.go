@@ -90,20 +90,26 @@ func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families
 func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
 	groups := make(map[subject][]metricstore.DerivedSeries, min(len(stored), maxSubjects))
 	for _, s := range stored {
-		if key, ok := f.subject(s.Labels); ok && (!r.in.GetExclusive() || slices.Contains(r.in.GetServices(), key.resource.id)) {
+		key, ok := f.subject(s.Labels)
+		if !ok {
+			continue
+		}
+		if !r.in.GetExclusive() || slices.Contains(r.in.GetServices(), key.resource.id) {
 			groups[key] = append(groups[key], s)
 		}
 	}
 	if err := r.limitDetail(ctx, f, groups); err != nil {
 		return err
 	}
+
 	points := 0
 	for key, group := range groups {
 		var windows spanseries.Windows
 		for _, s := range group {
 			s.AddTo(&windows, start, r.end)
 		}
-		if points += len(windows); points > maxFamilyPoints {
+		points += len(windows)
+		if points > maxFamilyPoints {
 			return metricstore.ErrTooManyValues
 		}
 		if len(windows) > 0 {

@@ -48,11 +48,18 @@ func (r *reader) readMetrics(ctx context.Context) error {
 func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuery, items []metricstore.DerivedSeries, byID map[uint64]*evidencev1.Series) error {
 	points := map[uint64]int{}
 	for i, length := range []time.Duration{10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour} {
-		if q.End = lastWindow(items, q.Start); q.End == 0 {
+		q.End = lastWindow(items, q.Start)
+		if q.End == 0 {
 			break
 		}
 		q.Start = q.End - length.Milliseconds()
-		q.Keep = func(id uint64) bool { return i == 0 || byID[id] != nil && points[id] < historyPoints }
+		q.Keep = func(id uint64) bool {
+			if i == 0 {
+				return true
+			}
+			return byID[id] != nil && points[id] < historyPoints
+		}
+
 		streams, _, err := r.store.ReadStreams(ctx, q)
 		if err != nil {
 			return err

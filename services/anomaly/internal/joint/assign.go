@@ -19,13 +19,14 @@ type columnID struct{ Series, Name uint64 }
 // column returns the column of a series, or nil if there is none.
 func (e *entity) column(series Series) *column {
 	seriesID := series.ID()
-	i := slices.IndexFunc(e.ids, func(id columnID) bool { return id.Series == seriesID })
+	i := e.findColumn(seriesID)
 	if i < 0 {
 		name := series.Name()
 		if name == e.rejectedName {
 			return nil
 		}
-		if i = e.assign(columnID{seriesID, xxhash.Sum64String(name)}); i < 0 {
+		i = e.assign(columnID{seriesID, xxhash.Sum64String(name)})
+		if i < 0 {
 			e.rejectedName = name
 			return nil
 		}
@@ -33,6 +34,16 @@ func (e *entity) column(series Series) *column {
 	c := &e.columns[i]
 	c.series = series
 	return c
+}
+
+// findColumn returns the index of the column that is assigned to a series, or -1.
+func (e *entity) findColumn(seriesID uint64) int {
+	for i, id := range e.ids {
+		if id.Series == seriesID {
+			return i
+		}
+	}
+	return -1
 }
 
 // assign returns a column for a new series, or -1. When all columns are in use, names share them

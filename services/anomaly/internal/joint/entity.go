@@ -45,10 +45,15 @@ func (e *entity) addBuffered(n int) {
 // flush evaluates the rows that are complete or can wait no longer.
 func (e *entity) flush(now int64) {
 	before := e.buffered
-	overdue := now-e.waitingSince >= maxWait || e.set.buffered > maxBuffered
-	if before == 0 || !overdue && now-e.createdAt < maxWait { // a new entity is likely to get more series
+	if before == 0 {
 		return
 	}
+	overdue := now-e.waitingSince >= maxWait || e.set.buffered > maxBuffered
+	mayGetMoreSeries := now-e.createdAt < maxWait // the entity is new
+	if mayGetMoreSeries && !overdue {
+		return
+	}
+
 	var buffer [maxColumns]float64
 	row := buffer[:len(e.columns)]
 	for e.buffered > 0 && (overdue || e.hasCompleteRow()) {
@@ -56,6 +61,7 @@ func (e *entity) flush(now int64) {
 		e.popRow(row, to)
 		e.evaluate(from, row)
 	}
+
 	if e.buffered < before {
 		e.waitingSince = now
 		e.publish()
@@ -77,11 +83,18 @@ func (e *entity) nextRow() (from, to int64) {
 	from = math.MaxInt64
 	var interval int64
 	for i := range e.columns {
-		if c := &e.columns[i]; !c.empty() {
-			from = min(from, c.oldest())
-			if gap := c.oldest() - c.Last; c.Last > 0 && gap > 0 && (interval == 0 || gap < interval) {
-				interval = gap
-			}
+		c := &e.columns[i]
+		if c.empty() {
+			continue
+		}
+		from = min(from, c.oldest())
+
+		gap := c.oldest() - c.Last
+		if c.Last <= 0 || gap <= 0 {
+			continue
+		}
+		if interval == 0 || gap < interval {
+			interval = gap
 		}
 	}
 	return from, max(from, from+interval/4*3)

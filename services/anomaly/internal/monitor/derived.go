@@ -72,6 +72,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 		g.Windows.Add(r.From)
 		return fmt.Errorf("read series of service %q of tenant %q: %w", g.Service, g.Tenant, err)
 	}
+
 	earlier := map[derive.Key]int64{}
 	for key, s := range g.series {
 		if key.Name == derive.EdgeRate {
@@ -79,8 +80,10 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 		}
 	}
 	computed := derive.Compute(stored, earlier)
+
 	// In reverse order, the series of a service are admitted before those of its edges.
-	for _, key := range slices.Backward(slices.SortedFunc(maps.Keys(computed), derive.Key.Compare)) {
+	keys := slices.SortedFunc(maps.Keys(computed), derive.Key.Compare)
+	for _, key := range slices.Backward(keys) {
 		m.admit(g, key, computed[key], r)
 	}
 	for key, s := range g.series {

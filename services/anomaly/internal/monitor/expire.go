@@ -23,9 +23,13 @@ func (m *Monitor) expire(now int64) {
 	maps.DeleteFunc(m.limited, func(_ string, at int64) bool { return now-at > limitedPeriod })
 	expired := func(g *group, s *series, updatedAt int64) bool {
 		idle := time.Duration(now - max(updatedAt, m.started))
-		return idle > m.opts.SeriesTTL && !s.hasOpenAnomaly() && (m.limited[g.Tenant] != 0 || idle > s.Retention())
+		if idle <= m.opts.SeriesTTL || s.hasOpenAnomaly() {
+			return false
+		}
+		return m.limited[g.Tenant] != 0 || idle > s.Retention()
 	}
 	m.expireStreams(expired)
+
 	for key, g := range m.groups {
 		for _, s := range g.series {
 			if expired(g, &s.series, s.updatedAt) {
@@ -61,9 +65,11 @@ func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int6
 			delete(m.streams, tenant)
 		}
 	}
+
 	for g := range changed {
 		for id, peers := range g.streams {
-			if g.streams[id] = slices.DeleteFunc(peers, func(st *stream) bool { return st.group == nil }); len(g.streams[id]) == 0 {
+			g.streams[id] = slices.DeleteFunc(peers, func(st *stream) bool { return st.group == nil })
+			if len(g.streams[id]) == 0 {
 				delete(g.streams, id)
 			}
 		}

@@ -131,7 +131,9 @@ func (m *Monitor) readBack(st *stream, now int64) {
 func (m *Monitor) readAllBack(now int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, st := range slices.SortedFunc(maps.Keys(m.unread), byCreation) {
+
+	unread := slices.SortedFunc(maps.Keys(m.unread), byCreation)
+	for _, st := range unread {
 		m.readBack(st, now)
 		m.publishStream(st)
 	}

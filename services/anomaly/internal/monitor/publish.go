@@ -26,38 +26,56 @@ func (m *Monitor) publish(g *group, s *series) {
 	if len(anomalies) == 0 && s.published == nil {
 		return
 	}
+
 	for start := range s.published {
-		if !slices.ContainsFunc(anomalies, func(a track.Anomaly) bool { return a.Start == start }) {
+		if !hasAnomalyAt(anomalies, start) {
 			m.opts.Anomalies.Stage(g.Tenant, s.anomalyID(start), nil)
 			delete(s.published, start)
 		}
 	}
+
 	for _, a := range anomalies {
 		previous, known := s.published[a.Start]
 		if !known && m.restored[anomalyKey{g.Tenant, s.anomalyID(a.Start)}] == nil && m.mayBeIncomplete(g, s, a) {
 			continue
 		}
+
 		// A metric point is complete on arrival, but a window or a timeout is not.
-		certain := a.EndDetect <= g.marks.Complete || g.Signal == metrics && a.EndDetect == a.End
+		endedByMetricPoint := g.Signal == metrics && a.EndDetect == a.End
+		certain := a.EndDetect <= g.marks.Complete || endedByMetricPoint
 		if !certain && a.End != previous.End {
-			a.End, a.EndDetect = 0, 0
+			a.End = 0
+			a.EndDetect = 0
 		}
 		if (!known || a.End != previous.End) && !g.storedEarlier(a) {
 			m.opts.Anomalies.StageChart(g.Tenant, s.anomalyID(a.Start), s.chart(a))
 		}
 		m.store(g, s, a)
 	}
+
 	if len(s.published) == 0 {
 		s.published = nil
 		delete(g.anomalous, s)
 	}
 }
 
+// hasAnomalyAt reports whether one of the anomalies starts at start.
+func hasAnomalyAt(anomalies []track.Anomaly, start int64) bool {
+	for _, a := range anomalies {
+		if a.Start == start {
+			return true
+		}
+	}
+	return false
+}
+
 // mayBeIncomplete reports whether data that has not arrived yet could explain an anomaly.
 func (m *Monitor) mayBeIncomplete(g *group, s *series, a track.Anomaly) bool {
-	if s.Kind() != detect.Fanout && (s.Kind() != detect.Rate || a.Up) {
+	isRateDrop := s.Kind() == detect.Rate && !a.Up
+	if s.Kind() != detect.Fanout && !isRateDrop {
 		return false
 	}
+
 	delivered := g.marks.Delivered(a.Detect())
 	// A call is attributed to its server only when the server's span arrives.
 	key, _ := s.origin.identify()
@@ -65,8 +83,12 @@ func (m *Monitor) mayBeIncomplete(g *group, s *series, a track.Anomaly) bool {
 	if !a.Up && server != nil && a.Detect()-server.marks.Complete <= maxLateness {
 		delivered = min(delivered, server.marks.Delivered(a.Detect()))
 	}
+	if delivered == 0 {
+		return true
+	}
+
 	// The factor of two allows for uneven load among replicas.
-	return delivered == 0 || delivered < 1 && !a.Up && a.Value >= a.Expected*delivered/2
+	return delivered < 1 && !a.Up && a.Value >= a.Expected*delivered/2
 }
 
 // store stages an anomaly unless it is already stored.

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -51,14 +50,23 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 			matching = max(matching, g.Latest)
 		}
 	}
-	return max(0, min(until, cmp.Or(matching, all, m.now()))-int64(m.opts.HistoryPoints)*step)
+
+	latest := matching
+	if latest == 0 {
+		latest = all
+	}
+	if latest == 0 {
+		latest = m.now()
+	}
+	return max(0, min(until, latest)-int64(m.opts.HistoryPoints)*step)
 }
 
 // Derived computes series of the context's tenant from the metric store. It omits the windows that
 // are still open. Errors: ErrTooManyPoints and those of the store.
 func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	before := q
-	before.After, before.Until = max(0, q.After-int64(derive.MaxZeroFill)), q.After
+	before.After = max(0, q.After-int64(derive.MaxZeroFill))
+	before.Until = q.After
 	last, err := m.LastPoints(ctx, before)
 	if err != nil {
 		return nil, err
@@ -71,19 +79,27 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(computed)), maps.Keys(earlier))
 	slices.SortFunc(keys, derive.Key.Compare)
-	out, total := derive.Series{}, 0
+	out := derive.Series{}
+	total := 0
 	for _, key := range slices.Compact(keys) {
-		if !slices.Contains(q.Names, key.Name) || !key.Involves(q.Service) || q.Limit > 0 && len(out) == q.Limit {
+		isSelected := slices.Contains(q.Names, key.Name) && key.Involves(q.Service)
+		isFull := q.Limit > 0 && len(out) == q.Limit
+		if !isSelected || isFull {
 			continue
 		}
+
 		marks := m.marksOf(tenant.FromContext(ctx), key)
 		points := slices.DeleteFunc(computed[key], func(p detect.Point) bool { return p.At > marks.Lead })
-		if points = derive.FillZeros(key, points, earlier[key], q.After, min(q.Until, marks.Complete)); len(points) > 0 {
+		points = derive.FillZeros(key, points, earlier[key], q.After, min(q.Until, marks.Complete))
+		if len(points) > 0 {
 			out[key] = points
 		}
-		if total += len(points); total > maxQueryPoints {
+
+		total += len(points)
+		if total > maxQueryPoints {
 			return nil, ErrTooManyPoints
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -154,17 +153,20 @@ func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, 
 			return st, ""
 		}
 	}
-	all, resource := otlpseries.Of(ref), ref.Resource.Value()
+
+	all := otlpseries.Of(ref)
+	resource := ref.Resource.Value()
 	key := watermark.Key{Tenant: tenant, Signal: metrics, Service: resource.ServiceID}
 	switch {
 	case len(ref.Name) > maxNameBytes:
 		return nil, reasonNameTooLong
-	case slices.ContainsFunc(all, func(s otlpseries.Series) bool { return derive.IsReserved(s.Name()) }):
+	case hasReservedName(all):
 		return nil, reasonReservedName // clients must not spoof derived series
 	case !m.seriesPools[metrics].Acquire(share(key, ref.Name), 1):
 		m.markLimited(key)
 		return nil, reasonSeriesLimit
 	}
+
 	g := m.group(key)
 	m.streamsCreated++
 	st := &stream{
@@ -183,6 +185,16 @@ func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, 
 	m.streams[tenant].Add(ref.ID, st)
 	g.streams[st.peerID] = append(g.streams[st.peerID], st)
 	return st, ""
+}
+
+// hasReservedName reports whether any series has a name that is reserved for derived series.
+func hasReservedName(all []otlpseries.Series) bool {
+	for _, s := range all {
+		if derive.IsReserved(s.Name()) {
+			return true
+		}
+	}
+	return false
 }
 
 // resourceID identifies the entity of multivariate detection. It includes the service, which can

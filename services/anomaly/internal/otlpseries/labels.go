@@ -49,7 +49,9 @@ func ResourceLabels(stream *metricstore.StreamRef) map[string]string {
 func Labels(stream *metricstore.StreamRef) map[string]string {
 	labels := ResourceLabels(stream)
 	for key, value := range stream.PointAttributes() {
-		if own, ok := labels[key]; ok && own != value || key == "service_id" {
+		own, ok := labels[key]
+		conflicts := ok && own != value
+		if conflicts || key == "service_id" {
 			key = "exported_" + key
 		}
 		labels[key] = value

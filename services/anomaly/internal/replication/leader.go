@@ -158,7 +158,13 @@ func (l *Leader) Run(ctx context.Context, resign context.CancelCauseFunc) {
 // collect waits for the records of the next entry. Grouping them limits the rate of inserts.
 func (l *Leader) collect(ctx context.Context) (records []queued) {
 	var due <-chan time.Time
-	for size, urgent := 0, false; size < entryBytes && len(records) < maxQueued && (!urgent || len(l.queue) > 0); {
+	size := 0
+	urgent := false
+	for size < entryBytes && len(records) < maxQueued {
+		if urgent && len(l.queue) == 0 {
+			break
+		}
+
 		select {
 		case r := <-l.queue:
 			records = append(records, r)

@@ -32,7 +32,8 @@ func (l *Leader) snapshotLoop(ctx context.Context) {
 // Snapshot stores the snapshots that are due. Run calls it periodically, and calls must not overlap.
 func (l *Leader) Snapshot(ctx context.Context) error {
 	latest, err := l.opts.Shared.LatestSnapshot(ctx, seriesSnapshot)
-	if errors.Is(err, sharedlog.ErrNoSnapshot) || err == nil && l.opts.Now().Sub(latest.Time) >= snapshotInterval {
+	isStale := err == nil && l.opts.Now().Sub(latest.Time) >= snapshotInterval
+	if errors.Is(err, sharedlog.ErrNoSnapshot) || isStale {
 		err = l.snapshotStore(ctx)
 	}
 	return errors.Join(err, l.uploadBaselines(ctx))

@@ -35,7 +35,10 @@ type Position struct{ Epoch, Index uint64 }
 
 // Compare returns -1, 0 or 1 if p precedes, equals or follows q.
 func (p Position) Compare(q Position) int {
-	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Index, q.Index))
+	if c := cmp.Compare(p.Epoch, q.Epoch); c != 0 {
+		return c
+	}
+	return cmp.Compare(p.Index, q.Index)
 }
 
 // Bytes encodes p for ParsePosition.

@@ -67,11 +67,13 @@ func (l *Log) prune(ctx context.Context, s Snapshot) error {
 	q := clickhouse.Bind("SELECT epoch, time_us, max(last) FROM "+snapshotTable+" WHERE name = ? GROUP BY epoch, time_us ORDER BY epoch DESC, time_us DESC", s.Name)
 	err := l.query(ctx, snapshotTable, q, func() {
 		// An incomplete version of an earlier epoch can still be completed, unless it has been replaced.
-		if replaced || !complete && epoch == s.Epoch && timeUS < s.Time.UnixMicro() {
+		isFailedAttempt := !complete && epoch == s.Epoch && timeUS < s.Time.UnixMicro()
+		if replaced || isFailedAttempt {
 			obsolete = append(obsolete, Snapshot{s.Name, epoch, time.UnixMicro(timeUS)})
 		}
 		replaced = replaced || complete
 	}, &epoch, &timeUS, &complete)
+
 	for i := 0; i < len(obsolete) && err == nil; i++ {
 		err = l.dropPartition(ctx, snapshotTable, obsolete[i].key())
 	}

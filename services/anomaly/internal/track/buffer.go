@@ -21,9 +21,13 @@ func (b *Buffer) Replace(t *Track, from, to int64, points []detect.Point) {
 	points = points[search(points, t.Final()+1):]
 	i, j := search(old, from), search(old, to+1)
 	for i < j && len(points) > 0 && old[i] == points[0] {
-		i, points = i+1, points[1:]
+		i++
+		points = points[1:]
 	}
-	if i < j && t.head.dependsOn(old[i]) || len(points) > 0 && t.head.dependsOn(points[0]) {
+
+	removalInvalidates := i < j && t.head.dependsOn(old[i])
+	additionInvalidates := len(points) > 0 && t.head.dependsOn(points[0])
+	if removalInvalidates || additionInvalidates {
 		t.Invalidate()
 	}
 	*b = slices.Replace(old, i, j, points...)
@@ -42,8 +46,11 @@ func (t *Track) LastBefore(at int64) int64 {
 // dependsOn reports whether adding or removing p invalidates s. A sampled point also affects the
 // zeros before it.
 func (s *state) dependsOn(p detect.Point) bool {
+	if p.At <= s.At {
+		return true
+	}
 	sampled := p.Exposure > 0 && p.Exposure < eventtime.Step.Seconds()
-	return p.At <= s.At || sampled && s.At > s.Last
+	return sampled && s.At > s.Last
 }
 
 func search(points []detect.Point, at int64) int {

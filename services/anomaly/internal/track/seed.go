@@ -17,15 +17,17 @@ func (t *Track) Seed(first detect.Point, peers []*Track) {
 	if len(peers) == 0 {
 		return
 	}
-	closest := slices.MinFunc(peers, func(a, b *Track) int {
-		return cmp.Compare(math.Abs(a.level()-first.Value), math.Abs(b.level()-first.Value))
-	})
+
+	distance := func(p *Track) float64 { return math.Abs(p.level() - first.Value) }
+	closest := slices.MinFunc(peers, func(a, b *Track) int { return cmp.Compare(distance(a), distance(b)) })
 	for _, p := range peers {
 		if a, b := p.level(), closest.level(); math.Abs(a-b) > min(math.Abs(a), math.Abs(b)) {
 			return
 		}
 	}
-	t.checkpoint, t.stale = &state{detector: detect.New(t.cfg.Kind, t.cfg.Options), First: first.At}, true
+
+	t.checkpoint = &state{detector: detect.New(t.cfg.Kind, t.cfg.Options), First: first.At}
+	t.stale = true
 	t.checkpoint.detector.Seed(closest.head.detector)
 }
 

@@ -1,7 +1,6 @@
 package track
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
@@ -17,7 +16,13 @@ type Snapshot struct {
 
 // SaveCheckpoint overwrites out with the state before the revisable points, reusing its buffers. The
 // source of the restored Track must have those points.
-func (t *Track) SaveCheckpoint(out *Snapshot) { t.save(cmp.Or(t.checkpoint, &state{}), out) }
+func (t *Track) SaveCheckpoint(out *Snapshot) {
+	checkpoint := t.checkpoint
+	if checkpoint == nil {
+		checkpoint = &state{}
+	}
+	t.save(checkpoint, out)
+}
 
 // SaveHead is like SaveCheckpoint, but all evaluated points are final in the restored Track.
 func (t *Track) SaveHead(out *Snapshot) { t.save(&t.head, out) }

@@ -58,13 +58,26 @@ func (s *state) retention() time.Duration {
 // feed evaluates the time up to p and then p.
 func (t *Track) feed(s *state, p detect.Point) {
 	t.idle(s, p.At-1, p.Exposure)
+
 	// The zeros that were filled in at the start of a long gap are not a useful baseline.
-	if s.detector == nil || t.cfg.ZeroFill > 0 && !s.isOpen() && p.At-s.Last > int64(max(t.cfg.TTL, s.retention())) {
-		s.detector, s.First = detect.New(t.cfg.Kind, t.cfg.Options), p.At
+	if s.detector == nil || t.followsLongGap(s, p) {
+		s.detector = detect.New(t.cfg.Kind, t.cfg.Options)
+		s.First = p.At
 		t.backfill(s, p)
 	}
+
 	t.add(s, p)
-	s.Last, s.Exposure = p.At, p.Exposure
+	s.Last = p.At
+	s.Exposure = p.Exposure
+}
+
+// followsLongGap reports whether p ends a zero-filled gap that exceeds both the TTL and the
+// retention of s. It returns false during an anomaly.
+func (t *Track) followsLongGap(s *state, p detect.Point) bool {
+	if t.cfg.ZeroFill <= 0 || s.isOpen() {
+		return false
+	}
+	return p.At-s.Last > int64(max(t.cfg.TTL, s.retention()))
 }
 
 // backfill adds zeros before the first point p.
@@ -146,13 +159,26 @@ func (s *state) record(change detect.Change, a detect.Anomaly) {
 	case detect.Opened:
 		s.Anomalies = append(s.Anomalies, Anomaly{})
 	}
+
 	open := &s.Anomalies[len(s.Anomalies)-1]
-	n, changed := len(open.Peaks), a.Score != open.Score || a.Confidence != open.Confidence
-	if n == 0 || changed && (n < exactPeaks || a.Score >= peakGrowth*open.Peaks[n-1].Score) {
+	if open.isNewPeak(a) {
 		open.Peaks = append(slices.Clip(open.Peaks), a) // clones share the slice
 	}
 	open.Anomaly = a
 	if change == detect.Closed {
 		open.EndDetect = s.At
 	}
+}
+
+// isNewPeak reports whether next must be added to a.Peaks. Beyond exactPeaks entries, the score must
+// have grown by the factor peakGrowth.
+func (a *Anomaly) isNewPeak(next detect.Anomaly) bool {
+	n := len(a.Peaks)
+	if n == 0 {
+		return true
+	}
+	if next.Score == a.Score && next.Confidence == a.Confidence {
+		return false
+	}
+	return n < exactPeaks || next.Score >= peakGrowth*a.Peaks[n-1].Score
 }

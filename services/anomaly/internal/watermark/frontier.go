@@ -83,9 +83,11 @@ func (q *queues) delivered(signal handoffv1.Signal, accepted int64) (until int64
 // frontiers returns the frontier of each signal, and the lowest among those that may have queued data
 // and have been down for at most hold.
 func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64, lowest int64) {
-	bySignal, lowest = map[handoffv1.Signal]int64{}, now
+	bySignal = map[handoffv1.Signal]int64{}
+	lowest = now
 	for signal, replicas := range q.consumers {
-		frontier, reported := now, q.started
+		frontier := now
+		reported := q.started
 		if len(replicas) == 0 {
 			frontier = 0
 		}
@@ -96,7 +98,10 @@ func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64
 			queued = queued || c.pending
 		}
 		bySignal[signal] = frontier
-		if down := now - reported; down <= reportTimeout || queued && down <= hold {
+
+		down := now - reported
+		isHeld := queued && down <= hold
+		if down <= reportTimeout || isHeld {
 			lowest = min(lowest, frontier)
 		}
 	}

@@ -48,14 +48,19 @@ func (s *sender) last() Report { return s.reports[len(s.reports)-1] }
 
 func (s *sender) add(r Report) {
 	last := s.last()
-	if r.Received < last.Received || r.Received == last.Received && r.Latest <= last.Latest {
+	if r.Received < last.Received {
 		return
 	}
+	if r.Received == last.Received && r.Latest <= last.Latest {
+		return
+	}
+
 	if drift := r.delay() - s.anchor.delay(); max(drift, -drift) > maxDelay {
 		s.anchor = r
 	} else if !last.Tentative {
 		r.Tentative = false // the consumer restarted
 	}
+
 	copy(s.intervals[1:], s.intervals[:])
 	s.intervals[0] = r.Received - last.Received
 	s.reports = append(s.reports[:min(len(s.reports), maxReports-1)], r)

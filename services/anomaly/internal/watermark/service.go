@@ -66,28 +66,34 @@ func (s service) marks(frontier, tenant int64) Marks {
 	if len(all) == 0 {
 		return Marks{}
 	}
+
 	current := prefer(all, func(r replica) bool { return !r.silent })
 	current = prefer(current, func(r replica) bool { return !r.Tentative })
 	first := slices.MaxFunc(current, func(a, b replica) int { return cmp.Compare(a.at, b.at) })
-	slowest, complete := first.at, first.at
+	slowest := first.at
+	complete := first.at
 	for _, r := range current {
 		if min(first.at, frontier-Grace)-r.at <= maxLateness {
-			slowest, complete = min(slowest, r.at), min(complete, r.at, r.Latest)
+			slowest = min(slowest, r.at)
+			complete = min(complete, r.at, r.Latest)
 		}
 	}
+
 	// The watermark passes the wall clock only if all replicas are ahead.
 	m := Marks{Lead: min(first.at, max(slowest, frontier-Grace)), Complete: complete, active: len(current)}
 	if first.Tentative {
 		m.Lead = min(m.Lead, frontier-Grace)
 	} else {
-		m.Ahead, m.Unaligned = first.at, s.unaligned(frontier)
+		m.Ahead = first.at
+		m.Unaligned = s.unaligned(frontier)
 	}
-	if !slices.ContainsFunc(current, func(r replica) bool { return r.realTime || frontier-r.Received <= minSilence }) {
+	if !anyLive(current, frontier) {
 		m.Lead = max(m.Lead, tenant) // the service has stopped within a recording
 	}
 	if first.silent {
 		return Marks{Lead: m.Lead, Complete: m.Lead, Ahead: m.Ahead}
 	}
+
 	m.Complete = min(m.Complete, m.Lead)
 	for _, r := range all {
 		if r.silent && m.Complete-r.Latest <= maxStall {
@@ -97,12 +103,28 @@ func (s service) marks(frontier, tenant int64) Marks {
 	return m
 }
 
+// anyLive reports whether a replica sends in real time or has reported within minSilence.
+func anyLive(replicas []replica, frontier int64) bool {
+	for _, r := range replicas {
+		if r.realTime || frontier-r.Received <= minSilence {
+			return true
+		}
+	}
+	return false
+}
+
 // prefer returns the replicas that satisfy ok, or all of them if none does.
 func prefer(all []replica, ok func(replica) bool) []replica {
-	if !slices.ContainsFunc(all, ok) {
+	preferred := make([]replica, 0, len(all))
+	for _, r := range all {
+		if ok(r) {
+			preferred = append(preferred, r)
+		}
+	}
+	if len(preferred) == 0 {
 		return all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(r replica) bool { return !ok(r) })
+	return preferred
 }
 
 // newest returns the instance that reported last.

@@ -108,7 +108,8 @@ func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) {
 	defer t.mu.Unlock()
 	t.queues.addProgress(now, in)
 	for _, s := range in.GetSenders() {
-		key := Key{cmp.Or(s.GetTenant(), tenant.Default), in.GetSignal(), s.GetServiceId()}
+		tenantID := cmp.Or(s.GetTenant(), tenant.Default)
+		key := Key{tenantID, in.GetSignal(), s.GetServiceId()}
 		t.add(key, s.GetInstance(), Report{unixNano(s.GetLatestTime()), unixNano(s.GetReceiveTime()), s.GetTentative()})
 	}
 }
@@ -160,8 +161,12 @@ func (t *Tracker) Compute(now int64) Watermarks {
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
 	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services)), Backlogs: map[handoffv1.Signal]time.Duration{}}
 	for signal, frontier := range frontiers {
-		w.Backlogs[signal] = time.Duration(now - cmp.Or(frontier, t.queues.started))
+		if frontier == 0 {
+			frontier = t.queues.started
+		}
+		w.Backlogs[signal] = time.Duration(now - frontier)
 	}
+
 	for key, s := range t.services {
 		frontier := frontiers[key.Signal]
 		w.Services[key] = s.marks(frontier, w.Tenants[key.Tenant])
@@ -197,8 +202,11 @@ func (t *Tracker) tenants(frontier int64) map[string]int64 {
 			positions[key.Tenant] = max(positions[key.Tenant], min(r.position(frontier), frontier-Grace))
 		}
 	}
+
 	for id, at := range tentative {
-		confirmed[id] = cmp.Or(confirmed[id], at)
+		if confirmed[id] == 0 {
+			confirmed[id] = at
+		}
 	}
 	return confirmed
 }
