@@ -1,7 +1,6 @@
 package ingestion
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -189,9 +188,13 @@ func (s *Service) openQueues() (err error) {
 }
 
 func (s *Service) initAttestor() (err error) {
+	keyFile := s.cfg.AttestationKey
+	if keyFile == "" {
+		keyFile = filepath.Join(s.deps.Dir, "attestation.key")
+	}
+
 	s.attestor, err = attestation.New(attestation.Config{
-		Name: s.cfg.Name, PeersFile: s.cfg.AttestationPeers, Batches: attestationBatches,
-		KeyFile: cmp.Or(s.cfg.AttestationKey, filepath.Join(s.deps.Dir, "attestation.key")),
+		Name: s.cfg.Name, PeersFile: s.cfg.AttestationPeers, Batches: attestationBatches, KeyFile: keyFile,
 	}, attestation.Deps{
 		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Rand: s.deps.Rand, Dial: s.deps.Dial,
 		Faults: s.faults, Senders: s.senders,

@@ -126,10 +126,15 @@ func (ctrl *Controller) checkMemory(now time.Time, t *tenantState, n int64, rand
 			Wait: addJitter(drainWait(all-float64(ctrl.settings.Bytes), ctrl.drained.perSecond(now)), random),
 		}
 	}
+
 	p := shedProbability(all/ctrl.poolBytes, ctrl.settings.Threshold)
-	if random >= p || own <= ctrl.share(t) || p < 1 && own <= ctrl.fairLevel()*t.limit.Weight {
+	if random >= p || own <= ctrl.share(t) {
 		return Verdict{}
 	}
+	if p < 1 && own <= ctrl.fairLevel()*t.limit.Weight {
+		return Verdict{}
+	}
+
 	return Verdict{ // random is uniform in [0, p) here
 		Reason: Overload, Tenant: t.name, limit: shareLimit, actual: own, allowed: ctrl.share(t),
 		Wait: addJitter(drainWait(all-ctrl.thresholdBytes, ctrl.drained.perSecond(now)), random/p),

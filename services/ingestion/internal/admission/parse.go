@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -75,20 +74,39 @@ func (p *parser) limits(n *yaml.Node) (l Limits) {
 
 func (p *parser) limit(path string, n *yaml.Node, base Limit) Limit {
 	for _, e := range p.mapping(path, n) {
-		i := slices.IndexFunc(fields[:], func(f field) bool { return f.name == e.key })
-		if i < 0 {
+		f, ok := findField(e.key)
+		if !ok {
 			p.errorf("%s.%s: unknown field, expected requests_per_second, items_per_second, bytes_per_second or weight", path, e.key)
 			continue
 		}
+
 		var v float64
-		if e.value.Kind != yaml.ScalarNode || e.value.ShortTag() != "!!int" && e.value.ShortTag() != "!!float" || e.value.Decode(&v) != nil {
+		if !isNumber(e.value) || e.value.Decode(&v) != nil {
 			p.errorf("%s.%s must be a number, got %s", path, e.key, describe(e.value))
 			continue
 		}
-		p.add(fields[i].check(path, v))
-		*fields[i].ptr(&base) = v
+		p.add(f.check(path, v))
+		*f.ptr(&base) = v
 	}
 	return base
+}
+
+// findField returns the field of a Limit that has the given YAML name.
+func findField(name string) (field, bool) {
+	for _, f := range fields {
+		if f.name == name {
+			return f, true
+		}
+	}
+	return field{}, false
+}
+
+// isNumber reports whether n is an integer or floating-point scalar.
+func isNumber(n *yaml.Node) bool {
+	if n.Kind != yaml.ScalarNode {
+		return false
+	}
+	return n.ShortTag() == "!!int" || n.ShortTag() == "!!float"
 }
 
 type entry struct {

@@ -75,7 +75,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 			return false
 		}
 		t := e.Value.(*tenantState)
-		if t.open == 0 && t.requests.full(now) && t.items.full(now) && t.bytes.full(now) {
+		if t.open == 0 && t.bucketsFull(now) {
 			ctrl.lru.Remove(e)
 			delete(ctrl.tenants, t.name)
 			ctrl.other.inherit(t)
@@ -84,6 +84,11 @@ func (ctrl *Controller) evict(now time.Time) bool {
 		e = e.Next()
 	}
 	return false
+}
+
+// bucketsFull reports whether all token buckets of the tenant are full.
+func (t *tenantState) bucketsFull(now time.Time) bool {
+	return t.requests.full(now) && t.items.full(now) && t.bytes.full(now)
 }
 
 // inherit adds the counters of an evicted tenant.

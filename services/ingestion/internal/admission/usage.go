@@ -20,9 +20,8 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
 	ctrl.rotate(now)
-	busiest := slices.SortedFunc(maps.Values(ctrl.tenants), func(a, b *tenantState) int {
-		return cmp.Or(cmp.Compare(b.recentBytes(), a.recentBytes()), cmp.Compare(b.accepted, a.accepted), cmp.Compare(a.name, b.name))
-	})
+
+	busiest := slices.SortedFunc(maps.Values(ctrl.tenants), compareUsage)
 	all := make([]Usage, 0, len(busiest))
 	for _, t := range busiest {
 		m := &ingestionv1.Tenant{
@@ -37,6 +36,18 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 		all = append(all, Usage{m, t.allowances(ctrl.settings.Burst)})
 	}
 	return all
+}
+
+// compareUsage orders tenants by descending recent bytes, then by descending accepted count and then
+// by name.
+func compareUsage(a, b *tenantState) int {
+	if c := cmp.Compare(b.recentBytes(), a.recentBytes()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(b.accepted, a.accepted); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.name, b.name)
 }
 
 func (t *tenantState) recentBytes() (bytes float64) {

@@ -118,7 +118,8 @@ func (g *graph) addNode(id string, role ingestionv1.FlowRole, name string) {
 // addStream adds the pipelines and destinations of one signal. Edges to an external destination use
 // the counters of that destination's own pipeline set.
 func (g *graph) addStream(st *router.Stream, v view) {
-	received, consumer := "received/"+st.Signal.String(), "sink/"+st.ServiceName()
+	received := "received/" + st.Signal.String()
+	consumer := "sink/" + st.ServiceName()
 	g.addNode(received, ingestionv1.FlowRole_FLOW_ROLE_STAGE, st.Signal.String()+" received")
 	g.addNode(consumer, ingestionv1.FlowRole_FLOW_ROLE_SINK, st.ServiceName())
 	sets := st.Pipelines()
@@ -127,6 +128,7 @@ func (g *graph) addStream(st *router.Stream, v view) {
 		g.edges = append(g.edges, edge(received, consumer, st.Signal, items, bytes))
 		return
 	}
+
 	const service = "sink/" + pipeline.DefaultDestination
 	nodes, edges := sets[pipeline.DefaultDestination].Graph()
 	for _, n := range nodes {
@@ -134,9 +136,12 @@ func (g *graph) addStream(st *router.Stream, v view) {
 			g.addNode(n.GetId(), n.GetRole(), n.GetName())
 		}
 	}
+
 	kind := edge("", "", st.Signal, 0, 0).GetType()
 	for _, e := range edges {
-		if to, toSink := strings.CutPrefix(e.GetTo(), "sink/"); e.GetType() != kind || toSink && to != pipeline.DefaultDestination {
+		to, toSink := strings.CutPrefix(e.GetTo(), "sink/")
+		isExternal := toSink && to != pipeline.DefaultDestination
+		if e.GetType() != kind || isExternal {
 			continue
 		}
 		if e.GetTo() == service {
@@ -144,6 +149,7 @@ func (g *graph) addStream(st *router.Stream, v view) {
 		}
 		g.edges = append(g.edges, e)
 	}
+
 	for _, rt := range st.Routes() {
 		if set := sets[rt.Name]; set != nil { // nil while the route is being removed
 			g.addRoute(rt, st.Signal, set, kind)

@@ -40,7 +40,12 @@ type peerStats struct {
 	agents *samplingv1.ListAgentsResponse
 }
 
-func (t *tenantState) peerStats() *peerStats { return cmp.Or(t.peers.Load(), &peerStats{}) }
+func (t *tenantState) peerStats() *peerStats {
+	if stats := t.peers.Load(); stats != nil {
+		return stats
+	}
+	return &peerStats{}
+}
 
 // Run polls the peer services for each tenant until ctx is canceled.
 func (s *Server) Run(ctx context.Context) error {
@@ -83,10 +88,12 @@ func (t *peerStats) addTo(g *graph) {
 	for _, s := range t.agents.GetRemoteSamplers() {
 		g.addConfigEdge(remote, "remote sampling", g.resolve(s.GetService()), s.GetResponses())
 	}
+
 	configured := map[string]uint64{}
 	for _, a := range t.agents.GetAgents() {
 		if len(a.GetDocuments()) > 0 {
-			configured[cmp.Or(a.GetAttributes()["service.name"], a.GetInstanceId())]++
+			service := cmp.Or(a.GetAttributes()["service.name"], a.GetInstanceId())
+			configured[service]++
 		}
 	}
 	for service, agents := range configured {

@@ -23,8 +23,12 @@ func (s *Server) fillQuality(tenant string, signal handoffv1.Signal, service str
 		share := 1 - float64(min(part, traces.GetTraces()))/float64(traces.GetTraces())
 		return &share
 	}
-	q.Completeness = cmp.Or(q.Completeness, complement(traces.GetIncomplete()))
-	q.Consistency = cmp.Or(q.Consistency, complement(traces.GetInconsistent()))
+	if q.Completeness == nil {
+		q.Completeness = complement(traces.GetIncomplete())
+	}
+	if q.Consistency == nil {
+		q.Consistency = complement(traces.GetInconsistent())
+	}
 }
 
 // ServiceStats returns statistics for up to q.Limit service and signal pairs, busiest first.

@@ -133,8 +133,9 @@ func (s *Server) ListQuality(ctx context.Context, req *ingestionv1.ListQualityRe
 func (s *Server) ListTenants(ctx context.Context, req *ingestionv1.ListTenantsRequest) (*ingestionv1.ListTenantsResponse, error) {
 	out := &ingestionv1.ListTenantsResponse{GlobalLimits: s.deps.GlobalLimits}
 	v := viewOf(ctx)
+	listsAll := v.shared && req.GetAllTenants()
 	for _, u := range s.deps.Admission.Usage(s.deps.Now()) {
-		if u.Name == v.tenant || v.shared && req.GetAllTenants() {
+		if listsAll || u.Name == v.tenant {
 			out.Tenants = append(out.Tenants, u.Tenant)
 		}
 	}

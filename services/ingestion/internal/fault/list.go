@@ -30,12 +30,12 @@ func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 			return nil, "", fmt.Errorf("invalid cursor %q", q.Cursor)
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for e := r.recent.Front(); e != nil; e = e.Next() {
 		f := e.Value.(*Fault)
-		visible := f.Tenant == q.Tenant || q.Shared && f.Tenant == ""
-		if !visible || f.rank >= below || q.Class != ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED && f.Class != q.Class {
+		if f.rank >= below || !q.matches(f) {
 			continue
 		}
 		if len(page) == q.Limit {
@@ -44,4 +44,15 @@ func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 		page = append(page, *f)
 	}
 	return page, "", nil
+}
+
+// matches reports whether f is visible to the tenant of q and has the requested class.
+func (q Query) matches(f *Fault) bool {
+	if q.Class != ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED && f.Class != q.Class {
+		return false
+	}
+	if f.Tenant == q.Tenant {
+		return true
+	}
+	return q.Shared && f.Tenant == ""
 }

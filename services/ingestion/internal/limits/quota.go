@@ -1,10 +1,8 @@
 package limits
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -74,10 +72,14 @@ func (d *quotaDivider) Divide(ctx context.Context, claims []quotaClaim) (shares 
 		if err != nil {
 			return nil, 0, fmt.Errorf("divide %d rates: %w", len(claims), err)
 		}
+
 		for i, a := range results {
 			result, err := a.Float64Slice() // the share and the number of claimants
-			if err != nil || len(result) != 2 {
-				return nil, 0, fmt.Errorf("divide rate %q: %w", part[i].Name, cmp.Or(err, errors.New("unexpected script result")))
+			if err != nil {
+				return nil, 0, fmt.Errorf("divide rate %q: %w", part[i].Name, err)
+			}
+			if len(result) != 2 {
+				return nil, 0, fmt.Errorf("divide rate %q: unexpected script result", part[i].Name)
 			}
 			if len(shares) == 0 {
 				processes = int(result[1])

@@ -90,15 +90,21 @@ func (r *run) parentID(e *entry) string {
 func (s *Set) Window(signal otlp.Signal, destination string) (longest time.Duration) {
 	reaches := map[*pipeline]bool{}
 	leadsThere := func(t *target) bool {
-		return reaches[t.pipeline] || t.pipeline == nil && s.destinations[t.destination] == destination
+		if reaches[t.pipeline] {
+			return true
+		}
+		return t.pipeline == nil && s.destinations[t.destination] == destination
 	}
+
 	// In reverse topological order, the targets of a route have been visited.
 	for _, p := range slices.Backward(s.pipelines) {
 		reachable := destination == DefaultDestination
 		for _, st := range slices.Backward(p.stages) {
 			switch op := st.op.(type) {
 			case *route:
-				reachable = reachable && op.when != condition{} || slices.ContainsFunc(op.to, leadsThere)
+				isConditional := op.when != (condition{})
+				reachableByLaterStage := reachable && isConditional
+				reachable = reachableByLaterStage || slices.ContainsFunc(op.to, leadsThere)
 			case *aggregate:
 				if reachable && p.signal == signal {
 					longest = max(longest, op.window)

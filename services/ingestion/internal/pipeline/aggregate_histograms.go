@@ -68,12 +68,17 @@ func sumsTo(total uint64, counts []uint64) bool {
 func validHistogram(p pmetric.HistogramDataPoint) bool {
 	bounds := p.ExplicitBounds().AsRaw()
 	for i, bound := range bounds {
-		if math.IsNaN(bound) || i > 0 && bounds[i-1] >= bound {
+		isOutOfOrder := i > 0 && bounds[i-1] >= bound
+		if math.IsNaN(bound) || isOutOfOrder {
 			return false
 		}
 	}
+
 	counts := p.BucketCounts().AsRaw()
-	return len(counts)+len(bounds) == 0 || len(counts) == len(bounds)+1 && sumsTo(p.Count(), counts)
+	if len(counts) == 0 && len(bounds) == 0 {
+		return true
+	}
+	return len(counts) == len(bounds)+1 && sumsTo(p.Count(), counts)
 }
 
 // addHistogram merges consistent points, keeping only their common bounds.
@@ -81,11 +86,16 @@ func addHistogram(dst, src pmetric.HistogramDataPoint) bool {
 	if !validHistogram(dst) || !validHistogram(src) || !addTotals(dst, src) {
 		return false
 	}
+
 	srcBounds := src.ExplicitBounds().AsRaw()
-	bounds := slices.DeleteFunc(dst.ExplicitBounds().AsRaw(), func(bound float64) bool {
-		_, common := slices.BinarySearch(srcBounds, bound)
-		return !common
-	})
+	dstBounds := dst.ExplicitBounds().AsRaw()
+	bounds := dstBounds[:0]
+	for _, bound := range dstBounds {
+		if _, common := slices.BinarySearch(srcBounds, bound); common {
+			bounds = append(bounds, bound)
+		}
+	}
+
 	counts := make([]uint64, len(bounds)+1)
 	for _, p := range []pmetric.HistogramDataPoint{dst, src} {
 		for i, n := range p.BucketCounts().All() {
@@ -99,6 +109,7 @@ func addHistogram(dst, src pmetric.HistogramDataPoint) bool {
 	if dst.BucketCounts().Len() == 0 || src.BucketCounts().Len() == 0 {
 		counts = nil
 	}
+
 	dst.ExplicitBounds().FromRaw(bounds)
 	dst.BucketCounts().FromRaw(counts)
 	return true
@@ -107,8 +118,13 @@ func addHistogram(dst, src pmetric.HistogramDataPoint) bool {
 func validExponential(p pmetric.ExponentialHistogramDataPoint) bool {
 	counts := slices.Concat(p.Positive().BucketCounts().AsRaw(), p.Negative().BucketCounts().AsRaw(), []uint64{p.ZeroCount()})
 	highest := int(max(p.Positive().Offset(), p.Negative().Offset())) + len(counts)
-	return sumsTo(p.Count(), counts) && p.Scale() >= -maxScale && p.Scale() <= maxScale && highest <= math.MaxInt32 &&
-		p.ZeroThreshold() >= 0 && !math.IsInf(p.ZeroThreshold(), 0)
+	validScale := p.Scale() >= -maxScale && p.Scale() <= maxScale
+	validIndexes := highest <= math.MaxInt32
+	validThreshold := p.ZeroThreshold() >= 0 && !math.IsInf(p.ZeroThreshold(), 0)
+	if !validScale || !validIndexes || !validThreshold {
+		return false
+	}
+	return sumsTo(p.Count(), counts)
 }
 
 // addExponential merges consistent points at the coarsest scale (OpenTelemetry metrics data model,
@@ -126,12 +142,19 @@ func addExponential(dst, src pmetric.ExponentialHistogramDataPoint) bool {
 	dst.SetScale(int32(scale))
 	dst.SetZeroCount(dst.ZeroCount() + src.ZeroCount())
 	dst.SetZeroThreshold(threshold)
+
 	store := func(h *bucketRange, to pmetric.ExponentialHistogramDataPointBuckets) {
 		for h.Scale > scale {
 			h.Downscale()
 		}
 		bound := func(index int) float64 { return min(math.Exp2(math.Ldexp(float64(index), -scale)), math.MaxFloat64) }
-		for len(h.Buckets) > 0 && (h.Buckets[0] == 0 || widens && bound(h.First) < threshold) {
+
+		// Drop the leading buckets that are empty or overlap the widened zero bucket.
+		for len(h.Buckets) > 0 {
+			overlapsZeroBucket := widens && bound(h.First) < threshold
+			if h.Buckets[0] != 0 && !overlapsZeroBucket {
+				break
+			}
 			if h.Buckets[0] > 0 {
 				dst.SetZeroCount(dst.ZeroCount() + h.Buckets[0])
 				dst.SetZeroThreshold(max(dst.ZeroThreshold(), bound(h.First+1)))
@@ -139,6 +162,7 @@ func addExponential(dst, src pmetric.ExponentialHistogramDataPoint) bool {
 			h.Buckets = h.Buckets[1:]
 			h.First++
 		}
+
 		if len(h.Buckets) == 0 {
 			h.First = 0
 		}

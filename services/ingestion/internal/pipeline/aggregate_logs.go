@@ -41,7 +41,9 @@ func (c *compiler) logMerger(cfg *aggregateConfig, window time.Duration, f *conf
 			l.by = append(l.by, c.program(otlp.SignalLogs, ottlexpr.Log, ottlexpr.Source{Value: text}, f.at("by[%d]", i)))
 		}
 	}
-	if len(l.count) > maxKey || !utf8.ValidString(l.count) || l.count == firstKey || l.count == lastKey {
+
+	isReserved := l.count == firstKey || l.count == lastKey
+	if len(l.count) > maxKey || !utf8.ValidString(l.count) || isReserved {
 		f.at("count").add("%q, want 1 to %d bytes of UTF-8 that are not %s or %s", l.count, maxKey, firstKey, lastKey)
 	}
 	return l

@@ -134,15 +134,21 @@ func (g *group) addNumber(dst, src pmetric.NumberDataPoint, method string) bool 
 	// The accessor of the other value type returns 0.
 	a := dst.DoubleValue() + float64(dst.IntValue())
 	b := src.DoubleValue() + float64(src.IntValue())
-	order := cmp.Or(cmp.Compare(b, a), cmp.Compare(src.IntValue(), dst.IntValue()))
+	order := cmp.Compare(b, a)
+	if order == 0 { // large integers can be equal as floats
+		order = cmp.Compare(src.IntValue(), dst.IntValue())
+	}
+
 	srcIsInt := src.ValueType() == pmetric.NumberDataPointValueTypeInt
+	bothInts := srcIsInt && dst.ValueType() == src.ValueType()
 	sum := dst.IntValue() + src.IntValue()
 	overflows := (sum > dst.IntValue()) != (src.IntValue() > 0)
+
 	g.count++
 	switch {
 	case method == "mean":
 		dst.SetDoubleValue((a*float64(g.count-1) + b) / float64(g.count))
-	case method == "sum" && srcIsInt && dst.ValueType() == src.ValueType() && !overflows:
+	case method == "sum" && bothInts && !overflows:
 		dst.SetIntValue(sum)
 	case method == "sum":
 		dst.SetDoubleValue(a + b)

@@ -101,8 +101,11 @@ func (g *graph) edge(from, to string, c *counter, m edgeLabel) {
 	if m.effect == ingestionv1.FlowEffect_FLOW_EFFECT_UNSPECIFIED {
 		m.effect = ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS
 	}
+
 	for _, e := range g.edges {
-		if e.From == from && e.To == to && e.Type == flow && e.Transform == m.transform && e.Effect == m.effect {
+		sameEnds := e.From == from && e.To == to
+		sameLabel := e.Transform == m.transform && e.Effect == m.effect
+		if sameEnds && sameLabel && e.Type == flow {
 			e.Items += items
 			e.Bytes += bytes
 			return

@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
@@ -83,7 +84,8 @@ func decode(t require.TestingT, s otlp.Signal, b []byte) proto.Message {
 	require.NoError(t, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, m))
 	each(m.ProtoReflect(), func(m protoreflect.Message) {
 		m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-			if fd.Message() != nil && !fd.IsList() && fd.ContainingOneof() == nil && proto.Size(v.Message().Interface()) == 0 {
+			isSingularMessage := fd.Message() != nil && !fd.IsList() && fd.ContainingOneof() == nil
+			if isSingularMessage && proto.Size(v.Message().Interface()) == 0 {
 				m.Clear(fd)
 			}
 			return true
@@ -216,8 +218,9 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	}
 	for i := range fields.Len() {
 		fd := fields.Get(i)
+		isStringIndex := strings.HasSuffix(string(fd.Name()), "_strindex")
 		switch {
-		case depth > 9 || fd.IsMap() || len(fd.Name()) > 9 && fd.Name()[len(fd.Name())-9:] == "_strindex":
+		case depth > 9 || fd.IsMap() || isStringIndex:
 		case fd.IsList() && fd.Message() != nil:
 			for range rapid.IntRange(0, 2).Draw(t, "n") {
 				fill(t, m.Mutable(fd).List().AppendMutable().Message(), depth+1)

@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -34,9 +33,16 @@ func newKeySet(cfg []string, f *configErrors) keySet {
 }
 
 func (k keySet) contains(key string) bool {
+	if k.exact[key] {
+		return true
+	}
+
 	escaped := strings.ReplaceAll(key, "/", slash)
-	return k.exact[key] || slices.ContainsFunc(k.globs, func(glob string) bool {
+	for _, glob := range k.globs {
 		matched, err := path.Match(glob, escaped)
-		return matched && err == nil
-	})
+		if matched && err == nil {
+			return true
+		}
+	}
+	return false
 }

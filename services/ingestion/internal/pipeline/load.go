@@ -205,7 +205,9 @@ func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 				if !visit(next) {
 					return false
 				}
-				masked = masked || len(next.stages) > 0 && next.stages[0].redactionAhead
+				if len(next.stages) > 0 && next.stages[0].redactionAhead {
+					masked = true
+				}
 			}
 			masked = masked || s.kind == "mask"
 			s.redactionAhead = masked

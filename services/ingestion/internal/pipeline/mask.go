@@ -45,7 +45,8 @@ func (c *compiler) mask(cfg *maskConfig, f *configErrors) operation {
 	if salt, ok := c.lookup(cfg.SaltEnv); ok {
 		m.salt = []byte(salt)
 	}
-	if cfg.Action == "hash" && (len(m.salt) < minSalt || len(m.salt) > maxSalt) {
+	validSalt := len(m.salt) >= minSalt && len(m.salt) <= maxSalt
+	if cfg.Action == "hash" && !validSalt {
 		f.at("salt_env").add("%d bytes in environment variable %q, want %d to %d", len(m.salt), cfg.SaltEnv, minSalt, maxSalt)
 	}
 	if len(cfg.Keys)+len(cfg.Patterns) == 0 {
@@ -125,7 +126,10 @@ func (m *mask) apply(r *run, e *entry) outcome {
 // itself and by its path.
 func (m *mask) attributes(attributes pcommon.Map, path string) {
 	attributes.RemoveIf(func(key string, v pcommon.Value) bool {
-		if m.keys.contains(key) || path != "" && m.keys.contains(path+key) {
+		if m.keys.contains(key) {
+			return m.hide(v)
+		}
+		if path != "" && m.keys.contains(path+key) {
 			return m.hide(v)
 		}
 		if v.Type() != pcommon.ValueTypeMap && v.Type() != pcommon.ValueTypeSlice {
@@ -195,7 +199,12 @@ func scalarText(v pcommon.Value) string {
 }
 
 func (m *mask) matches(text string) bool {
-	return slices.ContainsFunc(m.patterns, func(re *regexp.Regexp) bool { return re.MatchString(text) })
+	for _, re := range m.patterns {
+		if re.MatchString(text) {
+			return true
+		}
+	}
+	return false
 }
 
 // text redacts only the matches in free text. If the result still matches, it redacts everything.

@@ -49,9 +49,11 @@ type Part struct {
 // finish encodes the request for each destination.
 func (r *run) finish() (err error) {
 	for d, entries := range r.outbox {
-		if len(entries) == 0 || r.in.To != "" && r.in.To != r.set.destinations[d] {
+		isRequested := r.in.To == "" || r.in.To == r.set.destinations[d]
+		if len(entries) == 0 || !isRequested {
 			continue
 		}
+
 		slices.SortStableFunc(entries, func(a, b entry) int { return int(a.index) - int(b.index) })
 		payload := r.in.Payload
 		if !r.untouched(entries) {

@@ -102,7 +102,9 @@ func (t *tailCache) evict(s *slot) {
 func (t *tailCache) throttle(ctx context.Context) {
 	t.mu.Lock()
 	position := t.primaryPosition
-	if t.stalled || t.limit == 0 || !t.lagExceeds(1, 4) || t.lagExceeds(maxThrottleLag, 1) {
+	mayThrottle := !t.stalled && t.limit != 0
+	isNearCacheEnd := t.lagExceeds(1, 4) && !t.lagExceeds(maxThrottleLag, 1)
+	if !mayThrottle || !isNearCacheEnd {
 		t.mu.Unlock()
 		return
 	}
@@ -111,6 +113,7 @@ func (t *tailCache) throttle(ctx context.Context) {
 	}
 	caughtUp := t.caughtUp
 	t.mu.Unlock()
+
 	timer := time.NewTimer(maxThrottle)
 	defer timer.Stop()
 	select {

@@ -35,17 +35,22 @@ func evaluate(latest Receipt, receipts []Receipt, known int) *Contradiction {
 	if agree(receipts) {
 		return nil
 	}
-	c := &Contradiction{Batch: latest.Batch, Receipts: slices.SortedFunc(slices.Values(receipts), compare), Known: known}
-	c.First = agree(slices.DeleteFunc(receipts, func(r Receipt) bool { return r == latest }))
+
+	sorted := slices.SortedFunc(slices.Values(receipts), compare)
+	earlier := slices.DeleteFunc(receipts, func(r Receipt) bool { return r == latest })
+	c := &Contradiction{Batch: latest.Batch, Receipts: sorted, Known: known, First: agree(earlier)}
+
 	votes := map[Digest]int{}
 	voters := c.voters()
 	var first Digest
 	for _, r := range voters {
 		votes[r.Digest]++
 		if votes[r.Digest] > c.Agreed {
-			c.Agreed, first = votes[r.Digest], r.Digest
+			c.Agreed = votes[r.Digest]
+			first = r.Digest
 		}
 	}
+
 	c.Suspects = slices.Clone(c.Equivocators)
 	if c.Known >= minInstances && 2*c.Agreed > c.Known {
 		for _, r := range voters {
@@ -59,7 +64,12 @@ func evaluate(latest Receipt, receipts []Receipt, known int) *Contradiction {
 }
 
 func agree(receipts []Receipt) bool {
-	return !slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Digest != receipts[0].Digest })
+	for _, r := range receipts {
+		if r.Digest != receipts[0].Digest {
+			return false
+		}
+	}
+	return true
 }
 
 // voters returns the receipts of instances that signed one digest, and fills in Equivocators.
@@ -77,8 +87,12 @@ func (c *Contradiction) voters() []Receipt {
 	return one
 }
 
+// compare orders receipts by instance and then by digest.
 func compare(a, b Receipt) int {
-	return cmp.Or(cmp.Compare(a.Instance, b.Instance), bytes.Compare(a.Digest[:], b.Digest[:]))
+	if c := cmp.Compare(a.Instance, b.Instance); c != 0 {
+		return c
+	}
+	return bytes.Compare(a.Digest[:], b.Digest[:])
 }
 
 // Instances returns the sorted names of all signers.

@@ -80,7 +80,11 @@ func (r *RequestCounts) Total() (requests uint64, rejected []*ingestionv1.Reject
 func (r *RequestCounts) Tenant(name string) (requests uint64, rejected []*ingestionv1.RejectedCount) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return cmp.Or(r.tenants[name], new(counts)).list()
+	tenantCounts := r.tenants[name]
+	if tenantCounts == nil {
+		tenantCounts = new(counts)
+	}
+	return tenantCounts.list()
 }
 
 func (c *counts) list() (requests uint64, rejected []*ingestionv1.RejectedCount) {

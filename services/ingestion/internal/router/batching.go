@@ -34,14 +34,22 @@ type group struct {
 
 // Add takes ownership of b.
 func (buf *batchBuffer) Add(b handoff.Batch, now time.Time) {
-	i := slices.IndexFunc(buf.open, func(o *group) bool { return o.tenant == b.Tenant })
-	if i < 0 {
-		i = len(buf.open)
-		buf.open = append(buf.open, &group{tenant: b.Tenant, due: now.Add(buf.limits.Window)})
-	}
-	o := buf.open[i]
-	o.batches = append(o.batches, b)
+	g := buf.groupOf(b.Tenant, now)
+	g.batches = append(g.batches, b)
 	buf.bytes += len(b.Payload)
+}
+
+// groupOf returns the open group of a tenant, and opens one if there is none.
+func (buf *batchBuffer) groupOf(tenant string, now time.Time) *group {
+	for _, g := range buf.open {
+		if g.tenant == tenant {
+			return g
+		}
+	}
+
+	g := &group{tenant: tenant, due: now.Add(buf.limits.Window)}
+	buf.open = append(buf.open, g)
+	return g
 }
 
 // batchMode selects the groups that Next returns.

@@ -2,7 +2,6 @@ package router
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -63,7 +62,11 @@ func (s splitConfig) validate(path string) (errs []error) {
 }
 
 func (s splitConfig) bounds() otlp.Limits {
-	return otlp.Limits{Items: s.Items, Bytes: cmp.Or(s.Bytes, defaultSplitBytes)}
+	limits := otlp.Limits{Items: s.Items, Bytes: s.Bytes}
+	if limits.Bytes == 0 {
+		limits.Bytes = defaultSplitBytes
+	}
+	return limits
 }
 
 // parse parses and validates a routes file. The error lists every problem.
@@ -153,13 +156,21 @@ func (cfg *config) masks(signal otlp.Signal) bool {
 			Stages []map[string]map[string]any
 		}
 	}
-	masks := yaml.Unmarshal(cfg.pipelinesYAML, &file) != nil
+	if err := yaml.Unmarshal(cfg.pipelinesYAML, &file); err != nil {
+		return true
+	}
+
 	for _, p := range file.Pipelines {
+		if p.Signal != signal.String() {
+			continue
+		}
 		for _, stage := range p.Stages {
-			masks = masks || p.Signal == signal.String() && (stage["mask"] != nil || stage["transform"]["hash"] != nil)
+			if stage["mask"] != nil || stage["transform"]["hash"] != nil {
+				return true
+			}
 		}
 	}
-	return masks
+	return false
 }
 
 // destinationsFor returns the external destinations that a signal can be routed to.
@@ -179,4 +190,12 @@ func (d destination) exportConfig(signal otlp.Signal) export.Config {
 }
 
 // minLimit returns the smaller of two limits, where 0 means unlimited.
-func minLimit(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+func minLimit(a, b int) int {
+	if a == 0 {
+		return b
+	}
+	if b == 0 {
+		return a
+	}
+	return min(a, b)
+}

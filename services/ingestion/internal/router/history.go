@@ -89,7 +89,9 @@ func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, look
 		r := &config{pipelinesYAML: []byte(saved.Pipelines), names: saved.Destinations, lookup: lookup}
 		r.hasPipelines[signal] = saved.Enabled
 		e, compileErr := r.compile(signal)
-		if h.lost == nil && (saved.Unknown || compileErr != nil && end > released) {
+		failsWhileNeeded := compileErr != nil && end > released
+		isLost := saved.Unknown || failsWhileNeeded
+		if h.lost == nil && isLost {
 			err = compileErr
 			h.lost = &lostVersions{from: saved.From}
 		}

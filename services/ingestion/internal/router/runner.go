@@ -93,19 +93,31 @@ func (p *pipelineRunner) process(batches []handoff.Batch) error {
 	if err != nil {
 		return err
 	}
+
 	p.pending = slices.Grow(p.pending[:0], len(parts))
 	b.Done = handoff.DoneAfter(len(parts), done)
-	if len(parts) > 0 && (len(batches) > 1 || len(parts[0].Bytes) != len(b.Payload) || &parts[0].Bytes[0] != &b.Payload[0]) {
-		b.Retain, b.Reload, b.Checksum = nil, nil, 0 // the payload no longer matches the WAL record
+	if len(parts) > 0 {
+		isOriginal := len(batches) <= 1 && sameSlice(parts[0].Bytes, b.Payload)
+		if !isOriginal { // the payload no longer matches the WAL record
+			b.Retain = nil
+			b.Reload = nil
+			b.Checksum = 0
+		}
 	}
 	for _, part := range parts {
-		b.Payload, b.Items = part.Bytes, part.Items
+		b.Payload = part.Bytes
+		b.Items = part.Items
 		p.pending = append(p.pending, b)
 	}
 	if len(parts) == 0 {
 		done()
 	}
 	return nil
+}
+
+// sameSlice reports whether a and b refer to the same memory. They must not both be empty.
+func sameSlice(a, b []byte) bool {
+	return len(a) == len(b) && &a[0] == &b[0]
 }
 
 // merge combines the payloads of batches into in.
@@ -123,7 +135,9 @@ func merge(batches []handoff.Batch, in *pipeline.Input) (err error) {
 // split divides the pipeline output into parts within p.bounds.
 func (p *pipelineRunner) split() (parts []otlp.Part, err error) {
 	for _, part := range p.out.Parts {
-		if (p.bounds.Items == 0 || part.Items <= p.bounds.Items) && (p.bounds.Bytes == 0 || len(part.Payload) <= p.bounds.Bytes) {
+		itemsFit := p.bounds.Items == 0 || part.Items <= p.bounds.Items
+		bytesFit := p.bounds.Bytes == 0 || len(part.Payload) <= p.bounds.Bytes
+		if itemsFit && bytesFit {
 			parts = append(parts, otlp.Part{Bytes: part.Payload, Items: part.Items})
 			continue
 		}

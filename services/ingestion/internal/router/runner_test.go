@@ -76,7 +76,16 @@ func (s *simulation) append(t *rapid.T) {
 
 // push retries the current batches or dispatches the next group.
 func (s *simulation) push(t *rapid.T) {
-	for n := rapid.IntRange(1, 3).Draw(t, "requests"); len(s.current) == 0 || n > len(s.current) && s.runner.position != s.current[len(s.current)-1].Position; {
+	n := rapid.IntRange(1, 3).Draw(t, "requests")
+	needsRequest := func() bool {
+		if len(s.current) == 0 {
+			return true
+		}
+		last := s.current[len(s.current)-1]
+		return n > len(s.current) && s.runner.position != last.Position
+	}
+
+	for needsRequest() {
 		if s.at == uint64(len(s.batches)) {
 			break
 		}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-
-	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
 // update is a prepared configuration change for one stream. Only prepare can fail.
@@ -89,7 +87,12 @@ func (cfg *config) samePipelines(o *config) bool {
 }
 
 func (s *Stream) hasCheckpoint(name string) bool {
-	return slices.ContainsFunc(s.wal.Checkpoints(), func(m wal.CheckpointStats) bool { return m.Name == name })
+	for _, checkpoint := range s.wal.Checkpoints() {
+		if checkpoint.Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 // minCheckpoint returns the position that all destinations have passed.
@@ -122,7 +125,13 @@ func (s *Stream) route(name string) *Route {
 
 // obsoleteRoutes returns the routes that the update removes or replaces.
 func (u *update) obsoleteRoutes() []*Route {
-	return slices.DeleteFunc(slices.Clone(u.Stream.Routes()), func(rt *Route) bool { return slices.Contains(u.next, rt) })
+	var obsolete []*Route
+	for _, rt := range u.Stream.Routes() {
+		if !slices.Contains(u.next, rt) {
+			obsolete = append(obsolete, rt)
+		}
+	}
+	return obsolete
 }
 
 // commit activates the update. Obsolete routes must have stopped.
@@ -148,12 +157,22 @@ func (u *update) commit() {
 // removeCheckpoints deletes the checkpoints of destinations that are no longer configured.
 func (u *update) removeCheckpoints() {
 	for _, m := range u.wal.Checkpoints()[1:] {
-		if slices.ContainsFunc(u.next, func(rt *Route) bool { return rt.Name == m.Name }) {
+		if u.hasDestination(m.Name) {
 			continue
 		}
 		u.opts.Log.Info("destination removed", "destination", m.Name, "signal", u.Signal.String(), "backlog_items", m.Weight)
 		u.logCheckpointError(m.Name, u.wal.DeleteCheckpoint(m.Name))
 	}
+}
+
+// hasDestination reports whether the updated configuration has a route to the named destination.
+func (u *update) hasDestination(name string) bool {
+	for _, rt := range u.next {
+		if rt.Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 // logCheckpointError logs err, if any. The next start repeats the operation.

@@ -117,19 +117,30 @@ func (s *Setting) poll() error {
 	if err != nil {
 		return fmt.Errorf("read %s: %s: %w", s.name, s.source, err)
 	}
+
 	stable := s.active == nil || bytes.Equal(text, s.lastSeen)
 	s.lastSeen = text
 	s.polls++
+
+	wasRejected := s.applyErr != nil && bytes.Equal(text, s.rejected)
+	awaitsRetry := wasRejected && s.polls < pollsPerRetry
 	switch {
 	case s.active != nil && bytes.Equal(text, s.active):
-		s.rejected, s.applyErr, s.version = nil, nil, version
-	case stable && (s.applyErr == nil || !bytes.Equal(text, s.rejected) || s.polls >= pollsPerRetry):
-		s.rejected, s.applyErr, s.polls = text, s.apply(text), 0
+		s.rejected = nil
+		s.applyErr = nil
+		s.version = version
+	case stable && !awaitsRetry:
+		s.applyErr = s.apply(text)
+		s.rejected = text
+		s.polls = 0
 		if s.applyErr == nil {
-			s.rejected, s.active, s.version = nil, append([]byte{}, text...), version
+			s.rejected = nil
+			s.active = append([]byte{}, text...)
+			s.version = version
 			s.source.commit()
 		}
 	}
+
 	if s.applyErr != nil {
 		return fmt.Errorf("%s: %s: %w", s.name, s.source, s.applyErr)
 	}

@@ -3,7 +3,6 @@ package senderstats
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -28,8 +27,25 @@ type Query struct {
 }
 
 func (q *Query) matches(r *row) bool {
-	return (q.Signal == handoffv1.Signal_SIGNAL_UNSPECIFIED || q.Signal == r.signal) &&
-		(q.Tenant == "" || q.Tenant == r.tenant || q.Shared && r.tenant == "") && entity.MatchService(q.Service, r.service)
+	if q.Signal != handoffv1.Signal_SIGNAL_UNSPECIFIED && q.Signal != r.signal {
+		return false
+	}
+
+	matchesTenant := q.Tenant == "" || q.Tenant == r.tenant
+	matchesShared := q.Shared && r.tenant == ""
+	if !matchesTenant && !matchesShared {
+		return false
+	}
+	return entity.MatchService(q.Service, r.service)
+}
+
+func (q *Query) matchesAll(rows []*row) bool {
+	for _, r := range rows {
+		if !q.matches(r) {
+			return false
+		}
+	}
+	return true
 }
 
 // snapshots preserves the row order of paginated listings. Without it a client would miss senders
@@ -71,13 +87,14 @@ func (t *Tracker) selectRows(q *Query) (rows []*row, list uint64, at int, err er
 		if kept := uint64(len(t.snapshots.lists)); list <= t.snapshots.latest && t.snapshots.latest-list < kept {
 			rows = t.snapshots.lists[list%kept]
 		}
+
 		// Clients can forge the cursor of a listing that belongs to another tenant.
-		foreign := slices.ContainsFunc(rows, func(r *row) bool { return !q.matches(r) })
-		if foreign || at < 0 || at >= len(rows) {
+		if !q.matchesAll(rows) || at < 0 || at >= len(rows) {
 			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
 		}
 		return rows, list, at, nil
 	}
+
 	for _, r := range t.recentRows() {
 		if q.matches(r) {
 			rows = append(rows, r)

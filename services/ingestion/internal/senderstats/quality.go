@@ -107,14 +107,20 @@ func (tr *Tracker) ServiceStats(now time.Time, q Query) []ServiceStats {
 	rows := tr.services.rows()
 	delivery := maps.Clone(tr.delivery)
 	tr.mu.Unlock()
-	rows = slices.DeleteFunc(rows, func(r *row) bool { return !q.matches(r) })
+
+	var matching []*row
+	for _, r := range rows {
+		if q.matches(r) {
+			matching = append(matching, r)
+		}
+	}
+
 	sums := map[serviceKey]*sum{}
-	for chunk := range slices.Chunk(rows, rowsPerLock) {
+	for chunk := range slices.Chunk(matching, rowsPerLock) {
 		tr.accumulate(sums, chunk, now)
 	}
-	keys := slices.SortedFunc(maps.Keys(sums), func(x, y serviceKey) int {
-		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service), cmp.Compare(x.tenant, y.tenant))
-	})
+
+	keys := slices.SortedFunc(maps.Keys(sums), compareServiceKeys)
 	all := make([]ServiceStats, len(keys))
 	for i, k := range keys {
 		s := sums[k]
@@ -125,6 +131,17 @@ func (tr *Tracker) ServiceStats(now time.Time, q Query) []ServiceStats {
 		}
 	}
 	return all
+}
+
+// compareServiceKeys orders keys by signal, then by service and then by tenant.
+func compareServiceKeys(a, b serviceKey) int {
+	if c := cmp.Compare(a.signal, b.signal); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.service, b.service); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.tenant, b.tenant)
 }
 
 func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Time) {

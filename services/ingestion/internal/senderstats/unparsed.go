@@ -29,7 +29,9 @@ const noAgent = "no user agent"
 // RecordUnparsed records a rejected request. Its sender goes into a separate table, so that invalid
 // traffic cannot evict known services.
 func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
-	agent := truncate.Valid(cmp.Or(u.Agent, noAgent), maxName)
+	agent := cmp.Or(u.Agent, noAgent)
+	agent = truncate.Valid(agent, maxName)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.key = append(t.key[:0], byte(u.Signal))

@@ -132,7 +132,9 @@ func (t *Tracker) begin(first uint64) {
 
 // isJump reports whether a batch is more than MaxJump from the tracked range.
 func (t *Tracker) isJump(first, last uint64) bool {
-	return first > t.top && first-t.top-1 > t.limits.MaxJump || last < t.floor && t.floor-last > t.limits.MaxJump
+	isFarAhead := first > t.top && first-t.top-1 > t.limits.MaxJump
+	isFarBehind := last < t.floor && t.floor-last > t.limits.MaxJump
+	return isFarAhead || isFarBehind
 }
 
 // record adds a plausible batch.
