@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -64,13 +63,17 @@ func (r Request) SilenceOnly() bool {
 	if r.Cause.GetKind() != down && r.Cause.GetMechanism() != down {
 		return false
 	}
+
 	minRatio := 0.5
 	if len(r.Cause.GetInstances()) > 0 {
 		minRatio = 0 // the other instances answer most calls
 	}
-	return !slices.ContainsFunc(r.Cause.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
-		return e.GetFailureRatio() > minRatio || e.GetSymptom() == "unreachable"
-	})
+	for _, e := range r.Cause.GetEvidence() {
+		if e.GetFailureRatio() > minRatio || e.GetSymptom() == "unreachable" {
+			return false
+		}
+	}
+	return true
 }
 
 // Call identifies a step of a plan. The plan is read-only.

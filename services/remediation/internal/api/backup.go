@@ -99,11 +99,13 @@ func (s *BackupServer) RestoreBackup(ctx context.Context, in *remediationv1.Rest
 // this version rejects the content, a repetition would fail too, so it adds a warning to out instead.
 func (s *BackupServer) restoreDocument(ctx context.Context, d *samplingv1.Document, out *remediationv1.RestoreBackupResponse) error {
 	current, err := s.Documents.GetDocument(ctx, &samplingv1.GetDocumentRequest{Name: d.GetName()})
-	if status.Code(err) == codes.NotFound || err == nil && current.GetDocument().GetContent() != d.GetContent() {
+	differs := err == nil && current.GetDocument().GetContent() != d.GetContent()
+	if status.Code(err) == codes.NotFound || differs {
 		_, err = s.Documents.UpdateDocument(ctx, &samplingv1.UpdateDocumentRequest{
 			Name: d.GetName(), Content: d.GetContent(), Author: d.GetAuthor(), Comment: d.GetComment(), Etag: current.GetDocument().GetEtag(),
 		})
 	}
+
 	if status.Code(err) == codes.InvalidArgument {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("document %s of tenant %s was not restored: %s. Its content is: %s",
 			d.GetName(), tenant.FromContext(ctx), status.Convert(err).Message(), d.GetContent()))

@@ -146,11 +146,15 @@ func (in Input) checkCooldown() error {
 	for p := range in.runs {
 		// A user may try another fix for the same incident without waiting.
 		exempt := Unsuccessful(p) && p.GetIncidentId() == in.Plan.GetIncidentId() && in.Plan.GetMode() != remediationv1.Mode_MODE_AUTOMATIC
+		if exempt || !plan.IsFinal(p.GetState()) {
+			continue
+		}
 		t := p.GetUpdateTime().AsTime().Add(in.Cooldown)
-		if !exempt && plan.IsFinal(p.GetState()) && t.After(end) && shareTarget(p, in.Plan) {
+		if t.After(end) && shareTarget(p, in.Plan) {
 			end = t
 		}
 	}
+
 	if in.Now.Before(end) {
 		return fmt.Errorf("the target was changed recently, and its cooldown ends at %s", end.Format(time.RFC3339))
 	}
@@ -195,7 +199,12 @@ func (in Input) CheckRepeat() error {
 		}
 		recent := in.Now.Sub(p.GetUpdateTime().AsTime()) < repeatWindow
 		sameFault := p.GetFaultType() == in.Plan.GetFaultType() && p.GetVersion() == in.Plan.GetVersion()
-		if (p.GetIncidentId() == in.Plan.GetIncidentId() || recent && sameFault) && sameAction(p, in.Plan) {
+		sameIncident := p.GetIncidentId() == in.Plan.GetIncidentId()
+		isRecurrence := recent && sameFault
+		if !sameIncident && !isRecurrence {
+			continue
+		}
+		if sameAction(p, in.Plan) {
 			return fmt.Errorf("the same action did not help in plan %s", p.GetId())
 		}
 	}
@@ -205,7 +214,11 @@ func (in Input) CheckRepeat() error {
 // runs yields the fixes that have started.
 func (in Input) runs(yield func(*remediationv1.Remediation) bool) {
 	for _, p := range in.History {
-		if IsFix(p) && p.GetStartTime() != nil && p.GetId() != in.Plan.GetId() && !yield(p) {
+		isStartedFix := IsFix(p) && p.GetStartTime() != nil
+		if !isStartedFix || p.GetId() == in.Plan.GetId() {
+			continue
+		}
+		if !yield(p) {
 			return
 		}
 	}
@@ -213,9 +226,13 @@ func (in Input) runs(yield func(*remediationv1.Remediation) bool) {
 
 // changes returns the steps of p that change the monitored system.
 func changes(p *remediationv1.Remediation) []*remediationv1.Step {
-	return slices.DeleteFunc(slices.Clone(p.GetSteps()), func(s *remediationv1.Step) bool {
-		return s.GetKind() == remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST
-	})
+	var steps []*remediationv1.Step
+	for _, s := range p.GetSteps() {
+		if s.GetKind() != remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST {
+			steps = append(steps, s)
+		}
+	}
+	return steps
 }
 
 func shareTarget(a, b *remediationv1.Remediation) bool {
@@ -231,11 +248,21 @@ func shareTarget(a, b *remediationv1.Remediation) bool {
 
 // sameAction ignores the parameters within one playbook, because templates make them vary.
 func sameAction(a, b *remediationv1.Remediation) bool {
-	return slices.EqualFunc(changes(a), changes(b), func(s, t *remediationv1.Step) bool {
-		x, y := maps.Clone(s.GetParameters()), maps.Clone(t.GetParameters())
-		delete(x, "message")
-		delete(y, "message")
-		return s.GetKind() == t.GetKind() && s.GetTarget().GetLease() == t.GetTarget().GetLease() &&
-			(a.GetPlaybook() == b.GetPlaybook() || maps.Equal(x, y))
-	})
+	samePlaybook := a.GetPlaybook() == b.GetPlaybook()
+	sameStep := func(s, t *remediationv1.Step) bool {
+		if s.GetKind() != t.GetKind() || s.GetTarget().GetLease() != t.GetTarget().GetLease() {
+			return false
+		}
+		return samePlaybook || sameParameters(s, t)
+	}
+	return slices.EqualFunc(changes(a), changes(b), sameStep)
+}
+
+// sameParameters reports whether two steps have equal parameters apart from the message.
+func sameParameters(s, t *remediationv1.Step) bool {
+	x := maps.Clone(s.GetParameters())
+	y := maps.Clone(t.GetParameters())
+	delete(x, "message")
+	delete(y, "message")
+	return maps.Equal(x, y)
 }

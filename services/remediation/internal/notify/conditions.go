@@ -60,12 +60,17 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 		}
 	}
 	for name, e := range current {
+		if e.Type == event.Heartbeat && r.Kind == receiver.Slack {
+			continue
+		}
 		last, isSent := sent[name]
 		repeats := r.Kind == receiver.Alertmanager || e.Type == event.Heartbeat
-		if (!isSent || repeats && e.Time.Sub(last.Time) > resendInterval-checkInterval/2) && (e.Type != event.Heartbeat || r.Kind != receiver.Slack) {
+		isResendDue := repeats && e.Time.Sub(last.Time) > resendInterval-checkInterval/2
+		if !isSent || isResendDue {
 			due[name] = e
 		}
 	}
+
 	received := map[string]event.Event{}
 	maps.Copy(received, sent)
 	for _, name := range slices.Sorted(maps.Keys(due)) {

@@ -34,7 +34,8 @@ func (u URLs) String() string {
 
 // Validate returns an error if c is invalid. The error contains no URL or secret.
 func (c Config) Validate() error {
-	if c.ExternalURL != "" && (parseHTTP(c.ExternalURL) == nil || strings.ContainsAny(c.ExternalURL, "?#@|<> ")) {
+	isValidURL := parseHTTP(c.ExternalURL) != nil && !strings.ContainsAny(c.ExternalURL, "?#@|<> ")
+	if c.ExternalURL != "" && !isValidURL {
 		return errors.New("remediation.notify-external-url must be an http or https URL without credentials, query or fragment")
 	}
 	_, err := c.receivers()
@@ -72,7 +73,10 @@ func (c Config) receivers() ([]receiver.Receiver, error) {
 // parseHTTP returns nil unless s is an absolute HTTP or HTTPS URL.
 func parseHTTP(s string) *url.URL {
 	u, err := url.Parse(s)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" {
+		return nil
+	}
+	if u.Scheme != "http" && u.Scheme != "https" {
 		return nil
 	}
 	return u

@@ -176,7 +176,7 @@ func (n *Notifier) update(o *outbox, snapshot event.Snapshot) error {
 func (n *Notifier) addUnlisted(ctx context.Context, incidents []*diagnosisv1.Incident, ids []string) ([]*diagnosisv1.Incident, error) {
 	incidents = slices.Clip(incidents)
 	for _, id := range ids {
-		if slices.ContainsFunc(incidents, func(in *diagnosisv1.Incident) bool { return in.GetId() == id }) {
+		if hasIncident(incidents, id) {
 			continue
 		}
 		resp, err := n.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
@@ -187,6 +187,15 @@ func (n *Notifier) addUnlisted(ctx context.Context, incidents []*diagnosisv1.Inc
 		}
 	}
 	return incidents, nil
+}
+
+func hasIncident(incidents []*diagnosisv1.Incident, id string) bool {
+	for _, in := range incidents {
+		if in.GetId() == id {
+			return true
+		}
+	}
+	return false
 }
 
 func (n *Notifier) openOutbox(tenantID string) (*outbox, error) {
@@ -221,5 +230,11 @@ func (n *Notifier) pending() map[string]int64 {
 }
 
 func (n *Notifier) receiversOf(tenantID string) []receiver.Receiver {
-	return slices.DeleteFunc(slices.Clone(n.receivers), func(r receiver.Receiver) bool { return !r.Accepts(tenantID) })
+	var accepting []receiver.Receiver
+	for _, r := range n.receivers {
+		if r.Accepts(tenantID) {
+			accepting = append(accepting, r)
+		}
+	}
+	return accepting
 }

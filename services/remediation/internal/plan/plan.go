@@ -49,7 +49,8 @@ func Name(s remediationv1.RemediationState) string {
 
 // CheckTransition returns an error if a change is not allowed. An unfinished plan can keep its state.
 func CheckTransition(from, to remediationv1.RemediationState) error {
-	if from == to && !IsFinal(from) || slices.Contains(successors[from], to) {
+	keepsUnfinishedState := from == to && !IsFinal(from)
+	if keepsUnfinishedState || slices.Contains(successors[from], to) {
 		return nil
 	}
 	return fmt.Errorf("plan is %s and cannot become %s", Name(from), Name(to))

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -70,6 +69,7 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 	if reason := pl.outdated(p, incident); reason != "" {
 		return pl.end(p, plan.Void, reason)
 	}
+
 	current, err := pl.checkTargets(ctx, p)
 	if action.IsPermanent(err) {
 		return pl.end(p, plan.Void, err.Error())
@@ -77,17 +77,25 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 	if err != nil {
 		return nil, err
 	}
+
 	pl.evaluateGuards(ctx, current, incident)
-	sameGuards := slices.EqualFunc(p.GetGuards(), current.GetGuards(), func(a, b *remediationv1.GuardResult) bool { return proto.Equal(a, b) })
-	equal := func(a, b *remediationv1.Step) bool { return proto.Equal(a, b) }
-	if !slices.EqualFunc(p.GetSteps(), current.GetSteps(), equal) || !slices.ContainsFunc(p.GetSteps(), hasTrafficShare) {
+	if !equalSteps(p, current) || !slices.ContainsFunc(p.GetSteps(), hasTrafficShare) {
 		pl.addTrafficShare(ctx, current)
 	}
-	sameSteps := slices.EqualFunc(p.GetSteps(), current.GetSteps(), equal)
-	if sameGuards && sameSteps && len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals()) {
+
+	sameSignalCount := len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals())
+	if equalGuards(p, current) && equalSteps(p, current) && sameSignalCount {
 		return p, nil
 	}
 	return pl.storeChecks(current)
+}
+
+func equalSteps(p, q *remediationv1.Remediation) bool {
+	return slices.EqualFunc(p.GetSteps(), q.GetSteps(), func(a, b *remediationv1.Step) bool { return proto.Equal(a, b) })
+}
+
+func equalGuards(p, q *remediationv1.Remediation) bool {
+	return slices.EqualFunc(p.GetGuards(), q.GetGuards(), func(a, b *remediationv1.GuardResult) bool { return proto.Equal(a, b) })
 }
 
 func hasTrafficShare(s *remediationv1.Step) bool {
@@ -102,6 +110,7 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	if incident.GetMute() != nil {
 		return "the incident was muted"
 	}
+
 	cause := proto.CloneOf(playbook.CauseOf(incident))
 	if !addresses(p, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {
 		return "the diagnosis has changed"
@@ -109,6 +118,7 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	if p.GetMode() != remediationv1.Mode_MODE_AUTOMATIC {
 		cause.Confidence = max(cause.Confidence, min(p.GetConfidence(), cause.Confidence+confidenceMargin))
 	}
+
 	for _, m := range pl.deps.Playbooks().Explain(p.GetTenant(), incident, cause) {
 		switch {
 		case m.Name != p.GetPlaybook():
@@ -118,9 +128,11 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 		case m.Digest != p.GetPlaybookDigest():
 			return "the playbook was edited"
 		}
+
 		// A user's approval remains valid if the plan could now start without it.
 		mode, _ := pl.mode(p, m.Mode, incident)
-		if mode == p.GetMode() || mode == remediationv1.Mode_MODE_AUTOMATIC && p.GetState() == plan.Approved {
+		keepsApproval := mode == remediationv1.Mode_MODE_AUTOMATIC && p.GetState() == plan.Approved
+		if mode == p.GetMode() || keepsApproval {
 			return ""
 		}
 		return "the verdict, the target or the playbook now requires a different mode"
@@ -130,9 +142,12 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 
 // addresses reports whether p was planned for c.
 func addresses(p *remediationv1.Remediation, c *diagnosisv1.Cause) bool {
-	return p.GetServiceId() == c.GetServiceId() && p.GetCauseKind() == c.GetKind() && p.GetFaultType() == c.GetFaultType() &&
-		p.GetVersion() == c.GetVersion() && p.GetNode() == c.GetNode() &&
-		slices.Equal(p.GetInstances(), slices.Sorted(slices.Values(c.GetInstances())))
+	sameFault := p.GetCauseKind() == c.GetKind() && p.GetFaultType() == c.GetFaultType()
+	sameLocation := p.GetServiceId() == c.GetServiceId() && p.GetVersion() == c.GetVersion() && p.GetNode() == c.GetNode()
+	if !sameFault || !sameLocation {
+		return false
+	}
+	return slices.Equal(p.GetInstances(), slices.Sorted(slices.Values(c.GetInstances())))
 }
 
 // checkTargets returns a copy of p with the current blast radius of each step.
@@ -146,7 +161,10 @@ func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediatio
 			return nil, fmt.Errorf("step %d: %w", i+1, err)
 		}
 		if radius != nil {
-			radius.TrafficShare, radius.OtherReplicas = cmp.Or(step.BlastRadius, radius).TrafficShare, step.GetBlastRadius().GetOtherReplicas()
+			if step.BlastRadius != nil {
+				radius.TrafficShare = step.BlastRadius.TrafficShare
+			}
+			radius.OtherReplicas = step.GetBlastRadius().GetOtherReplicas()
 			step.BlastRadius = radius
 		}
 	}

@@ -21,14 +21,16 @@ import (
 
 // draft returns the plan that m describes, before its dry run.
 func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbook.Match) *remediationv1.Remediation {
-	c, now := playbook.CauseOf(incident), pl.deps.Now()
+	c := playbook.CauseOf(incident)
+	now := pl.deps.Now()
+	timeout := cmp.Or(pl.cfg.ApprovalTimeout, approvalTimeout)
 	return &remediationv1.Remediation{
 		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, PlaybookDigest: m.Digest, State: plan.Planned,
 		Service: c.GetService(), ServiceId: c.GetServiceId(), CauseKind: c.GetKind(), FaultType: c.GetFaultType(), Confidence: c.GetConfidence(),
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
 		SilenceOnly: action.Request{Incident: incident, Cause: c}.SilenceOnly(),
 		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
-		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(cmp.Or(pl.cfg.ApprovalTimeout, approvalTimeout))),
+		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(timeout)),
 	}
 }
 

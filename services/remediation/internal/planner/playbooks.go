@@ -69,9 +69,13 @@ func (s *PlaybookSource) reload() {
 
 func (s *PlaybookSource) load(old version) (version, error) {
 	files, err := playbook.Read(s.path)
-	if err != nil || old.set != nil && playbook.Equal(files, old.files) {
+	if err != nil {
 		return old, err
 	}
+	if old.set != nil && playbook.Equal(files, old.files) {
+		return old, nil
+	}
+
 	set, err := playbook.Parse(files, s.extra...)
 	return version{files: files, set: set}, err
 }

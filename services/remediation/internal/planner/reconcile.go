@@ -42,11 +42,21 @@ func (pl *Planner) Reconcile(ctx context.Context, incidentID string) (reason str
 			}
 		}
 	}
+
 	plans := pl.incidentPlans(name, incidentID)
-	if !slices.ContainsFunc(plans, func(p *remediationv1.Remediation) bool { return guard.IsFix(p) && !plan.IsFinal(p.GetState()) }) {
+	if !hasUnfinishedFix(plans) {
 		reason, err = pl.propose(ctx, incidentID, plans)
 	}
 	return reason, errors.Join(append(errs, err)...)
+}
+
+func hasUnfinishedFix(plans []*remediationv1.Remediation) bool {
+	for _, p := range plans {
+		if guard.IsFix(p) && !plan.IsFinal(p.GetState()) {
+			return true
+		}
+	}
+	return false
 }
 
 // incidentPlans returns the plans of an incident, latest first.
@@ -125,9 +135,13 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 
 // replanTime returns the earliest time at which next may replace the void plans of its playbook.
 func replanTime(next *remediationv1.Remediation, plans []*remediationv1.Remediation) time.Time {
-	void := slices.DeleteFunc(slices.Clone(plans), func(p *remediationv1.Remediation) bool {
-		return p.GetPlaybook() != next.GetPlaybook() || p.GetState() != plan.Void
-	})
+	var void []*remediationv1.Remediation
+	for _, p := range plans {
+		if p.GetPlaybook() == next.GetPlaybook() && p.GetState() == plan.Void {
+			void = append(void, p)
+		}
+	}
+
 	if len(void) <= immediateReplans {
 		return time.Time{}
 	}
@@ -136,16 +150,13 @@ func replanTime(next *remediationv1.Remediation, plans []*remediationv1.Remediat
 
 // mode returns the mode of p after its dry run, and the reason if it differs from the configured one.
 func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.Mode, incident *diagnosisv1.Incident) (remediationv1.Mode, string) {
-	attempted := func(q *remediationv1.Remediation) bool {
-		return q.GetId() != p.GetId() && guard.IsFix(q) && (q.GetStartTime() != nil || q.GetState() == plan.Rejected)
-	}
-	managed := slices.IndexFunc(p.GetSteps(), func(s *remediationv1.Step) bool { return s.GetManagedBy() != "" })
+	manager := workloadManager(p)
 	var reason string
 	switch causes := incident.GetCauses(); {
 	case configured != remediationv1.Mode_MODE_AUTOMATIC:
 		return configured, ""
-	case managed >= 0:
-		reason = "the workload is managed by " + p.GetSteps()[managed].GetManagedBy()
+	case manager != "":
+		reason = "the workload is managed by " + manager
 	case guard.Input{Limits: pl.cfg.Limits, Plan: p}.CheckHealthyShare() != nil:
 		// Unlike the other guards, this one may never pass, as with a single replica.
 		reason = "too few replicas would remain ready"
@@ -157,10 +168,33 @@ func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.M
 		reason = "the verdict is not confirmed"
 	case pl.outcomes(p.GetTenant(), p.GetPlaybook()).GetDemoted():
 		reason = "the playbook's last run was unsuccessful"
-	case guard.IsFix(p) && slices.ContainsFunc(pl.incidentPlans(p.GetTenant(), p.GetIncidentId()), attempted):
+	case guard.IsFix(p) && pl.hasAttemptedOtherFix(p):
 		reason = "another fix for this incident has run or was rejected"
 	default:
 		return configured, ""
 	}
 	return remediationv1.Mode_MODE_APPROVAL, "approval is required because " + reason
+}
+
+// workloadManager returns the manager of the first managed workload that p changes, or "".
+func workloadManager(p *remediationv1.Remediation) string {
+	for _, s := range p.GetSteps() {
+		if s.GetManagedBy() != "" {
+			return s.GetManagedBy()
+		}
+	}
+	return ""
+}
+
+// hasAttemptedOtherFix reports whether another fix for the incident of p has started or was rejected.
+func (pl *Planner) hasAttemptedOtherFix(p *remediationv1.Remediation) bool {
+	for _, other := range pl.incidentPlans(p.GetTenant(), p.GetIncidentId()) {
+		if other.GetId() == p.GetId() || !guard.IsFix(other) {
+			continue
+		}
+		if other.GetStartTime() != nil || other.GetState() == plan.Rejected {
+			return true
+		}
+	}
+	return false
 }

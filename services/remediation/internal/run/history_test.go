@@ -177,23 +177,29 @@ func (s *simulation) checkResult(p *remediationv1.Remediation) error {
 	for i, step := range p.GetSteps() {
 		key := action.Call{Plan: p, Index: i}.Key()
 		actual := s.changes[key]
-		switch state := step.GetState(); {
+		state := step.GetState()
+		recordedAsUnapplied := state == stepPending || state == stepFailed || state == stepUndone
+		requiresUndo := reverted && step.GetUndoable() && state != stepUndoFailed
+		switch {
 		case s.reverted[key] && p.GetState() != plan.Recovered:
 		case s.reverted[key],
 			p.GetState() == plan.Recovered && state != stepApplied,
 			!reverted && actual == stepUndone,
 			state == stepApplied && actual != stepApplied,
-			actual == stepApplied && (state == stepPending || state == stepFailed || state == stepUndone),
-			actual == stepApplied && reverted && step.GetUndoable() && state != stepUndoFailed,
+			actual == stepApplied && recordedAsUnapplied,
+			actual == stepApplied && requiresUndo,
 			state == stepUndoFailed && p.GetState() != plan.Failed:
 			return fmt.Errorf("step %d is actually %v", i+1, actual)
 		}
 	}
+
 	want := map[diagnosisv1.Recovery]remediationv1.RemediationState{
 		diagnosisv1.Recovery_RECOVERY_RECOVERED: plan.Recovered, diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED: plan.NotRecovered, diagnosisv1.Recovery_RECOVERY_UNKNOWN: plan.Inconclusive,
 	}[s.recovery[p.GetId()]]
 	conclusive := p.GetState() == plan.Recovered || p.GetState() == plan.NotRecovered
-	if p.GetState() != want && (conclusive || s.faultRate == 0 && !s.gitOps && p.GetState() != plan.Void) {
+	undisturbed := s.faultRate == 0 && !s.gitOps && p.GetState() != plan.Void
+	isPredictable := conclusive || undisturbed
+	if isPredictable && p.GetState() != want {
 		return fmt.Errorf("want state %v", want)
 	}
 	if conclusive && !s.reported[p.GetId()] {

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -63,9 +62,14 @@ func (e *execution) release(ctx context.Context) {
 
 // checkMayChange renews the leases and returns nil if the target may be changed now.
 func (e *execution) checkMayChange(ctx context.Context) error {
-	err := cmp.Or(e.acquire(ctx), e.runErr())
-	if err == nil && e.Store.StopSwitch().GetStopped() {
+	if err := e.acquire(ctx); err != nil {
+		return err
+	}
+	if err := e.runErr(); err != nil {
+		return err
+	}
+	if e.Store.StopSwitch().GetStopped() {
 		return errStopped
 	}
-	return err
+	return nil
 }

@@ -80,7 +80,9 @@ func (s *simulation) call(f func() error) error {
 
 func (s *simulation) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
 	return nil, s.call(func() error {
-		if l := s.leases[in.GetName()]; s.now.Before(s.electionEnd) || l.holder != in.GetHolder() && s.now.Before(l.end) {
+		l := s.leases[in.GetName()]
+		isHeldByOther := l.holder != in.GetHolder() && s.now.Before(l.end)
+		if s.now.Before(s.electionEnd) || isHeldByOther {
 			return errors.New("no leader, or the lease is held")
 		}
 		s.leases[in.GetName()] = lease{in.GetHolder(), s.now.Add(in.GetTtl().AsDuration())}

@@ -44,28 +44,46 @@ func (e *execution) start(ctx context.Context) error {
 
 // execute applies the next step, or leaves the executing state.
 func (e *execution) execute(ctx context.Context) error {
-	steps, verification := e.plan.GetSteps(), e.plan.GetVerification()
-	i := slices.IndexFunc(steps, func(s *remediationv1.Step) bool { return s.GetState() != stepApplied })
+	steps := e.plan.GetSteps()
+	verification := e.plan.GetVerification()
+	i := firstUnapplied(steps)
 	switch {
 	case i < 0 && verification == nil:
 		return e.setState(plan.Completed, "all steps were applied")
 	case i < 0:
 		return e.update(store.Event{Detail: verification.GetDescription()}, func(p *remediationv1.Remediation) {
-			p.State, p.Verification.StartTime = plan.Verifying, timestamppb.New(e.Now())
+			p.State = plan.Verifying
+			p.Verification.StartTime = timestamppb.New(e.Now())
 		})
 	case steps[i].GetError() != "":
 		return e.abort(ctx, i)
 	}
+
 	timeout := e.StepTimeout
 	if i > 0 && steps[i].GetState() == stepPending { // waiting for a rollout
 		timeout = max(timeout, verification.GetTimeout().AsDuration())
 	}
 	// The timeout includes downtime, so an old decision is not executed after a long outage.
 	if e.Now().Sub(e.plan.GetUpdateTime().AsTime()) > timeout {
-		return e.failStep(i, fmt.Errorf("timed out after %v: %w", timeout, cmp.Or(e.stepErr, errors.New("the service was interrupted"))))
+		cause := e.stepErr
+		if cause == nil {
+			cause = errors.New("the service was interrupted")
+		}
+		return e.failStep(i, fmt.Errorf("timed out after %v: %w", timeout, cause))
 	}
+
 	e.stepErr = e.apply(ctx, i)
 	return e.stepErr
+}
+
+// firstUnapplied returns the index of the first step that is not applied, or -1.
+func firstUnapplied(steps []*remediationv1.Step) int {
+	for i, s := range steps {
+		if s.GetState() != stepApplied {
+			return i
+		}
+	}
+	return -1
 }
 
 func (e *execution) apply(ctx context.Context, i int) error {
@@ -143,6 +161,7 @@ func (e *execution) abort(ctx context.Context, i int) error {
 	if step.GetState() != stepStarted || e.plan.GetVerification() == nil {
 		return e.setState(plan.Undoing, reason)
 	}
+
 	_ = e.acquire(ctx) // as in verify
 	out, err := e.checkRecovery(ctx, e.plan.GetStartTime())
 	switch {
@@ -151,8 +170,12 @@ func (e *execution) abort(ctx context.Context, i int) error {
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED:
 		return e.setState(plan.Inconclusive, reason+"; the signals have recovered, so nothing was undone")
 	case out.GetRecovery() != diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && e.mayRetry():
-		return cmp.Or(err, errWaiting)
+		if err != nil {
+			return err
+		}
+		return errWaiting
 	}
+
 	if kept, err := e.keepChange(ctx, reason); kept || err != nil {
 		return err
 	}
@@ -164,12 +187,18 @@ func (e *execution) setStep(i int, event string, state remediationv1.StepState, 
 	if failure != nil {
 		message = failure.Error()
 	}
-	detail := fmt.Sprintf("step %d: %s", i+1, cmp.Or(message, result, e.plan.GetSteps()[i].GetDryRun()))
+	summary := cmp.Or(message, result, e.plan.GetSteps()[i].GetDryRun())
+	detail := fmt.Sprintf("step %d: %s", i+1, summary)
+
 	return e.update(store.Event{Name: event, Detail: detail}, func(p *remediationv1.Remediation) {
 		s := p.GetSteps()[i]
 		s.State = state
-		s.Result = cmp.Or(result, s.GetResult())
-		s.Error = cmp.Or(message, s.GetError())
+		if result != "" {
+			s.Result = result
+		}
+		if message != "" {
+			s.Error = message
+		}
 	})
 }
 

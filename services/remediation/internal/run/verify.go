@@ -73,13 +73,21 @@ func (e *execution) verify(ctx context.Context) error {
 // hasSettled reports whether worse signals can be attributed to the result of the plan. A step that
 // leaves no replica ready causes an outage until its rollout has finished.
 func (e *execution) hasSettled(progress error) bool {
-	interrupts := slices.ContainsFunc(e.plan.GetSteps(), func(s *remediationv1.Step) bool {
-		return s.GetBlastRadius().GetTotalReplicas() > 0 && s.GetBlastRadius().GetMinReadyReplicas() == 0
-	})
-	if interrupts {
+	if e.interruptsService() {
 		return progress == nil && e.Now().Sub(e.timeoutStart(progress)) >= settleTime
 	}
 	return e.Now().Sub(e.plan.GetVerification().GetStartTime().AsTime()) >= settleTime
+}
+
+// interruptsService reports whether a step of the plan leaves no replica ready.
+func (e *execution) interruptsService() bool {
+	for _, s := range e.plan.GetSteps() {
+		radius := s.GetBlastRadius()
+		if radius.GetTotalReplicas() > 0 && radius.GetMinReadyReplicas() == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // setWorsened stores a change of Verification.Worsened, from which a notification follows.
@@ -117,7 +125,8 @@ func (e *execution) keepChange(ctx context.Context, reason string) (kept bool, e
 		return false, err
 	}
 	if manual := out.GetIncident().GetManualResolution(); manual != nil {
-		return true, e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s resolved the incident, so nothing was undone", reason, cmp.Or(manual.GetActor(), "a user")))
+		actor := cmp.Or(manual.GetActor(), "a user")
+		return true, e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s resolved the incident, so nothing was undone", reason, actor))
 	}
 	if !e.isUndoable() {
 		return false, nil
@@ -128,13 +137,17 @@ func (e *execution) keepChange(ctx context.Context, reason string) (kept bool, e
 // timeoutStart returns the time from which the verification timeout counts. It moves whenever a
 // rollout reaches a new state, so that a slow rollout is not undone but a stuck or flapping one is.
 func (e *execution) timeoutStart(progress error) time.Time {
-	state, finished := fmt.Sprint(progress), progress == nil && e.rolloutStates != nil
-	if (finished || errors.Is(progress, errWaiting)) && !e.rolloutStates[state] && len(e.rolloutStates) < maxRolloutStates {
+	state := fmt.Sprint(progress)
+	finished := progress == nil && e.rolloutStates != nil
+	isRolloutState := finished || errors.Is(progress, errWaiting)
+	if isRolloutState && !e.rolloutStates[state] && len(e.rolloutStates) < maxRolloutStates {
 		if e.rolloutStates == nil {
 			e.rolloutStates = map[string]bool{}
 		}
-		e.rolloutStates[state], e.progressTime = true, e.Now()
+		e.rolloutStates[state] = true
+		e.progressTime = e.Now()
 	}
+
 	if start := e.plan.GetVerification().GetStartTime().AsTime(); start.After(e.progressTime) {
 		return start
 	}
@@ -145,10 +158,15 @@ func (e *execution) timeoutStart(progress error) time.Time {
 func (e *execution) checkRecovery(ctx context.Context, since *timestamppb.Timestamp) (*diagnosisv1.CheckRecoveryResponse, error) {
 	v := e.plan.GetVerification()
 	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{IncidentId: e.plan.GetIncidentId(), StartTime: since, StableFor: v.GetStableFor()})
-	if err == nil && !slices.EqualFunc(v.GetSignals(), out.GetSignals(), func(a, b *diagnosisv1.RecoverySignal) bool { return proto.Equal(a, b) }) {
-		err = e.update(store.Event{}, func(p *remediationv1.Remediation) { p.Verification.Signals = out.GetSignals() })
+	if err != nil {
+		return out, err
 	}
-	return out, err
+
+	unchanged := slices.EqualFunc(v.GetSignals(), out.GetSignals(), func(a, b *diagnosisv1.RecoverySignal) bool { return proto.Equal(a, b) })
+	if unchanged {
+		return out, nil
+	}
+	return out, e.update(store.Event{}, func(p *remediationv1.Remediation) { p.Verification.Signals = out.GetSignals() })
 }
 
 // conclude reports the outcome before storing it, so that a crash cannot lose the report.

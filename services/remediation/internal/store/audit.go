@@ -71,8 +71,10 @@ func checkHashes(plans []*remediationv1.Remediation, entries []*remediationv1.Au
 	for _, e := range entries {
 		recorded[e.GetRemediationId()] = e.GetPlanHash()
 	}
+
 	for _, p := range plans {
-		if !plan.IsFinal(p.GetState()) && plan.Hash(p) != cmp.Or(recorded[p.GetId()], p.GetPlanHash()) {
+		want := cmp.Or(recorded[p.GetId()], p.GetPlanHash())
+		if !plan.IsFinal(p.GetState()) && plan.Hash(p) != want {
 			return fmt.Errorf("hash mismatch in plan %s", p.GetId())
 		}
 	}
@@ -84,11 +86,13 @@ func (s *Store) newEntry(tenant string, p *remediationv1.Remediation, event Even
 	if event.Name == "" {
 		return nil
 	}
+
 	head := s.tenants.Get(tenant).Head
+	actor := cmp.Or(event.Actor, SystemActor)
 	e := &remediationv1.AuditEntry{
 		Sequence: head.GetSequence() + 1, PreviousHash: head.GetHash(), Time: timestamppb.New(s.now()),
 		Tenant: tenant, RemediationId: p.GetId(), PlanHash: p.GetPlanHash(),
-		Event: event.Name, Actor: limitText(cmp.Or(event.Actor, SystemActor)), Detail: limitText(event.Detail),
+		Event: event.Name, Actor: limitText(actor), Detail: limitText(event.Detail),
 	}
 	e.Hash = audit.Hash(e)
 	return e

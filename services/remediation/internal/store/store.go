@@ -136,8 +136,10 @@ func (s *Store) Plans(tenant string) []*remediationv1.Remediation {
 func (s *Store) Get(tenant, id string) *remediationv1.Remediation { return find(s.Plans(tenant), id) }
 
 func find(plans []*remediationv1.Remediation, id string) *remediationv1.Remediation {
-	if i := slices.IndexFunc(plans, func(p *remediationv1.Remediation) bool { return p.GetId() == id }); i >= 0 {
-		return plans[i]
+	for _, p := range plans {
+		if p.GetId() == id {
+			return p
+		}
 	}
 	return nil
 }
@@ -178,27 +180,45 @@ func (s *Store) Update(tenant, id string, change func(*remediationv1.Remediation
 func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation) (Event, error)) (*remediationv1.Remediation, *remediationv1.AuditEntry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t := s.tenants.Get(tenant)
-	old := cmp.Or(find(t.plans, id), &remediationv1.Remediation{})
+	old := find(t.plans, id)
+	if old == nil {
+		old = &remediationv1.Remediation{}
+	}
 	p := proto.CloneOf(old)
 	event, err := change(p)
-	if err = cmp.Or(t.corrupt, err, plan.CheckTransition(old.GetState(), p.GetState())); err != nil {
+	if t.corrupt != nil {
+		return nil, nil, t.corrupt
+	}
+	if err != nil {
 		return nil, nil, err
 	}
-	if p.GetState() != old.GetState() {
-		event.Name = cmp.Or(event.Name, plan.Name(p.GetState()))
+	if err := plan.CheckTransition(old.GetState(), p.GetState()); err != nil {
+		return nil, nil, err
 	}
-	p.UpdateTime, p.Reason = timestamppb.New(s.now()), limitText(p.GetReason())
+
+	if p.GetState() != old.GetState() && event.Name == "" {
+		event.Name = plan.Name(p.GetState())
+	}
+	p.UpdateTime = timestamppb.New(s.now())
+	p.Reason = limitText(p.GetReason())
 	for _, step := range p.GetSteps() {
 		step.Result = limitText(step.GetResult())
 		step.Error = limitText(step.GetError())
 		step.DryRunError = limitText(step.GetDryRunError())
 	}
+
 	entry := s.newEntry(tenant, p, event)
+	head := t.Head
+	if entry != nil {
+		head = entry
+	}
 	plans, rows := withPlan(t.plans, p)
-	if err := s.commit(tenant, rows, checkpoint{Head: cmp.Or(entry, t.Head), Stop: t.Stop, Damage: t.Damage}); err != nil {
+	if err := s.commit(tenant, rows, checkpoint{Head: head, Stop: t.Stop, Damage: t.Damage}); err != nil {
 		return nil, nil, err
 	}
+
 	t.plans = plans
 	if entry != nil {
 		t.trails[id] = append(t.trails[id], entry.GetSequence())
@@ -236,7 +256,10 @@ func limitText(s string) string { return truncate.Valid(s, maxTextBytes) }
 func (s *Store) StopSwitch() *remediationv1.StopSwitch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return cmp.Or(s.tenants.Get(tenant.Default).Stop, &remediationv1.StopSwitch{})
+	if stop := s.tenants.Get(tenant.Default).Stop; stop != nil {
+		return stop
+	}
+	return &remediationv1.StopSwitch{}
 }
 
 // StopIfDamaged sets the stop switch if the tables failed verification or other is not empty, and
@@ -246,12 +269,18 @@ func (s *Store) StopIfDamaged(other []string) ([]string, error) {
 	t := s.tenants.Get(tenant.Default)
 	known := t.Damage
 	t.Damage = slices.Concat(s.damage, other)
-	found := slices.DeleteFunc(slices.Clone(t.Damage), func(finding string) bool { return slices.Contains(known, finding) })
+	var found []string
+	for _, finding := range t.Damage {
+		if !slices.Contains(known, finding) {
+			found = append(found, finding)
+		}
+	}
 	hasAuditLog := s.hasAuditLog()
 	s.mu.Unlock()
 	if len(found) == 0 {
 		return nil, nil
 	}
+
 	// The reason omits the findings, which name other tenants.
 	stop := &remediationv1.StopSwitch{
 		Stopped: true, Actor: SystemActor, UpdateTime: timestamppb.New(s.now()),
@@ -261,6 +290,7 @@ func (s *Store) StopIfDamaged(other []string) ([]string, error) {
 		_, err := s.SetStopSwitch(stop)
 		return found, err
 	}
+
 	// An audit entry would prevent a restore.
 	s.mu.Lock()
 	defer s.mu.Unlock()

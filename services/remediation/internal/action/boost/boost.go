@@ -2,7 +2,6 @@
 package boost
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -77,13 +76,23 @@ func (a *Action) Apply(ctx context.Context, c action.Call) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if i := slices.IndexFunc(boosts, func(q *samplingv1.Policy) bool { return q.GetName() == p.GetName() }); i >= 0 {
-		p = boosts[i]
+
+	if existing, ok := findPolicy(boosts, p.GetName()); ok {
+		p = existing
 	} else if err := a.write(ctx, append(boosts, p), etag, "add "+p.GetName()); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("Policy %s keeps %s of the traces of %s until %s", p.GetName(), percent(p.GetRatio()),
 		entity.ServiceName(p.GetService()), p.GetExpireTime().AsTime().Format(time.RFC3339)), nil
+}
+
+func findPolicy(policies []*samplingv1.Policy, name string) (*samplingv1.Policy, bool) {
+	for _, p := range policies {
+		if p.GetName() == name {
+			return p, true
+		}
+	}
+	return nil, false
 }
 
 // Progress reports that the change is complete.
@@ -108,14 +117,18 @@ func (a *Action) Undo(ctx context.Context, c action.Call) (string, error) {
 
 // newPolicy returns an unnamed boost that starts now. Package playbook has checked the limits.
 func (a *Action) newPolicy(parameters map[string]string) (*samplingv1.Policy, error) {
-	ratio, ratioErr := strconv.ParseFloat(parameters["ratio"], 64)
-	length, lengthErr := time.ParseDuration(parameters["for"])
-	if err := cmp.Or(ratioErr, lengthErr); err != nil {
+	ratio, err := strconv.ParseFloat(parameters["ratio"], 64)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", action.ErrRefused, err)
+	}
+	length, err := time.ParseDuration(parameters["for"])
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrRefused, err)
 	}
 	if parameters["service"] == "" {
 		return nil, fmt.Errorf("%w: service is empty", action.ErrNotApplicable)
 	}
+
 	return &samplingv1.Policy{
 		Service: parameters["service"], ExpireTime: timestamppb.New(a.now().Add(length)),
 		Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}, Share: &samplingv1.Policy_Ratio{Ratio: ratio},

@@ -48,16 +48,21 @@ func newTimeline(in planInput, history []revision, reports []report, pods []pod)
 
 // revisionOf returns the revision from which a reported pod was created.
 func (t timeline) revisionOf(r report, existing map[string]pod) (revision, bool) {
-	w, possible := t.workload, t.history
-	p, exists := existing[r.pod]
-	named := strings.HasPrefix(r.pod, w.Name+"-")
-	switch {
-	case r.pod == "" || r.namespace != w.Namespace:
+	w := t.workload
+	if r.pod == "" || r.namespace != w.Namespace {
 		return revision{}, false
+	}
+
+	possible := t.history
+	p, exists := existing[r.pod]
 	// A StatefulSet reuses names, so an earlier report is from a previous pod.
-	case exists && (w.Kind != kindStatefulSet || !r.firstSeen.Before(p.Metadata.CreationTimestamp)):
+	isPreviousPod := exists && w.Kind == kindStatefulSet && r.firstSeen.Before(p.Metadata.CreationTimestamp)
+	named := strings.HasPrefix(r.pod, w.Name+"-")
+	matchesByName := named && r.workload == (ref{})
+	switch {
+	case exists && !isPreviousPod:
 		return first(possible, func(rev revision) bool { return rev.owns(p) })
-	case r.workload != w.ref() && (r.workload != ref{} || !named):
+	case r.workload != w.ref() && !matchesByName:
 		return revision{}, false
 	case named && w.Kind == kindDeployment:
 		possible = filter(possible, func(rev revision) bool { return isGeneratedName(r.pod, rev.name) })
@@ -65,14 +70,21 @@ func (t timeline) revisionOf(r report, existing map[string]pod) (revision, bool)
 			return possible[0], true
 		}
 	}
+
 	// The pod is presumably from the revision that was the latest when it started to report.
 	if declaring := filter(possible, func(rev revision) bool { return t.declares(rev.template, r.version) }); len(declaring) > 0 {
 		possible = declaring
 	}
 	possible = filter(possible, func(rev revision) bool { return !rev.created.After(r.firstSeen) })
-	// If an older revision has a higher number, it was restored at an unknown time.
-	if len(possible) == 0 || slices.ContainsFunc(possible, func(rev revision) bool { return rev.created.After(possible[0].created) }) {
+	if len(possible) == 0 {
 		return revision{}, false
+	}
+
+	// If an older revision has a higher number, it was restored at an unknown time.
+	for _, rev := range possible {
+		if rev.created.After(possible[0].created) {
+			return revision{}, false
+		}
 	}
 	return possible[0], true
 }
@@ -90,11 +102,21 @@ func (t timeline) declares(template podTemplate, version string) bool {
 	version = strings.TrimPrefix(version, "v")
 	matches := func(v string) bool { return version != "" && strings.TrimPrefix(v, "v") == version }
 	for marker, value := range template.versionMarkers() {
-		if matches(value) && slices.ContainsFunc(t.history, func(r revision) bool { return r.template.versionMarkers()[marker] != value }) {
+		if matches(value) && t.markerVaries(marker, value) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(template.imageVersions(), matches)
+}
+
+// markerVaries reports whether any revision has a different value for a version marker.
+func (t timeline) markerVaries(marker, value string) bool {
+	for _, r := range t.history {
+		if r.template.versionMarkers()[marker] != value {
+			return true
+		}
+	}
+	return false
 }
 
 // activityOf returns the activity of a template, including its restarts.
@@ -116,13 +138,15 @@ func (t timeline) created(template podTemplate) time.Time {
 	if len(revisions) == 0 {
 		return time.Time{}
 	}
-	return slices.MinFunc(revisions, func(a, b revision) int { return a.created.Compare(b.created) }).created
+	oldest := slices.MinFunc(revisions, func(a, b revision) int { return a.created.Compare(b.created) })
+	return oldest.created
 }
 
 // firstRun returns when a template first sent telemetry, or else when it was created.
 func (t timeline) firstRun(template podTemplate) time.Time {
 	if all := t.activityOf(template); len(all) > 0 {
-		return slices.MinFunc(all, func(a, b activity) int { return a.first.Compare(b.first) }).first
+		earliest := slices.MinFunc(all, func(a, b activity) int { return a.first.Compare(b.first) })
+		return earliest.first
 	}
 	return t.created(template)
 }
@@ -135,9 +159,14 @@ func (t timeline) trigger() (trigger revision, ok bool) {
 	if !t.firstRun(t.workload.Spec.Template).After(until) {
 		return revision{}, false
 	}
+
 	hasTelemetry := slices.ContainsFunc(t.activity, func(a activity) bool { return a.first.Before(until) })
 	for _, r := range t.history {
-		if at := t.firstRun(r.template); at.After(since) && !at.After(until) && (!hasTelemetry || len(t.activityOf(r.template)) > 0) {
+		at := t.firstRun(r.template)
+		if !at.After(since) || at.After(until) {
+			continue
+		}
+		if !hasTelemetry || len(t.activityOf(r.template)) > 0 {
 			trigger = r
 			since = at
 			ok = true
@@ -149,8 +178,11 @@ func (t timeline) trigger() (trigger revision, ok bool) {
 // baseline returns the revision that was running before the incident and before the version at fault.
 func (t timeline) baseline() (revision, error) {
 	w, version := t.workload, t.Cause.GetVersion()
-	current, cutoff := w.Spec.Template, t.Incident.GetStartTime().AsTime().Add(-startTolerance)
-	badVersions, excluded := sets.New(version), sets.New[string]()
+	current := w.Spec.Template
+	cutoff := t.Incident.GetStartTime().AsTime().Add(-startTolerance)
+
+	badVersions := sets.New(version)
+	excluded := sets.New[string]()
 	if trigger, ok := t.trigger(); ok {
 		for _, r := range t.equivalents(trigger.template) {
 			excluded.Insert(r.name)
@@ -159,30 +191,44 @@ func (t timeline) baseline() (revision, error) {
 			badVersions.Insert(a.version)
 		}
 	}
+
 	versionInImage := version != "" && !t.declares(current, version)
 	candidates := filter(t.history, func(r revision) bool {
-		sameVersion := t.declares(r.template, version) || versionInImage && slices.Equal(r.template.images(), current.images())
+		sameImages := versionInImage && slices.Equal(r.template.images(), current.images())
+		sameVersion := sameImages || t.declares(r.template, version)
 		return !sameVersion && !r.template.equivalent(current) && !excluded.Has(r.name)
 	})
+	candidateNames := sets.New[string]()
+	for _, r := range candidates {
+		candidateNames.Insert(r.name)
+	}
+
 	served := filter(t.activity, func(a activity) bool {
 		if version != "" && a.version != "" { // telemetry takes precedence over the template
 			return a.first.Before(cutoff) && !badVersions.Has(a.version) && !excluded.Has(a.revision.name)
 		}
-		return a.first.Before(cutoff) && slices.ContainsFunc(candidates, func(r revision) bool { return r.name == a.revision.name })
+		return a.first.Before(cutoff) && candidateNames.Has(a.revision.name)
 	})
 	if len(served) == 0 {
 		return t.baselineFromHistory(filter(candidates, func(r revision) bool {
 			return len(t.activityOf(r.template)) == 0 && t.created(r.template).Before(cutoff)
 		}))
 	}
-	// A revision that never became available does not outlast its predecessor, so the older one wins a tie.
-	good := slices.MaxFunc(served, func(a, b activity) int {
-		return cmp.Or(a.last.Compare(b.last), cmp.Compare(b.revision.number, a.revision.number))
-	}).revision
+
+	good := slices.MaxFunc(served, compareLastActivity).revision
 	if good.template.equivalent(current) {
 		return revision{}, refused("%s had the same pod template before version %q, so a rollback would not restore the earlier version", w.ref(), version)
 	}
 	return good, nil
+}
+
+// compareLastActivity orders activities by their last report and then by descending revision number.
+// A revision that never became available does not outlast its predecessor, so the older one wins a tie.
+func compareLastActivity(a, b activity) int {
+	if c := a.last.Compare(b.last); c != 0 {
+		return c
+	}
+	return cmp.Compare(b.revision.number, a.revision.number)
 }
 
 // baselineFromHistory selects among revisions to which no telemetry can be attributed. It accepts the
@@ -192,25 +238,41 @@ func (t timeline) baselineFromHistory(candidates []revision) (revision, error) {
 	if len(candidates) == 0 {
 		return revision{}, refused("%s has no revision of an earlier version that ran before the incident", w.ref())
 	}
+
 	var previous string
 	for _, change := range t.Incident.GetChanges() {
-		if change.GetServiceId() == t.Cause.GetServiceId() && change.GetVersion() == t.Cause.GetVersion() {
-			previous = cmp.Or(change.GetPreviousVersion(), previous)
+		matchesCause := change.GetServiceId() == t.Cause.GetServiceId() && change.GetVersion() == t.Cause.GetVersion()
+		if matchesCause && change.GetPreviousVersion() != "" {
+			previous = change.GetPreviousVersion()
 		}
 	}
 	if r, ok := first(candidates, func(r revision) bool { return t.declares(r.template, previous) }); ok {
 		return r, nil
 	}
+
 	mayBePruned := len(t.history) > int(w.Spec.RevisionHistoryLimit)
-	if mayBePruned || slices.ContainsFunc(candidates, func(r revision) bool { return !r.template.equivalent(candidates[0].template) }) {
+	if mayBePruned || !allEquivalent(candidates, candidates[0].template) {
 		return revision{}, refused("the telemetry does not show which revision of %s ran before the incident", w.ref())
 	}
 	return candidates[0], nil
 }
 
-func first[T any](items []T, match func(T) bool) (item T, ok bool) {
-	if i := slices.IndexFunc(items, match); i >= 0 {
-		return items[i], true
+// allEquivalent reports whether the template of every revision is equivalent to template.
+func allEquivalent(revisions []revision, template podTemplate) bool {
+	for _, r := range revisions {
+		if !r.template.equivalent(template) {
+			return false
+		}
 	}
-	return item, false
+	return true
+}
+
+func first[T any](items []T, match func(T) bool) (T, bool) {
+	for _, item := range items {
+		if match(item) {
+			return item, true
+		}
+	}
+	var zero T
+	return zero, false
 }

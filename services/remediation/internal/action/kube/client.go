@@ -144,10 +144,15 @@ func (c *cluster) get(ctx context.Context, r ref, out any) error {
 // getSame is like get, but returns action.ErrTargetChanged unless the object exists with the given UID.
 func (c *cluster) getSame(ctx context.Context, r ref, uid types.UID, out metav1.Object) error {
 	err := c.get(ctx, r, out)
-	if apierrors.IsNotFound(err) || err == nil && (out.GetUID() != uid || out.GetDeletionTimestamp() != nil) {
+	if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
+
+	isDeleted := err != nil || out.GetDeletionTimestamp() != nil
+	if isDeleted || out.GetUID() != uid {
 		return changed("%s was deleted or replaced", r)
 	}
-	return err
+	return nil
 }
 
 // list returns the objects in a namespace that match selector, or all if it is nil.

@@ -3,7 +3,6 @@ package kube
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -83,12 +82,18 @@ func (a cordonAction) resolveNode(ctx context.Context, r action.Request) (ref, e
 	if reports, err = a.inCluster(reports); err != nil {
 		return ref{}, err
 	}
+
 	id := tenant.FromContext(ctx)
 	pods, err := a.existingPods(ctx, filter(reports, func(r report) bool { return a.cfg.AllowsNamespace(id, r.namespace) }))
-	if err == nil && !slices.ContainsFunc(pods, func(p reportedPod) bool { return p.Spec.NodeName == target.Name }) {
-		err = refused("%s runs none of the reported pods in the allowed namespaces", target)
+	if err != nil {
+		return target, err
 	}
-	return target, err
+	for _, p := range pods {
+		if p.Spec.NodeName == target.Name {
+			return target, nil
+		}
+	}
+	return target, refused("%s runs none of the reported pods in the allowed namespaces", target)
 }
 
 func (a cordonAction) cordon(ctx context.Context, mode writeMode, n *node, call action.Call) error {
@@ -159,17 +164,29 @@ func (a cordonAction) Undo(ctx context.Context, call action.Call) (string, error
 		if n.Spec.Unschedulable {
 			result = fmt.Sprintf("Uncordoned %s", n.ref())
 		}
+
 		applied := n.Annotations[cordonedBy] == call.Key()
 		// The annotation remains if an administrator uncordons the node and cordons it again.
-		overwritten := slices.ContainsFunc(fieldOwners(n, "f:spec", "f:unschedulable"), func(e metav1.ManagedFieldsEntry) bool { return e.Manager != fieldManager })
-		if n.Spec.Unschedulable && (!applied || overwritten) {
+		ownsCordon := applied && !hasOtherCordonManager(n)
+		if n.Spec.Unschedulable && !ownsCordon {
 			return changed("%s was cordoned by another client", n.ref())
 		}
 		if !applied {
 			return nil
 		}
+
 		delete(n.Annotations, cordonedBy)
 		return a.patch(ctx, persist, n.ref(), n.ResourceVersion, map[string]any{"/spec/unschedulable": false, "/metadata/annotations": n.Annotations}, nil)
 	})
 	return result, err
+}
+
+// hasOtherCordonManager reports whether another field manager owns spec.unschedulable.
+func hasOtherCordonManager(n *node) bool {
+	for _, e := range fieldOwners(n, "f:spec", "f:unschedulable") {
+		if e.Manager != fieldManager {
+			return true
+		}
+	}
+	return false
 }

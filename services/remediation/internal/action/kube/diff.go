@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -32,7 +31,10 @@ func diff(root string, before, after map[string]any) []*remediationv1.FieldChang
 }
 
 func redact(field, value string) string {
-	if value != "" && strings.HasSuffix(field, "].value") && (strings.Contains(field, ".env[") || strings.Contains(field, ".httpHeaders[")) {
+	if value == "" || !strings.HasSuffix(field, "].value") {
+		return value
+	}
+	if strings.Contains(field, ".env[") || strings.Contains(field, ".httpHeaders[") {
 		return "(redacted)"
 	}
 	return value
@@ -51,7 +53,11 @@ func flatten(root string, value any) map[string]string {
 		case float64:
 			leaves[field] = strconv.FormatFloat(v, 'f', -1, 64)
 		default:
-			leaves[field] = cmp.Or(fmt.Sprint(v), `""`)
+			text := fmt.Sprint(v)
+			if text == "" {
+				text = `""`
+			}
+			leaves[field] = text
 		}
 	})
 	return leaves

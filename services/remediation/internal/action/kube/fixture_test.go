@@ -124,7 +124,8 @@ func (ft *faultyTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 // ListEntities returns one entity per page.
 func (inv inventory) ListEntities(_ context.Context, req *assemblyv1.ListEntitiesRequest, _ ...grpc.CallOption) (*assemblyv1.ListEntitiesResponse, error) {
 	for _, id := range slices.Sorted(maps.Keys(inv)) {
-		if id > req.GetPageToken() && (req.GetKind() == 0 || req.GetKind() == inv[id].GetKind()) {
+		matchesKind := req.GetKind() == 0 || req.GetKind() == inv[id].GetKind()
+		if id > req.GetPageToken() && matchesKind {
 			return &assemblyv1.ListEntitiesResponse{Entities: []*assemblyv1.Entity{inv[id]}, NextPageToken: id}, nil
 		}
 	}
@@ -198,7 +199,10 @@ func (f *fixture) deploy(releases ...release) {
 			f.ref.Kind, f.ref.Name, r.labels, r.version, r.env, r.podSpec, r.spec))
 		f.await(func() bool {
 			w := f.workload()
-			return w.progress().Done || r.labels == unready && w.observed() && w.replicas().updated > 0
+			if w.progress().Done {
+				return true
+			}
+			return r.labels == unready && w.observed() && w.replicas().updated > 0
 		})
 	}
 }

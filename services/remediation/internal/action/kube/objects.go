@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,7 +22,12 @@ import (
 type condition struct{ Type, Status, Reason, Message string }
 
 func isReady(conditions []condition) bool {
-	return slices.ContainsFunc(conditions, func(c condition) bool { return c.Type == "Ready" && c.Status == "True" })
+	for _, c := range conditions {
+		if c.Type == "Ready" && c.Status == "True" {
+			return true
+		}
+	}
+	return false
 }
 
 // metadata is the part of metav1.ObjectMeta that is retained for listed objects.

@@ -3,7 +3,6 @@ package kube
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,9 +17,12 @@ const conflictWarning = `If the step is interrupted, the next server-side apply 
 	fieldManager + `". Repeat that apply with --force-conflicts.`
 
 func usesServerSideApply(w *workload) bool {
-	return slices.ContainsFunc(fieldOwners(w, "f:spec"), func(e metav1.ManagedFieldsEntry) bool {
-		return e.Operation == metav1.ManagedFieldsOperationApply
-	})
+	for _, e := range fieldOwners(w, "f:spec") {
+		if e.Operation == metav1.ManagedFieldsOperationApply {
+			return true
+		}
+	}
+	return false
 }
 
 // releaseFields gives up the ownership of the fields that Triflow has written, which would make the

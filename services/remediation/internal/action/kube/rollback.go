@@ -44,41 +44,60 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 	if err != nil {
 		return nil, err
 	}
-	s.Requested, s.Deployer = good.template.digest(), soleApplier(w)
+
+	s.Requested = good.template.digest()
+	s.Deployer = soleApplier(w)
 	step := &remediationv1.Step{
 		Kind:   remediationv1.ActionKind_ACTION_KIND_ROLLBACK,
 		DryRun: fmt.Sprintf("Roll back %s to revision %d", w.ref(), good.number),
 		Undo:   "The rollback cannot be undone, because the revision history does not retain the current template.",
 	}
 	if current, ok := findRevision(t.history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
-		step.Undoable, step.Undo = true, fmt.Sprintf("Restore the pod template of revision %d.", current.number)
+		step.Undoable = true
+		step.Undo = fmt.Sprintf("Restore the pod template of revision %d.", current.number)
 	}
-	restoresFields := slices.ContainsFunc(diff("", w.Spec.Template, good.template), func(c *remediationv1.FieldChange) bool { return c.GetBefore() == "" })
-	if restoresFields && s.Deployer == "" {
+	if addsFields(w.Spec.Template, good.template) && s.Deployer == "" {
 		step.Warnings = append(step.Warnings, "The rollback restores fields that the current manifest lacks. The next deploy may not remove them.")
 	}
 	return step, r.planEvictions(ctx, w, step, s)
 }
 
+// addsFields reports whether after has a field that before lacks.
+func addsFields(before, after podTemplate) bool {
+	for _, c := range diff("", before, after) {
+		if c.GetBefore() == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // checkAtFault refuses to roll back a template other than the one at fault, such as a fix.
 func (r rollback) checkAtFault(ctx context.Context, t timeline) error {
-	w, version := t.workload, t.Cause.GetVersion()
+	w := t.workload
+	version := t.Cause.GetVersion()
 	if version == "" {
 		return checkRecent(t)
 	}
+
 	current := t.equivalents(w.Spec.Template)
 	pods, err := r.existingPods(ctx, filter(t.reports, func(r report) bool { return r.namespace == w.Namespace }))
 	if err != nil {
 		return err
 	}
+
 	// The versions that the pods report take precedence, because a label can be out of date.
 	reported := sets.New[string]()
 	for _, p := range pods {
-		if len(p.versions) == 1 && slices.ContainsFunc(current, func(rev revision) bool { return rev.owns(p.pod) }) {
+		isCurrent := slices.ContainsFunc(current, func(rev revision) bool { return rev.owns(p.pod) })
+		if isCurrent && len(p.versions) == 1 {
 			reported.Insert(p.versions[0])
 		}
 	}
-	if reported.Has(version) || len(reported) == 0 && t.declares(w.Spec.Template, version) {
+	if reported.Has(version) {
+		return nil
+	}
+	if len(reported) == 0 && t.declares(w.Spec.Template, version) {
 		return nil
 	}
 	return refused("the current revision of %s does not run version %q", w.ref(), version)
@@ -86,13 +105,17 @@ func (r rollback) checkAtFault(ctx context.Context, t timeline) error {
 
 // checkRecent checks that the current template is the newest and dates from the start of the incident.
 func checkRecent(t timeline) error {
-	w, start := t.workload, t.Incident.GetStartTime().AsTime()
-	switch created := t.created(w.Spec.Template); {
+	w := t.workload
+	start := t.Incident.GetStartTime().AsTime()
+	created := t.created(w.Spec.Template)
+	newer := filter(t.history, func(r revision) bool { return r.created.After(created) })
+
+	switch {
 	case created.Before(start.Add(-recentRollout)):
 		return refused("the cause has no version, and the pod template of %s is not from the hour before the incident", w.ref())
 	case created.After(start.Add(startTolerance)):
 		return refused("the cause has no version, and the pod template of %s is newer than the incident", w.ref())
-	case slices.ContainsFunc(t.history, func(r revision) bool { return r.created.After(created) && !r.template.equivalent(w.Spec.Template) }):
+	case !allEquivalent(newer, w.Spec.Template):
 		return refused("%s has already been rolled back", w.ref())
 	}
 	return nil

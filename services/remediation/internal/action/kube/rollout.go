@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -105,15 +104,18 @@ func (r restart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*
 	if err != nil {
 		return nil, err
 	}
+
 	s.Requested = time.Now().UTC().Format(time.RFC3339Nano)
 	step := &remediationv1.Step{
 		Kind:   remediationv1.ActionKind_ACTION_KIND_RESTART,
 		DryRun: fmt.Sprintf("Restart %s", w.ref()),
 		Undo:   "A restart cannot be undone.",
 	}
+
 	retained := history[:min(len(history), int(w.Spec.RevisionHistoryLimit))]
-	differs := func(rev revision) bool { return !rev.template.equivalent(w.Spec.Template) }
-	if slices.ContainsFunc(history, differs) && !slices.ContainsFunc(retained, differs) {
+	canRollBackNow := !allEquivalent(history, w.Spec.Template)
+	canRollBackAfter := !allEquivalent(retained, w.Spec.Template)
+	if canRollBackNow && !canRollBackAfter {
 		step.Warnings = append(step.Warnings, fmt.Sprintf(
 			"With a revisionHistoryLimit of %d, the restart deletes the last revision that a rollback could restore.", w.Spec.RevisionHistoryLimit))
 	}

@@ -154,12 +154,15 @@ func (c *cluster) ownerOf(ctx context.Context, reports, all []report) (*workload
 // report have not been replaced, but are in another cluster.
 func (c *cluster) replacements(ctx context.Context, gone, all []report) ([]reportedPod, error) {
 	last := slices.MaxFunc(gone, func(a, b report) int { return a.lastSeen.Compare(b.lastSeen) })
-	found, err := c.existingPods(ctx, filter(all, func(r report) bool {
-		return r.firstSeen.After(last.firstSeen) && r.lastSeen.After(last.lastSeen) && slices.ContainsFunc(gone, r.sameWorkload)
-	}))
+	successors := filter(all, func(r report) bool {
+		isNewer := r.firstSeen.After(last.firstSeen) && r.lastSeen.After(last.lastSeen)
+		return isNewer && slices.ContainsFunc(gone, r.sameWorkload)
+	})
+	found, err := c.existingPods(ctx, successors)
 	if err != nil || len(found) > 0 || c.cfg.Cluster == "" {
 		return found, err
 	}
+
 	// A replacement that fails to start never reports. Its name identifies it only in a known cluster.
 	pods, err := c.podsInNamespaces(ctx, gone)
 	for _, p := range pods {

@@ -81,8 +81,11 @@ func (c *cluster) nodeReports(ctx context.Context, r action.Request) ([]report, 
 	host := entity.FormatID("host", r.Cause.GetNode())
 	var reports []report
 	for _, id := range slices.Sorted(maps.Keys(inv)) {
-		if slices.ContainsFunc(inv[id].GetRelations(), func(rel *assemblyv1.Relation) bool { return rel.GetEntityId() == host }) {
-			reports = append(reports, inv.podReport(inv[id]))
+		for _, relation := range inv[id].GetRelations() {
+			if relation.GetEntityId() == host {
+				reports = append(reports, inv.podReport(inv[id]))
+				break
+			}
 		}
 	}
 	return reports, err
@@ -150,7 +153,13 @@ func lastSeen(e *assemblyv1.Entity) time.Time  { return e.GetLastSeenTime().AsTi
 
 // filter returns the items for which keep is true, without modifying items.
 func filter[T any](items []T, keep func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
+	var kept []T
+	for _, item := range items {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
 }
 
 // otherReplicas counts the pods that still report and belong to a workload other than target.
@@ -162,9 +171,12 @@ func otherReplicas(reports []report, target ref) int32 {
 			latest = r.lastSeen
 		}
 	}
+
 	pods := map[[3]string]bool{}
 	for _, r := range reports {
-		if r.pod != "" && r.workload != (ref{}) && r.workload != target && latest.Sub(r.lastSeen) <= maxSilence {
+		inOtherWorkload := r.workload != (ref{}) && r.workload != target
+		isReporting := latest.Sub(r.lastSeen) <= maxSilence
+		if r.pod != "" && inOtherWorkload && isReporting {
 			pods[[3]string{r.cluster, r.namespace, r.pod}] = true
 		}
 	}

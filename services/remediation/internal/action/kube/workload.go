@@ -214,10 +214,13 @@ func (a workloadAction) checkTarget(ctx context.Context, r action.Request, w *wo
 // reveal an earlier attempt that someone else has reverted, which takes two changes.
 func (a workloadAction) expect(ctx context.Context, w *workload, value string, sequence int64) error {
 	current, err := a.edit.sequence(ctx, w)
-	if err == nil && (a.edit.value(w) != value || current >= sequence+2) {
+	if err != nil {
+		return err
+	}
+	if a.edit.value(w) != value || current >= sequence+2 {
 		return changed("%s was modified by another client", w.ref())
 	}
-	return err
+	return nil
 }
 
 func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, error) {

@@ -98,15 +98,26 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 	if err != nil {
 		return nil, err
 	}
-	s.Request.StateVersion, s.Diff = preview.StateVersion, preview.Diff
+	s.Request.StateVersion = preview.StateVersion
+	s.Diff = preview.Diff
+
+	summary := cmp.Or(preview.Summary, s.Request.Message)
+	if summary == "" {
+		summary = fmt.Sprintf("Call %s for %s", hook.Redact(s.URL), s.Request.Service)
+	}
 	step := &remediationv1.Step{
 		Kind: remediationv1.ActionKind_ACTION_KIND_WEBHOOK, Parameters: parameters, BlastRadius: blastRadius(preview.Replicas),
 		Target: &remediationv1.Target{Kind: "service", Name: s.Request.Service, Lease: "service/" + s.Request.Tenant + "/" + s.Request.ServiceID},
-		DryRun: oneLine(cmp.Or(preview.Summary, s.Request.Message, fmt.Sprintf("Call %s for %s", hook.Redact(s.URL), s.Request.Service))),
+		DryRun: oneLine(summary),
 		Undo:   "None, because the webhook has no undo_url",
 	}
 	if s.UndoURL != "" {
-		step.Undoable, step.Undo = true, oneLine(cmp.Or(preview.Undo, "Send an undo request to "+hook.Redact(s.UndoURL)))
+		undo := preview.Undo
+		if undo == "" {
+			undo = "Send an undo request to " + hook.Redact(s.UndoURL)
+		}
+		step.Undoable = true
+		step.Undo = oneLine(undo)
 	}
 	if s.DryRunURL == "" {
 		step.Warnings = []string{"The webhook has no dry_run_url, so its effect is unknown and changes to the target are not detected."}
@@ -114,6 +125,7 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 	for _, c := range preview.Diff {
 		step.Diff = append(step.Diff, &remediationv1.FieldChange{Path: c.Path, Before: c.Before, After: c.After})
 	}
+
 	if step.Snapshot, err = json.Marshal(s); err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
 	}
@@ -143,7 +155,9 @@ func (a *Action) preview(ctx context.Context, s snapshot) (reply hook.Response, 
 	if s.DryRunURL == "" {
 		return reply, nil
 	}
-	s.Request.Phase, s.Request.IdempotencyKey = hook.DryRun, "dry-run/"+rand.Text()
+
+	s.Request.Phase = hook.DryRun
+	s.Request.IdempotencyKey = "dry-run/" + rand.Text()
 	body, result, err := a.post(ctx, s.DryRunURL, s.Request)
 	if errors.Is(err, action.ErrTargetChanged) && s.Request.StateVersion == "" {
 		return reply, fmt.Errorf("%w: %s", action.ErrRefused, result) // the request had no precondition
@@ -151,13 +165,22 @@ func (a *Action) preview(ctx context.Context, s snapshot) (reply hook.Response, 
 	if err != nil || len(body) == 0 {
 		return reply, err
 	}
+
 	if err := json.Unmarshal(body, &reply); err != nil {
 		return reply, fmt.Errorf("%w: the dry run must return a JSON object of at most %d bytes: %w", action.ErrRefused, maxResponseBytes, err)
 	}
-	if r := reply.Replicas; r != nil && (r.Affected < 0 || r.MinReady < 0 || r.MinReady > r.Ready || r.Ready > r.Total) {
+	if r := reply.Replicas; r != nil && !validReplicas(r) {
 		return reply, fmt.Errorf("%w: the dry run must return affected >= 0 and 0 <= min_ready <= ready <= total, got %+v", action.ErrRefused, *r)
 	}
 	return reply, nil
+}
+
+// validReplicas reports whether affected >= 0 and 0 <= min_ready <= ready <= total.
+func validReplicas(r *hook.Replicas) bool {
+	if r.Affected < 0 || r.MinReady < 0 {
+		return false
+	}
+	return r.MinReady <= r.Ready && r.Ready <= r.Total
 }
 
 func blastRadius(r *hook.Replicas) *remediationv1.BlastRadius {
@@ -173,9 +196,15 @@ func (a *Action) Check(ctx context.Context, c action.Call) (*remediationv1.Blast
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(a.checkURL(s.URL), a.checkURL(cmp.Or(s.UndoURL, s.URL))); err != nil {
+	if err := a.checkURL(s.URL); err != nil {
 		return nil, err
 	}
+	if s.UndoURL != "" {
+		if err := a.checkURL(s.UndoURL); err != nil {
+			return nil, err
+		}
+	}
+
 	preview, err := a.preview(ctx, s)
 	if err != nil {
 		return nil, err

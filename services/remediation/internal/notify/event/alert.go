@@ -1,7 +1,6 @@
 package event
 
 import (
-	"cmp"
 	"time"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -73,8 +72,12 @@ func (r *record) updateLocation() {
 	if r.LocatedID != r.Reported.ServiceID {
 		r.Location, r.LocatedID = Location{}, r.Reported.ServiceID
 	}
-	r.Location.Namespace = cmp.Or(r.Location.Namespace, r.Incident.Namespace)
-	r.Location.Cluster = cmp.Or(r.Location.Cluster, r.Incident.Cluster)
+	if r.Location.Namespace == "" {
+		r.Location.Namespace = r.Incident.Namespace
+	}
+	if r.Location.Cluster == "" {
+		r.Location.Cluster = r.Incident.Cluster
+	}
 }
 
 func (r record) alerts(plans []*remediationv1.Remediation) []Alert {

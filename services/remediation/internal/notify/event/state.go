@@ -71,7 +71,14 @@ type Transition struct {
 
 // OpenIncidents returns the sorted IDs of the incidents that are recorded as open.
 func (s State) OpenIncidents() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Records)), func(id string) bool { return !s.Records[id].Incident.isOpen() })
+	var ids []string
+	for id, r := range s.Records {
+		if r.Incident.isOpen() {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // Next compares a snapshot with s. Incidents that are not live are ignored, as are their plans.
@@ -104,18 +111,25 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 
 // updateListed handles an incident in the snapshot. r is zero if the incident is new.
 func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*remediationv1.Remediation) {
-	isNew, wasOpen := r.Incident.ID == "", r.isReportedOpen()
+	isNew := r.Incident.ID == ""
+	wasOpen := r.isReportedOpen()
 	if isNew && in.GetRestored() { // record its events without repeating them
 		defer func(earlier int) { t.Events = t.Events[:earlier] }(len(t.Events))
 	}
 	r.Incident = summarizeIncident(in)
-	if isNew && (!in.GetLive() || t.isExpired(r.Incident)) {
+	isCurrent := in.GetLive() && !t.isExpired(r.Incident)
+	if isNew && !isCurrent {
 		return
 	}
-	open, muted := r.Incident.isOpen(), in.GetMute() != nil
-	held := muted && !wasOpen || r.Held && !open
+
+	open := r.Incident.isOpen()
+	muted := in.GetMute() != nil
+	mutedBeforeReport := muted && !wasOpen
+	endedWhileHeld := r.Held && !open
+	held := mutedBeforeReport || endedWhileHeld
 	t.Changed = t.Changed || held != r.Held
 	r.Held = held
+
 	escalated := !muted && in.GetSeverity() > r.PeakSeverity
 	if escalated {
 		r.PeakSeverity = in.GetSeverity()
@@ -123,7 +137,8 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	switch {
 	case muted: // its end is reported if its start was, and so are the plans that have started
 	case isNew, open && !wasOpen:
-		r.Reported, r.Candidate = r.Incident.Cause.Fault, r.Incident.Cause.Fault
+		r.Reported = r.Incident.Cause.Fault
+		r.Candidate = r.Incident.Cause.Fault
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
 		if escalated {
@@ -131,9 +146,11 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		}
 		t.updateCause(&r, in)
 	}
+
 	r.updateLocation()
 	t.updatePlans(&r, plans)
-	if !open && !held && (isNew || wasOpen) {
+	isEndUnreported := isNew || wasOpen
+	if !open && !held && isEndUnreported {
 		t.emit(Resolved, r.Incident, Plan{})
 	}
 	t.State.Records[in.GetId()] = r
@@ -142,7 +159,8 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 // updateUnlisted handles a recorded incident that is not in the snapshot.
 func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation) {
 	t.updatePlans(&r, plans)
-	if r.Incident.isOpen() || !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords {
+	isRetained := !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords
+	if r.Incident.isOpen() || isRetained {
 		t.State.Records[r.Incident.ID] = r
 	}
 }
@@ -152,14 +170,22 @@ func (t *Transition) isExpired(in Incident) bool {
 }
 
 func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident) {
-	first, stated := r.Incident.Cause.Fault, in.GetFeedback() != nil
-	if !stated && slices.ContainsFunc(in.GetCauses(), func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }) {
+	first := r.Incident.Cause.Fault
+	stated := in.GetFeedback() != nil
+	isTiedWithReported := func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }
+	if !stated && slices.ContainsFunc(in.GetCauses(), isTiedWithReported) {
 		first = r.Reported
 	}
 	if first != r.Candidate {
-		r.Candidate, r.CandidateSince = first, t.now
+		r.Candidate = first
+		r.CandidateSince = t.now
 	}
-	if first != r.Reported && (stated || t.now.Sub(r.CandidateSince) >= causeHold<<min(r.CauseChanges, maxHoldDoublings)) {
+	if first == r.Reported {
+		return
+	}
+
+	hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
+	if stated || t.now.Sub(r.CandidateSince) >= hold {
 		r.Reported = first
 		r.CauseChanges++
 		t.emit(CauseChanged, r.Incident, Plan{})

@@ -61,18 +61,22 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 	if !a.EndTime.IsZero() {
 		end = a.EndTime.Add(-clockSkew)
 	}
+
+	// The start comes from telemetry, and Alertmanager rejects a start after the end.
+	start := slices.MinFunc([]time.Time{m.Time, now, end}, time.Time.Compare)
+	namespace := cmp.Or(l.Location.Namespace, c.Location.Namespace)
+	cluster := cmp.Or(l.Location.Cluster, c.Location.Cluster)
+
 	return postableAlert{
 		Labels: withoutEmpty(map[string]string{
 			"alertname": l.Name, "tenant": m.Tenant, "incident_id": l.IncidentID, "plan_id": l.PlanID, "severity": l.Severity,
 			"service": l.Fault.Service, "service_id": l.Fault.ServiceID, "fault_type": l.Fault.FaultType,
-			"namespace": cmp.Or(l.Location.Namespace, c.Location.Namespace), "cluster": cmp.Or(l.Location.Cluster, c.Location.Cluster),
+			"namespace": namespace, "cluster": cluster,
 		}),
 		Annotations: withoutEmpty(map[string]string{
 			"summary": m.Summary, "description": strings.Join(m.details(), "\n"), "cause": m.cause(), "impact": m.Incident.Impact,
 		}),
-		// The start comes from telemetry, and Alertmanager rejects a start after the end.
-		StartsAt: slices.MinFunc([]time.Time{m.Time, now, end}, time.Time.Compare),
-		EndsAt:   end, GeneratorURL: m.URL,
+		StartsAt: start, EndsAt: end, GeneratorURL: m.URL,
 	}
 }
 
