@@ -156,7 +156,10 @@ func (r yamlResolver) Validate(app *kong.Application) error {
 func (r yamlResolver) isSectionOrMapKey(name string, known map[string]*kong.Flag) bool {
 	_, isMap := r.values[name].(map[string]any)
 	for flag, k := range known {
-		if isMap && strings.HasPrefix(flag, name+"-") || k.IsMap() && strings.HasPrefix(name, flag+"-") {
+		if isMap && strings.HasPrefix(flag, name+"-") {
+			return true
+		}
+		if k.IsMap() && strings.HasPrefix(name, flag+"-") {
 			return true
 		}
 	}

@@ -167,7 +167,13 @@ func (p *process) missingControlStores() (findings []string) {
 
 // recordControlStores ignores errors such as a full disk, because the next start tries again.
 func (p *process) recordControlStores() {
-	names := slices.DeleteFunc(controlStores(), func(name string) bool { return len(p.glob(name)) == 0 })
+	var names []string
+	for _, name := range controlStores() {
+		if len(p.glob(name)) > 0 {
+			names = append(names, name)
+		}
+	}
+
 	_ = os.WriteFile(filepath.Join(p.flags.Data, storesMarker), []byte(strings.Join(names, "\n")), 0o600)
 }
 

@@ -103,10 +103,15 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client d
 }
 
 // writeIncidents prints a table of the incidents that involve --service, and then their details.
-func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Incident) error {
-	incidents = slices.DeleteFunc(incidents, func(i *diagnosisv1.Incident) bool {
-		return !slices.ContainsFunc(i.GetServiceIds(), func(id string) bool { return entity.MatchService(c.Service, id) })
-	})
+func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident) error {
+	matchesService := func(id string) bool { return entity.MatchService(c.Service, id) }
+	var incidents []*diagnosisv1.Incident
+	for _, i := range all {
+		if slices.ContainsFunc(i.GetServiceIds(), matchesService) {
+			incidents = append(incidents, i)
+		}
+	}
+
 	sections := []string{incidentcmd.FormatIncidents(incidents)}
 	for _, i := range incidents {
 		sections = append(sections, incidentcmd.FormatIncident(i))

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"go.opentelemetry.io/otel/metric"
@@ -26,9 +25,11 @@ func (p *process) lease(service string) (*election.Lease, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	path := filepath.Join(dir, "instance-id")
 	id, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(id) == 0 {
+	isEmpty := err == nil && len(id) == 0
+	if errors.Is(err, fs.ErrNotExist) || isEmpty {
 		id = []byte(newNodeID())
 		// Without the file, as on a full disk, a restart after a crash waits for the lease to expire.
 		if err := os.WriteFile(path, id, 0o600); err != nil {
@@ -45,10 +46,14 @@ func (p *process) lease(service string) (*election.Lease, error) {
 // refuseReplicas fails, now or later, if another instance of a service is running although one of the
 // two keeps its data in the data directory.
 func (p *process) refuseReplicas(ctx context.Context, service string) error {
-	partitioned := service == "assembly" || service == "logs"
-	if service == "ingestion" || service == "sampling" || p.clickhouse != nil && !partitioned { // see addReplica
+	if service == "ingestion" || service == "sampling" {
 		return nil
 	}
+	partitioned := service == "assembly" || service == "logs"
+	if p.clickhouse != nil && !partitioned { // see addReplica
+		return nil
+	}
+
 	advice := service + " supports only one instance on embedded storage; set --clickhouse on all instances to run replicas"
 	lease, err := p.lease(service)
 	if err != nil {
@@ -56,8 +61,10 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	}
 	keep := lease.KeepExclusive
 	if p.clickhouse != nil {
-		lease.ID, keep = "replicas on ClickHouse", lease.KeepShared
+		lease.ID = "replicas on ClickHouse"
+		keep = lease.KeepShared
 	}
+
 	explain := func(err error) error {
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, advice)
@@ -145,8 +152,11 @@ func forwardingAddress(ctx context.Context, addr net.Addr, advertise string) (st
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
 		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", hostname()) // err explains what to do
-		if i := slices.IndexFunc(ips, net.IP.IsGlobalUnicast); i >= 0 {
-			host, port, err = advertisedAddress(addr, ips[i].String())
+		for _, ip := range ips {
+			if ip.IsGlobalUnicast() {
+				host, port, err = advertisedAddress(addr, ip.String())
+				break
+			}
 		}
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port)), err

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/triflow/triflow/pkg/storage/format"
 )
@@ -36,13 +35,17 @@ func markFormat(dir string) error {
 	if _, err := os.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && e.Name() != "lost+found" }) {
-		return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", marker)
+	for _, e := range entries {
+		if e.IsDir() && e.Name() != "lost+found" {
+			return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", marker)
+		}
 	}
+
 	f, err := os.Create(marker)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -64,7 +62,9 @@ func (c *allCmd) setDemoDefaults(k *kong.Context) {
 	if !c.Demo {
 		return
 	}
-	c.Remediation.Webhook.Secret = cmp.Or(c.Remediation.Webhook.Secret, settings.Secret(rand.Text()))
+	if c.Remediation.Webhook.Secret == "" {
+		c.Remediation.Webhook.Secret = settings.Secret(rand.Text())
+	}
 	c.relaxRemediationLimits(k)
 }
 
@@ -80,8 +80,17 @@ func (c *serviceConfigs) relaxRemediationLimits(k *kong.Context) {
 
 // isSet reports whether a flag has a value from the command line, a file or the environment.
 func isSet(k *kong.Context, name string) bool {
-	return slices.ContainsFunc(k.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name }) ||
-		slices.ContainsFunc(k.Flags(), func(f *kong.Flag) bool { return f.Name == name && os.Getenv(f.Envs[0]) != "" })
+	for _, p := range k.Path {
+		if p.Flag != nil && p.Flag.Name == name {
+			return true
+		}
+	}
+	for _, f := range k.Flags() {
+		if f.Name == name && os.Getenv(f.Envs[0]) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // addDemo adds the demo shop if it is enabled, allows webhooks to it and returns its playbooks.

@@ -55,11 +55,19 @@ func (m *selfMetrics) Handler() http.Handler {
 func (m *selfMetrics) PublicHandler() http.Handler {
 	gather := func() ([]*dto.MetricFamily, error) {
 		families, err := m.registry.Gather()
-		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
-			return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == "tenant" })
-		}), err
+		return slices.DeleteFunc(families, hasTenantLabel), err
 	}
 	return promhttp.HandlerFor(prometheus.GathererFunc(gather), promhttp.HandlerOpts{EnableOpenMetrics: true})
+}
+
+// hasTenantLabel reports whether the first metric of a family has a tenant label.
+func hasTenantLabel(family *dto.MetricFamily) bool {
+	for _, label := range family.GetMetric()[0].GetLabel() {
+		if label.GetName() == "tenant" {
+			return true
+		}
+	}
+	return false
 }
 
 // Close shuts down the meter provider.

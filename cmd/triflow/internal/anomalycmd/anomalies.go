@@ -39,7 +39,12 @@ func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return c.Write(out, all, cmp.Or(formatAnomalies(all.GetAnomalies()), "No anomalies.\n"))
+
+	text := formatAnomalies(all.GetAnomalies())
+	if text == "" {
+		text = "No anomalies.\n"
+	}
+	return c.Write(out, all, text)
 }
 
 func formatAnomalies(anomalies []*anomalyv1.Anomaly) (text string) {
@@ -133,8 +138,10 @@ func anomalyEntity(a *anomalyv1.Anomaly) string {
 func formatSeries(s *anomalyv1.Series) string {
 	labels := maps.Clone(s.GetLabels())
 	if strings.HasPrefix(s.GetName(), "edge.") {
-		return s.GetName() + " from " + cli.ServiceLabel(cmp.Or(labels["client_id"], labels["client"]))
+		client := cmp.Or(labels["client_id"], labels["client"])
+		return s.GetName() + " from " + cli.ServiceLabel(client)
 	}
+
 	entities := []string{"service", "service_id", "resource_id", "service.instance.id", "host.name", "k8s.node.name", "k8s.pod.name"}
 	maps.DeleteFunc(labels, func(name, _ string) bool { return slices.Contains(entities, name) })
 	if len(labels) == 0 {

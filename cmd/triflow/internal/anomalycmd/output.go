@@ -69,8 +69,11 @@ func (l *listing) Add(r scoredRow) error {
 	if r.Alert {
 		l.start = r.Time
 	}
-	if r.Alert || r.Open && r.Score > l.peak {
-		l.peak, l.detail = r.Score, l.describe(r)
+
+	isNewPeak := r.Open && r.Score > l.peak
+	if r.Alert || isNewPeak {
+		l.peak = r.Score
+		l.detail = l.describe(r)
 	}
 	return nil
 }

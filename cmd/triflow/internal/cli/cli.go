@@ -2,7 +2,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,11 +50,17 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		fmt.Fprintf(stderr, "triflow: %s\n%s\n", escape(line.explain(err)), line.helpHint())
 		return ExitUsage
 	}
+
 	signalCtx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately
 	ctx.BindTo(signalCtx, (*context.Context)(nil))
-	if command, ok := cmp.Or(ctx.Selected(), parser.Model.Node).Target.Addr().Interface().(idCompleter); ok {
+
+	selected := ctx.Selected()
+	if selected == nil {
+		selected = parser.Model.Node
+	}
+	if command, ok := selected.Target.Addr().Interface().(idCompleter); ok {
 		err = command.CompleteID(signalCtx)
 	}
 	if err == nil {
@@ -105,16 +110,21 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 	isBool := make(map[string]bool)
 	_ = kong.Visit(app, func(node kong.Visitable, next kong.Next) error { // the visitor returns no error
 		if flag, ok := node.(*kong.Flag); ok && flag.IsBool() {
-			isBool["--"+flag.Name], isBool["-"+string(flag.Short)] = true, true
+			isBool["--"+flag.Name] = true
+			isBool["-"+string(flag.Short)] = true
 		}
 		return next(nil)
 	})
-	line, isValue := commandLine{command: app.Node}, false
+
+	line := commandLine{command: app.Node}
+	isValue := false
 	for i, arg := range args {
 		switch child := findChild(line.command, arg); {
 		case arg != "--" && arg != "-" && strings.HasPrefix(arg, "-"):
 			// A short flag can include its value, as in -ojson.
-			isValue = !isBool[arg] && !strings.Contains(arg, "=") && (arg[1] == '-' || len(arg) == 2)
+			isShortWithValue := arg[1] != '-' && len(arg) > 2
+			includesValue := isShortWithValue || strings.Contains(arg, "=")
+			isValue = !isBool[arg] && !includesValue
 			line.rest = append(line.rest, arg)
 		case isValue:
 			line.rest = append(line.rest, arg)

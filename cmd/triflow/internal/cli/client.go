@@ -38,10 +38,19 @@ var errCannotConnect = errors.New("cannot connect")
 
 // Validate rejects a server that is not an HTTP or HTTPS URL.
 func (f ClientFlags) Validate() error {
-	if u, err := url.Parse(f.Server); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if !isHTTPURL(f.Server) {
 		return fmt.Errorf("--server must be a URL such as http://127.0.0.1:8080, got %q", settings.URL(f.Server))
 	}
 	return nil
+}
+
+// isHTTPURL reports whether s is an HTTP or HTTPS URL with a host.
+func isHTTPURL(s string) bool {
+	u, err := url.Parse(s)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
 }
 
 // Client returns an HTTP client for ordinary requests.

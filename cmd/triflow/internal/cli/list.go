@@ -23,10 +23,12 @@ func AllPages[Req, Resp any, Page interface {
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", items, err)
 		}
+
 		page := Page(resp.Msg)
 		*token = page.GetNextPageToken()
 		for field := range page.ProtoReflect().Range {
-			if !field.IsList() && !first || field.Name() == "next_page_token" {
+			isMerged := first || field.IsList()
+			if !isMerged || field.Name() == "next_page_token" {
 				page.ProtoReflect().Clear(field)
 			}
 		}

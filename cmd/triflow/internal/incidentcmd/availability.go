@@ -46,7 +46,9 @@ With --mtbf and --mttr, nothing is observed: availability is A = MTBF/(MTBF + MT
 // Validate reports all invalid flags.
 func (c Availability) Validate() error {
 	var errs []error
-	if (c.MTBF != 0 || c.MTTR != 0) && (c.MTBF <= 0 || c.MTTR <= 0) {
+	eitherSet := c.MTBF != 0 || c.MTTR != 0
+	bothPositive := c.MTBF > 0 && c.MTTR > 0
+	if eitherSet && !bothPositive {
 		errs = append(errs, fmt.Errorf("--mtbf and --mttr must both be positive, got %s and %s", settings.FormatDuration(c.MTBF), settings.FormatDuration(c.MTTR)))
 	}
 	if c.Replicas < 1 || c.Replicas > 10 {
@@ -218,9 +220,14 @@ func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
 	if f := i.GetFeedback(); f != nil {
 		causes = []*diagnosisv1.Cause{{Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind()}}
 	}
+
 	for rank, c := range causes {
+		isMostProbable := rank == 0 || c.GetTied()
+		if !isMostProbable || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST {
+			continue
+		}
 		id := cmp.Or(c.GetServiceId(), c.GetService())
-		if (rank == 0 || c.GetTied()) && c.GetKind() != diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST && !slices.Contains(services, id) {
+		if !slices.Contains(services, id) {
 			services = append(services, id)
 		}
 	}

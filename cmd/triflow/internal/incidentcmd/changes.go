@@ -62,15 +62,18 @@ const (
 func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Change) (deploys []*diagnosisv1.Change) {
 	add := func(at time.Time, from, to *assemblyv1.Entity, description string) {
 		service := to.GetServiceIds()[0]
-		if !slices.ContainsFunc(reported, func(c *diagnosisv1.Change) bool {
-			return entity.MatchService(c.GetServiceId(), service) && c.GetVersion() == to.GetName() && c.GetTime().AsTime().Sub(at).Abs() < rolloutTime
-		}) {
-			deploys = append(deploys, &diagnosisv1.Change{
-				Time: timestamppb.New(at), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Service: entity.ServiceName(service), ServiceId: service,
-				PreviousVersion: from.GetName(), Version: to.GetName(), Description: description,
-			})
+		for _, c := range reported {
+			sameVersion := entity.MatchService(c.GetServiceId(), service) && c.GetVersion() == to.GetName()
+			if sameVersion && c.GetTime().AsTime().Sub(at).Abs() < rolloutTime {
+				return
+			}
 		}
+		deploys = append(deploys, &diagnosisv1.Change{
+			Time: timestamppb.New(at), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Service: entity.ServiceName(service), ServiceId: service,
+			PreviousVersion: from.GetName(), Version: to.GetName(), Description: description,
+		})
 	}
+
 	start := func(v *assemblyv1.Entity) time.Time { return v.GetFirstSeenTime().AsTime() }
 	slices.SortStableFunc(versions, func(a, b *assemblyv1.Entity) int { return start(b).Compare(start(a)) })
 	byService := make(map[string][]*assemblyv1.Entity) // newest first
@@ -79,18 +82,34 @@ func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Chan
 			byService[service] = append(byService[service], v)
 		}
 	}
+
 	for _, list := range byService {
 		for i, v := range list[:len(list)-1] {
-			older, end := list[i+1:], v.GetLastSeenTime().AsTime()
-			if previous := older[max(0, slices.IndexFunc(older, runsAt(start(v).Add(-exportInterval))))]; start(previous).Before(start(v)) {
+			previous := previousVersion(list[i+1:], start(v).Add(-exportInterval))
+			if start(previous).Before(start(v)) {
 				add(start(v), previous, v, "first seen in telemetry")
 			}
-			if next := slices.IndexFunc(list, runsAt(end.Add(exportInterval))); next > i {
+
+			end := v.GetLastSeenTime().AsTime()
+			next := slices.IndexFunc(list, runsAt(end.Add(exportInterval)))
+			if next > i {
 				add(end, v, list[next], "rollback seen in telemetry")
 			}
 		}
 	}
 	return deploys
+}
+
+// previousVersion returns the newest version that ran at t, or the newest of all if none did. older
+// is sorted newest first and is not empty.
+func previousVersion(older []*assemblyv1.Entity, t time.Time) *assemblyv1.Entity {
+	wasRunning := runsAt(t)
+	for _, v := range older {
+		if wasRunning(v) {
+			return v
+		}
+	}
+	return older[0]
 }
 
 // runsAt returns a function that reports whether a version has telemetry before and after t.

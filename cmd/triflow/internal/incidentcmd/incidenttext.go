@@ -3,7 +3,6 @@ package incidentcmd
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -38,7 +37,8 @@ func formatChanges(changes []*diagnosisv1.Change) string {
 	}
 	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
-		t.Row(incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(cmp.Or(c.GetServiceId(), c.GetService())), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
+		service := cmp.Or(c.GetServiceId(), c.GetService())
+		t.Row(incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(service), incidentreport.EnumWord(c.GetKind()), changeDetails(c))
 	}
 	return t.Format("")
 }
@@ -50,7 +50,9 @@ func formatMutes(mutes ...*diagnosisv1.Mute) string {
 	}
 	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
 	for _, m := range mutes {
-		t.Row(m.GetId(), cmp.Or(m.GetService(), "*"), cmp.Or(m.GetNamespace(), "*"), incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
+		service := cmp.Or(m.GetService(), "*")
+		namespace := cmp.Or(m.GetNamespace(), "*")
+		t.Row(m.GetId(), service, namespace, incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
 	}
 	return t.Format("")
 }
@@ -71,7 +73,13 @@ func changeDetails(c *diagnosisv1.Change) string {
 	if !mentioned(c.GetPreviousVersion()) || !mentioned(c.GetVersion()) {
 		versions = cli.Join(" -> ", c.GetPreviousVersion(), c.GetVersion())
 	}
-	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason(), c.GetUrl()}, mentioned)
+
+	var details []string
+	for _, detail := range []string{versions, c.GetInstance(), c.GetReason(), c.GetUrl()} {
+		if !mentioned(detail) {
+			details = append(details, detail)
+		}
+	}
 	if c.GetActor() != "" {
 		details = append(details, "reported by "+c.GetActor())
 	}

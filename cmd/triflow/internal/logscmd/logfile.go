@@ -62,9 +62,19 @@ type record struct {
 
 func indent(line []byte) int { return len(line) - len(bytes.TrimLeft(line, " \t")) }
 
+// continuesWith reports whether a line that is not blank belongs to the record.
 func (r *record) continuesWith(line []byte) bool {
-	return line[0] == '\t' && r.indent == 0 || indent(line) >= r.indent+2 || len(bytes.Trim(line, "}]),; ")) == 0 ||
-		r.expected != nil && r.expected.Match(line) || traceLine.Match(line) && !r.isBareTrace()
+	startsWithTab := line[0] == '\t' && r.indent == 0
+	if startsWithTab || indent(line) >= r.indent+2 {
+		return true
+	}
+	if len(bytes.Trim(line, "}]),; ")) == 0 { // only closing punctuation
+		return true
+	}
+	if r.expected != nil && r.expected.Match(line) {
+		return true
+	}
+	return traceLine.Match(line) && !r.isBareTrace()
 }
 
 // isBareTrace reports whether the record is a Python trace without a message.

@@ -58,15 +58,22 @@ func (c Parse) Run(ctx context.Context, k *kong.Context) error {
 }
 
 func printMinedTemplates(out io.Writer, miner *drain.Miner) error {
-	templates := slices.SortedFunc(miner.All, func(a, b *drain.Template) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text(), b.Text()))
-	})
+	templates := slices.SortedFunc(miner.All, compareTemplates)
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "COUNT\tTEMPLATE")
 	for _, t := range templates {
 		fmt.Fprintf(w, "%d\t%s\n", t.Count, t.Text())
 	}
 	return w.Flush()
+}
+
+// compareTemplates orders templates by descending count and then by text.
+func compareTemplates(a, b *drain.Template) int {
+	if a.Count != b.Count {
+		return cmp.Compare(b.Count, a.Count)
+	}
+	return cmp.Compare(a.Text(), b.Text())
 }
 
 // Sequences lists frequent sequences of log templates.
@@ -108,7 +115,8 @@ func formatSequences(r *logsv1.ListSequencesResponse, unit string) string {
 		examples := slices.Concat(p.GetExampleTraceIds(), p.GetExampleSessionIds())
 		fmt.Fprintf(&b, "\nSupport %d (%.1f%%), for example %s\n", p.GetSupport(), 100*p.GetShare(), strings.Join(examples, ", "))
 		for i, s := range p.GetSteps() {
-			fmt.Fprintf(&b, "%3d. %s: %s\n", i+1, cli.ServiceLabel(s.GetServiceId()), cmp.Or(s.GetTemplate(), s.GetTemplateId()))
+			template := cmp.Or(s.GetTemplate(), s.GetTemplateId())
+			fmt.Fprintf(&b, "%3d. %s: %s\n", i+1, cli.ServiceLabel(s.GetServiceId()), template)
 		}
 	}
 	return b.String()

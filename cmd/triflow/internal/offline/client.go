@@ -42,6 +42,7 @@ func Send(ctx context.Context, client *http.Client, requests []otlpfile.Request)
 			return nil, fmt.Errorf("ingest %s: %w", r.Signal, err)
 		}
 	}
+
 	ingestion := ingestionv1connect.NewIngestionServiceClient(client, GatewayURL)
 	err = poll(ctx, func(ctx context.Context) (bool, error) {
 		ledger, err := ingestion.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
@@ -49,7 +50,12 @@ func Send(ctx context.Context, client *http.Client, requests []otlpfile.Request)
 			return false, err
 		}
 		warnings = losses(ledger.Msg)
-		return !slices.ContainsFunc(ledger.Msg.GetSignals(), inProgress), nil
+		for _, signal := range ledger.Msg.GetSignals() {
+			if inProgress(signal) {
+				return false, nil
+			}
+		}
+		return true, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("store telemetry: %w", err)

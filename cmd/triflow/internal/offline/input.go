@@ -69,9 +69,15 @@ func (in *Input) addEntry(path string, entry fs.DirEntry, err error) error {
 	if err != nil {
 		return err
 	}
+
 	err = in.add(path, content)
-	otherJSON := errors.Is(err, otlpfile.ErrNotOTLP) && json.Valid(content)
-	if otherJSON || err != nil && !hasTelemetryExtension(path) && !evidence.IsBundle(content) {
+	if err == nil {
+		return nil
+	}
+
+	isOtherJSON := errors.Is(err, otlpfile.ErrNotOTLP) && json.Valid(content)
+	isOtherFile := !hasTelemetryExtension(path) && !evidence.IsBundle(content)
+	if isOtherJSON || isOtherFile {
 		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not OTLP", path))
 		return nil
 	}
@@ -102,11 +108,15 @@ func (in *Input) add(path string, content []byte) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	invalid, example := 0, ""
+
+	invalid := 0
+	example := ""
 	for _, r := range requests {
 		for _, rejection := range r.Rejected {
 			invalid += rejection.Items
-			example = cmp.Or(example, rejection.Path+": "+rejection.Text)
+			if example == "" {
+				example = rejection.Path + ": " + rejection.Text
+			}
 		}
 		parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
 		if err != nil {

@@ -71,11 +71,13 @@ func (c verifyCmd) Run(ctx context.Context, out io.Writer) error {
 	if err := audit.Verify(log); err != nil {
 		return fmt.Errorf("audit log is invalid: %w", err)
 	}
+
 	entries := log.GetEntries()
 	isSaved := func(e *remediationv1.AuditEntry) bool { return strings.EqualFold(e.GetHash(), c.SavedHash) }
 	if c.SavedHash != "" && !slices.ContainsFunc(entries, isSaved) {
 		return fmt.Errorf("--saved-hash matches none of the %d entries: the log was rewritten or truncated, or no longer retains that entry", len(entries))
 	}
+
 	text := "The audit log is empty.\n"
 	if len(entries) > 0 {
 		text = fmt.Sprintf("Verified entries %d to %d.\nHead hash: %s\n", entries[len(entries)-1].GetSequence(), log.GetLastSequence(), log.GetLastHash())

@@ -95,7 +95,9 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 	cause := playbook.CauseOf(incident)
 	for _, m := range set.Explain(c.Tenant, incident, cause) {
 		if m.Matched {
-			r.FirstMatch = cmp.Or(r.FirstMatch, m.Name)
+			if r.FirstMatch == "" {
+				r.FirstMatch = m.Name
+			}
 		} else if m.Err != nil {
 			err = fmt.Errorf("%s: playbook %s (%s): %w", path, m.Name, m.Source, m.Err)
 		}
@@ -106,7 +108,10 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 		}
 		r.Playbooks = append(r.Playbooks, newPlaybookResult(m))
 	}
-	if got := cmp.Or(r.FirstMatch, noPlaybook); err == nil && c.Expect != "" && got != c.Expect {
+
+	got := cmp.Or(r.FirstMatch, noPlaybook)
+	isUnexpected := c.Expect != "" && got != c.Expect
+	if err == nil && isUnexpected {
 		err = fmt.Errorf("%s: the first match is %s, want %s", path, got, c.Expect)
 	}
 	return r, err
@@ -145,7 +150,9 @@ func (c testPlaybookCmd) write(out io.Writer, results []incidentResult) error {
 }
 
 func (r incidentResult) writeTable(out io.Writer) error {
-	fmt.Fprintf(out, "%s: %s (%s)\nFirst match: %s\n\n", r.Bundle, cli.SingleLine(r.Title), r.Verdict, cmp.Or(r.FirstMatch, noPlaybook))
+	firstMatch := cmp.Or(r.FirstMatch, noPlaybook)
+	fmt.Fprintf(out, "%s: %s (%s)\nFirst match: %s\n\n", r.Bundle, cli.SingleLine(r.Title), r.Verdict, firstMatch)
+
 	w := newTable(out, "PLAYBOOK\tMODE\tMATCH\tDETAILS")
 	for _, p := range r.Playbooks {
 		matched := "no"

@@ -1,12 +1,10 @@
 package remediationcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"connectrpc.com/connect"
 
@@ -53,8 +51,11 @@ func (c testReceiversCmd) Run(ctx context.Context, out io.Writer) error {
 	if err := c.Write(out, resp.Msg, formatReceivers(resp.Msg.GetReceivers())); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(resp.Msg.GetReceivers(), func(r *remediationv1.Receiver) bool { return r.GetError() != "" }) {
-		return errors.New("the test notification did not reach every receiver")
+
+	for _, r := range resp.Msg.GetReceivers() {
+		if r.GetError() != "" {
+			return errors.New("the test notification did not reach every receiver")
+		}
 	}
 	return nil
 }
@@ -65,11 +66,16 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 	}
 	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS"}}
 	for _, r := range receivers {
-		last, status := "-", "-"
+		last := "-"
+		status := "-"
 		if at := r.GetLastSuccessTime(); at != nil {
-			last, status = incidentreport.FormatTime(at), "ok"
+			last = incidentreport.FormatTime(at)
+			status = "ok"
 		}
-		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, cmp.Or(r.GetError(), status))
+		if r.GetError() != "" {
+			status = r.GetError()
+		}
+		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, status)
 	}
 	return t.Format("")
 }

@@ -19,8 +19,12 @@ import (
 func FormatPlans(r *remediationv1.ListRemediationsResponse) string {
 	reason := cli.SingleLine(r.GetNoPlanReason())
 	if len(r.GetRemediations()) == 0 {
-		return "No plans" + cmp.Or(prefixed(": ", reason), ".") + "\n"
+		if reason == "" {
+			return "No plans.\n"
+		}
+		return "No plans: " + reason + "\n"
 	}
+
 	t := cli.Table{{"PLAN", "CREATED", "STATE", "INCIDENT", "PLAYBOOK", "TITLE"}}
 	for _, p := range r.GetRemediations() {
 		t.Row(p.GetId(), incidentreport.FormatTime(p.GetCreateTime()), formatState(p), p.GetIncidentId(), p.GetPlaybook(), p.GetTitle())
@@ -67,7 +71,8 @@ func formatAudit(entries []*remediationv1.AuditEntry) string {
 	}
 	t := cli.Table{{"SEQUENCE", "TIME", "PLAN", "EVENT", "ACTOR", "DETAIL"}}
 	for _, e := range entries {
-		t.Row(strconv.FormatUint(e.GetSequence(), 10), incidentreport.FormatTime(e.GetTime()), cmp.Or(e.GetRemediationId(), "-"), e.GetEvent(), e.GetActor(), e.GetDetail())
+		planID := cmp.Or(e.GetRemediationId(), "-")
+		t.Row(strconv.FormatUint(e.GetSequence(), 10), incidentreport.FormatTime(e.GetTime()), planID, e.GetEvent(), e.GetActor(), e.GetDetail())
 	}
 	return t.Format("")
 }

@@ -197,8 +197,15 @@ func printCaveats(out io.Writer, set *samplingv1.PolicySet, traces []assembly.Si
 	for _, p := range set.GetPolicies() {
 		hasBudget[p.GetName()] = p.GetBudget() != ""
 	}
+
 	note := func(text string, applies func(assembly.SimulatedTrace) bool) {
-		if n := len(traces) - len(slices.DeleteFunc(slices.Clone(traces), applies)); n > 0 {
+		n := 0
+		for _, t := range traces {
+			if applies(t) {
+				n++
+			}
+		}
+		if n > 0 {
 			fmt.Fprintf(out, "note: %d traces %s\n", n, text)
 		}
 	}

@@ -55,7 +55,11 @@ func (f *Flags) Validate() error {
 func (f *Flags) query() string { return strings.Join(f.Query, " ") }
 
 func (f *Flags) start() *timestamppb.Timestamp {
-	return timestamppb.New(cmp.Or(f.End, time.Now()).Add(-f.Since))
+	end := f.End
+	if end.IsZero() {
+		end = time.Now()
+	}
+	return timestamppb.New(end.Add(-f.Since))
 }
 
 func (f *Flags) warnEmpty(stderr io.Writer, items string) {
@@ -162,8 +166,9 @@ func (c *Logs) follow(ctx context.Context, k *kong.Context, req *logsv1.SearchLo
 func formatRecords(records []*logsv1.LogRecord) string {
 	var b strings.Builder
 	for _, r := range records {
+		text := cmp.Or(r.GetBody(), r.GetEventName())
 		fmt.Fprintf(&b, "%s %-5s %s %s\n", r.GetTime().AsTime().Format("2006-01-02T15:04:05.000Z"), severity(r.GetSeverityNumber()),
-			cli.SingleLine(cli.ServiceLabel(r.GetServiceId())), cli.SingleLine(drain.Clean(cmp.Or(r.GetBody(), r.GetEventName()))))
+			cli.SingleLine(cli.ServiceLabel(r.GetServiceId())), cli.SingleLine(drain.Clean(text)))
 	}
 	return b.String()
 }

@@ -28,10 +28,12 @@ func (c Metrics) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list metric meanings: %w", err)
 	}
+
 	t := cli.Table{{"METRIC", "CLASS", "HARMFUL", "MIN CHANGE", "SOURCE"}}
 	for _, m := range resp.Msg.GetMetrics() {
-		t.Row(m.GetName(), m.GetClass(), cmp.Or(m.GetHarmful(), "-"), fmt.Sprintf("%g %s", m.GetMinChange(), m.GetUnit()),
-			cmp.Or(m.GetSource(), "unmapped, guessed from the name"))
+		harmful := cmp.Or(m.GetHarmful(), "-")
+		source := cmp.Or(m.GetSource(), "unmapped, guessed from the name")
+		t.Row(m.GetName(), m.GetClass(), harmful, fmt.Sprintf("%g %s", m.GetMinChange(), m.GetUnit()), source)
 		if c.Name == "" {
 			continue
 		}

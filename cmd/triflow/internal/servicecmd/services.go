@@ -56,6 +56,7 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	if c.JSON() || len(resp.Msg.GetServices()) == 0 {
 		return c.Write(out, resp.Msg, "No services in the time range. Use --window for a longer one.\n")
 	}
+
 	states, err := c.Diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
 	if err != nil {
 		return fmt.Errorf("list service states: %w", err)
@@ -64,11 +65,13 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	for _, s := range states.Msg.GetStates() {
 		byID[s.GetServiceId()] = s
 	}
+
 	t := cli.Table{append(redHeader("SERVICE", "KIND"), "CURRENT STATE", "REASON")}
 	for _, s := range resp.Msg.GetServices() {
 		state := byID[s.GetId()]
-		health := incidentreport.EnumWord(cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN))
-		t.Row(append(redCells(s.GetRed(), s.GetId(), incidentreport.EnumWord(s.GetKind())), health, state.GetReason())...)
+		health := cmp.Or(state.GetState(), diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN)
+		cells := redCells(s.GetRed(), s.GetId(), incidentreport.EnumWord(s.GetKind()))
+		t.Row(append(cells, incidentreport.EnumWord(health), state.GetReason())...)
 	}
 	return c.Write(out, resp.Msg, t.Format(""))
 }
@@ -80,18 +83,24 @@ func (c Services) describe(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("get service: %w", err)
 	}
+
 	s := resp.Msg
 	t := cli.Table{redHeader("SERVICE"), redCells(s.GetService().GetRed(), s.GetService().GetId()), nil, redHeader("OPERATION")}
 	for _, o := range s.GetOperations() {
 		t.Row(redCells(o.GetRed(), o.GetName())...)
 	}
+
 	t = append(t, nil, redHeader("VERSION"))
 	for _, v := range s.GetVersions() {
-		t.Row(redCells(v.GetRed(), cmp.Or(v.GetVersion(), "-"))...)
+		version := cmp.Or(v.GetVersion(), "-")
+		t.Row(redCells(v.GetRed(), version)...)
 	}
+
 	t = append(t, nil, redHeader("INSTANCE", "VERSION"))
 	for _, i := range s.GetInstances() {
-		t.Row(redCells(i.GetRed(), cmp.Or(i.GetId(), "-"), cmp.Or(i.GetVersion(), "-"))...)
+		id := cmp.Or(i.GetId(), "-")
+		version := cmp.Or(i.GetVersion(), "-")
+		t.Row(redCells(i.GetRed(), id, version)...)
 	}
 	return c.Write(out, s, t.Format("")+"\n"+formatEdges(slices.Concat(s.GetCallers(), s.GetCallees())))
 }

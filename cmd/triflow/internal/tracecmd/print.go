@@ -60,7 +60,11 @@ func (p *tracePrinter) table(title, head string, n int, row func(i int) string) 
 	for i := range min(n, p.lines) {
 		fmt.Fprintln(w, "  "+row(i))
 	}
-	p.err = cmp.Or(p.err, w.Flush())
+	err := w.Flush()
+	if p.err == nil {
+		p.err = err
+	}
+
 	if n > p.lines {
 		p.line("  %d more; use --lines to show them", n-p.lines)
 	}
@@ -182,7 +186,8 @@ func (p *tracePrinter) sections(t *recording.Trace, o *order.Order) {
 // operations prints each operation's latency, concurrency and share of the critical paths.
 func (p *tracePrinter) operations(traces []*recording.Trace) {
 	var intervals []order.Interval[flame.Frame]
-	onPath, total := make(map[flame.Frame]uint64), uint64(0)
+	onPath := make(map[flame.Frame]uint64)
+	var total uint64
 	for _, t := range traces {
 		for i, s := range t.Tree.Spans {
 			if t.Tree.Timed(int32(i)) {
@@ -194,10 +199,16 @@ func (p *tracePrinter) operations(traces []*recording.Trace) {
 		}
 		total += t.Tree.End - t.Tree.Start
 	}
+
+	// Sort by descending time on the critical path and then by name.
 	all := order.ComputeLoad(intervals)
 	slices.SortStableFunc(all, func(x, y order.Load[flame.Frame]) int {
-		return cmp.Or(cmp.Compare(onPath[y.Key], onPath[x.Key]), cmp.Compare(x.Key.String(), y.Key.String()))
+		if onPath[x.Key] != onPath[y.Key] {
+			return cmp.Compare(onPath[y.Key], onPath[x.Key])
+		}
+		return cmp.Compare(x.Key.String(), y.Key.String())
 	})
+
 	p.table("operations", "CRITICAL\tSPANS\tP50\tP90\tP99\tMAX\tRATE/S\tMAX ACTIVE\tAVG ACTIVE\tBUSY\tOPERATION", len(all), func(i int) string {
 		l := all[i]
 		return fmt.Sprintf("%.1f%%\t%d\t%s\t%s\t%s\t%s\t%.4g\t%d\t%.2f\t%.0f%%\t%s", 100*float64(onPath[l.Key])/float64(max(total, 1)),
