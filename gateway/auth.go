@@ -233,7 +233,8 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 		case err != nil:
 			return auth.Caller{}, err
 		case !a.control.RequiresToken():
-			return auth.Caller{Tenant: cmp.Or(requested, tenant.Default)}, nil
+			tenantID := cmp.Or(requested, tenant.Default)
+			return auth.Caller{Tenant: tenantID}, nil
 		case session == "" || auth.BearerToken(authorization) != "":
 			return a.control.AuthorizeRequest(ctx, authorization, requested, role)
 		}

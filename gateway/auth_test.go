@@ -139,7 +139,7 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 			switch {
 			case role == "" || role == "unknown":
 				want = codes.Unauthenticated
-			case role == "send" || role == "read" && operate:
+			case role == "send", role == "read" && operate:
 				want = codes.PermissionDenied
 			}
 			same := func(got codes.Code, how string) {

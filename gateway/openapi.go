@@ -33,6 +33,7 @@ func openAPIDocument(version string) ([]byte, error) {
 	if err := json.Unmarshal(doc.Tags, &tags); err != nil {
 		return nil, fmt.Errorf("parse OpenAPI tags: %w", err)
 	}
+
 	// The generator also lists internal services, which have no operations.
 	var used []string
 	for _, operations := range doc.Paths {
@@ -40,7 +41,9 @@ func openAPIDocument(version string) ([]byte, error) {
 			used = append(used, operation.Tags...)
 		}
 	}
-	tags = slices.DeleteFunc(tags, func(t tag) bool { return !slices.Contains(used, t.Name) })
+	isUnused := func(t tag) bool { return !slices.Contains(used, t.Name) }
+	tags = slices.DeleteFunc(tags, isUnused)
+
 	info := map[string]string{"title": "Triflow API", "description": apiDescription, "version": version}
 	return replaceValue(replaceValue(generatedOpenAPI, doc.Info, info), doc.Tags, tags), nil
 }

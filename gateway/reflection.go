@@ -60,21 +60,26 @@ func mountReflection(mux *route.Mux) {
 // newReflectionServer describes the methods that have a route. It omits internal methods, which
 // clients cannot call through the gateway.
 func newReflectionServer(patterns []string) (reflectionv1.ServerReflectionServer, error) {
-	set, added := new(descriptorpb.FileDescriptorSet), make(map[string]bool)
+	set := new(descriptorpb.FileDescriptorSet)
+	added := make(map[string]bool)
 	served := make(serviceList)
 	var add func(file *descriptorpb.FileDescriptorProto) error
 	add = func(file *descriptorpb.FileDescriptorProto) error {
-		set.File, added[file.GetName()] = append(set.File, file), true
-		file.Service = slices.DeleteFunc(file.Service, func(s *descriptorpb.ServiceDescriptorProto) bool {
+		set.File = append(set.File, file)
+		added[file.GetName()] = true
+
+		// Keep only the served methods and the services that have any.
+		var services []*descriptorpb.ServiceDescriptorProto
+		for _, s := range file.GetService() {
 			name := file.GetPackage() + "." + s.GetName()
-			s.Method = slices.DeleteFunc(s.Method, func(m *descriptorpb.MethodDescriptorProto) bool {
-				return !slices.Contains(patterns, "POST /"+name+"/"+m.GetName())
-			})
+			s.Method = servedMethods(name, s.GetMethod(), patterns)
 			if len(s.Method) > 0 {
 				served[name] = grpc.ServiceInfo{}
+				services = append(services, s)
 			}
-			return len(s.Method) == 0
-		})
+		}
+		file.Service = services
+
 		for _, path := range file.GetDependency() {
 			if added[path] {
 				continue
@@ -101,6 +106,17 @@ func newReflectionServer(patterns []string) (reflectionv1.ServerReflectionServer
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
 	return reflection.NewServerV1(reflection.ServerOptions{Services: served, DescriptorResolver: files}), nil
+}
+
+// servedMethods returns the methods of a service that have a route in patterns.
+func servedMethods(service string, methods []*descriptorpb.MethodDescriptorProto, patterns []string) []*descriptorpb.MethodDescriptorProto {
+	var served []*descriptorpb.MethodDescriptorProto
+	for _, m := range methods {
+		if slices.Contains(patterns, "POST /"+service+"/"+m.GetName()) {
+			served = append(served, m)
+		}
+	}
+	return served
 }
 
 // serviceList implements reflection.ServiceInfoProvider.

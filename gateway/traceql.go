@@ -32,14 +32,18 @@ func (c traceQLConn) Invoke(ctx context.Context, method string, in, out any, opt
 	if searchErr == nil {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
+
 	query, err := traceql.Parse(req.GetQuery())
 	if err != nil {
 		// The parser that got further is the one for the intended syntax.
-		if position(err) < position(searchErr) || position(err) == position(searchErr) && !startsWithSpanset(req.GetQuery()) {
+		searchGotFurther := position(err) < position(searchErr)
+		searchWinsTie := position(err) == position(searchErr) && !startsWithSpanset(req.GetQuery())
+		if searchGotFurther || searchWinsTie {
 			err = searchErr
 		}
 		return rpc.InvalidArgument("query", err.Error())
 	}
+
 	page, err := searchTraceQL(ctx, assemblyv1.NewAssemblyServiceClient(c.ClientConnInterface), proto.CloneOf(req), query, opts...)
 	if err == nil {
 		proto.Merge(out.(proto.Message), page)

@@ -67,11 +67,12 @@ func (c *Conn) Invoke(ctx context.Context, method string, in, out any, opts ...g
 func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	var errs []error
 	next := make([]member, 0, len(addresses))
 	for _, address := range addresses {
-		if i := slices.IndexFunc(c.members, func(m member) bool { return m.address == address }); i >= 0 {
-			next = append(next, c.members[i])
+		if m, ok := c.findMember(address); ok {
+			next = append(next, m)
 			continue
 		}
 		conn, closer, err := c.dial(address)
@@ -81,6 +82,7 @@ func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 		}
 		next = append(next, member{address, ingestionv1.NewIngestionServiceClient(conn), closer})
 	}
+
 	for _, m := range c.members {
 		if !slices.Contains(addresses, m.address) {
 			_ = m.close()
@@ -88,4 +90,14 @@ func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 	}
 	c.members = next
 	return next, errors.Join(errs...)
+}
+
+// findMember returns the member with an address. c.mu must be held.
+func (c *Conn) findMember(address string) (member, bool) {
+	for _, m := range c.members {
+		if m.address == address {
+			return m, true
+		}
+	}
+	return member{}, false
 }

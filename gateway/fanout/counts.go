@@ -40,10 +40,20 @@ func mergeServiceQuality(responses []*ingestionv1.ListQualityResponse, coverage 
 			Lag: mergeLag(p, (*row).GetLag), Quality: mergeQuality(p, (*row).GetItems),
 		}
 	})
-	slices.SortFunc(rows, func(a, b *row) int {
-		return cmp.Or(cmp.Compare(b.GetItems(), a.GetItems()), cmp.Compare(a.GetSignal(), b.GetSignal()), cmp.Compare(a.GetServiceId(), b.GetServiceId()))
-	})
+
+	slices.SortFunc(rows, compareServiceQuality)
 	return &response{Services: rows[:min(len(rows), maxServices)], Coverage: coverage}
+}
+
+// compareServiceQuality orders rows by descending item count, then by signal and then by service ID.
+func compareServiceQuality(a, b *ingestionv1.ServiceQuality) int {
+	if c := cmp.Compare(b.GetItems(), a.GetItems()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(a.GetSignal(), b.GetSignal()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetServiceId(), b.GetServiceId())
 }
 
 func mergeTenants(responses []*ingestionv1.ListTenantsResponse, coverage *ingestionv1.Coverage) *ingestionv1.ListTenantsResponse {
@@ -56,11 +66,25 @@ func mergeTenants(responses []*ingestionv1.ListTenantsResponse, coverage *ingest
 			Accepted: sum(p, (*row).GetAccepted), RecentBytes: sum(p, (*row).GetRecentBytes), Rejected: mergeRejections(p, (*row).GetRejected),
 		}
 	})
-	slices.SortFunc(rows, func(a, b *row) int {
-		return cmp.Or(cmp.Compare(b.GetRecentBytes(), a.GetRecentBytes()), cmp.Compare(b.GetAccepted(), a.GetAccepted()), cmp.Compare(a.GetName(), b.GetName()))
-	})
-	global := !slices.ContainsFunc(responses, func(a *response) bool { return !a.GetGlobalLimits() })
+	slices.SortFunc(rows, compareTenants)
+
+	global := true
+	for _, r := range responses {
+		global = global && r.GetGlobalLimits()
+	}
 	return &response{Tenants: rows, GlobalLimits: global, Coverage: coverage}
+}
+
+// compareTenants orders tenants by descending recent bytes, then by descending accepted count and
+// then by name.
+func compareTenants(a, b *ingestionv1.Tenant) int {
+	if c := cmp.Compare(b.GetRecentBytes(), a.GetRecentBytes()); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(b.GetAccepted(), a.GetAccepted()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetName(), b.GetName())
 }
 
 func mergeDeletions(_ []*ingestionv1.DeleteSamplesResponse, coverage *ingestionv1.Coverage) *ingestionv1.DeleteSamplesResponse {

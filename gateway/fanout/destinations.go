@@ -38,18 +38,9 @@ func mergeEndpoints(rows []*ingestionv1.Endpoint) []*ingestionv1.Endpoint {
 		address  string
 		priority int32
 	}
-	severity := func(r *row) int {
-		if !r.GetHealthy() {
-			return 3
-		}
-		return slices.Index([]ingestionv1.BreakerState{
-			ingestionv1.BreakerState_BREAKER_STATE_CLOSED, ingestionv1.BreakerState_BREAKER_STATE_HALF_OPEN, ingestionv1.BreakerState_BREAKER_STATE_OPEN,
-		}, r.GetBreaker())
-	}
+
 	return mergeByKey(rows, func(r *row) key { return key{r.GetAddress(), r.GetPriority()} }, func(p []*row) *row {
-		worst := slices.MaxFunc(p, func(a, b *row) int {
-			return cmp.Or(cmp.Compare(severity(a), severity(b)), compareTime(a.GetChangedTime(), b.GetChangedTime()))
-		})
+		worst := slices.MaxFunc(p, compareEndpoints)
 		meanLatency := func(get func(*row) *durationpb.Duration) *durationpb.Duration {
 			return meanTime(p, (*row).GetSent, get)
 		}
@@ -63,11 +54,30 @@ func mergeEndpoints(rows []*ingestionv1.Endpoint) []*ingestionv1.Endpoint {
 	})
 }
 
+// compareEndpoints orders endpoints by severity and then by the time of their last change.
+func compareEndpoints(a, b *ingestionv1.Endpoint) int {
+	if c := cmp.Compare(endpointSeverity(a), endpointSeverity(b)); c != 0 {
+		return c
+	}
+	return compareTime(a.GetChangedTime(), b.GetChangedTime())
+}
+
+// endpointSeverity returns a higher number for a worse state.
+func endpointSeverity(e *ingestionv1.Endpoint) int {
+	if !e.GetHealthy() {
+		return 3
+	}
+	return slices.Index([]ingestionv1.BreakerState{
+		ingestionv1.BreakerState_BREAKER_STATE_CLOSED, ingestionv1.BreakerState_BREAKER_STATE_HALF_OPEN, ingestionv1.BreakerState_BREAKER_STATE_OPEN,
+	}, e.GetBreaker())
+}
+
 func mergeDataFlows(responses []*ingestionv1.GetDataFlowResponse, coverage *ingestionv1.Coverage) *ingestionv1.GetDataFlowResponse {
 	type response = ingestionv1.GetDataFlowResponse
 	type node = ingestionv1.FlowNode
+	byRole := func(a, b *node) int { return cmp.Compare(a.GetRole(), b.GetRole()) }
 	nodes := mergeByKey(flatten(responses, (*response).GetNodes), (*node).GetId, func(p []*node) *node {
-		return slices.MinFunc(p, func(a, b *node) int { return cmp.Compare(a.GetRole(), b.GetRole()) }) // prefer stage over sink
+		return slices.MinFunc(p, byRole) // prefer stage over sink
 	})
 	return &response{Nodes: nodes, Edges: mergeEdges(flatten(responses, (*response).GetEdges)), Coverage: coverage}
 }
@@ -81,8 +91,10 @@ func mergeEdges(rows []*ingestionv1.FlowEdge) []*ingestionv1.FlowEdge {
 		effect    ingestionv1.FlowEffect
 	}
 	keyOf := func(r *row) key { return key{r.GetFrom(), r.GetTo(), r.GetType(), r.GetTransform(), r.GetEffect()} }
+	byItems := func(a, b *row) int { return cmp.Compare(a.GetItems(), b.GetItems()) }
+
 	return mergeByKey(rows, keyOf, func(p []*row) *row {
-		newest := slices.MaxFunc(p, func(a, b *row) int { return cmp.Compare(a.GetItems(), b.GetItems()) }) // counts only increase, so this is the newest
+		newest := slices.MaxFunc(p, byItems) // counts only increase, so this is the newest
 		if newest.GetClusterWide() {
 			return newest
 		}

@@ -85,7 +85,10 @@ func meanTime[R any](parts []R, items func(R) uint64, get func(R) *durationpb.Du
 
 // compareTime orders timestamps, with nil first.
 func compareTime(a, b *timestamppb.Timestamp) int {
-	return cmp.Or(cmp.Compare(a.GetSeconds(), b.GetSeconds()), cmp.Compare(a.GetNanos(), b.GetNanos()))
+	if c := cmp.Compare(a.GetSeconds(), b.GetSeconds()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.GetNanos(), b.GetNanos())
 }
 
 // latest returns the part with the latest time.

@@ -56,8 +56,9 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 	if req.GetService() == "" {
 		return nil, rpc.InvalidArgument("service", "required")
 	}
-	type operation struct{ name, kind string }
-	known, named := make(map[operation]bool), make(map[string]bool)
+
+	known := make(map[operation]bool)
+	named := make(map[string]bool)
 	query := lookup.Query{
 		Prefilter: &assemblyv1.SearchTracesRequest{Service: req.GetService()}, Limit: sampleSize,
 		Find: lookup.Each(func(s *lookup.Span) bool { return s.Note.GetService() == req.GetService() }),
@@ -73,6 +74,7 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 			}
 		}
 	}
+
 	counted, err := a.countedOperations(ctx, req.GetService())
 	if err != nil {
 		return nil, err
@@ -82,13 +84,24 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 			known[operation{o.GetName(), ""}] = true
 		}
 	}
+
+	operations := slices.SortedFunc(maps.Keys(known), compareOperations)
 	resp := new(gatewayv1.JaegerGetOperationsResponse)
-	for _, o := range slices.SortedFunc(maps.Keys(known), func(a, b operation) int {
-		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.kind, b.kind))
-	}) {
+	for _, o := range operations {
 		resp.Operations = append(resp.Operations, &gatewayv1.JaegerOperation{Name: o.name, SpanKind: o.kind})
 	}
 	return resp, nil
+}
+
+// operation is a span name with its span kind, which may be empty.
+type operation struct{ name, kind string }
+
+// compareOperations orders operations by name and then by kind.
+func compareOperations(a, b operation) int {
+	if c := cmp.Compare(a.name, b.name); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.kind, b.kind)
 }
 
 // countedOperations returns the operations in the span metrics of all services with a name.

@@ -67,18 +67,23 @@ func (a *API) mountMonitor(mux *route.Mux, prefix string) {
 
 func (a *API) serveMetric(w http.ResponseWriter, r *http.Request, f monitorMetric) {
 	q := params.Values{Values: r.URL.Query()}
-	name, by := "service_"+f.name, "service_name"
+	name := "service_" + f.name
+	by := "service_name"
 	if q.Bool("groupByOperation") {
-		name, by = "service_operation_"+f.name, "service_name,span_name"
+		name = "service_operation_" + f.name
+		by = "service_name,span_name"
 	}
+
 	ratePer := q.Units("ratePer", time.Millisecond, monitorRateWindow)
 	if ratePer == 0 {
 		q.Reject("ratePer", "0, want at least 1 ms")
 	}
 	quantile, err := strconv.ParseFloat(q.Get("quantile"), 64)
-	if f.name == "latencies" && (err != nil || !(quantile >= 0 && quantile <= 1)) {
+	isValidQuantile := err == nil && quantile >= 0 && quantile <= 1
+	if f.name == "latencies" && !isValidQuantile {
 		q.Reject("quantile", "%q, want a number from 0 to 1", q.Get("quantile"))
 	}
+
 	end := q.Unix("endTs", time.Millisecond, a.Now())
 	start := end.Add(-q.Units("lookback", time.Millisecond, monitorLookback))
 	parameters := url.Values{

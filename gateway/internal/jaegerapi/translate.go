@@ -40,6 +40,7 @@ func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 	if _, ok := q.GetAttributes()[""]; ok {
 		errs.Add("query.attributes", "keys must not be empty")
 	}
+
 	condition := spanCondition(q)
 	out := lookup.Query{
 		Prefilter: &assemblyv1.SearchTracesRequest{Service: q.GetServiceName(), Operation: q.GetOperationName(), StartTime: start, EndTime: end},
@@ -48,7 +49,8 @@ func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 		Find: lookup.Each(func(s *lookup.Span) bool {
 			ns := cmp.Or(s.GetStartTimeUnixNano(), s.GetEndTimeUnixNano())
 			at := time.Unix(0, int64(ns))
-			return (ns == 0 || !at.Before(start.AsTime()) && !at.After(end.AsTime())) && s.Encoded.Match(condition)
+			inRange := !at.Before(start.AsTime()) && !at.After(end.AsTime())
+			return (ns == 0 || inRange) && s.Encoded.Match(condition)
 		}),
 	}
 	// Without a filter, assembly matches the service and operation without reading any spans.

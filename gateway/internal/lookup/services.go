@@ -1,7 +1,6 @@
 package lookup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -31,16 +30,22 @@ func Including(end *timestamppb.Timestamp) *timestamppb.Timestamp {
 // Services returns the sorted names of the services with span metrics or among the newest traces in
 // a time range. A nil bound is unlimited.
 func Services(ctx context.Context, client Assembly, start, end *timestamppb.Timestamp) ([]string, error) {
-	known := make(map[string]bool)
-	active, err := client.ListServices(ctx, &assemblyv1.ListServicesRequest{StartTime: cmp.Or(start, Earliest()), EndTime: Including(end)})
+	req := &assemblyv1.ListServicesRequest{StartTime: start, EndTime: Including(end)}
+	if start == nil {
+		req.StartTime = Earliest()
+	}
+	active, err := client.ListServices(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
+	known := make(map[string]bool)
 	for _, s := range active.GetServices() {
 		if s.GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE && !s.GetLastSeenTime().AsTime().Before(start.AsTime()) {
 			known[s.GetName()] = true
 		}
 	}
+
 	newest, err := client.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{PageSize: maxPage, StartTime: start, EndTime: end})
 	if err != nil {
 		return nil, err

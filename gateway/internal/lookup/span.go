@@ -73,13 +73,17 @@ func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
 	all := slices.Collect(Spans(t))
 	used := make(map[uint64]bool) // all referenced IDs; true once assigned to a span
 	for _, s := range all {
-		used[idToUint(s.GetSpanId())], used[idToUint(s.GetParentSpanId())] = false, false
+		used[idToUint(s.GetSpanId())] = false
+		used[idToUint(s.GetParentSpanId())] = false
 	}
+
 	ids := make([]uint64, len(all))
 	next := uint64(1)
 	for i, s := range all {
 		ids[i] = idToUint(s.GetSpanId())
-		if up := s.Note.Parent; used[ids[i]] || up != nil && idToUint(all[*up].GetSpanId()) == ids[i] {
+		parent := s.Note.Parent
+		sharesParentID := parent != nil && idToUint(all[*parent].GetSpanId()) == ids[i]
+		if used[ids[i]] || sharesParentID {
 			for taken := true; taken; next++ {
 				_, taken = used[next]
 				ids[i] = next
@@ -87,6 +91,7 @@ func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
 		}
 		used[ids[i]] = true
 	}
+
 	for i, s := range all {
 		s.SpanId = binary.BigEndian.AppendUint64(nil, ids[i])
 		switch up := s.Note.Parent; {

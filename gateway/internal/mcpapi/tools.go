@@ -1,7 +1,6 @@
 package mcpapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -107,7 +106,10 @@ func formatPage[T any](items []T, nextToken string, format func(T) string) strin
 	for _, item := range items {
 		fmt.Fprintln(&b, format(item))
 	}
-	return cmp.Or(b.String(), "No results.")
+	if b.Len() == 0 {
+		return "No results."
+	}
+	return b.String()
 }
 
 // field returns a space and a name with its value, or "" if the value is empty.

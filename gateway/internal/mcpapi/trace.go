@@ -31,7 +31,10 @@ type span struct {
 }
 
 func (s *span) start() time.Time {
-	return cmp.Or(s.note.GetCorrectedStartTime(), s.note.GetEventTime()).AsTime()
+	if corrected := s.note.GetCorrectedStartTime(); corrected != nil {
+		return corrected.AsTime()
+	}
+	return s.note.GetEventTime().AsTime()
 }
 
 // importance ranks failed spans first, and then long ones.
@@ -88,8 +91,11 @@ func (s *span) writeChildren(b *strings.Builder, indent string, traceStart time.
 			c.start().Sub(traceStart).Round(time.Microsecond), c.note.GetDuration().AsDuration().Round(time.Microsecond))
 		if c.failed() {
 			b.WriteString(" FAILED" + field("message", c.GetStatus().GetMessage()) + field("attributes", joinAttributes(c.GetAttributes())))
-			if i := slices.IndexFunc(c.GetEvents(), func(e *tracev1.Span_Event) bool { return e.GetName() == "exception" }); i >= 0 {
-				b.WriteString(field("exception", joinAttributes(c.GetEvents()[i].GetAttributes())))
+			for _, e := range c.GetEvents() {
+				if e.GetName() == "exception" {
+					b.WriteString(field("exception", joinAttributes(e.GetAttributes())))
+					break
+				}
 			}
 		}
 		b.WriteString("\n")

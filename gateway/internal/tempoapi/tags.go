@@ -135,12 +135,20 @@ type tagValue struct {
 var v1TagNames = map[string]string{"status.code": "status", "root.name": "rootName", "root.service.name": "rootServiceName", "name": "name", "status": "status"}
 
 func (a *API) values(r *http.Request) (any, error) {
-	values, err := a.valuesOf(r, func(tag string) string { return cmp.Or(v1TagNames[tag], "."+tag) })
+	values, err := a.valuesOf(r, v1Field)
 	texts := []string{}
 	for _, v := range values {
 		texts = append(texts, v.Value)
 	}
 	return map[string]any{"tagValues": texts, "metrics": struct{}{}}, err
+}
+
+// v1Field returns the TraceQL field for a v1 API tag name.
+func v1Field(tag string) string {
+	if intrinsic, ok := v1TagNames[tag]; ok {
+		return intrinsic
+	}
+	return "." + tag
 }
 
 func (a *API) valuesV2(r *http.Request) (any, error) {
@@ -192,9 +200,19 @@ func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagV
 			}
 		}
 	}
+
 	maps.DeleteFunc(known, func(v tagValue, _ bool) bool { return v.Value == "" })
-	all = append(all, slices.SortedFunc(maps.Keys(known), func(a, b tagValue) int { return cmp.Or(cmp.Compare(a.Value, b.Value), cmp.Compare(a.Type, b.Type)) })...)
+	sorted := slices.SortedFunc(maps.Keys(known), compareTagValues)
+	all = append(all, sorted...)
 	return all[:min(len(all), limit)], nil
+}
+
+// compareTagValues orders tag values by value and then by type.
+func compareTagValues(a, b tagValue) int {
+	if c := cmp.Compare(a.Value, b.Value); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Type, b.Type)
 }
 
 // valueOf converts a scalar value. It returns the zero tagValue for other types.

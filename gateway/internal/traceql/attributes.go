@@ -1,7 +1,6 @@
 package traceql
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -24,7 +23,12 @@ func (q *Query) Attributes(s *lookup.Span) []*commonv1.KeyValue {
 		for _, v := range s.Encoded.Values(f) {
 			values = append(values, toOTLP(v))
 		}
-		switch key := cmp.Or(string(f.Intrinsic), f.Key); len(values) {
+
+		key := f.Key
+		if f.Intrinsic != "" {
+			key = string(f.Intrinsic)
+		}
+		switch len(values) {
 		case 0:
 		case 1:
 			all = append(all, &commonv1.KeyValue{Key: key, Value: values[0]})

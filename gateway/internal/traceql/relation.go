@@ -44,12 +44,25 @@ func (p *parser) relation() (*relation, modifier) {
 func (r *relation) join(f modifier) join {
 	return func(trace []lookup.Span, left, right []int) []int {
 		related := r.forward(trace, left)
-		found := slices.DeleteFunc(slices.Clone(right), func(i int) bool { return related[i] == (f == negated) })
-		if f == bothSides {
-			related = r.inverse(trace, right)
-			found = merge(trace, found, slices.DeleteFunc(slices.Clone(left), func(i int) bool { return !related[i] }))
+		wantRelated := f != negated
+		var found []int
+		for _, i := range right {
+			if related[i] == wantRelated {
+				found = append(found, i)
+			}
 		}
-		return found
+		if f != bothSides {
+			return found
+		}
+
+		related = r.inverse(trace, right)
+		var foundLeft []int
+		for _, i := range left {
+			if related[i] {
+				foundLeft = append(foundLeft, i)
+			}
+		}
+		return merge(trace, found, foundLeft)
 	}
 }
 
@@ -110,16 +123,25 @@ func descendants(trace []lookup.Span, selected []int) []bool {
 
 // siblings marks spans that share a parent with another selected span. Roots have no siblings.
 func siblings(trace []lookup.Span, selected []int) []bool {
-	related, given, under := make([]bool, len(trace)), marked(trace, selected), make([]int, len(trace))
+	selectedChildren := make([]int, len(trace))
 	for _, i := range selected {
 		if at := parentOf(trace, i); at >= 0 {
-			under[at]++
+			selectedChildren[at]++
 		}
 	}
+
+	isSelected := marked(trace, selected)
+	related := make([]bool, len(trace))
 	for i := range trace {
-		if at := parentOf(trace, i); at >= 0 {
-			related[i] = under[at] > 1 || under[at] == 1 && !given[i]
+		at := parentOf(trace, i)
+		if at < 0 {
+			continue
 		}
+		selectedSiblings := selectedChildren[at]
+		if isSelected[i] {
+			selectedSiblings--
+		}
+		related[i] = selectedSiblings > 0
 	}
 	return related
 }
