@@ -83,7 +83,10 @@ func (l emitLog) do(ctx context.Context, r *replica, j job) error {
 // containsStep reports whether any step matches, including steps nested in parallel.
 func containsStep(steps []step, match func(step) bool) bool {
 	for _, st := range steps {
-		if t, ok := st.(parallel); ok && containsStep(t, match) || match(st) {
+		if group, ok := st.(parallel); ok && containsStep(group, match) {
+			return true
+		}
+		if match(st) {
 			return true
 		}
 	}
