@@ -70,7 +70,10 @@ func (e *Exporter) replaceEventValues(events []sdktrace.Event) []sdktrace.Event 
 }
 
 func (e *Exporter) shouldReplace(a attribute.KeyValue) bool {
-	return e.keys[a.Key] || a.Value.Type() == attribute.STRING && len(a.Value.AsString()) > e.maxString
+	if e.keys[a.Key] {
+		return true
+	}
+	return a.Value.Type() == attribute.STRING && len(a.Value.AsString()) > e.maxString
 }
 
 // size returns the length in bytes of v, or of its text form for other types.
