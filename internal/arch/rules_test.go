@@ -141,12 +141,13 @@ func (f file) violations() []violation {
 	for _, spec := range f.syntax.Imports {
 		to := strings.Trim(spec.Path.Value, `"`)
 		local, inModule := strings.CutPrefix(to, module)
+		isParser := to == "net/netip" || to == "net/url" // these do no I/O
 		switch {
 		case to == "C":
 			found = append(found, f.at(spec, f.pkg+" uses cgo, but the product must be pure Go"))
 		case inModule && !f.mayImport(local):
 			found = append(found, f.at(spec, f.pkg+" must not import "+local))
-		case pure && within(to, ioPackages...) && to != "net/netip" && to != "net/url": // parsers without I/O
+		case pure && within(to, ioPackages...) && !isParser:
 			found = append(found, f.at(spec, "algorithm package must not import "+to))
 		}
 	}
@@ -162,10 +163,18 @@ func (f file) mayImport(to string) bool {
 	service, from := splitService(f.pkg)
 	if !within(to, path.Join(top, service)) {
 		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages
-		return within(to, allowedImports[top]...) || isTest && top != "sdk" && within(to, "internal")
+		mayImportInternal := isTest && top != "sdk"
+		if mayImportInternal && within(to, "internal") {
+			return true
+		}
+		return within(to, allowedImports[top]...)
+	}
+
+	if from == "" || f.test {
+		return true
 	}
 	_, name := splitService(to)
-	return from == "" || f.test || isAlgorithm(to) || slices.Contains(serviceImports[service][from], name)
+	return isAlgorithm(to) || slices.Contains(serviceImports[service][from], name)
 }
 
 // splitService returns the service that pkg belongs to and its path under the service's internal
@@ -182,7 +191,8 @@ func splitService(pkg string) (service, name string) {
 func isAlgorithm(pkg string) bool {
 	service, name := splitService(pkg)
 	_, doesIO := serviceImports[service][name]
-	return name != "" && !doesIO || within(pkg, algorithmDirs...)
+	isServiceAlgorithm := name != "" && !doesIO
+	return isServiceAlgorithm || within(pkg, algorithmDirs...)
 }
 
 // sideEffects finds goroutines and uses of the clock or of global randomness.
@@ -199,9 +209,9 @@ func (f file) sideEffects() []violation {
 				return true
 			}
 			pkg, name := names[x.Name], n.Sel.Name
-			if pkg == "crypto/rand" ||
-				pkg == "time" && slices.Contains(clockFuncs, name) ||
-				within(pkg, "math/rand") && !slices.Contains(seededRand, name) {
+			readsClock := pkg == "time" && slices.Contains(clockFuncs, name)
+			usesGlobalRand := within(pkg, "math/rand") && !slices.Contains(seededRand, name)
+			if pkg == "crypto/rand" || readsClock || usesGlobalRand {
 				found = append(found, f.at(n, "algorithm package uses "+pkg+"."+name))
 			}
 		}
