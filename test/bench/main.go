@@ -117,7 +117,10 @@ func (o options) validate() error {
 
 // selected reports whether a suite should run.
 func (o options) selected(suite string) bool {
-	return o.collector == "" && o.baseline == "" && (o.only == "" || o.only == suite)
+	if o.collector != "" || o.baseline != "" {
+		return false
+	}
+	return o.only == "" || o.only == suite
 }
 
 func run(ctx context.Context, args []string) error {

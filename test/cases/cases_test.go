@@ -52,7 +52,8 @@ func runDir(t *testing.T, dir string) {
 				t.Skipf("this harness does not run cases of type %q", c.Signal)
 			}
 			modes := []transport{asWritten}
-			if c.SpecValid != nil && *c.SpecValid && c.Signal == "traces" && c.Transport == "http/json" {
+			isSpecValid := c.SpecValid != nil && *c.SpecValid
+			if isSpecValid && c.Signal == "traces" && c.Transport == "http/json" {
 				modes = append(modes, httpProtobuf, overGRPC)
 			}
 			for _, mode := range modes {

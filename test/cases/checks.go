@@ -191,8 +191,11 @@ func checkRED(r *run, want any) []error {
 		limit := time.Duration(number(fmt.Sprint(maximum)))
 		failures = append(failures, nonNil(err, errorUnless(float64(duration) <= math.Round(1.05*float64(limit)), "p99 %v, want at most %v", duration, limit))...)
 	}
+
 	for key := range w {
-		if key != "service" && key != "window_s" && key != "request_count" && key != "max_duration_ns" {
+		switch key {
+		case "service", "window_s", "request_count", "max_duration_ns":
+		default:
 			failures = append(failures, unknown("red "+key))
 		}
 	}

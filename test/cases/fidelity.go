@@ -144,9 +144,14 @@ func (r *run) checkNoSilentLoss() error {
 	for i, d := range r.results {
 		s := r.scenario.steps()[i]
 		var m map[string]json.RawMessage
-		if s.JSON == nil || json.Unmarshal(s.JSON, &m) != nil || len(m) == 0 || string(m["resourceSpans"]) == "[]" {
+		if s.JSON == nil || json.Unmarshal(s.JSON, &m) != nil {
 			continue
 		}
+		isEmpty := len(m) == 0 || string(m["resourceSpans"]) == "[]"
+		if isEmpty {
+			continue
+		}
+
 		for _, a := range d.responses {
 			if a.ok() && a.message() == "" && d.after.accepted == d.before.accepted {
 				return fmt.Errorf("step %d: response reported full success, but nothing was accepted", i+1)

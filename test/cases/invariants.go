@@ -76,7 +76,8 @@ func (r *run) queriesAreJSON() error {
 		if err != nil {
 			return err
 		}
-		if code != http.StatusOK && code != http.StatusNotFound || !json.Valid(body) {
+		isExpectedStatus := code == http.StatusOK || code == http.StatusNotFound
+		if !isExpectedStatus || !json.Valid(body) {
 			return fmt.Errorf("GET %s: %d, JSON valid: %v", path, code, json.Valid(body))
 		}
 	}
@@ -122,7 +123,8 @@ var forbidden = map[string]assertion{
 			if err = errors.Join(err, err2); err != nil {
 				return err
 			}
-			if lower == nil || upper != nil && len(upper.spans()) != len(lower.spans()) {
+			differs := lower != nil && upper != nil && len(upper.spans()) != len(lower.spans())
+			if lower == nil || differs {
 				return fmt.Errorf("trace %s is not the same in upper case", id)
 			}
 		}

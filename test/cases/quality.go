@@ -44,9 +44,14 @@ func (r *run) violations(service string) (int, error) {
 		}
 	}
 	found, err := r.server.getJSON("/api/v1/ingestion/senders?service="+url.QueryEscape(service), &list)
-	if err != nil || !found || len(list.Senders) == 0 || list.Senders[0].Quality.Accuracy == nil {
+	if err != nil || !found {
 		return 0, notExposed("quality accuracy_violations")
 	}
+	hasAccuracy := len(list.Senders) > 0 && list.Senders[0].Quality.Accuracy != nil
+	if !hasAccuracy {
+		return 0, notExposed("quality accuracy_violations")
+	}
+
 	s := list.Senders[0]
 	items := number(s.Accepted)
 	for _, rejected := range s.Rejected {

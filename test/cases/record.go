@@ -122,7 +122,7 @@ func compare(value any, op string, want any, received time.Time) error {
 	case "exists":
 		ok = value != nil
 	case "empty":
-		ok = toJSON(value) == `""` || value == nil || toJSON(value) == "[]" || toJSON(value) == "{}"
+		ok = value == nil || slices.Contains([]string{`""`, "[]", "{}"}, toJSON(value))
 	case "eq":
 		ok = same(value, want)
 	case "in":

@@ -177,7 +177,10 @@ func (r *run) await(ctx context.Context, key string, want any, check func(*run, 
 		for _, err := range check(r, want) {
 			var notExposedErr notExposed
 			var unknownErr unknown
-			retry = retry || !errors.As(err, &notExposedErr) && !errors.As(err, &unknownErr)
+			isPermanent := errors.As(err, &notExposedErr) || errors.As(err, &unknownErr)
+			if !isPermanent {
+				retry = true
+			}
 			failures = append(failures, fmt.Errorf("%s: %w", key, err))
 		}
 		if retry {

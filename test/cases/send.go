@@ -75,9 +75,11 @@ func (r *run) send(ctx context.Context, s step) ([]response, error) {
 
 // convert re-encodes a step for the transport.
 func (t transport) convert(s step) (step, error) {
-	if s.JSON == nil || t == asWritten && s.Do != "send_grpc" {
+	keepsJSON := t == asWritten && s.Do != "send_grpc"
+	if s.JSON == nil || keepsJSON {
 		return s, nil
 	}
+
 	signal, _ := signalOf(s.Path)
 	b, marks, err := otlp.Transcode(nil, signal, s.JSON, math.MaxInt)
 	if err != nil {

@@ -135,7 +135,10 @@ func (w *workload) newTraces(from, to time.Time) (callers, callees []*tracepb.Sp
 // hasOutcome reports whether the probabilistic policy clearly keeps or drops a trace, as given.
 func hasOutcome(id []byte, kept bool) bool {
 	fraction := float64(threshold.HashRandomness([16]byte(id))) / (1 << 56)
-	return kept && fraction > 0.95 || !kept && fraction < 0.85
+	if kept {
+		return fraction > 0.95
+	}
+	return fraction < 0.85
 }
 
 func (w *workload) newRecords(step int, at time.Time) *logspb.LogsData {

@@ -37,7 +37,10 @@ type cluster struct {
 type capabilities struct{ links, disks bool }
 
 func (c capabilities) supports(k faultKind) bool {
-	return (c.links || !k.onLinks()) && (c.disks || !k.onDisk())
+	if k.onLinks() && !c.links {
+		return false
+	}
+	return c.disks || !k.onDisk()
 }
 
 // newCluster starts size voters with their data under home. number selects a unique subnet.

@@ -107,7 +107,9 @@ func effective(operations []porcupine.Operation) []porcupine.Operation {
 		case change:
 			return !from[in.to]
 		case proposal:
-			return in.writer == "" || !writers[in.writer] && !(upgraded && in.drop)
+			mayBeHidden := upgraded && in.drop
+			mayHaveEffect := writers[in.writer] || mayBeHidden
+			return in.writer == "" || !mayHaveEffect
 		}
 		return false
 	})

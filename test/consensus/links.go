@@ -58,7 +58,8 @@ func (l *links) close() error {
 func (l *links) inject(k faultKind, hosts []int) error {
 	for _, i := range hosts {
 		for j := range l.network.Hosts {
-			if i == j || k == partialPartition && j != (i+1)%len(l.network.Hosts) {
+			staysConnected := k == partialPartition && j != (i+1)%len(l.network.Hosts)
+			if i == j || staysConnected {
 				continue
 			}
 			if k == slowLink {

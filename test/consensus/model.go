@@ -27,10 +27,16 @@ type decision struct {
 
 // matches reports whether the known fields of d and observed agree.
 func (d decision) matches(observed decision) bool {
-	if observed.text == "" || d.text == "" {
-		return d.writer == observed.writer && d.drop == observed.drop && (observed.text == "" || d.upgraded == observed.upgraded && d.epoch <= observed.epoch)
+	if observed.text != "" && d.text != "" {
+		return d == observed
 	}
-	return d == observed
+	if d.writer != observed.writer || d.drop != observed.drop {
+		return false
+	}
+	if observed.text == "" {
+		return true
+	}
+	return d.upgraded == observed.upgraded && d.epoch <= observed.epoch
 }
 
 // trace is the state of the register.

@@ -53,7 +53,8 @@ func (b *binary) checkArgs(words []string) string {
 	}
 	for _, word := range words[end:] {
 		flag, _, _ := strings.Cut(word, "=")
-		if strings.HasPrefix(flag, "--") && !strings.Contains(help, flag+"=") && !strings.Contains(help, flag+" ") && !strings.Contains(help, flag+"\n") {
+		isDocumented := strings.Contains(help, flag+"=") || strings.Contains(help, flag+" ") || strings.Contains(help, flag+"\n")
+		if strings.HasPrefix(flag, "--") && !isDocumented {
 			return "no flag " + flag
 		}
 	}

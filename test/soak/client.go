@@ -89,9 +89,10 @@ func (c grpcClient) send(ctx context.Context, e *export) error {
 
 func classifyGRPCError(err error) error {
 	s := status.Convert(err)
+	isRetryable := s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted
 	for _, d := range s.Details() {
 		info, ok := d.(*errdetails.RetryInfo)
-		if ok && info.GetRetryDelay().AsDuration() > 0 && (s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted) {
+		if ok && isRetryable && info.GetRetryDelay().AsDuration() > 0 {
 			return &rejection{s.Code().String(), info.GetRetryDelay().AsDuration(), s.Message()}
 		}
 	}
@@ -173,8 +174,9 @@ func (c *httpClient) compress(body []byte) ([]byte, error) {
 }
 
 func classifyHTTPError(resp *http.Response, respBody []byte) error {
+	isRetryable := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable
 	seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
-	if err == nil && seconds > 0 && (resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable) {
+	if err == nil && isRetryable && seconds > 0 {
 		return &rejection{strconv.Itoa(resp.StatusCode), time.Duration(seconds) * time.Second, string(respBody)}
 	}
 	return fmt.Errorf("not a retryable rejection: %s, retry-after %q: %q", resp.Status, resp.Header.Get("Retry-After"), respBody)

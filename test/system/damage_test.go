@@ -164,7 +164,12 @@ func (d *populatedData) kinds() map[string]string {
 func newer(a, b string) bool {
 	if filepath.Dir(a) != filepath.Dir(b) {
 		const defaultTenant = "/37a8eec1" // prefix of the SHA-256 of its name
-		return strings.Contains(a, defaultTenant) || !strings.Contains(b, defaultTenant) && a > b
+		if strings.Contains(a, defaultTenant) {
+			return true
+		}
+		if strings.Contains(b, defaultTenant) {
+			return false
+		}
 	}
 	return a > b
 }

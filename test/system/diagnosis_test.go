@@ -93,7 +93,8 @@ func (s *system) faultIncidents(shop *shop, keepID string) []incident {
 		kind := i.Causes[0].Kind
 		isDelay := kind == "CAUSE_KIND_SLOW" || kind == "CAUSE_KIND_UNKNOWN"
 		precedesFault := shop.firstFault.IsZero() || shop.firstFault.Sub(i.StartTime) > onsetError
-		return kind == "CAUSE_KIND_QUEUEING" || isDelay && precedesFault
+		isEarlyDelay := isDelay && precedesFault
+		return kind == "CAUSE_KIND_QUEUEING" || isEarlyDelay
 	})
 }
 

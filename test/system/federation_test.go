@@ -73,13 +73,14 @@ type: Warning, reason: Unhealthy, message: Readiness probe failed, lastTimestamp
 		Diagnosis    *incident
 	}
 	var list struct{ Alerts []alert }
+	isDiagnosed := func(a alert) bool { return a.Name == "HighErrorRatio" && a.Diagnosis != nil && a.Diagnosis.ID == id }
+	isUnmatched := func(a alert) bool {
+		return a.Name == "ErrorBudgetBurn" && strings.Contains(a.Reason, "match no entity")
+	}
 	s.gateway.await(5*time.Minute, "the diagnoses of both alerts", func() bool {
 		list.Alerts = nil
 		require.NoError(t, json.Unmarshal([]byte(get("/api/v1/alerts")), &list))
-		return slices.ContainsFunc(list.Alerts, func(a alert) bool { return a.Name == "HighErrorRatio" && a.Diagnosis != nil && a.Diagnosis.ID == id }) &&
-			slices.ContainsFunc(list.Alerts, func(a alert) bool {
-				return a.Name == "ErrorBudgetBurn" && strings.Contains(a.Reason, "match no entity")
-			})
+		return slices.ContainsFunc(list.Alerts, isDiagnosed) && slices.ContainsFunc(list.Alerts, isUnmatched)
 	})
 	s.gateway.await(time.Minute, "the alert and the event in the incident", func() bool {
 		text := get("/api/v1/incidents/" + id)

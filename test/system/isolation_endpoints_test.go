@@ -189,8 +189,9 @@ func (c *tenantClient) call(e endpoint, owner *tenantClient) reply {
 	maps.Copy(resp.Header, resp.Trailer)
 	code := cmp.Or(resp.Header.Get("Grpc-Status"), "0")
 	return reply{
-		ok: resp.StatusCode == http.StatusOK && code == "0", denied: resp.StatusCode == http.StatusForbidden || code == "7",
-		text: readable(c.t, body) + resp.Header.Get("Grpc-Message"),
+		ok:     resp.StatusCode == http.StatusOK && code == "0",
+		denied: resp.StatusCode == http.StatusForbidden || code == "7",
+		text:   readable(c.t, body) + resp.Header.Get("Grpc-Message"),
 	}
 }
 

@@ -153,7 +153,8 @@ func (d *tenantDeployment) seed() {
 
 // assertHidden checks that a response to another tenant has neither the data nor the name of owner.
 func (d *tenantDeployment) assertHidden(owner *tenantClient, text string, source any) {
-	if strings.Contains(text, owner.vars["MARKER"]) || owner == d.named && strings.Contains(text, owner.vars["TENANT"]) {
+	revealsName := owner == d.named && strings.Contains(text, owner.vars["TENANT"])
+	if strings.Contains(text, owner.vars["MARKER"]) || revealsName {
 		d.t.Errorf("%v reveals tenant %s: %.1000s", source, owner.vars["TENANT"], text)
 	}
 }

@@ -28,8 +28,10 @@ func (s *system) sendZoneFault(start time.Time) {
 			resource := resourceWith("service.name", "shop", "service.instance.id", fmt.Sprint("shop-", i/2), "service.version", version, "cloud.availability_zone", zone)
 			span := &tracepb.Span{TraceId: append(newID(), newID()...), Name: route, Kind: tracepb.Span_SPAN_KIND_SERVER, StartTimeUnixNano: at, EndTimeUnixNano: at + 2e7}
 			depth := 20 + rng.Float64()
-			if offset > 8*time.Minute && route == "/pay" && version == "2" && zone == "b" {
-				span.Status, depth = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}, 10*depth
+			isAffected := route == "/pay" && version == "2" && zone == "b"
+			if offset > 8*time.Minute && isAffected {
+				span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
+				depth *= 10
 			}
 			gauge := gaugeMetric("queue.depth", at, depth)
 			gauge.GetGauge().GetDataPoints()[0].Attributes = keyValues("http.route", route)

@@ -22,7 +22,8 @@ func TestBrokenCorrelationIsDetectedAfterRestart(t *testing.T) {
 			for _, instance := range []string{"healthy", "faulty"} {
 				load := random.Float64()
 				for _, name := range []string{"requests", "network", "cpu"} {
-					if name == "cpu" && instance == "faulty" && row >= faultFrom && row < faultTo {
+					duringFault := row >= faultFrom && row < faultTo
+					if name == "cpu" && instance == "faulty" && duringFault {
 						load = random.Float64()
 					}
 					m := gaugeMetric(name, uint64(timeOf(row).UnixNano()), 20+60*load+random.NormFloat64())

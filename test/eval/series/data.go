@@ -42,7 +42,10 @@ func readNAB(dir string) ([]labeled, error) {
 				return err
 			}
 			for i, t := range l.times {
-				l.labels[i] = l.labels[i] || !t.Before(start) && !t.After(end)
+				inWindow := !t.Before(start) && !t.After(end)
+				if inWindow {
+					l.labels[i] = true
+				}
 			}
 		}
 		return nil

@@ -140,7 +140,12 @@ func (s *storeBenchmark) newQueries(a *process, begin time.Time) []*query {
 }
 
 func (q *query) measure(ctx context.Context) error {
-	for end := time.Now().Add(queryBudget); len(q.latencies) < queryCalls && (len(q.latencies) == 0 || time.Now().Before(end)); {
+	end := time.Now().Add(queryBudget)
+	for len(q.latencies) < queryCalls {
+		if len(q.latencies) > 0 && !time.Now().Before(end) {
+			break
+		}
+
 		ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 		start := time.Now()
 		rows, err := q.call(ctx)

@@ -179,12 +179,18 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 		}
 		p.spans = append(p.spans, sp)
 	}
-	id, self := s.id(), s.lognormal(rt.median)
+	id := s.id()
+	self := s.lognormal(rt.median)
 	if s.Fault.Service == v.name && s.Fault.Slow {
 		self += s.lognormal(300 * time.Millisecond)
 	}
 	end = start + self
-	own := s.rand.Float64() < 0.0005 || s.Fault.Service == v.name && !s.Fault.Slow && s.rand.Float64() < 0.5
+
+	hasErrorFault := s.Fault.Service == v.name && !s.Fault.Slow
+	own := s.rand.Float64() < 0.0005
+	if !own && hasErrorFault {
+		own = s.rand.Float64() < 0.5
+	}
 	failed = own
 	if rt.database && !failed {
 		took := s.lognormal(2 * time.Millisecond)

@@ -86,7 +86,8 @@ func (su *Suite) fsyncCosts() (texts []string) {
 	const maxConnections = 64
 	for _, always := range su.closedLoop {
 		for _, none := range su.closedLoop {
-			if always.load == none.load && always.load.Connections == maxConnections && always.durability == "always" && none.durability == "none" {
+			sameMaxLoad := always.load == none.load && always.load.Connections == maxConnections
+			if sameMaxLoad && always.durability == "always" && none.durability == "none" {
 				texts = append(texts, fmt.Sprintf("%s, %d spans: %.0f %%", always.load.Transport, always.load.Shape.Spans,
 					100*(1-always.perSecond()/none.perSecond())))
 			}

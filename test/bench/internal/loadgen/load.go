@@ -93,7 +93,8 @@ func (l Load) connection(ctx context.Context, address string, e Source, i int, s
 		}
 		// Incomplete traces would be decided much later, and the wait would count as CPU time.
 		complete := !l.Shape.PerService || k%l.Shape.Resources == 0
-		if complete && (!due.Before(end) || !time.Now().Before(end)) {
+		isOver := !due.Before(end) || !time.Now().Before(end)
+		if complete && isOver {
 			return out, nil
 		}
 		if err := program.Sleep(ctx, time.Until(due)); err != nil {

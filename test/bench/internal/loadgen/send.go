@@ -89,9 +89,10 @@ func (s grpcSender) send(ctx context.Context, body []byte) error {
 // returns other errors unchanged.
 func classifyGRPCError(err error) error {
 	s := status.Convert(err)
+	isRetryable := s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted
 	for _, d := range s.Details() {
 		info, ok := d.(*errdetails.RetryInfo)
-		if ok && (s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted) {
+		if ok && isRetryable {
 			return &rejection{info.GetRetryDelay().AsDuration(), s.Message()}
 		}
 	}

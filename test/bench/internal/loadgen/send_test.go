@@ -67,7 +67,8 @@ func TestHTTPResponses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				body, err := io.ReadAll(r.Body)
-				if err != nil || string(body) != "spans" || r.URL.Path != "/v1/traces" || r.Header.Get("Content-Encoding") != "zstd" {
+				hasExpectedBody := err == nil && string(body) == "spans"
+				if !hasExpectedBody || r.URL.Path != "/v1/traces" || r.Header.Get("Content-Encoding") != "zstd" {
 					c.code = http.StatusTeapot
 				}
 				if c.after != "" {

@@ -82,7 +82,9 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 		if p.rate > 0 {
 			due = start.Add(time.Duration(float64(k*p.callers+i) * float64(p.batch) / p.rate * float64(time.Second)))
 		}
-		if p.duration > 0 && due.Sub(start) >= p.duration || p.total > 0 && last.Load() >= p.total {
+		reachedDuration := p.duration > 0 && due.Sub(start) >= p.duration
+		reachedTotal := p.total > 0 && last.Load() >= p.total
+		if reachedDuration || reachedTotal {
 			return latencies, nil
 		}
 		if err := program.Sleep(ctx, time.Until(due)); err != nil {
