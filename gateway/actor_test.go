@@ -36,14 +36,17 @@ func TestClientCannotForgeActor(t *testing.T) {
 	open, _ := start(t, &pubsub.Bus{}, withBackend)
 	forged := base64.StdEncoding.EncodeToString([]byte("eve"))
 	header := map[string]string{"Triflow-Actor-Bin": forged, "Grpc-Metadata-Triflow-Actor-Bin": forged}
+
 	for base, want := range map[string]string{open: auth.Anonymous, startWithAuth(t, withBackend): "o"} {
 		for _, path := range []string{"/api/v1/notifications:test", remediationv1.NotificationService_TestReceivers_FullMethodName} {
 			require.Equal(t, http.StatusOK, requestStatus(t, http.MethodPost, base+path, tokens["operate"], header))
 			require.Equal(t, want, <-backend.actors, path)
 		}
+
 		conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 		require.NoError(t, err)
 		defer conn.Close()
+
 		ctx := metadata.AppendToOutgoingContext(auth.WithActor(t.Context(), "eve"), "authorization", "Bearer "+tokens["operate"])
 		_, err = remediationv1.NewNotificationServiceClient(conn).TestReceivers(ctx, new(remediationv1.TestReceiversRequest))
 		require.NoError(t, err)

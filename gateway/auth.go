@@ -51,6 +51,7 @@ func methodRoles() map[string]auth.Role {
 			}
 		}
 	}
+
 	roles[anomalyv1.SeriesService_QueryPrometheus_FullMethodName] = auth.Read
 	roles[diagnosisv1.AlertService_ReceiveAlerts_FullMethodName] = auth.Send
 	return roles
@@ -97,6 +98,7 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 	if err := c.authorize(ctx, method, in); err != nil {
 		return err
 	}
+
 	ctx = c.withPermissions(ctx)
 	if c.required[method] != auth.Operate {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -146,6 +148,7 @@ func (c authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, metho
 	if err := c.authorize(ctx, method, nil); err != nil {
 		return nil, err
 	}
+
 	stream, err := c.ClientConnInterface.NewStream(c.withPermissions(ctx), d, method, opts...)
 	if identify, ok := ctx.Value(identifyKey{}).(identifyFunc); ok && err == nil {
 		stream = authorizedStream{stream, auth.CallerFromContext(ctx), identify}
@@ -172,6 +175,7 @@ func (s authorizedStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return err
 	}
+
 	caller, err := s.identify()
 	if err == nil && (caller.Role != s.caller.Role || caller.Tenant != s.caller.Tenant) {
 		return status.Error(codes.Unavailable, "the role or tenant of the credential has changed; open the stream again")
@@ -201,6 +205,7 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store") // the response depends on the tenant
+
 		identify := a.identifier(r, pattern)
 		caller, err := identify()
 		// authorize would reject a restore only after its large body has been read.
@@ -226,6 +231,7 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 	if pattern == alertsRoute {
 		role = auth.Send
 	}
+
 	ctx, authorization, session := r.Context(), r.Header.Get("Authorization"), cookieValue(r, sessionCookie)
 	requested, err := requestedTenant(r.Header, a.tenantHeaders)
 	return func() (auth.Caller, error) {
@@ -238,6 +244,7 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 		case session == "" || auth.BearerToken(authorization) != "":
 			return a.control.AuthorizeRequest(ctx, authorization, requested, role)
 		}
+
 		caller, err := a.control.AuthenticateSession(ctx, session)
 		if err != nil {
 			return auth.Caller{}, err
@@ -256,6 +263,7 @@ func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
 		_ = rpcErrors.Write(w, r, toConnectError(err))
 		return
 	}
+
 	body, _ := protojson.Marshal(s.Proto()) // marshaling a status cannot fail
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(runtime.HTTPStatusFromCode(s.Code()))

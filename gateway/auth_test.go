@@ -61,6 +61,7 @@ func bindings(m protoreflect.MethodDescriptor) (all []binding) {
 	if rule == nil {
 		return nil
 	}
+
 	variable := regexp.MustCompile(`\{[^}]*\}`)
 	for _, r := range append(rule.GetAdditionalBindings(), rule) {
 		for method, path := range map[string]string{
@@ -100,15 +101,18 @@ var mutatingMethods = []string{
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel() // ends streaming responses
+
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader("{}"))
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
+
 	for name, value := range header {
 		r.Header.Set(name, value)
 	}
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	resp, err := http.DefaultTransport.RoundTrip(r)
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
@@ -133,6 +137,7 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 		if operate {
 			found = append(found, string(m.Name()))
 		}
+
 		procedure := "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
 		for role, token := range map[string]string{"": "", "unknown": "unknown-0123456789abcdef", "send": tokens["send"], "read": tokens["read"], "operate": tokens["operate"]} {
 			want := codes.OK // any code other than an auth error
@@ -142,6 +147,7 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 			case role == "send", role == "read" && operate:
 				want = codes.PermissionDenied
 			}
+
 			same := func(got codes.Code, how string) {
 				if got != codes.Unauthenticated && got != codes.PermissionDenied {
 					got = codes.OK
@@ -155,9 +161,11 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 			if !m.IsStreamingServer() {
 				same(overHTTP[requestStatus(t, http.MethodPost, base+procedure, token, nil)], "Connect")
 			}
+
 			ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), time.Minute)
 			stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, procedure)
 			require.NoError(t, err)
+
 			_ = stream.SendMsg(dynamicpb.NewMessage(m.Input()))
 			_ = stream.CloseSend()
 			same(status.Code(stream.RecvMsg(dynamicpb.NewMessage(m.Output()))), "gRPC")
@@ -186,6 +194,7 @@ func TestOnlyUIAndHealthArePublic(t *testing.T) {
 	for _, open := range []string{"/", "/traces/x", "/assets/app-1.js", "/healthz", "/readyz"} {
 		require.Equal(t, http.StatusOK, requestStatus(t, http.MethodGet, base+open, "", nil), open)
 	}
+
 	for _, path := range []string{
 		"/metrics", "/openapi.json", "/api/", "/api/v1/config", "/api/traces?service=a", "/jaeger/", "/jaeger/api/services", "/jaeger/api/v3/services", "/tempo/", "/tempo/api/echo",
 		"/tempo/api/search", "/prometheus/", "/prometheus/api/v1/query?query=up", "/prometheus/api/v1/status/buildinfo", "/prometheus/api/v1/rules",
@@ -194,6 +203,7 @@ func TestOnlyUIAndHealthArePublic(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, requestStatus(t, http.MethodGet, base+path, tokens["send"], nil), path)
 		require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, requestStatus(t, http.MethodGet, base+path, tokens["read"], nil), path)
 	}
+
 	for _, m := range []string{"GetServices", "GetOperations", "GetDependencies", "GetTrace", "FindTraces", "FindTraceSummaries"} {
 		require.Equal(t, http.StatusUnauthorized, requestStatus(t, http.MethodPost, base+"/jaeger.api_v3.QueryService/"+m, "", nil), m)
 	}
@@ -218,10 +228,12 @@ func TestNonCanonicalPathsRequireAuth(t *testing.T) {
 		if strings.Contains(response.String(), "<title>Triflow</title>") {
 			continue // the web UI is public
 		}
+
 		code, err := strconv.Atoi(response.String()[len("HTTP/1.1 "):][:3])
 		require.NoError(t, err)
 		require.Contains(t, slices.Concat(closed, moved), code, "%s: %s", path, response.String())
 	}
+
 	documents := base + "/api/v1/documents/x"
 	for _, header := range []map[string]string{
 		{"X-HTTP-Method-Override": http.MethodDelete, "Content-Type": "application/x-www-form-urlencoded"}, {"X-Original-URL": "/"}, {"Grpc-Metadata-Authorization": "Bearer " + tokens["operate"]},
@@ -229,6 +241,7 @@ func TestNonCanonicalPathsRequireAuth(t *testing.T) {
 		require.Contains(t, closed, requestStatus(t, http.MethodPost, documents, tokens["read"], header))
 		require.Contains(t, closed, requestStatus(t, http.MethodPut, documents, tokens["read"], header))
 	}
+
 	for _, kind := range []string{"application/grpc", "application/grpc-web", "application/grpc-web-text", "application/connect+proto", "application/proto"} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, base+"/triflow.sampling.v1.DocumentService/DeleteDocument", http.NoBody)
 		require.NoError(t, err)
@@ -244,6 +257,7 @@ func TestGetCaller(t *testing.T) {
 	conn, err := grpc.NewClient(strings.TrimPrefix(startWithAuth(t), "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	client := gatewayv1.NewCallerServiceClient(conn)
 	got, err := client.GetCaller(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+tokens["operate"]), &gatewayv1.GetCallerRequest{})
 	require.NoError(t, err)

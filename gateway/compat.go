@@ -60,6 +60,7 @@ func mountCompat(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
 func mountPrefixed(mux *route.Mux, prefix string, mount func(*route.Mux, string)) http.Handler {
 	local := new(route.Mux)
 	mount(local, prefix)
+
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
 		defer cancel()

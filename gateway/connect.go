@@ -35,6 +35,7 @@ func mountConnect(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
 			if !proto.HasExtension(m.Options(), annotations.E_Http) {
 				continue
 			}
+
 			call := methodProxy{method: m, procedure: procedure(m), conn: conn(s.name)}
 			mux.Handle("POST "+call.procedure, call.handler())
 		}
@@ -74,6 +75,7 @@ func (p methodProxy) unary(ctx context.Context, req *connect.Request[message]) (
 func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], to *connect.ServerStream[message]) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	from, err := p.conn.NewStream(ctx, &grpc.StreamDesc{StreamName: string(p.method.Name()), ServerStreams: true}, p.procedure)
 	if err != nil {
 		return toConnectError(err)
@@ -89,6 +91,7 @@ func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], 
 			return err
 		}
 	}
+
 	for {
 		out := newMessage(p.method.Output())
 		if err := from.RecvMsg(out.Message); errors.Is(err, io.EOF) {

@@ -36,6 +36,7 @@ func (c sampleDeletingConn) Invoke(ctx context.Context, method string, in, out a
 	if err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...); err != nil || !deletes {
 		return err
 	}
+
 	resp, err := c.ingestion.DeleteSamples(ctx, &ingestionv1.DeleteSamplesRequest{Signal: signal})
 	if unreachable := resp.GetCoverage().GetUnreachable(); len(unreachable) > 0 {
 		err = fmt.Errorf("unreachable: %s", strings.Join(unreachable, ", "))

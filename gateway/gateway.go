@@ -88,15 +88,18 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	if deps.Listen == nil {
 		deps.Listen = deps.Access.Listen
 	}
+
 	listener, err := deps.Listen(cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("gateway.listen: %w", err)
 	}
+
 	streams, mux := newStreamLimiter(), new(route.Mux)
 	handler, err := newHandler(cfg, deps, streams, mux)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
+
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
@@ -133,12 +136,14 @@ func (g *Gateway) Run(ctx context.Context) error {
 	go func() { served <- g.server.Serve(g.listener) }()
 	g.running.Store(true)
 	defer g.running.Store(false)
+
 	select {
 	case err := <-served:
 		return fmt.Errorf("serve gateway: %w", err)
 	case <-ctx.Done():
 	}
 	g.streams.close()
+
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	if err := g.server.Shutdown(drain); err != nil {
@@ -175,6 +180,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	}.Handler(deps.Version))
 	mux.Handle(alertsRoute, receiveAlerts(conn(diagnosisv1.AlertService_ServiceDesc.ServiceName)))
 	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)
+
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
@@ -186,6 +192,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	handler := access.authenticate(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
+
 		err := origin.Check(r)
 		if err == nil && !deps.Access.RequiresToken() {
 			err = deps.Guard.CheckHost(r)
@@ -194,6 +201,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 			writeAuthError(w, r, status.Error(codes.PermissionDenied, err.Error()))
 			return
 		}
+
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r.URL.Path))
 		handler.ServeHTTP(w, withHeader(r, w.Header()))
 	}), nil

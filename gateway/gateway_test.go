@@ -50,6 +50,7 @@ func (a *assembly) GetTrace(_ context.Context, r *assemblyv1.GetTraceRequest) (*
 	if r.GetTraceId() != traceID {
 		return nil, rpc.NotFound("trace", r.GetTraceId())
 	}
+
 	span := &tracepb.Span{
 		TraceId: []byte("\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\xff"),
 		SpanId:  []byte("\x00\x01\x02\x03\x04\x05\x06\xfe"),
@@ -118,13 +119,16 @@ func start(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base str
 // startStoppable is like start but also returns a function that stops the gateway.
 func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
 	t.Helper()
+
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
+
 	local := rpc.NewLocal(i, time.Minute)
 	backend = &assembly{}
 	assemblyv1.RegisterAssemblyServiceServer(local, backend)
 	samplingv1.RegisterDocumentServiceServer(local, documents{})
 	anomalyv1.RegisterSeriesServiceServer(local, &series{})
+
 	deps := gateway.Deps{
 		Log: slog.New(slog.DiscardHandler), Interceptors: i, Changes: bus,
 		Conn:     func(string) grpc.ClientConnInterface { return local.Conn() },
@@ -138,12 +142,15 @@ func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) 
 	for _, change := range with {
 		change(&deps)
 	}
+
 	g, err := gateway.New(gateway.Config{Listen: "127.0.0.1:0"}, deps)
 	require.NoError(t, err)
 	require.Error(t, g.Ready())
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
+
 	end = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-ended)
@@ -155,9 +162,11 @@ func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) 
 
 func get(t *testing.T, url string) (code int, header http.Header, body string) {
 	t.Helper()
+
 	resp, err := http.Get(url)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+
 	b, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	return resp.StatusCode, resp.Header, string(b)
@@ -233,6 +242,7 @@ func TestRESTErrorsNameField(t *testing.T) {
 			}
 		})
 	}
+
 	code, _, body := get(t, base+"/api/v1/traces?service=cart&minDuration=0.5s&pageSize=20&status=error")
 	require.Equal(t, 200, code, body)
 	require.Equal(t, "STATUS_FILTER_ERROR", backend.searched.GetStatus().String())
@@ -283,9 +293,11 @@ func TestConnectAndGRPCSharePort(t *testing.T) {
 			require.Equal(t, "google.rpc.BadRequest", ce.Details()[0].Type())
 		})
 	}
+
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	_, err = assemblyv1.NewAssemblyServiceClient(conn).GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: "00"})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	_, err = samplingv1.NewSamplingServiceClient(conn).Decide(ctx, &samplingv1.DecideRequest{})
@@ -299,6 +311,7 @@ func TestPartialHeaderIsForwarded(t *testing.T) {
 		_, header, _ := get(t, base+path)
 		require.Equal(t, unreachable, header.Values(rpc.PartialHeader), path)
 	}
+
 	for _, options := range [][]connect.ClientOption{nil, {connect.WithGRPCWeb()}} {
 		client := assemblyv1connect.NewAssemblyServiceClient(http.DefaultClient, base, options...)
 		got, err := client.ListServices(t.Context(), connect.NewRequest(&assemblyv1.ListServicesRequest{}))
@@ -312,17 +325,20 @@ func TestJaegerGetTraceOverGRPC(t *testing.T) {
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	read := func(id string) (*tracepb.TracesData, error) {
 		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/jaeger.api_v3.QueryService/GetTrace")
 		require.NoError(t, err)
 		require.NoError(t, stream.SendMsg(&gatewayv1.JaegerGetTraceRequest{TraceId: id}))
 		require.NoError(t, stream.CloseSend())
+
 		got := new(tracepb.TracesData)
 		return got, stream.RecvMsg(got)
 	}
 	got, err := read(traceID[1:])
 	require.NoError(t, err)
 	require.Equal(t, byte(0xfe), got.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetSpanId()[7])
+
 	_, err = read("1")
 	require.Equal(t, codes.NotFound, status.Code(err))
 	_, err = read("x")
@@ -344,6 +360,7 @@ func TestWatchSendsResyncThenChanges(t *testing.T) {
 	base, _ := start(t, bus)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	stream, err := gatewayv1connect.NewLiveServiceClient(http.DefaultClient, base).Watch(ctx, connect.NewRequest(&gatewayv1.WatchRequest{}))
 	require.NoError(t, err)
 	defer stream.Close()
@@ -371,6 +388,7 @@ func TestUIRoutesServeIndex(t *testing.T) {
 		require.Equal(t, "no-cache", header.Get("Cache-Control"))
 		require.Contains(t, header.Get("Content-Security-Policy"), "default-src 'none'")
 	}
+
 	code, header, body := get(t, base+"/assets/app-1.js")
 	require.Equal(t, 200, code)
 	require.Equal(t, "let a", body)

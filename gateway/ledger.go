@@ -33,6 +33,7 @@ func (c ledgerConn) Invoke(ctx context.Context, method string, in, out any, opts
 	if err != nil || !ok {
 		return err
 	}
+
 	outcomes := c.outcomes(ctx)
 	for _, s := range ledger.GetSignals() {
 		s.Outcomes = outcomes[s.GetSignal()]
@@ -52,8 +53,10 @@ func (c ledgerConn) outcomes(ctx context.Context) map[handoffv1.Signal]*ingestio
 	series := anomalyv1.NewSeriesServiceClient(c.conn(anomalyv1.SeriesService_ServiceDesc.ServiceName))
 	wg.Go(func() { spans = spanOutcomes(ctx, assembly) })
 	wg.Go(func() { logs = logOutcomes(ctx, records) })
+
 	l, err := series.GetLedger(ctx, &anomalyv1.GetLedgerRequest{})
 	wg.Wait()
+
 	spans.DiscardedIncrements, logs.DiscardedIncrements = l.GetDiscardedSpanIncrements(), l.GetDiscardedLogIncrements()
 	spans.UnanalyzedDerivedPoints, logs.UnanalyzedDerivedPoints = l.GetUnevaluatedSpanPoints(), l.GetUnevaluatedLogPoints()
 	return map[handoffv1.Signal]*ingestionv1.Outcomes{
@@ -73,6 +76,7 @@ func spanOutcomes(ctx context.Context, client assemblyv1.AssemblyServiceClient) 
 		Received: l.GetReceived(), Stored: l.GetKept(), Duplicates: l.GetDuplicates(), Pending: l.GetPending(),
 		Discarded: map[string]uint64{}, Unanalyzed: l.GetUncounted(), Error: ledgerError("assembly", err),
 	}
+
 	for _, d := range l.GetDropped() {
 		if d.GetSpans() > 0 {
 			out.Discarded[d.GetReason()] = d.GetSpans()

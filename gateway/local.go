@@ -65,14 +65,17 @@ func (srv *localServer) GetConfig(context.Context, *gatewayv1.GetConfigRequest) 
 func (srv *localServer) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+
 	changes := srv.changes.Watch(ctx)
 	resync := time.NewTicker(resyncInterval)
 	defer resync.Stop()
+
 	event := &gatewayv1.WatchResponse{Kind: gatewayv1.ChangeKind_CHANGE_KIND_RESYNC}
 	for {
 		if err := stream.Send(event); err != nil {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
@@ -82,6 +85,7 @@ func (srv *localServer) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStrea
 			if !open {
 				return status.FromContextError(ctx.Err()).Err()
 			}
+
 			event = &gatewayv1.WatchResponse{Kind: changeKind(c), Id: c.ID}
 		}
 	}

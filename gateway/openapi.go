@@ -41,6 +41,7 @@ func openAPIDocument(version string) ([]byte, error) {
 			used = append(used, operation.Tags...)
 		}
 	}
+
 	isUnused := func(t tag) bool { return !slices.Contains(used, t.Name) }
 	tags = slices.DeleteFunc(tags, isUnused)
 

@@ -37,6 +37,7 @@ func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient) {
 		mux.HandleFunc("GET "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint).serve)
 		mux.HandleFunc("POST "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint).serve)
 	}
+
 	for path, handler := range map[string]promHandler{
 		"label/{name}/values": forward("label_values"), "metadata": forward("metadata"), "status/buildinfo": constant(buildInfo()),
 		"rules": constant(map[string][]string{"groups": {}}), "alerts": constant(map[string][]string{"alerts": {}}),
@@ -61,12 +62,14 @@ func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
 	var result *anomalyv1.QueryPrometheusResponse
 	ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
 	defer cancel()
+
 	err := r.ParseForm()
 	if err != nil {
 		err = status.Error(codes.InvalidArgument, "error parsing form values: "+err.Error())
 	} else {
 		result, err = h(r.WithContext(ctx))
 	}
+
 	code := http.StatusOK
 	if err != nil {
 		out.Status = "error"
@@ -76,6 +79,7 @@ func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
 		out.Warnings = result.GetWarnings()
 		out.Infos = result.GetInfos()
 	}
+
 	body, err := json.Marshal(out)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

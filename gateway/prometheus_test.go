@@ -31,6 +31,7 @@ func (*series) QueryPrometheus(_ context.Context, in *anomalyv1.QueryPrometheusR
 			return nil, status.Error(c, "because")
 		}
 	}
+
 	data, err := json.Marshal([]string{in.GetEndpoint(), in.GetParameters()})
 	return &anomalyv1.QueryPrometheusResponse{Data: data, Warnings: []string{"beware"}, Infos: []string{"by the way"}}, err
 }
@@ -39,6 +40,7 @@ func TestPrometheusClient(t *testing.T) {
 	base, _ := start(t, nil)
 	client, err := api.NewClient(api.Config{Address: base + "/prometheus"})
 	require.NoError(t, err)
+
 	p := prom.NewAPI(client)
 	values, warnings, infos, err := p.LabelValues(t.Context(), "job", nil, time.Time{}, time.Time{})
 	require.NoError(t, err)
@@ -92,6 +94,7 @@ func TestPrometheusErrorTypes(t *testing.T) {
 		require.Equal(t, want.code, code, form)
 		require.Contains(t, body, want.text, form)
 	}
+
 	code, body := call(t, http.MethodGet, base+"/prometheus/api/v1/targets", "")
 	require.Equal(t, http.StatusNotFound, code)
 	require.Contains(t, body, `"errorType":"not_found"`)
@@ -106,12 +109,14 @@ func call(t *testing.T, method, address, form string) (code int, body string) {
 	} else {
 		content = strings.NewReader(form)
 	}
+
 	r, err := http.NewRequestWithContext(t.Context(), method, address, content)
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	return resp.StatusCode, string(text)

@@ -78,12 +78,14 @@ func newReflectionServer(patterns []string) (reflectionv1.ServerReflectionServer
 				services = append(services, s)
 			}
 		}
+
 		file.Service = services
 
 		for _, path := range file.GetDependency() {
 			if added[path] {
 				continue
 			}
+
 			imported, err := protoregistry.GlobalFiles.FindFileByPath(path)
 			if err != nil {
 				return fmt.Errorf("find %s: %w", path, err)
@@ -95,12 +97,14 @@ func newReflectionServer(patterns []string) (reflectionv1.ServerReflectionServer
 		return nil
 	}
 	errs := []error{add(queryServiceFile())}
+
 	for _, pattern := range patterns {
 		service, _, _ := strings.Cut(strings.TrimPrefix(pattern, "POST /"), "/")
 		if d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service)); err == nil && !added[d.ParentFile().Path()] {
 			errs = append(errs, add(protodesc.ToFileDescriptorProto(d.ParentFile())))
 		}
 	}
+
 	files, err := protodesc.NewFiles(set)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)

@@ -32,11 +32,14 @@ func callReflection(t *testing.T, base, version, token string, req *reflectionv1
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	stream, err := conn.NewStream(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token),
 		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/grpc.reflection."+version+".ServerReflection/ServerReflectionInfo")
 	require.NoError(t, err)
+
 	_ = stream.SendMsg(req) // RecvMsg returns the status
 	require.NoError(t, stream.CloseSend())
+
 	resp := new(reflectionv1.ServerReflectionResponse)
 	if err := stream.RecvMsg(resp); err != nil {
 		return nil, err
@@ -59,6 +62,7 @@ func TestReflectionDescribesExactlyTheServedMethods(t *testing.T) {
 		cancel()
 		require.NoError(t, <-stopped)
 	}()
+
 	served := slices.DeleteFunc(g.Routes(), func(pattern string) bool {
 		return !regexp.MustCompile(`^POST /(\w+\.)+\w+/\w+$`).MatchString(pattern)
 	})
@@ -73,16 +77,19 @@ func TestReflectionDescribesExactlyTheServedMethods(t *testing.T) {
 				MessageRequest: &reflectionv1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: service.GetName()},
 			})
 			require.NoError(t, err)
+
 			set := new(descriptorpb.FileDescriptorSet)
 			for _, encoded := range resp.GetFileDescriptorResponse().GetFileDescriptorProto() {
 				file := new(descriptorpb.FileDescriptorProto)
 				require.NoError(t, proto.Unmarshal(encoded, file))
 				set.File = append(set.File, file)
 			}
+
 			files, err := protodesc.NewFiles(set)
 			require.NoError(t, err)
 			d, err := files.FindDescriptorByName(protoreflect.FullName(service.GetName()))
 			require.NoError(t, err)
+
 			methods := d.(protoreflect.ServiceDescriptor).Methods()
 			for i := range methods.Len() {
 				described = append(described, "POST /"+service.GetName()+"/"+string(methods.Get(i).Name()))

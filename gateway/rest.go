@@ -44,6 +44,7 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface, versi
 		}
 	}
 	mux.Handle("/api/", rest)
+
 	description, err := openAPIDocument(version)
 	if err != nil {
 		return err
@@ -129,6 +130,7 @@ func (q strictQuery) Parse(m proto.Message, values url.Values, filter *utilities
 		if field == nil {
 			return fmt.Errorf("%s: unknown parameter, see /openapi.json", name)
 		}
+
 		for i, text := range texts {
 			texts[i] = expandEnum(field.Enum(), text)
 		}

@@ -74,6 +74,7 @@ func (s sessionServer) beginLogin(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, returnTo, err)
 		return
 	}
+
 	c := s.cookie(r, loginCookiePrefix+login.State, login.Cookie, auth.CallbackPath, auth.LoginTimeout)
 	c.SameSite = http.SameSiteLaxMode // the callback is a navigation from the issuer's site
 	http.SetCookie(w, c)

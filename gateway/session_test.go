@@ -38,9 +38,11 @@ var encode = base64.RawURLEncoding.EncodeToString
 func startIssuer(t *testing.T) string {
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		base := "http://" + r.Host
 		w.Header().Set("Content-Type", "application/json")
+
 		switch r.URL.Path {
 		case "/keys":
 			fmt.Fprintf(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, encode(public))
@@ -53,6 +55,7 @@ func startIssuer(t *testing.T) string {
 				fmt.Fprint(w, `{"error":"invalid_grant"}`)
 				return
 			}
+
 			text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode([]byte(code))
 			fmt.Fprintf(w, `{"access_token":"a","id_token":"%s.%s"}`, text, encode(ed25519.Sign(private, []byte(text))))
 		default:
@@ -77,6 +80,7 @@ type replicas struct {
 func startReplicas(t *testing.T) *replicas {
 	r := &replicas{t: t, issuer: startIssuer(t), file: filepath.Join(t.TempDir(), "access.yaml")}
 	r.configure("[{name: ann, role: operate, env: operate}, {name: shop, role: send, env: send}]", "{sre: operate, developers: read}")
+
 	for _, base := range []*string{&r.a, &r.b} {
 		control, err := auth.New(auth.Config{File: r.file}, auth.Deps{
 			Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return time.Now().Add(time.Duration(r.skew.Load())) },
@@ -88,6 +92,7 @@ func startReplicas(t *testing.T) *replicas {
 			},
 		})
 		require.NoError(t, err)
+
 		r.bus = &pubsub.Bus{}
 		*base, _ = start(t, r.bus, func(d *gateway.Deps) { d.Access = control })
 	}
@@ -111,12 +116,15 @@ func (r *replicas) do(method, target string, header ...string) (*http.Response, 
 	request, err := http.NewRequestWithContext(r.t.Context(), method, target, strings.NewReader("{}"))
 	require.NoError(r.t, err)
 	request.Header.Set("Content-Type", "application/json")
+
 	for i := 0; i < len(header); i += 2 {
 		request.Header.Set(header[i], header[i+1])
 	}
+
 	resp, err := http.DefaultTransport.RoundTrip(request)
 	require.NoError(r.t, err)
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(r.t, err)
 	return resp, string(body)
@@ -145,6 +153,7 @@ func (r *replicas) login(returnTo string, claims map[string]any, query url.Value
 	resp, _ := r.do(http.MethodGet, r.a+"/auth/login?"+url.Values{"issuer": {r.issuer}, "return_to": {returnTo}}.Encode())
 	location, err := resp.Location()
 	require.NoError(r.t, err)
+
 	sent, cookie := location.Query(), findCookie(resp, "triflow_login_")
 	require.Equal(r.t, "S256", sent.Get("code_challenge_method"))
 	require.True(r.t, cookie.HttpOnly && cookie.Secure && cookie.SameSite == http.SameSiteLaxMode)
@@ -155,6 +164,7 @@ func (r *replicas) login(returnTo string, claims map[string]any, query url.Value
 	maps.Copy(all, claims)
 	code, err := json.Marshal(all)
 	require.NoError(r.t, err)
+
 	callback := url.Values{"state": {sent.Get("state")}, "code": {string(code)}}
 	maps.Copy(callback, query)
 	cookie.Name = "triflow_login_" + callback.Get("state")
@@ -215,6 +225,7 @@ func TestLoginReturnsOnlyToLocalPaths(t *testing.T) {
 	r := startReplicas(t)
 	const local = `/traces?q=a\d&u=//b#span`
 	require.Equal(t, local, r.login(local, nil, nil).Header.Get("Location"))
+
 	for _, target := range []string{"", "https://other.example", "//other.example", `/\other.example`, "/\t/other.example", "/" + strings.Repeat("a", 5000)} {
 		require.Equal(t, "/", r.login(target, nil, nil).Header.Get("Location"), target)
 	}
@@ -227,6 +238,7 @@ func TestRevokingTokenEndsSessionAndStreams(t *testing.T) {
 		require.Equal(t, want, resp.StatusCode)
 		require.Empty(t, resp.Cookies())
 	}
+
 	resp, _ := r.do(http.MethodPost, r.a+"/auth/session", "Authorization", "Bearer "+tokens["operate"])
 	session := findCookie(resp, "triflow_session")
 	require.False(t, session.Secure, "the connection is not encrypted")
@@ -240,6 +252,7 @@ func TestRevokingTokenEndsSessionAndStreams(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	watch := connect.NewRequest(new(gatewayv1.WatchRequest))
 	watch.Header().Set("Cookie", cookieHeader(session))
 	stream, err := gatewayv1connect.NewLiveServiceClient(http.DefaultClient, r.b).Watch(ctx, watch)
@@ -250,6 +263,7 @@ func TestRevokingTokenEndsSessionAndStreams(t *testing.T) {
 	r.configure("[]", "{sre: operate}")
 	require.Eventually(t, func() bool { return strings.Contains(r.caller(session), "no longer valid") }, time.Minute, 50*time.Millisecond)
 	r.bus.Publish(ctx, pubsub.Change{Tenant: "default", Kind: gateway.ChangedIncident, ID: "1"})
+
 	for stream.Receive() {
 		require.Empty(t, stream.Msg().GetId(), "change delivered after the revocation")
 	}

@@ -20,8 +20,10 @@ import (
 func TestStreamLimit(t *testing.T) {
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
+
 	all := newStreamLimiter()
 	defer all.close()
+
 	client := gatewayv1.NewLiveServiceClient(all.wrap(newLocalConns(nil, &pubsub.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
 	first, cancel := context.WithCancel(t.Context())
 	for n := range maxStreams {
@@ -29,9 +31,11 @@ func TestStreamLimit(t *testing.T) {
 		if n == 0 {
 			ctx = first
 		}
+
 		_, err := client.Watch(ctx, &gatewayv1.WatchRequest{})
 		require.NoError(t, err)
 	}
+
 	_, err = client.Watch(t.Context(), &gatewayv1.WatchRequest{})
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	_, err = client.Watch(tenant.NewContext(t.Context(), "acme"), &gatewayv1.WatchRequest{})

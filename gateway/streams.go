@@ -69,6 +69,7 @@ func (c limitedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, metho
 	if err := c.limiter.acquire(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.limiter.shutdown, cancel)
 	context.AfterFunc(ctx, func() { stop() })

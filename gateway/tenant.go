@@ -33,6 +33,7 @@ func requestedTenant(h http.Header, names []string) (requested string, err error
 			if err := tenant.Validate(value); err != nil {
 				return "", rpc.InvalidArgument(name, err.Error())
 			}
+
 			requested = value
 		}
 	}

@@ -28,6 +28,7 @@ func (c traceQLConn) Invoke(ctx context.Context, method string, in, out any, opt
 	if !ok {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
+
 	_, searchErr := search.ParseTraces(req.GetQuery())
 	if searchErr == nil {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -69,6 +70,7 @@ func searchTraceQL(ctx context.Context, client lookup.Assembly, req *assemblyv1.
 	if err != nil {
 		return nil, err
 	}
+
 	candidates := page.GetTraces()
 	page.Traces = nil
 	for _, summary := range candidates {
@@ -79,6 +81,7 @@ func searchTraceQL(ctx context.Context, client lookup.Assembly, req *assemblyv1.
 		if err != nil {
 			return nil, err
 		}
+
 		spans, err := lookup.Index(trace)
 		if err != nil {
 			return nil, err

@@ -43,6 +43,7 @@ func serveUI(w http.ResponseWriter, r *http.Request, files fs.FS) {
 		return
 	default:
 		w.Header().Set("Cache-Control", "no-cache")
+
 		name = "index.html"
 	}
 	http.ServeFileFS(w, r, files, name)

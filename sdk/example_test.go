@@ -26,6 +26,7 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
+
 	spans, err := processor.New(degrader, processor.WithQueueSize(4096))
 	if err != nil {
 		fmt.Println(err)
@@ -37,12 +38,14 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
+
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(adaptive)),
 		sdktrace.WithSpanProcessor(spans),
 	)
 
 	degrader.Set(degrade.Values) // manual override
+
 	_, span := provider.Tracer("shop").Start(context.Background(), "POST /orders",
 		trace.WithAttributes(attribute.String("http.request.body", `{"item": 7}`)))
 	span.End()
@@ -53,8 +56,10 @@ func Example() {
 	if err := provider.Shutdown(ctx); err != nil {
 		fmt.Println(err)
 	}
+
 	stats := spans.Stats()
 	fmt.Println(stats.Exported, "exported,", stats.Dropped.Total(), "dropped")
+
 	for _, a := range exporter.GetSpans()[0].Attributes[:1] {
 		fmt.Println(a.Key, a.Value.AsInt64())
 	}

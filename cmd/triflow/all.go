@@ -63,6 +63,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 			return err
 		}
 	}
+
 	p, err := newProcess("all", c.commonFlags, os.Stderr)
 	if err != nil {
 		return err
@@ -76,6 +77,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err != nil {
 		return err
 	}
+
 	c.Gateway.TenantHeader = c.Ingestion.TenantHeader
 	g, err := p.gateway(c.Gateway, effectiveSettings(k))
 	if err != nil {
@@ -87,13 +89,16 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err := c.addAttestationServer(p, otlp); err != nil {
 		return err
 	}
+
 	grpcAddr, httpAddr := otlp.Addrs()
 	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
+
 		scheme := p.scheme()
 		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, g.Addr())
 		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
 		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)
+
 		note := ""
 		if c.Data == "" {
 			note = " (temporary, removed on exit)"
@@ -115,36 +120,44 @@ func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	anomalySvc, err := p.anomaly(c.Anomaly)
 	if err != nil {
 		return nil, err
 	}
+
 	assemblySvc, err := p.assembly(c.Assembly, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	logsSvc, err := p.logs(c.Logs)
 	if err != nil {
 		return nil, err
 	}
+
 	diagnosisSvc, err := p.diagnosis(c.Diagnosis)
 	if err != nil {
 		return nil, err
 	}
+
 	ingestionSvc, err := p.ingestion(c.Ingestion, consumers{
 		traces: p.pauseWhenFull(assemblySvc), logs: p.pauseWhenFull(logsSvc), metrics: p.pauseWhenFull(anomalySvc),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	playbooks, err := c.addDemo(p, ingestionSvc)
 	if err != nil {
 		return nil, err
 	}
+
 	remediationSvc, err := p.remediation(c.Remediation, playbooks...)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range []rpcService{samplingSvc, anomalySvc, assemblySvc, logsSvc, diagnosisSvc, remediationSvc, ingestionSvc} {
 		s.Register(local)
 	}
@@ -156,10 +169,12 @@ func (c *allCmd) addAttestationServer(p *process, ingestionSvc *ingestion.Servic
 	if c.Ingestion.AttestationPeers == "" {
 		return nil
 	}
+
 	listener, err := p.internalTLS.Listen(c.AttestationListen)
 	if err != nil {
 		return fmt.Errorf("attestation-listen: %w", err)
 	}
+
 	p.closers = append(p.closers, func() error { _ = listener.Close(); return nil }) // may already be closed by Serve
 	srv, err := newRPCServer(p, "ingestion", ingestionSvc)
 	if err != nil {

@@ -18,6 +18,7 @@ func (c attestationKeyCmd) Run(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("attestation key: %w", err)
 	}
+
 	_, err = fmt.Fprintln(out, public)
 	return err
 }

@@ -29,14 +29,17 @@ func (c backupCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("create backup: %w", err)
 	}
+
 	f, err := os.OpenFile(c.File, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
+
 	size, err := f.Write(resp.Msg.GetBackup())
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(c.File))
 	}
+
 	_, err = fmt.Fprintf(out, "Wrote %d bytes to %s.\n", size, c.File)
 	return err
 }
@@ -53,6 +56,7 @@ func (c restoreCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) err
 	if err != nil {
 		return err
 	}
+
 	client := remediationv1connect.NewBackupServiceClient(c.AnalysisClient(), c.Server)
 	resp, err := client.RestoreBackup(ctx, connect.NewRequest(&remediationv1.RestoreBackupRequest{Backup: file}))
 	if err != nil {

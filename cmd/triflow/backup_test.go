@@ -21,6 +21,7 @@ func TestRestoreFailsIfADocumentIsSkipped(t *testing.T) {
 	}
 	server := httptest.NewServer(connect.NewUnaryHandler(remediationv1connect.BackupServiceRestoreBackupProcedure, restore))
 	defer server.Close()
+
 	file := filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 

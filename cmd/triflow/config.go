@@ -56,10 +56,12 @@ func effectiveSettings(k *kong.Context) []*gatewayv1.Setting {
 		if flag.Name == "help" || flag.Hidden {
 			continue
 		}
+
 		value := k.FlagValue(flag)
 		if flag.Tag.Type == "bytes" {
 			value = settings.Bytes(reflect.ValueOf(value).Int())
 		}
+
 		list = append(list, &gatewayv1.Setting{Name: flag.Name, Value: formatValue(value), Default: formatDefault(value, flag.Default), Help: flag.Help})
 	}
 	slices.SortFunc(list, func(a, b *gatewayv1.Setting) int { return strings.Compare(a.GetName(), b.GetName()) })
@@ -143,6 +145,7 @@ func (r yamlResolver) Validate(app *kong.Application) error {
 			known[flag.Name] = flag
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(r.values)) {
 		if known[name] == nil && !r.isSectionOrMapKey(name, known) {
 			return fmt.Errorf("%s: %s: unknown setting; run `triflow config` for a list", r.name, name)
@@ -173,6 +176,7 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 			return nil, nil
 		}
 	}
+
 	value := r.values[flag.Name]
 	if _, isSection := value.(map[string]any); !isSection && strings.Contains(fmt.Sprint(value), settings.Redacted) {
 		return nil, fmt.Errorf("the value in %s is redacted (%s); replace it or set %s", r.name, settings.Redacted, strings.Join(flag.Envs, " or "))
@@ -180,6 +184,7 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 	if value == "" && flag.Default == "" {
 		return nil, nil // Kong would expand an empty path to the working directory
 	}
+
 	switch v := value.(type) {
 	case map[string]any:
 		if !flag.IsMap() {

@@ -18,6 +18,7 @@ func printConfig(k *kong.Context, out io.Writer) error {
 	for _, flag := range k.Flags() {
 		flags[flag.Name] = flag
 	}
+
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	for _, s := range effectiveSettings(k) {
 		key, value := yamlString(s.GetName()), yamlValue(flags[s.GetName()], s.GetValue())
@@ -27,12 +28,15 @@ func printConfig(k *kong.Context, out io.Writer) error {
 		if s.GetValue() == "" && s.GetDefault() == "" {
 			value = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
 		}
+
 		doc.Content = append(doc.Content, key, value)
 	}
+
 	text, err := yaml.Marshal(doc)
 	if err != nil {
 		return fmt.Errorf("encode configuration: %w", err)
 	}
+
 	_, err = out.Write(text)
 	return err
 }

@@ -35,6 +35,7 @@ func resolve(t *testing.T, config string, args ...string) *kong.Context {
 	k, err := kong.Trace(newParser(t), args)
 	require.NoError(t, err)
 	require.NoError(t, k.Error)
+
 	resolver, err := loadYAML(strings.NewReader(config))
 	require.NoError(t, err)
 	require.NoError(t, resolver.Validate(k.Model))
@@ -88,6 +89,7 @@ func TestConfigOutputRestoresEverySetting(t *testing.T) {
 	for _, flag := range resolve(t, "", "config").Selected().Flags {
 		args = append(args, fmt.Sprintf("--%s=%s", flag.Name, unusualValue(t, flag)))
 	}
+
 	want := resolve(t, "", args...)
 	for _, s := range effectiveSettings(want) {
 		require.NotEqual(t, s.GetDefault(), s.GetValue(), s.GetName())
@@ -107,13 +109,16 @@ func TestDefaultConfigChangesNoServerCommand(t *testing.T) {
 	require.NotContains(t, config, "#", "no value differs from its default")
 	var printed map[string]any
 	require.NoError(t, yaml.Unmarshal([]byte(config), &printed))
+
 	for _, command := range append(serviceNames(), "gateway", "all") {
 		want := flagValues(resolve(t, "", command))
 		require.Equal(t, want, flagValues(resolve(t, config, command)), command)
+
 		for name := range want {
 			require.Contains(t, printed, name, "triflow config omits a setting of %s", command)
 		}
 	}
+
 	code, again, stderr := triflow("config", "--config", writeConfig(t, config))
 	require.Zero(t, code, stderr)
 	require.Equal(t, config, again)
@@ -127,6 +132,7 @@ func TestRedactedSecretIsNotLoaded(t *testing.T) {
 	require.Contains(t, stderr, "is redacted (***); replace it or set TRIFLOW_REMEDIATION_NOTIFY_SLACK")
 
 	t.Setenv("TRIFLOW_REMEDIATION_NOTIFY_SLACK", "https://slack.example/hook")
+
 	code, again, stderr := triflow("config", "--config", path)
 	require.Zero(t, code, stderr)
 	require.Equal(t, config, again)
@@ -136,6 +142,7 @@ func TestUnitsInFlagsEnvironmentAndFile(t *testing.T) {
 	t.Setenv("TRIFLOW_LOGS_RETENTION", "2w")
 	t.Setenv("TRIFLOW_LOGS_MAX_BYTES", "2Gi")
 	t.Setenv("TRIFLOW_CONFIG", writeConfig(t, "data: ''\nanomaly: {series-retention: 30d, series-bytes: 5GB}\nassembly: {max-journal-bytes: 2097152}"))
+
 	code, stdout, stderr := triflow("config", "--assembly-retention", "168h", "--memory-limit", "1.5GiB")
 	require.Zero(t, code, stderr)
 	require.Subset(t, strings.Split(stdout, "\n"), []string{

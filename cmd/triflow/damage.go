@@ -110,11 +110,13 @@ func (p *process) checkStore(service string, kind storeKind, path string) error 
 	if errno, ok := errors.AsType[syscall.Errno](damage); ok && errno != syscall.ENOENT {
 		return fmt.Errorf("check %s: %w", path, damage)
 	}
+
 	salvage := kind.salvage && errors.Is(damage, pebbledb.ErrLostWrites)
 	if kind.control && !salvage {
 		return fmt.Errorf(`%s is damaged: %w; move it away, which discards %s; to restore a backup, `+
 			`start with an empty remediation directory too and run "triflow restore"`, path, damage, kind.contents)
 	}
+
 	path = filepath.Join(path, kind.unit)
 	target, err := quarantinePath(filepath.Join(p.flags.Data, service), path)
 	message := "quarantined a damaged store and replaced it with an empty one"
@@ -138,6 +140,7 @@ func quarantinePath(serviceDir, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	dir := filepath.Join(serviceDir, quarantineDir)
 	name := filepath.Base(path) + info.ModTime().UTC().Format("-20060102T150405.000000000Z")
 	return filepath.Join(dir, name), os.MkdirAll(dir, 0o700)
@@ -210,6 +213,7 @@ func (p *process) monitorDamage() error {
 				p.log.Error("found damage in an open store; restart Triflow to recover", "path", filepath.Dir(path), "error", string(text))
 			}
 		}
+
 		logged = markers
 	}
 	p.closers = append(p.closers, func() error { report(); return nil }) // the damage may have stopped the process

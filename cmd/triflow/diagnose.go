@@ -77,6 +77,7 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 		}
 		return c.Write(out, resp, incidentcmd.FormatDiagnosis(resp))
 	}
+
 	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
 	if err != nil {
 		return err
@@ -95,6 +96,7 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client d
 		}
 		return c.Write(out, resp.Msg, incidentcmd.FormatDiagnosis(resp.Msg))
 	}
+
 	incidents, err := offline.Incidents(ctx, client)
 	if err != nil {
 		return err
@@ -143,13 +145,17 @@ func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use
 	if _, err := p.gateway(all.Gateway, nil); err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	result := errors.New("stopped before the services were ready")
 	err = p.run(ctx, func(ctx context.Context) {
 		defer stop()
+
 		client := network.Client()
 		defer client.CloseIdleConnections()
+
 		result = use(ctx, client)
 	})
 	return errors.Join(err, result)

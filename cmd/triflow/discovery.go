@@ -73,10 +73,12 @@ func (p *process) connect(n discoveryFlags) (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resolvers := []resolver.Builder{discovery.NewStaticBuilder()}
 	if agent != nil {
 		resolvers = append(resolvers, discovery.NewConsulBuilder(agent, p.log))
 	}
+
 	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...))
 	conns := make(map[string]grpc.ClientConnInterface)
 	for _, service := range serviceNames() {
@@ -84,9 +86,11 @@ func (p *process) connect(n discoveryFlags) (*api.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("peer %s: %w", service, err)
 		}
+
 		p.closers = append(p.closers, conn.Close)
 		conns[service] = conn
 	}
+
 	conns["anomaly"] = p.connectToActive("anomaly", conns["anomaly"], conns["sampling"])
 	p.conn = func(service string) grpc.ClientConnInterface { return conns[service] }
 	p.members = func(service string) (*discovery.Members, error) {
@@ -94,6 +98,7 @@ func (p *process) connect(n discoveryFlags) (*api.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("peer %s: %w", service, err)
 		}
+
 		p.closers = append(p.closers, members.Close)
 		return members, nil
 	}
@@ -106,6 +111,7 @@ func (p *process) enableIngestionFanout() error {
 	if err != nil {
 		return err
 	}
+
 	direct := p.conn
 	merged := fanout.New(direct("ingestion"), func() []string { addresses, _ := members.Addresses(); return addresses }, p.dialAddress)
 	p.closers = append(p.closers, merged.Close)
@@ -134,6 +140,7 @@ func (f discoveryFlags) consulClient() (*api.Client, error) {
 	if f.Consul.String() != string(f.Consul) { // the client would treat credentials as part of the host, and log them
 		return nil, fmt.Errorf("consul must not contain credentials or a query, got %q; set CONSUL_HTTP_TOKEN or CONSUL_HTTP_AUTH", f.Consul)
 	}
+
 	cfg := api.DefaultConfig()
 	cfg.Address = string(f.Consul)
 	client, err := api.NewClient(cfg)
@@ -165,6 +172,7 @@ func advertisedAddress(addr net.Addr, advertise string) (host string, port int, 
 	if !ok {
 		return "", 0, fmt.Errorf("listen: %v is not a TCP address", addr)
 	}
+
 	switch {
 	case advertise != "":
 		return advertise, tcp.Port, nil
@@ -199,6 +207,7 @@ func keepRegistered(ctx context.Context, agent *api.Client, registration discove
 			registered = err == nil
 			if registered {
 				retry.Reset()
+
 				cleanup = deregister
 			} else if ctx.Err() == nil {
 				wait = retry.NextBackOff()
@@ -206,8 +215,10 @@ func keepRegistered(ctx context.Context, agent *api.Client, registration discove
 			}
 		}
 		cancel()
+
 		_ = ctxtime.Sleep(ctx, wait) // the loop checks ctx
 	}
+
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTimeout)
 	defer cancel()
 	if err := cleanup(cleanupCtx); err != nil {

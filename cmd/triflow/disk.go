@@ -19,6 +19,7 @@ func (p *process) monitorDisk() error {
 	if err := os.MkdirAll(p.flags.Data, 0o700); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
+
 	p.disk = diskspace.NewMonitor(p.flags.Data, p.log)
 	p.add(stageAdmin, "disk", p.disk.Run, nil)
 	set := instrument.NewSet(p.meter("disk"), "triflow.disk.")
@@ -77,6 +78,7 @@ func (p *process) waitUnlessDiskFull(stage *sync.WaitGroup) error {
 		defer close(stopped)
 		stage.Wait()
 	}()
+
 	for {
 		select {
 		case <-stopped:

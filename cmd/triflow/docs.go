@@ -33,6 +33,7 @@ func (d docsCmd) Run(k *kong.Context) error {
 	commands := listCommands(k.Model.Node)
 	ref := reference{w: &b, sections: map[string]string{}}
 	ref.writeCommonFlags(commands)
+
 	for _, command := range commands {
 		ref.writeCommand(command)
 	}
@@ -102,6 +103,7 @@ func (r reference) writeTable(heading string, rows []string) {
 	}
 
 	fmt.Fprint(r.w, "\n| Setting | Default | Description |\n|---|---|---|\n")
+
 	for _, row := range rows {
 		fmt.Fprintln(r.w, row)
 		r.sections[row] = heading

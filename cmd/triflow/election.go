@@ -49,6 +49,7 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	if service == "ingestion" || service == "sampling" {
 		return nil
 	}
+
 	partitioned := service == "assembly" || service == "logs"
 	if p.clickhouse != nil && !partitioned { // see addReplica
 		return nil
@@ -59,6 +60,7 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	if err != nil {
 		return err
 	}
+
 	keep := lease.KeepExclusive
 	if p.clickhouse != nil {
 		lease.ID = "replicas on ClickHouse"
@@ -113,6 +115,7 @@ func (p *process) addReplica(service string, s stage, opts election.Options) (_ 
 			return nil, err
 		}
 	}
+
 	replica := election.NewReplica(opts)
 	p.add(s, service, func(ctx context.Context) error {
 		err := replica.Run(ctx)
@@ -151,6 +154,7 @@ func forwardingAddress(ctx context.Context, addr net.Addr, advertise string) (st
 	if err != nil {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
+
 		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", hostname()) // err explains what to do
 		for _, ip := range ips {
 			if ip.IsGlobalUnicast() {

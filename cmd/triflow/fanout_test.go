@@ -46,6 +46,7 @@ type instance struct {
 
 func startInstance(t *testing.T, clock *fakeClock) instance {
 	t.Helper()
+
 	cfg := values.Defaults[ingestion.Config]()
 	cfg.GRPC, cfg.HTTP, cfg.Durability = "127.0.0.1:0", "127.0.0.1:0", "none"
 	log := slog.New(slog.DiscardHandler)
@@ -53,6 +54,7 @@ func startInstance(t *testing.T, clock *fakeClock) instance {
 		Log: log, Meter: noop.Meter{}, Now: clock.now, Rand: rand.Float64, Dir: t.TempDir(), Traces: discardConsumer{}, Logs: discardConsumer{}, Metrics: discardConsumer{},
 	})
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -61,8 +63,10 @@ func startInstance(t *testing.T, clock *fakeClock) instance {
 		cancel()
 		require.NoError(t, <-done)
 	})
+
 	interceptors, err := rpc.NewInterceptors(log, noop.Meter{}, time.Minute)
 	require.NoError(t, err)
+
 	local := rpc.NewLocal(interceptors, time.Minute)
 	s.Register(local)
 	_, at := s.Addrs()
@@ -89,6 +93,7 @@ func randomRequest(rng *rand.Rand, now time.Time) (path, tenant, body string) {
 	if rng.IntN(10) == 0 {
 		return "/v1/traces", tenant, "{"
 	}
+
 	resource := fmt.Sprintf(`"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"service-%d"}}]}`, rng.IntN(12))
 	var items []string
 	for range 1 + rng.IntN(5) {
@@ -97,6 +102,7 @@ func randomRequest(rng *rand.Rand, now time.Time) (path, tenant, body string) {
 		if rng.IntN(6) == 0 {
 			span = strings.Replace(span, `"spanId":"`, `"spanId":"00`, 1)
 		}
+
 		items = append(items, span)
 	}
 	if rng.IntN(3) == 0 {
@@ -117,6 +123,7 @@ func TestMergedInstancesMatchSingleInstance(t *testing.T) {
 		return parts[address].conn, func() error { return nil }, nil
 	})
 	defer func() { require.NoError(t, conn.Close()) }()
+
 	reference, merged := ingestionv1.NewIngestionServiceClient(one.conn), ingestionv1.NewIngestionServiceClient(conn)
 	compareTenants(t, reference, merged) // starts the rate windows of all instances together
 
@@ -136,9 +143,11 @@ func TestMergedInstancesMatchSingleInstance(t *testing.T) {
 
 		page, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 2, PageToken: token})
 		require.NoError(t, err)
+
 		listed, token = append(listed, page.GetSenders()...), page.GetNextPageToken()
 		require.NotEmpty(t, token)
 	}
+
 	rest, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 1000, PageToken: token})
 	require.NoError(t, err)
 	require.Empty(t, rest.GetNextPageToken())
@@ -163,6 +172,7 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 		require.NoError(t, err)
 		got, err = merged.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 		require.NoError(t, err)
+
 		for _, c := range []ingestionv1.IngestionServiceClient{reference, merged} { // wait for all tenants
 			all, err := c.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
 			require.NoError(t, err)
@@ -174,6 +184,7 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 	}, time.Minute, 5*time.Millisecond)
 	require.EqualValues(t, 3, got.GetCoverage().GetInstances())
 	require.Empty(t, got.GetCoverage().GetUnreachable())
+
 	for _, s := range append(want.GetSignals(), got.GetSignals()...) {
 		s.WalBytes = 0 // each WAL has its own header
 	}
@@ -185,6 +196,7 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 		require.NoError(c, err)
 		flows, err := merged.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
 		require.NoError(c, err)
+
 		for _, f := range []*ingestionv1.GetDataFlowResponse{flow, flows} {
 			for _, e := range f.GetEdges() {
 				e.ItemsPerSecond, e.BytesPerSecond = 0, 0 // instances start measuring at different times
@@ -208,6 +220,7 @@ func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionService
 	require.NoError(t, err)
 	got, err := merged.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
+
 	for _, row := range append(want.GetTenants(), got.GetTenants()...) {
 		row.InFlightShareBytes = 0 // each instance has its own memory budget
 		slices.SortFunc(row.GetRejected(), func(a, b *ingestionv1.RejectedCount) int { return cmp.Compare(a.GetReason(), b.GetReason()) })
@@ -217,6 +230,7 @@ func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionService
 
 func compareLists(t *testing.T, reference, merged ingestionv1.IngestionServiceClient, size int32) {
 	t.Helper()
+
 	for _, filter := range []*ingestionv1.ListSendersRequest{{}, {Signal: 1}, {Service: "service-3"}, {Service: "nobody"}} {
 		filter.PageSize = size
 		want, got := &ingestionv1.ListSendersResponse{}, &ingestionv1.ListSendersResponse{}
@@ -230,16 +244,19 @@ func compareLists(t *testing.T, reference, merged ingestionv1.IngestionServiceCl
 					break
 				}
 			}
+
 			for _, s := range to.GetSenders() {
 				s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = exactLagFields(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
 			}
 		}
 		requireEqualResponses(t, want, got)
 	}
+
 	quality, err := reference.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
 	require.NoError(t, err)
 	qualities, err := merged.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
 	require.NoError(t, err)
+
 	for _, s := range append(quality.GetServices(), qualities.GetServices()...) {
 		s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = exactLagFields(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
 	}
@@ -268,6 +285,7 @@ func rounded(v *float64) *float64 {
 	if v == nil {
 		return nil
 	}
+
 	r := math.Round(*v*1e6) / 1e6
 	return &r
 }

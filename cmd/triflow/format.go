@@ -40,6 +40,7 @@ func markFormat(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.IsDir() && e.Name() != "lost+found" {
 			return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", marker)

@@ -26,6 +26,7 @@ func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	current := defaultGCPercent
 	for range ctxtime.TicksFromNow(ctx, gcTuneInterval) {

@@ -12,6 +12,7 @@ import (
 
 func TestServerHelpIsShort(t *testing.T) {
 	t.Setenv("COLUMNS", "80")
+
 	for _, command := range append(serviceNames(), "gateway", "all") {
 		code, short, _ := triflow(command, "--help")
 		require.Zero(t, code)
@@ -21,6 +22,7 @@ func TestServerHelpIsShort(t *testing.T) {
 
 		code, long, _ := triflow(command, "--help-all")
 		require.Zero(t, code)
+
 		for name := range flagValues(resolve(t, "", command)) {
 			require.Contains(t, long, "--"+name, command)
 		}
@@ -66,6 +68,7 @@ func TestUsageErrorsNameTheFullCommand(t *testing.T) {
 func TestUnreachableServerHasHint(t *testing.T) {
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	address := "127.0.0.1:" + ports[0]
 	code, _, stderr := triflow("--server", "http://"+address, "plans", "-o", "json", "show", "1")
 	require.Equal(t, cli.ExitFailed, code, stderr)

@@ -46,6 +46,7 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 	var groups [numStages]sync.WaitGroup
 	var cancels [numStages]context.CancelFunc
 	groups[0].Go(func() { tuneGC(ctx) })
+
 	errs := make([]error, len(p.components))
 	for s := range numStages {
 		var stageCtx context.Context
@@ -66,6 +67,7 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 			})
 		}
 	}
+
 	for range ctxtime.TicksFromNow(ctx, readyPollInterval) {
 		if p.ready() == nil {
 			started(ctx)
@@ -74,7 +76,9 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 	}
 	<-ctx.Done()
 	p.log.Info("shutting down")
+
 	start := time.Now()
+
 	for s := range numStages {
 		cancels[s]()
 		if err := p.waitUnlessDiskFull(&groups[s]); err != nil {

@@ -22,6 +22,7 @@ func (r *stopRecorder) component(name string) func(context.Context) error {
 		<-ctx.Done()
 		r.mu.Lock()
 		defer r.mu.Unlock()
+
 		r.stopped = append(r.stopped, name)
 		return nil
 	}
@@ -35,6 +36,7 @@ func TestShutdownOrder(t *testing.T) {
 	p.add(stageAdmin, "admin", o.component("admin"), nil)
 	p.add(stageWorkers, "assembly", o.component("assembly"), nil)
 	p.add(stageIngestion, "ingestion", o.component("ingestion"), nil)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	require.NoError(t, p.run(ctx, func(context.Context) { cancel() }))
 	require.Equal(t, []string{"gateway", "ingestion", "assembly", "sampling", "admin"}, o.stopped)

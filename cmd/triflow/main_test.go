@@ -27,6 +27,7 @@ func triflow(args ...string) (code int, stdout, stderr string) {
 func TestUsageErrors(t *testing.T) {
 	t.Setenv("TRIFLOW_LOG_LEVEL", "")
 	require.NoError(t, os.Unsetenv("TRIFLOW_LOG_LEVEL"))
+
 	for line, want := range map[string]string{
 		"fly":                                    "unexpected argument fly",
 		"all --colour red":                       "unknown flag --colour",
@@ -94,6 +95,7 @@ peer: {sampling: "dns:///s:1", logs: "dns:///l:2"}
 remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 `), 0o600))
 	t.Setenv("TRIFLOW_ASSEMBLY_TRACE_MAX_WAIT", "25s")
+
 	code, stdout, stderr := triflow("config", "--config", path, "--assembly-trace-idle-timeout", "4s")
 	require.Zero(t, code, stderr)
 	var got map[string]any
@@ -117,6 +119,7 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	dir := t.TempDir()
 	code, _, stderr := triflow("docs", dir)
 	require.Zero(t, code, stderr)
+
 	want, err := os.ReadFile(filepath.Join(dir, "commands.md"))
 	require.NoError(t, err)
 	have, err := os.ReadFile("../../docs/reference/commands.md")
@@ -128,6 +131,7 @@ func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
 	for _, name := range []string{"TRIFLOW_ACCESS", "TRIFLOW_ROLES_CA_FILE"} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, "file")
+
 			code, _, stderr := triflow("config")
 			require.Equal(t, cli.ExitUsage, code)
 			require.Contains(t, stderr, name+" is not supported")
@@ -157,6 +161,7 @@ func TestRemovedSettingsAreRejected(t *testing.T) {
 
 func TestAllHasAtMost80Flags(t *testing.T) {
 	t.Setenv("COLUMNS", "120")
+
 	_, help, _ := triflow("all", "--help-all")
 	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
 	require.Greater(t, len(flags), 50)

@@ -26,16 +26,19 @@ func limitMemory(limit int64, log *slog.Logger) (undo func() error, err error) {
 	if limit != 0 && limit < minMemoryBytes {
 		return nil, fmt.Errorf("--memory-limit must be 0 or at least %v, got %v", settings.Bytes(minMemoryBytes), settings.Bytes(limit))
 	}
+
 	source := "setting"
 	if limit == 0 {
 		if os.Getenv("GOMEMLIMIT") != "" {
 			return func() error { return nil }, nil
 		}
+
 		limit, source = detectMemory()
 	}
 	if limit == 0 {
 		return func() error { return nil }, nil
 	}
+
 	before := debug.SetMemoryLimit(max(limit-max(limit/10, minHeadroomBytes), limit/2)) // limit/2 covers very small cgroups
 	log.Info("memory limit set", "limit_bytes", limit, "source", source)
 	return func() error { debug.SetMemoryLimit(before); return nil }, nil
@@ -48,6 +51,7 @@ func detectMemory() (limit int64, source string) {
 	if err != nil {
 		machine = 0
 	}
+
 	cgroup, err := memlimit.FromCgroup()
 	if err == nil && (machine == 0 || cgroup < machine) {
 		return int64(cgroup), "cgroup"

@@ -23,9 +23,11 @@ func TestMemoryLimitLeavesHeadroom(t *testing.T) {
 
 func TestMemoryLimitIsDetected(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
+
 	detected, source := detectMemory()
 	require.Contains(t, []string{"cgroup", "machine"}, source)
 	require.Positive(t, detected)
+
 	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	require.Less(t, goLimit(), detected)
@@ -34,6 +36,7 @@ func TestMemoryLimitIsDetected(t *testing.T) {
 
 func TestGOMEMLIMITOverridesDetection(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "1GiB") // the runtime reads this only at startup
+
 	before := goLimit()
 	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)

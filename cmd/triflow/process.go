@@ -88,25 +88,30 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	if err := origin.ValidateHosts(s.AllowedHosts); err != nil {
 		return nil, err
 	}
+
 	p := &process{flags: s, log: newLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
 		}
 	}()
+
 	p.guard = origin.NewGuard(append([]string{hostname()}, s.AllowedHosts...), p.log) // default links use the host name
 	restoreLimit, err := limitMemory(s.Memory, p.log)
 	if err != nil {
 		return nil, err
 	}
+
 	p.closers = append(p.closers, restoreLimit)
 	if p.metrics, err = newSelfMetrics(service, version); err != nil {
 		return nil, err
 	}
+
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
 	if p.interceptors, err = rpc.NewInterceptors(p.log, p.metrics.Meter("rpc"), rpcTimeout); err != nil {
 		return nil, err
 	}
+
 	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
 	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {
 		p.log.Error("failed to reload internal TLS certificates, keeping the previous ones", "error", err)
@@ -117,6 +122,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		if p.flags.Data, err = os.MkdirTemp("", "triflow-"); err != nil {
 			return nil, fmt.Errorf("create temporary data directory: %w", err)
 		}
+
 		p.closers = append(p.closers, func() error { return os.RemoveAll(p.flags.Data) })
 	}
 	if err := checkFormats(p.flags.Data); err != nil {
@@ -125,6 +131,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	if p.clickhouse, err = clickhouse.Open(s.ClickHouse); err != nil {
 		return nil, err
 	}
+
 	p.missing = p.missingControlStores()
 	if p.clickhouse != nil {
 		p.closers = append(p.closers, p.clickhouse.Close)
@@ -159,6 +166,7 @@ func (p *process) close() error {
 	for i := len(p.closers) - 1; i >= 0; i-- {
 		errs = append(errs, p.closers[i]())
 	}
+
 	p.closers = nil
 	return errors.Join(errs...)
 }
@@ -170,6 +178,7 @@ func (p *process) dir(service string) (string, error) {
 			return "", err
 		}
 	}
+
 	dir := filepath.Join(p.flags.Data, service)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory for %s: %w", service, err)
@@ -177,6 +186,7 @@ func (p *process) dir(service string) (string, error) {
 	if err := markFormat(dir); err != nil || slices.Contains(p.checked, service) {
 		return dir, err
 	}
+
 	p.checked = append(p.checked, service)
 	return dir, p.checkStores(service)
 }
@@ -232,6 +242,7 @@ func (p *process) admin(metrics http.Handler) *http.ServeMux {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
+
 		_, _ = io.WriteString(w, "ok\n")
 	})
 	mux.Handle("GET /metrics", metrics)
@@ -244,12 +255,14 @@ func (p *process) serveAdmin(address string) error {
 	if err != nil {
 		return fmt.Errorf("admin: %w", err)
 	}
+
 	mux := p.admin(http.HandlerFunc(p.serveMetrics))
 	if p.flags.Profiles {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
+
 	server := &http.Server{Handler: p.guard.Handler(mux), ReadHeaderTimeout: rpcTimeout}
 	p.add(stageAdmin, "admin", func(ctx context.Context) error {
 		stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the result

@@ -25,12 +25,14 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 		args = append(args, "--"+name, url)
 		file := filepath.Join(t.TempDir(), "triflow.yaml")
 		require.NoError(t, os.WriteFile(file, []byte(name+": '"+redacted+"'"), 0o600))
+
 		for _, source := range [][]string{{"--config", file}, {"--" + name, redacted}} {
 			code, _, stderr := triflow(append([]string{"config"}, source...)...)
 			require.Equal(t, cli.ExitUsage, code, source)
 			require.Regexp(t, name+".*redact", stderr)
 		}
 	}
+
 	code, stdout, stderr := triflow(args...)
 	require.Zero(t, code, stderr)
 	require.NotContains(t, stdout, "hunter2")
@@ -40,6 +42,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 		require.Equal(t, cli.ExitUsage, code, name)
 		require.NotContains(t, stderr, "hunter2")
 	}
+
 	_, err := discoveryFlags{Discovery: "consul", Consul: url}.consulClient()
 	require.ErrorContains(t, err, `must not contain credentials or a query, got "https://***@host.example/?***"`)
 }
@@ -56,6 +59,7 @@ func TestErrorsOmitMisplacedSecrets(t *testing.T) {
 		require.Contains(t, stderr, settings.Redacted)
 		require.NotContains(t, stderr, "hunter2")
 	}
+
 	for _, url := range []settings.Secret{
 		"http://u:12/hunter2@host/db", "http://u:12?hunter2@host/db", "http://u:12#hunter2@host/db",
 		"http://u:a@b/hunter2@host/db", "http://host/db?http_proxy=http://u:hunter2/@proxy",

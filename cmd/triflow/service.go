@@ -104,6 +104,7 @@ func (c *assemblyCmd) Run(ctx context.Context) error {
 		if !c.isConfigured("assembly") {
 			return p.assembly(c.Assembly, nil)
 		}
+
 		members, err := p.members("assembly")
 		if err != nil {
 			return nil, err
@@ -151,10 +152,12 @@ func (c *ingestionCmd) Run(ctx context.Context) error {
 		if err := p.setupAuth(c.Access); err != nil {
 			return nil, err
 		}
+
 		traces, err := p.remoteConsumer("assembly", handoffv1.Signal_SIGNAL_TRACES)
 		if err != nil {
 			return nil, err
 		}
+
 		logs, err := p.remoteConsumer("logs", handoffv1.Signal_SIGNAL_LOGS)
 		if err != nil {
 			return nil, err
@@ -168,6 +171,7 @@ func (c *ingestionCmd) Run(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
+
 		grpcAddr, httpAddr := s.Addrs()
 		p.log.Info("receiving OTLP", "grpc.address", grpcAddr.String(), "http.address", httpAddr.String())
 		return s, nil
@@ -180,6 +184,7 @@ func (p *process) remoteConsumer(service string, signal handoffv1.Signal) (hando
 	if err != nil {
 		return nil, err
 	}
+
 	r := partition.New(partition.Config{
 		Name: fmt.Sprintf("%.64s-%08x", hostname(), crc32.ChecksumIEEE([]byte(p.flags.Data))), Signal: signal, Members: members,
 		Store: partition.NewRaftStore(p.conn("sampling"), service), Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", service),
@@ -204,6 +209,7 @@ func (c *gatewayCmd) Run(ctx context.Context, k *kong.Context) (err error) {
 	if err := p.setupAuth(c.Access); err != nil {
 		return err
 	}
+
 	g, err := p.gateway(c.Gateway, effectiveSettings(k))
 	if err != nil {
 		return err
@@ -228,15 +234,18 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
+
 	agent, err := p.connect(f.discoveryFlags)
 	if err != nil {
 		return err
 	}
+
 	listener, err := p.internalTLS.Listen(f.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	defer listener.Close()
+
 	p.rpcAddress = func() (string, error) { return forwardingAddress(ctx, listener.Addr(), f.Advertise) }
 	if err := p.serveAdmin(f.Admin); err != nil {
 		return err
@@ -244,10 +253,12 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 	if err := p.refuseReplicas(ctx, service); err != nil {
 		return err
 	}
+
 	svc, err := build(p)
 	if err != nil {
 		return err
 	}
+
 	srv, err := newRPCServer(p, service, svc)
 	if err != nil {
 		return err
@@ -258,6 +269,7 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 		if err != nil {
 			return err
 		}
+
 		registration := discovery.Registration{
 			ID: consulName(service) + "@" + net.JoinHostPort(host, strconv.Itoa(port)), Name: consulName(service), Address: host, Port: port,
 			Meta: map[string]string{"version": version}, TLS: p.internalTLS != nil,
@@ -311,14 +323,17 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 func (s *rpcServer) serve(ctx context.Context, listener net.Listener) error {
 	served := make(chan error, 1)
 	go func() { served <- s.server.Serve(listener) }()
+
 	tick := time.NewTicker(healthInterval)
 	defer tick.Stop()
+
 	for {
 		status := healthv1.HealthCheckResponse_SERVING
 		if s.ready() != nil {
 			status = healthv1.HealthCheckResponse_NOT_SERVING
 		}
 		s.health.SetServingStatus("", status)
+
 		select {
 		case err := <-served:
 			return err
@@ -337,6 +352,7 @@ func (s *rpcServer) serve(ctx context.Context, listener net.Listener) error {
 	if s.streams != nil {
 		s.streams.Drain()
 	}
+
 	forceStop := time.AfterFunc(drainTimeout, s.server.Stop)
 	defer forceStop.Stop()
 	s.server.GracefulStop()

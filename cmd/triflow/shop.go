@@ -85,6 +85,7 @@ func isSet(k *kong.Context, name string) bool {
 			return true
 		}
 	}
+
 	for _, f := range k.Flags() {
 		if f.Name == name && os.Getenv(f.Envs[0]) != "" {
 			return true
@@ -101,6 +102,7 @@ func (c *allCmd) addDemo(p *process, otlp *ingestion.Service) ([]playbook.File, 
 	if p.auth != nil {
 		return nil, errors.New("--demo cannot be combined with TLS or authentication, which the demo shop does not support")
 	}
+
 	endpoint, _ := otlp.Addrs()
 	cfg := shop.Config{
 		Endpoint: endpoint.String(), ControlAddress: c.DemoControl, Rate: demoRate, FaultAfter: demoFaultAfter, Seed: 1,
@@ -109,6 +111,7 @@ func (c *allCmd) addDemo(p *process, otlp *ingestion.Service) ([]playbook.File, 
 	if c.DemoFault != "none" {
 		cfg.Fault = c.DemoFault
 	}
+
 	s, err := shop.New(cfg, p.logger("shop"))
 	if err != nil {
 		return nil, fmt.Errorf("demo shop: %w", err)

@@ -33,6 +33,7 @@ func newSelfMetrics(service, version string) (*selfMetrics, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
+
 	res := resource.NewSchemaless(semconv.ServiceName("triflow-"+service), semconv.ServiceVersion(version))
 	return &selfMetrics{
 		provider: sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter), sdkmetric.WithResource(res)),

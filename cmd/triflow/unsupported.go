@@ -16,11 +16,13 @@ func (*commands) Validate(k *kong.Context) error {
 			return fmt.Errorf("TRIFLOW_%s is not supported; use TRIFLOW_%s", name, want)
 		}
 	}
+
 	for _, name := range removedVariables() {
 		if os.Getenv("TRIFLOW_"+name) != "" {
 			return fmt.Errorf("TRIFLOW_%s is no longer configurable; unset it", name)
 		}
 	}
+
 	for _, flag := range k.Flags() {
 		if flag.Hidden && isMicroservicesFlag(flag) && formatValue(k.FlagValue(flag)) != flag.Default {
 			return fmt.Errorf("--%s (%s) does not apply to a single process; unset it, or run the services separately", flag.Name, flag.Envs[0])

@@ -43,6 +43,7 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := sampling.New(cfg, sampling.Deps{
 		Log: p.logger("sampling"), Meter: p.meter("sampling"), Now: now, Dir: dir,
 		Access: p.auth, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
@@ -77,6 +78,7 @@ func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := anomaly.New(cfg, deps)
 	if err != nil {
 		return nil, err
@@ -91,6 +93,7 @@ func (p *process) anomalyReplica(cfg anomaly.Config) (rpcService, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := anomaly.NewReplica(cfg, deps, p.clickhouse)
 	if err != nil {
 		return nil, err
@@ -115,6 +118,7 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := assembly.New(cfg, assembly.Deps{
 		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
@@ -145,6 +149,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := logs.New(cfg, logs.Deps{
 		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir, ClickHouse: p.clickhouse,
 		Traces:      assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
@@ -193,6 +198,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.diskErr,
 		LookupEnv: os.LookupEnv, Auth: p.auth, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,

@@ -49,6 +49,7 @@ func serveHelp(w http.ResponseWriter, r *http.Request) {
 		"  curl http://%[1]s/faults\n"+
 		"  curl -X PUT http://%[1]s/faults/slow-leaf?target=stock-db\n"+
 		"  curl -X DELETE http://%[1]s/faults/slow-leaf\n\n", r.Host)
+
 	for _, f := range Faults() {
 		fmt.Fprintf(&b, "%s: %s.\n    default target: %s; valid targets: %s\n", f.Kind, f.Description, f.Target, strings.Join(f.Targets, ", "))
 	}
@@ -96,6 +97,7 @@ func (s *Shop) writeFault(w http.ResponseWriter, kind Kind, err error) {
 		operation.WriteError(w, http.StatusInternalServerError, err)
 		return
 	}
+
 	for _, f := range Faults() {
 		if f.Kind == kind {
 			operation.WriteJSON(w, http.StatusOK, s.view(f))

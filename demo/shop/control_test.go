@@ -23,6 +23,7 @@ func TestControlTogglesFaults(t *testing.T) {
 		require.Equal(t, 200, status)
 		var views []faultView
 		require.NoError(t, json.Unmarshal([]byte(body), &views))
+
 		byKind := map[Kind]faultView{}
 		for _, v := range views {
 			byKind[v.Kind] = v
@@ -70,6 +71,7 @@ func TestControlHelpListsFaults(t *testing.T) {
 	s := simulatedShop(t)
 	w := httptest.NewRecorder()
 	s.controlHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+
 	for _, f := range Faults() {
 		require.Contains(t, w.Body.String(), f.Description)
 	}

@@ -52,6 +52,7 @@ func (r *replica) queryHandler() http.Handler {
 			http.Error(w, "unknown statement", http.StatusBadRequest)
 			return
 		}
+
 		ctx := r.propagator.Extract(req.Context(), propagation.HeaderCarrier(req.Header))
 		attrs := append(statementAttributes(summary), semconv.DBNamespace(r.database.namespace))
 		start := time.Now()

@@ -47,6 +47,7 @@ func (d *deployment) update(from, to operation.State) error {
 			d.stop(started)
 			return err
 		}
+
 		started = append(started, r)
 	}
 	d.stop(d.replace(keep, started))
@@ -57,6 +58,7 @@ func (d *deployment) update(from, to operation.State) error {
 func (d *deployment) replace(keep int, started []*replica) []*replica {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	removed := d.replicas[keep:]
 	d.replicas = slices.Concat(d.replicas[:keep], started)
 	return removed
@@ -84,6 +86,7 @@ func (d *deployment) dispatch(run func(*replica)) {
 		d.mu.Unlock()
 		return
 	}
+
 	d.next = (d.next + 1) % len(d.replicas)
 	r := d.replicas[d.next]
 	r.jobs.Add(1)

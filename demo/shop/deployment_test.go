@@ -18,9 +18,11 @@ import (
 // simulatedShop returns a shop with only the pricing service and no network, for use with synctest.
 func simulatedShop(t *testing.T) *Shop {
 	t.Helper()
+
 	s := &Shop{log: slog.New(slog.DiscardHandler), faults: newFaultSet()}
 	conn, err := dial("127.0.0.1:1")
 	require.NoError(t, err)
+
 	discard := func(context.Context, func(context.Context) error) error { return nil }
 	d := newDeployment(pricing(), environment{
 		faults: s.faults, newExporters: func() (exporters, error) { return newExporters(t.Context(), conn, discard) },
@@ -43,6 +45,7 @@ func healthy(ctx context.Context, d *deployment) bool {
 	var bad atomic.Bool
 	var jobs sync.WaitGroup
 	time.Sleep(time.Second) // advances the synctest clock
+
 	for range 60 {
 		time.Sleep(47 * time.Millisecond)
 		jobs.Go(func() {
@@ -96,6 +99,7 @@ func TestRollbackReplacesInstanceWithoutLosingSpans(t *testing.T) {
 	s, stop := start(t, testConfig(r.address, BadDeploy))
 	r.wait(t, func(r *receiver) bool { return len(r.where(span.failed)) > 0 })
 	require.Equal(t, http.StatusOK, requestStatus(t, http.MethodPost, s.ControlURL()+"/services/checkout/rollback"))
+
 	rolledBack := uint64(time.Now().UnixNano())
 	restored := func(s span) bool { return s.StartTimeUnixNano > rolledBack && s.resource["service.version"] == "3.2.1" }
 	r.wait(t, func(r *receiver) bool { return len(r.where(restored)) > 20 })
@@ -103,10 +107,12 @@ func TestRollbackReplacesInstanceWithoutLosingSpans(t *testing.T) {
 
 	failed := r.where(func(s span) bool { return placesOrder(s) && s.failed() })
 	require.NotEmpty(t, failed)
+
 	for _, s := range failed {
 		require.Equal(t, "3.3.0", s.resource["service.version"])
 		require.NotEqual(t, r.where(restored)[0].resource["service.instance.id"], s.resource["service.instance.id"])
 	}
+
 	calls := r.where(func(s span) bool { return s.isClient() && s.Name == "POST /orders/{id}" })
 	require.Len(t, r.where(placesOrder), len(calls))
 }

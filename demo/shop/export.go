@@ -55,11 +55,13 @@ func newExporters(ctx context.Context, conn *grpc.ClientConn, wrap exportWrapper
 	if err != nil {
 		return exporters{}, fmt.Errorf("trace exporter: %w", err)
 	}
+
 	metrics, err := otlpmetricgrpc.New(ctx, otlpmetricgrpc.WithGRPCConn(conn), otlpmetricgrpc.WithTimeout(exportTimeout),
 		otlpmetricgrpc.WithRetry(otlpmetricgrpc.RetryConfig{Enabled: true, InitialInterval: retryInitial, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
 	if err != nil {
 		return exporters{}, fmt.Errorf("metric exporter: %w", err)
 	}
+
 	logs, err := otlploggrpc.New(ctx, otlploggrpc.WithGRPCConn(conn), otlploggrpc.WithTimeout(exportTimeout),
 		otlploggrpc.WithRetry(otlploggrpc.RetryConfig{Enabled: true, InitialInterval: retryInitial, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
 	if err != nil {
@@ -81,12 +83,14 @@ func newExportWrapper(exportCtx context.Context, log *slog.Logger, endpoint stri
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(exportCtx, cancel)()
+
 		err := export(ctx)
 
 		mu.Lock()
 		changed := failing != (err != nil)
 		failing = err != nil
 		mu.Unlock()
+
 		switch {
 		case changed && err != nil:
 			log.Warn("telemetry export failed, dropping data", "server.address", endpoint, "error", err)

@@ -115,6 +115,7 @@ func newFaultSet() *faultSet {
 func (fs *faultSet) affects(kind Kind, service string) bool {
 	fs.mu.RLock()
 	defer fs.mu.RUnlock()
+
 	o, active := fs.active[kind]
 	return active && o.target == service
 }
@@ -123,6 +124,7 @@ func (fs *faultSet) affects(kind Kind, service string) bool {
 func (fs *faultSet) get(kind Kind) (o activeFault, active bool, changed <-chan struct{}) {
 	fs.mu.RLock()
 	defer fs.mu.RUnlock()
+
 	o, active = fs.active[kind]
 	return o, active, fs.changed
 }
@@ -134,6 +136,7 @@ func (fs *faultSet) set(kind Kind, target string, now time.Time) {
 	if o, active := fs.active[kind]; active && o.target == target {
 		return
 	}
+
 	fs.active[kind] = activeFault{target, now}
 	fs.notify()
 }

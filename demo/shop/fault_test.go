@@ -35,6 +35,7 @@ func TestFailingServicePropagatesErrors(t *testing.T) {
 			logged[hex.EncodeToString(l.SpanId)] = true
 		}
 	}
+
 	traceFails := map[string]bool{}
 	for _, s := range failed {
 		require.NotEmpty(t, s.Events)
@@ -42,6 +43,7 @@ func TestFailingServicePropagatesErrors(t *testing.T) {
 		require.True(t, logged[s.id()], "missing error log for the span")
 		traceFails[s.trace()] = true
 	}
+
 	for _, s := range r.where(func(s span) bool { return s.isServer() && (s.service == "checkout" || s.service == storefront) }) {
 		require.Equal(t, traceFails[s.trace()], s.failed(), "%s fails when payment does", s.service)
 	}
@@ -67,6 +69,7 @@ func TestLostContextSplitsTraces(t *testing.T) {
 	}
 	require.Equal(t, map[string]bool{storefront: true, "cart": true, "pricing": true, "stock": true, "payment": true, "shipping": true}, roots,
 		"only the storefront and checkout's callees start traces")
+
 	for _, s := range r.where(placesOrder) {
 		require.NotEmpty(t, s.ParentSpanId, "incoming context must be preserved")
 	}
@@ -93,6 +96,7 @@ func TestFaultInjectionAtRuntime(t *testing.T) {
 	require.Equal(t, http.StatusOK, requestStatus(t, http.MethodPut, s.ControlURL()+"/faults/failing-service?target=shipping"))
 	r.wait(t, func(r *receiver) bool { return len(r.where(fails)) > 0 })
 	require.Equal(t, http.StatusOK, requestStatus(t, http.MethodDelete, s.ControlURL()+"/faults/failing-service"))
+
 	off := uint64(time.Now().UnixNano())
 	r.wait(t, func(r *receiver) bool {
 		return len(r.where(func(s span) bool { return s.service == "shipping" && s.StartTimeUnixNano > off })) > 10

@@ -43,11 +43,13 @@ func (r *replica) serve(rt route) http.Handler {
 		if j.id == "" {
 			j.id = newOrder(r.rand)
 		}
+
 		err := r.runSteps(ctx, rt.steps, j)
 		if err == nil {
 			fmt.Fprintf(w, "{\"id\":%q}\n", j.id) // write errors mean that the client disconnected
 			return
 		}
+
 		status := statusOf(err)
 		var upstream *upstreamError
 		switch {

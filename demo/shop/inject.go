@@ -38,6 +38,7 @@ func (s *Shop) enable(kind Kind, target string) error {
 		s.faults.set(kind, target, time.Now())
 		return nil
 	}
+
 	_, err := s.services.Do(target, deployNewVersion)
 	return errors.Join(err, s.rollBackExcept(target))
 }
@@ -70,11 +71,13 @@ func deployNewVersion(st operation.State) (operation.State, error) {
 	if st.PreviousVersion != "" {
 		return st, nil
 	}
+
 	parts := strings.Split(st.Version, ".")
 	minor, err := strconv.Atoi(parts[1])
 	if err != nil {
 		return st, fmt.Errorf("parse version %q: %w", st.Version, err)
 	}
+
 	st.PreviousVersion, st.Version = st.Version, fmt.Sprintf("%s.%d.0", parts[0], minor+st.Generation+1)
 	return st, nil
 }
@@ -123,12 +126,14 @@ func (s *Shop) saturate(ctx context.Context) {
 func (d *deployment) overload(ctx context.Context) {
 	var hogs sync.WaitGroup
 	defer hogs.Wait()
+
 	count := hogsPerWorker * d.workers
 	for i := range count {
 		hogs.Go(func() {
 			next := time.Now().Add(hogInterval * time.Duration(i) / time.Duration(count))
 			for ctx.Err() == nil {
 				d.dispatch(func(r *replica) { _ = r.pool.hold(ctx, hogDuration) }) // fails only if ctx is done
+
 				next = next.Add(max(hogInterval, time.Since(next).Truncate(hogInterval)))
 				_ = ctxtime.Sleep(ctx, time.Until(next))
 			}

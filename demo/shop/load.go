@@ -51,6 +51,7 @@ type loadGenerator struct {
 func (l *loadGenerator) run(ctx, abortCtx context.Context) {
 	var users sync.WaitGroup
 	defer users.Wait()
+
 	full := false
 	for next := time.Now(); ; {
 		next = next.Add(l.rand.interarrival(l.rate))
@@ -64,9 +65,11 @@ func (l *loadGenerator) run(ctx, abortCtx context.Context) {
 			if !full {
 				l.log.Warn("concurrency limit reached, skipping requests", "users", maxInFlight)
 			}
+
 			full = true
 			continue
 		}
+
 		full = false
 		l.inFlight.Add(1)
 		users.Go(func() {
@@ -81,6 +84,7 @@ func (l *loadGenerator) sendRequest(ctx context.Context) {
 	j := l.choose()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	_ = send(ctx, l.client, storefront, j.pattern, job{id: j.newID(l.rand)})
 }
 

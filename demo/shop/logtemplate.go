@@ -18,6 +18,7 @@ func expandTemplate(text string, j job, r *random) (string, []slog.Attr) {
 		if !found {
 			return b.String(), attrs
 		}
+
 		name, after, _ := strings.Cut(rest, "}")
 		value := placeholderValue(name, j, r)
 		b.WriteString(value)

@@ -32,6 +32,7 @@ func (r *replica) registerMetrics() error {
 	if err = errors.Join(append(errs, err)...); err != nil {
 		return err
 	}
+
 	_, err = r.meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		o.ObserveFloat64(cpu, r.pool.utilization(time.Now()))
 		if r.consumes != nil {

@@ -21,11 +21,13 @@ func newNetwork(specs []spec) (*network, error) {
 		if sp.consumes != nil {
 			continue
 		}
+
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			n.close()
 			return nil, fmt.Errorf("listen for %s: %w", sp.name, err)
 		}
+
 		n.listeners[sp.name] = l
 	}
 	var dialer net.Dialer
@@ -38,6 +40,7 @@ func newNetwork(specs []spec) (*network, error) {
 			if err != nil {
 				return nil, err
 			}
+
 			l, known := n.listeners[name]
 			if !known {
 				return nil, fmt.Errorf("no such service: %s", name)

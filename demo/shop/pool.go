@@ -66,10 +66,12 @@ func (p *pool) utilization(now time.Time) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.accumulate(now)
+
 	busy := 0.0
 	if capacity := now.Sub(p.lastReadAt) * time.Duration(p.workers); capacity > 0 {
 		busy = min(1, float64(p.busyTime-p.lastBusyTime)/float64(capacity))
 	}
+
 	p.lastBusyTime, p.lastReadAt = p.busyTime, now
 	return p.idleUtilization + (maxUtilization-p.idleUtilization)*busy
 }

@@ -16,6 +16,7 @@ func TestPoolQueuesExcessWork(t *testing.T) {
 		p := newPool(2, 0.1, time.Now())
 		start := time.Now()
 		var done sync.WaitGroup
+
 		for range 6 {
 			done.Go(func() { assert.NoError(t, p.hold(t.Context(), time.Second)) })
 		}
@@ -62,6 +63,7 @@ func TestPoolHoldHonorsContext(t *testing.T) {
 		var first sync.WaitGroup
 		first.Go(func() { assert.NoError(t, p.hold(t.Context(), time.Minute)) })
 		synctest.Wait()
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		require.ErrorIs(t, p.hold(ctx, time.Second), context.DeadlineExceeded)

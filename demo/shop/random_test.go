@@ -52,6 +52,7 @@ func TestScenarioDistribution(t *testing.T) {
 	for range 20_000 {
 		taken[l.choose().pattern]++
 	}
+
 	for _, j := range scenarios() {
 		require.InEpsilon(t, j.probability, float64(taken[j.pattern])/20_000, 0.05, j.pattern)
 	}

@@ -68,13 +68,16 @@ type logRecord struct {
 // listen starts a receiver that stops during test cleanup.
 func listen(t *testing.T, address string) *receiver {
 	t.Helper()
+
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
+
 	r := &receiver{address: l.Addr().String(), metrics: map[string]map[string]*metrics.Metric{}, arrived: make(chan struct{})}
 	srv := grpc.NewServer()
 	coltraces.RegisterTraceServiceServer(srv, r)
 	colmetrics.RegisterMetricsServiceServer(srv, metricService{r: r})
 	collogs.RegisterLogsServiceServer(srv, logService{r: r})
+
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	t.Cleanup(func() {
@@ -110,6 +113,7 @@ func (m metricService) Export(_ context.Context, req *colmetrics.ExportMetricsSe
 			if m.r.metrics[service] == nil {
 				m.r.metrics[service] = map[string]*metrics.Metric{}
 			}
+
 			for _, sm := range rm.ScopeMetrics {
 				for _, item := range sm.Metrics {
 					m.r.metrics[service][item.Name] = item
@@ -149,6 +153,7 @@ func (r *receiver) update(add func()) {
 // wait blocks until condition returns true.
 func (r *receiver) wait(t *testing.T, condition func(*receiver) bool) {
 	t.Helper()
+
 	deadline := time.After(waitTimeout)
 	for {
 		r.mu.Lock()
@@ -157,6 +162,7 @@ func (r *receiver) wait(t *testing.T, condition func(*receiver) bool) {
 		if ok {
 			return
 		}
+
 		select {
 		case <-arrived:
 		case <-deadline:
@@ -187,11 +193,13 @@ func testConfig(endpoint string, fault Kind) Config {
 // start runs a shop. The returned function stops it and waits for shutdown.
 func start(t *testing.T, cfg Config) (s *Shop, stop func()) {
 	t.Helper()
+
 	s, err := New(cfg, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
+
 	stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-done)

@@ -64,10 +64,12 @@ func newReplica(sp spec, version string, rand *random, env environment) (*replic
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", sp.name, err)
 	}
+
 	r.telemetry, err = newTelemetry(sp.name, version, rand, ex, func() bool { return !env.faults.affects(LostContext, sp.name) })
 	if err != nil {
 		return nil, err
 	}
+
 	r.log = r.logger()
 	r.handler = r.newHandler()
 	r.dbClient = &http.Client{Transport: env.net}
@@ -94,6 +96,7 @@ func (r *replica) runSteps(ctx context.Context, steps []step, j job) error {
 	if r.corrupt() && r.rand.chance(failureRatio) {
 		return r.fail(ctx, internalError("ledger entry "+j.id+": checksum mismatch"))
 	}
+
 	for _, st := range steps {
 		if err := st.do(ctx, r, j); err != nil {
 			return err

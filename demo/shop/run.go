@@ -29,6 +29,7 @@ func (s *Shop) serve(abortCtx context.Context, group *errgroup.Group) (shutdown 
 			return nil
 		})
 	}
+
 	for _, d := range s.deployments {
 		if d.consumes == nil {
 			start(d.name, s.net.listeners[d.name], d.handler(abortCtx))
@@ -60,6 +61,7 @@ func (s *Shop) consume(abortCtx context.Context) (drain func()) {
 	for _, name := range queues() {
 		consumers[name] = &sync.WaitGroup{}
 	}
+
 	for _, d := range s.deployments {
 		if d.consumes != nil {
 			consumers[d.consumes.queue].Go(func() { d.consume(abortCtx) })
@@ -82,6 +84,7 @@ func (s *Shop) release() {
 		defer time.AfterFunc(flushTimeout, s.cancelExports).Stop()
 		defer s.cancelExports()
 	}
+
 	for _, d := range s.deployments {
 		flushing.Go(func() {
 			if err := d.close(); err != nil {

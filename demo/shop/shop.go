@@ -44,6 +44,7 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("shop: %w", err)
 	}
+
 	s := &Shop{cfg: cfg, log: log, faults: newFaultSet(), queues: newQueues(), deployments: map[string]*deployment{}}
 	defer func() {
 		if err != nil {
@@ -85,6 +86,7 @@ func (s *Shop) deploy() error {
 		newExporters: func() (exporters, error) { return newExporters(exportCtx, s.conn, wrap) },
 	}
 	states := map[string]operation.State{}
+
 	for _, sp := range topology() {
 		states[sp.name] = operation.State{Version: sp.version, Replicas: 1}
 		s.deployments[sp.name] = newDeployment(sp, env)
@@ -92,6 +94,7 @@ func (s *Shop) deploy() error {
 			return err
 		}
 	}
+
 	s.services = operation.NewController(states, s.update)
 	return nil
 }
@@ -112,6 +115,7 @@ func (s *Shop) ControlAddr() *net.TCPAddr {
 // returns nil. It returns an error if a server fails.
 func (s *Shop) Run(ctx context.Context) error {
 	defer s.release()
+
 	servers, ctx := errgroup.WithContext(ctx)
 	// abortCtx cancels any work that remains after the drain timeout.
 	abortCtx, abort := context.WithCancel(context.WithoutCancel(ctx))

@@ -26,6 +26,7 @@ func TestHealthyShopTelemetry(t *testing.T) {
 			require.NotEmpty(t, s.resource["service.version"])
 			instances[s.service] = s.resource["service.instance.id"]
 		}
+
 		for _, sp := range topology() {
 			require.NotEmpty(t, instances[sp.name], sp.name)
 		}
@@ -38,12 +39,14 @@ func TestHealthyShopTelemetry(t *testing.T) {
 			byID[s.id()] = s
 		}
 		require.Len(t, byID, len(r.spans), "span ids are unique")
+
 		for _, s := range r.spans {
 			if len(s.ParentSpanId) == 0 {
 				require.Equal(t, storefront, s.service)
 				require.True(t, s.isServer())
 				continue
 			}
+
 			parent, found := byID[s.parent()]
 			require.True(t, found, "parent of %s %q", s.service, s.Name)
 			require.Equal(t, parent.trace(), s.trace())
@@ -89,6 +92,7 @@ func TestHealthyShopTelemetry(t *testing.T) {
 		for _, s := range r.where(func(s span) bool { return s.service == storefront && s.isServer() }) {
 			ends[s.trace()] = s.EndTimeUnixNano
 		}
+
 		sent := r.where(func(s span) bool { return s.service == "mailer" })
 		late := r.where(func(s span) bool { return s.service == "mailer" && s.EndTimeUnixNano > ends[s.trace()] })
 		// On a loaded machine, some responses finish after the consumer.
@@ -122,6 +126,7 @@ func TestHealthyShopTelemetry(t *testing.T) {
 		for _, s := range r.spans {
 			known[s.service+s.id()] = true
 		}
+
 		loggingServices := map[string]bool{}
 		for _, l := range r.logs {
 			require.True(t, known[l.service+hexOf(l.SpanId)], l.Body.String())
@@ -137,6 +142,7 @@ func TestHealthyShopTelemetry(t *testing.T) {
 			require.Len(t, cpu, 1, sp.name)
 			require.GreaterOrEqual(t, cpu[0].GetAsDouble(), sp.idleUtilization)
 			require.LessOrEqual(t, cpu[0].GetAsDouble(), maxUtilization)
+
 			switch {
 			case sp.database != nil:
 				require.Contains(t, r.metrics[sp.name], "db.server.operation.duration")
@@ -177,6 +183,7 @@ func TestControlAddressInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
+
 	cfg := testConfig("127.0.0.1:1", "")
 	cfg.ControlAddress = l.Addr().String()
 	_, err = New(cfg, slog.New(slog.DiscardHandler))
@@ -185,6 +192,7 @@ func TestControlAddressInUse(t *testing.T) {
 
 func unusedAddress(t *testing.T) string {
 	t.Helper()
+
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
 	return "127.0.0.1:" + ports[0]

@@ -57,6 +57,7 @@ func (p parallel) do(ctx context.Context, r *replica, j job) error {
 		wg.Go(func() { errs[i] = st.do(ctx, r, j) })
 	}
 	wg.Wait()
+
 	for _, err := range errs {
 		if err != nil {
 			return err

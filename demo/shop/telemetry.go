@@ -51,6 +51,7 @@ func newTelemetry(name, version string, d *random, ex exporters, shouldInject fu
 	if err != nil {
 		return nil, fmt.Errorf("resource of %s: %w", name, err)
 	}
+
 	t := &telemetry{
 		traces: sdktrace.NewTracerProvider(sdktrace.WithResource(res), sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.AlwaysSample())),
 			sdktrace.WithBatcher(ex.spans, sdktrace.WithBatchTimeout(batchDelay), sdktrace.WithMaxQueueSize(8192))),
@@ -77,6 +78,7 @@ func (t *telemetry) shutdown(ctx context.Context) error {
 	for i, stop := range []func(context.Context) error{t.traces.Shutdown, t.metrics.Shutdown, t.logs.Shutdown} {
 		g.Go(func() error { errs[i] = stop(ctx); return nil })
 	}
+
 	_ = g.Wait() // the errors are in errs
 	return errors.Join(errs[:]...)
 }

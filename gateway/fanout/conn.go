@@ -50,10 +50,12 @@ func (c *Conn) Invoke(ctx context.Context, method string, in, out any, opts ...g
 	if !fansOut || len(addresses) < 2 {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
+
 	members, err := c.syncMembers(addresses)
 	if err != nil {
 		return err
 	}
+
 	got, err := call(ctx, members, in)
 	if err != nil {
 		return err
@@ -75,11 +77,13 @@ func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 			next = append(next, m)
 			continue
 		}
+
 		conn, closer, err := c.dial(address)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
+
 		next = append(next, member{address, ingestionv1.NewIngestionServiceClient(conn), closer})
 	}
 
@@ -88,6 +92,7 @@ func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 			_ = m.close()
 		}
 	}
+
 	c.members = next
 	return next, errors.Join(errs...)
 }

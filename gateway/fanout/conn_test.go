@@ -46,9 +46,11 @@ type cluster struct {
 
 func newCluster(t *testing.T, members map[string]*fakeInstance, at ...string) *cluster {
 	t.Helper()
+
 	s := &cluster{members: members, addresses: at}
 	watch, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
+
 	dial := func(address string) (grpc.ClientConnInterface, func() error, error) {
 		local := rpc.NewLocal(watch, time.Minute)
 		ingestionv1.RegisterIngestionServiceServer(local, members[address])
@@ -56,8 +58,10 @@ func newCluster(t *testing.T, members map[string]*fakeInstance, at ...string) *c
 	}
 	merge, _, err := dial("a")
 	require.NoError(t, err)
+
 	conn := fanout.New(merge, func() []string { return s.addresses }, dial)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
+
 	s.IngestionServiceClient = ingestionv1.NewIngestionServiceClient(conn)
 	return s
 }
@@ -96,6 +100,7 @@ func TestMembershipChanges(t *testing.T) {
 	s := newCluster(t, all, "a", "b")
 	accepted, _ := s.ledger(t)
 	require.EqualValues(t, 21, accepted)
+
 	s.addresses = []string{"b", "c"}
 	accepted, _ = s.ledger(t)
 	require.EqualValues(t, 320, accepted)

@@ -34,8 +34,10 @@ func listSenders(ctx context.Context, members []member, q *ingestionv1.ListSende
 	if err != nil {
 		return nil, err
 	}
+
 	rows := mergeByKey(flatten(responses, (*response).GetSenders), senderOf, mergeSender)
 	slices.SortStableFunc(rows, func(a, b *ingestionv1.Sender) int { return compareTime(b.GetLastTime(), a.GetLastTime()) })
+
 	out := &response{Evicted: sum(responses, (*response).GetEvicted), Coverage: coverage}
 	out.Senders, out.NextPageToken = nextPage(p, rows, senderOf)
 	return out, nil
@@ -72,6 +74,7 @@ func listFaults(ctx context.Context, members []member, q *ingestionv1.ListFaults
 	if err != nil {
 		return nil, err
 	}
+
 	lists, coverage, err := queryAll(ctx, members, func(ctx context.Context, c client) ([]*ingestionv1.Fault, error) {
 		q := proto.CloneOf(q)
 		q.PageSize = maxPageSize
@@ -84,8 +87,10 @@ func listFaults(ctx context.Context, members []member, q *ingestionv1.ListFaults
 	if err != nil {
 		return nil, err
 	}
+
 	rows := mergeByKey(slices.Concat(lists...), faultOf, mergeFault)
 	slices.SortStableFunc(rows, func(a, b *ingestionv1.Fault) int { return compareTime(b.GetLastTime(), a.GetLastTime()) })
+
 	out := &ingestionv1.ListFaultsResponse{Coverage: coverage}
 	out.Faults, out.NextPageToken = nextPage(p, rows, faultOf)
 	return out, nil

@@ -32,6 +32,7 @@ func mergeByKey[R any, K comparable](rows []R, key func(R) K, merge func([]R) R)
 			at[k] = i
 			parts = append(parts, nil)
 		}
+
 		parts[i] = append(parts[i], r)
 	}
 	var out []R
@@ -40,6 +41,7 @@ func mergeByKey[R any, K comparable](rows []R, key func(R) K, merge func([]R) R)
 			out = append(out, p[0])
 			continue
 		}
+
 		out = append(out, merge(p))
 	}
 	return out
@@ -64,6 +66,7 @@ func mean[R any](parts []R, items func(R) uint64, get func(R) *float64) *float64
 	if weight == 0 {
 		return nil
 	}
+
 	total /= weight
 	return &total
 }
@@ -74,6 +77,7 @@ func meanTime[R any](parts []R, items func(R) uint64, get func(R) *durationpb.Du
 		if get(r) == nil {
 			return nil
 		}
+
 		s := get(r).AsDuration().Seconds()
 		return &s
 	})
@@ -116,6 +120,7 @@ func mergeRejections[R any](parts []R, get func(R) []*ingestionv1.RejectedCount)
 func mergeLag[R any](parts []R, get func(R) *ingestionv1.Lag) *ingestionv1.Lag {
 	type lag = ingestionv1.Lag
 	var lags []*lag
+
 	for _, p := range parts {
 		if get(p).GetItems() > 0 {
 			lags = append(lags, get(p))

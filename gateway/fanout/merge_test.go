@@ -17,6 +17,7 @@ import (
 // parseMessages unmarshals JSON messages.
 func parseMessages[M proto.Message](t *testing.T, texts ...string) (all []M) {
 	t.Helper()
+
 	for _, text := range texts {
 		var kind M
 		m := kind.ProtoReflect().New().Interface()
@@ -148,6 +149,7 @@ func TestMergeEndpointKeepsWorstState(t *testing.T) {
 		for i, p := range parts {
 			responses[i] = &ingestionv1.ListDestinationsResponse{Destinations: []*ingestionv1.Destination{p}}
 		}
+
 		out := mergeDestinations(responses, nil).GetDestinations()
 		require.Len(t, out, 1)
 		return out[0]
@@ -201,6 +203,7 @@ func TestPaginationSurvivesReordering(t *testing.T) {
 	for _, rows := range []string{"abcdef", "fbadce", "gecabdf", "efgabcd"} {
 		r, err := newPager(q)
 		require.NoError(t, err)
+
 		page, token := nextPage(r, strings.Split(rows, ""), key)
 		seen += strings.Join(page, "")
 		q.PageToken = token

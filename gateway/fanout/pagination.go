@@ -57,6 +57,7 @@ func nextPage[R any, K comparable](r pager, rows []R, key func(R) K) (page []R, 
 	for at := 0; at < len(r.seen); at += len(rowHash{}) {
 		known[rowHash(r.seen[at:])] = true
 	}
+
 	seen := append([]byte(cursorPrefix), r.seen...)
 	for _, row := range rows {
 		m := hashKey(key(row))
@@ -66,6 +67,7 @@ func nextPage[R any, K comparable](r pager, rows []R, key func(R) K) (page []R, 
 		if len(page) == r.size {
 			return page, pagination.Encode(r.request, string(seen))
 		}
+
 		page, seen = append(page, row), append(seen, m[:]...)
 	}
 	return page, ""
@@ -79,6 +81,7 @@ func readAllPages[R any](read func(token string) (rows []R, next string, err err
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, rows...)
 		if token = next; token == "" {
 			return all, nil

@@ -60,6 +60,7 @@ func typed[Q, A proto.Message](f func(context.Context, []member, Q) (A, error)) 
 func queryAll[A any](ctx context.Context, members []member, call func(context.Context, client) (A, error)) ([]A, *ingestionv1.Coverage, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	responses, errs := make([]A, len(members)), make([]error, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {

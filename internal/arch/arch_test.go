@@ -44,6 +44,7 @@ func (f file) imports() map[string]string {
 		if spec.Name != nil {
 			name = spec.Name.Name
 		}
+
 		names[name] = p
 	}
 	return names
@@ -52,6 +53,7 @@ func (f file) imports() map[string]string {
 func TestImportRules(t *testing.T) {
 	files := parseTree(t, filepath.Join("..", ".."))
 	require.Greater(t, len(files), 50, "too few files found")
+
 	for _, f := range files {
 		for _, v := range f.violations() {
 			t.Errorf("%s: %s", v.position, v.message)
@@ -67,20 +69,24 @@ func TestRulesDetectViolations(t *testing.T) {
 	for _, f := range parseTree(t, root) {
 		text, err := os.ReadFile(filepath.Join(root, f.path))
 		require.NoError(t, err)
+
 		for i, line := range strings.Split(string(text), "\n") {
 			if m := mark.FindStringSubmatch(line); m != nil {
 				want[fmt.Sprintf("%s:%d", f.path, i+1)] = m[1]
 			}
 		}
+
 		for _, v := range f.violations() {
 			got[v.position] = v.message
 		}
 	}
 	require.NotEmpty(t, want)
+
 	for position, message := range got {
 		require.Contains(t, want, position, message)
 		require.Contains(t, message, want[position], position)
 	}
+
 	for position, message := range want {
 		require.Contains(t, got, position, "violation not reported: %s", message)
 	}
@@ -94,10 +100,12 @@ func parseTree(t *testing.T, root string) []file {
 		if err != nil {
 			return err
 		}
+
 		rel, err := filepath.Rel(root, p)
 		if err != nil {
 			return err
 		}
+
 		rel = filepath.ToSlash(rel)
 		if d.IsDir() {
 			if slices.Contains([]string{"test", "tools"}, rel) || slices.Contains([]string{"testdata", "node_modules"}, d.Name()) ||
@@ -109,11 +117,13 @@ func parseTree(t *testing.T, root string) []file {
 		if !strings.HasSuffix(rel, ".go") {
 			return nil
 		}
+
 		set := token.NewFileSet()
 		syntax, err := parser.ParseFile(set, p, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
+
 		files = append(files, file{path: rel, pkg: path.Dir(rel), test: strings.HasSuffix(rel, "_test.go"), set: set, syntax: syntax})
 		return nil
 	})

@@ -173,6 +173,7 @@ func (f file) mayImport(to string) bool {
 	if from == "" || f.test {
 		return true
 	}
+
 	_, name := splitService(to)
 	return isAlgorithm(to) || slices.Contains(serviceImports[service][from], name)
 }
@@ -184,6 +185,7 @@ func splitService(pkg string) (service, name string) {
 	if !ok {
 		return "", ""
 	}
+
 	service, name, _ = strings.Cut(rest, "/")
 	return service, strings.TrimPrefix(name, "internal/")
 }
@@ -208,6 +210,7 @@ func (f file) sideEffects() []violation {
 			if !ok || x.Obj != nil { // a variable that shadows a package name
 				return true
 			}
+
 			pkg, name := names[x.Name], n.Sel.Name
 			readsClock := pkg == "time" && slices.Contains(clockFuncs, name)
 			usesGlobalRand := within(pkg, "math/rand") && !slices.Contains(seededRand, name)

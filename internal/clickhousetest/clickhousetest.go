@@ -68,12 +68,14 @@ func New(t testing.TB) *Server {
 	admin, name := open(t, target.String()), "test_"+rand.Text()
 	require.EventuallyWithT(t, func(c *assert.CollectT) { require.NoError(c, admin.Ping(t.Context())) }, timeout, 100*time.Millisecond)
 	require.NoError(t, admin.Exec(t.Context(), "CREATE DATABASE "+name))
+
 	s := new(Server)
 	proxy := httptest.NewServer(s.handler(&url.URL{Scheme: target.Scheme, Host: target.Host}))
 	s.URL = (&url.URL{Scheme: "http", User: target.User, Host: proxy.Listener.Addr().String(), Path: name}).String()
 	t.Cleanup(func() {
 		proxy.CloseClientConnections()
 		proxy.Close()
+
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		require.NoError(t, admin.Exec(ctx, "DROP DATABASE "+name))
@@ -111,6 +113,7 @@ func (s *Server) Open(t testing.TB) *clickhouse.DB { return open(t, s.URL) }
 
 func open(t testing.TB, address string) *clickhouse.DB {
 	t.Helper()
+
 	db, err := clickhouse.Open(clickhouse.Config{URL: settings.Secret(address)})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
@@ -122,6 +125,7 @@ func endpoint(t testing.TB) string {
 	if address := os.Getenv("TRIFLOW_TEST_CLICKHOUSE"); address != "" {
 		return address
 	}
+
 	program := testenv.Program(t, "chserver")
 	shared.once.Do(func() { shared.url, shared.stop, shared.err = start(program) })
 	require.NoError(t, shared.err)
@@ -133,15 +137,18 @@ func start(program string) (address string, stop func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "triflow-clickhouse-")
 	if err != nil {
 		return "", nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, program, "-data", dir, "-listen", "127.0.0.1:"+ports[0])
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, testenv.ExitWithParent()
 	stop = func() {
 		cancel()
+
 		_ = cmd.Wait()
 		_ = os.RemoveAll(dir)
 	}

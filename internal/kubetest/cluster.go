@@ -49,6 +49,7 @@ type Cluster struct {
 // RequirePrograms ends the test if the programs of the cluster are not installed.
 func RequirePrograms(t testing.TB) {
 	t.Helper()
+
 	for _, name := range []string{"etcd", "kube-apiserver", "kube-controller-manager"} {
 		testenv.Program(t, name)
 	}
@@ -71,6 +72,7 @@ func Start(ctx context.Context, root string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{dir: dir, AdminConfig: filepath.Join(dir, "admin.yaml"), TriflowConfig: filepath.Join(dir, "triflow.yaml")}
 	ctx, c.cancel = context.WithCancelCause(ctx)
 	if err := c.start(ctx, root); err != nil {
@@ -95,6 +97,7 @@ func (c *Cluster) start(ctx context.Context, root string) error {
 	if err := c.writeCredentials("https://127.0.0.1:" + ports[0]); err != nil {
 		return err
 	}
+
 	store := "http://127.0.0.1:" + ports[1]
 	c.run(ctx, "etcd", "--unsafe-no-fsync", "--listen-client-urls="+store, "--advertise-client-urls="+store, "--listen-peer-urls=http://127.0.0.1:"+ports[2])
 	c.run(ctx, "kube-apiserver", "--etcd-servers="+store, "--bind-address=127.0.0.1", "--secure-port="+ports[0], "--cert-dir=.",
@@ -118,6 +121,7 @@ func (c *Cluster) writeCredentials(server string) error {
 	if err != nil {
 		return err
 	}
+
 	signer := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
 	admin, triflow := rand.Text(), rand.Text()
 	tokens := fmt.Appendf(nil, "%s,admin,admin,system:masters\n%s,%s,triflow\n", admin, triflow, triflowUser)
@@ -155,11 +159,13 @@ func (c *Cluster) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	cfg.QPS = -1 // unlimited
 	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(cfg))
 	if err != nil {
 		return err
 	}
+
 	c.client = dynamic.New(client)
 	return poll(ctx, func(ctx context.Context) (bool, error) {
 		return client.Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error() == nil, nil

@@ -43,6 +43,7 @@ func (c *Cluster) runPods(ctx context.Context) {
 		return
 	}
 	defer events.Stop()
+
 	for event := range events.ResultChan() {
 		pod, ok := event.Object.(*unstructured.Unstructured)
 		if !ok || event.Type == watch.Deleted {
@@ -66,10 +67,12 @@ func (c *Cluster) syncPod(ctx context.Context, pod *unstructured.Unstructured) e
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(pod.Object, &state); err != nil {
 		return err
 	}
+
 	pods, ready := c.Resource("v1", "Pod", pod.GetNamespace()), metav1.ConditionTrue
 	if _, ok := pod.GetLabels()[UnreadyLabel]; ok {
 		ready = metav1.ConditionFalse
 	}
+
 	switch {
 	case pod.GetDeletionTimestamp() != nil:
 		return pods.Delete(ctx, pod.GetName(), metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: metav1.NewUIDPreconditions(string(pod.GetUID()))})

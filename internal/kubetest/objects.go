@@ -23,6 +23,7 @@ func (c *Cluster) Resource(apiVersion, kind, namespace string) dynamic.ResourceI
 	if kind == "Node" || kind == "Namespace" || strings.HasPrefix(kind, "Cluster") {
 		namespace = ""
 	}
+
 	resource, _ := meta.UnsafeGuessKindToResource(schema.FromAPIVersionAndKind(apiVersion, kind))
 	return c.client.Resource(resource).Namespace(namespace)
 }

@@ -45,6 +45,7 @@ func Ports(n int) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reserve %d ports: %w", n, err)
 		}
+
 		ports = append(ports, strconv.Itoa(port))
 	}
 	return ports, nil
@@ -65,10 +66,12 @@ func reserve(port int) error {
 	}
 	locks.Lock()
 	defer locks.Unlock()
+
 	locks.sockets = append(locks.sockets, lock)
 	if len(locks.sockets) <= maxReserved {
 		return nil
 	}
+
 	oldest := locks.sockets[0]
 	locks.sockets = locks.sockets[1:]
 	return oldest.Close()

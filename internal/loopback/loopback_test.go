@@ -14,6 +14,7 @@ import (
 func TestPortsAreFreeAndDistinct(t *testing.T) {
 	ports, err := Ports(50)
 	require.NoError(t, err)
+
 	for _, port := range ports {
 		l, err := net.Listen("tcp", "127.0.0.1:"+port) // fails for a duplicate
 		require.NoError(t, err)
@@ -39,13 +40,16 @@ func TestPortsAreReservedAcrossProcesses(t *testing.T) {
 		fmt.Println(strings.Join(ports, " "))
 		return
 	}
+
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), childVariable+"=1")
 	output, err := child.Output()
 	require.NoError(t, err)
+
 	line, _, _ := strings.Cut(string(output), "\n")
 	others := strings.Fields(line)
 	require.Len(t, others, n)
+
 	for _, port := range others {
 		require.NotContains(t, ports, port)
 	}
@@ -54,6 +58,7 @@ func TestPortsAreReservedAcrossProcesses(t *testing.T) {
 func TestOldReservationsAreReleased(t *testing.T) {
 	_, err := Ports(1)
 	require.NoError(t, err)
+
 	oldest := locks.sockets[0]
 	_, err = Ports(maxReserved)
 	require.NoError(t, err)

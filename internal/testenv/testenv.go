@@ -25,6 +25,7 @@ func Missing(t testing.TB, format string, args ...any) {
 // Program returns the path of the named executable on PATH. It calls Missing if there is none.
 func Program(t testing.TB, name string) string {
 	t.Helper()
+
 	path, err := exec.LookPath(name)
 	if err != nil {
 		Missing(t, "%s is not on PATH (make test-integration installs it)", name)

@@ -32,6 +32,7 @@ func ticks(ctx context.Context, interval time.Duration, immediate bool) iter.Seq
 	return func(yield func(time.Time) bool) {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
+
 		for more := !immediate || yield(time.Now()); more; {
 			select {
 			case now := <-ticker.C:

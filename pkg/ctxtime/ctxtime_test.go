@@ -14,6 +14,7 @@ func TestSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		start := time.Now()
 		require.NoError(t, Sleep(ctx, time.Second))
 		require.Equal(t, time.Second, time.Since(start))
@@ -27,6 +28,7 @@ func TestTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
 		defer cancel()
+
 		for range Ticks(ctx, time.Second) {
 			break
 		}

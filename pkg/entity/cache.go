@@ -39,6 +39,7 @@ func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
 	if r := c.get(encoded, anySystem); r != nil {
 		return r
 	}
+
 	system := receiverSystems[path.Base(firstScopeName(g, resource))]
 	if r := c.get(encoded, system); r != nil {
 		return r
@@ -46,6 +47,7 @@ func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
 	if isServiceName(g.Service(resource)) {
 		system = anySystem
 	}
+
 	r := &Resolved{Resource: FromOTLP(g, resource)}
 	r.ServiceID = r.Service.ID()
 	c.mu.Lock()
@@ -53,6 +55,7 @@ func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
 	if c.entries == nil || c.sizeBytes > maxCacheBytes {
 		c.entries, c.sizeBytes = make(map[cacheKey]*Resolved), 0
 	}
+
 	c.entries[cacheKey{string(encoded), system}] = r
 	c.sizeBytes += 2*len(encoded) + entryOverhead
 	return r
@@ -68,5 +71,6 @@ func (c *Cache) get(resource []byte, system string) *Resolved {
 func (c *Cache) Clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.entries = nil
 }

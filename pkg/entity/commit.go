@@ -18,14 +18,17 @@ func commitURL(repository, revision string) string {
 	if !commitHash.MatchString(revision) {
 		return ""
 	}
+
 	match := httpRepository.FindStringSubmatch(sshRepository.ReplaceAllString(repository, "https://$1/$2"))
 	if match == nil {
 		return ""
 	}
+
 	page := "/commit/"
 	if match[2] == "bitbucket.org" {
 		page = "/commits/"
 	}
+
 	url := match[1] + match[2] + "/" + strings.TrimSuffix(strings.TrimSuffix(match[3], "/"), ".git") + page + revision
 	if len(url) > maxLabelBytes {
 		return ""

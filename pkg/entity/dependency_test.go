@@ -14,6 +14,7 @@ func TestResolvePeer(t *testing.T) {
 	shop := Resource{Service: prod, Host: "h", Namespace: "shop", Pod: "api-1", Workload: Workload{"Deployment", "api"}}
 	billing := Resource{Service: prod, Host: "h", Namespace: "billing", Pod: "p"}
 	const shared = "redis@redis,namespace=shop,environment=prod"
+
 	for _, test := range []struct {
 		caller     Resource
 		host, want string

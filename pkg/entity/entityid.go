@@ -18,6 +18,7 @@ func IDPath(id string, n int) []string {
 	_, text, _ := strings.Cut(id, ":")
 	parts := strings.SplitN(text, "/", n)
 	path := make([]string, n)
+
 	for i, part := range parts {
 		path[n-len(parts)+i] = strings.ReplaceAll(strings.ReplaceAll(part, "%2F", "/"), "%25", "%")
 	}

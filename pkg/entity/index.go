@@ -60,6 +60,7 @@ func NewIndex(traced, others []Resource) *Index {
 	for _, r := range all {
 		x.observe(r)
 	}
+
 	for _, r := range traced {
 		if r.Dependency != External && !x.isSidecar(r) {
 			x.traced[r.Service] = true
@@ -202,6 +203,7 @@ func (x *Index) find(kind, value string, r Resource, filter func(Resource) bool)
 	if found == (Resource{}) {
 		found = entities[false]
 	}
+
 	found.Instance = instances[found]
 	return found
 }
@@ -356,6 +358,7 @@ func (x *Index) store(monitored Service) Resource {
 	if x.traced[monitored] {
 		return Resource{}
 	}
+
 	at := x.locate(monitored)
 	scope := Resource{Service: monitored, Namespace: at.namespace}
 	if at.system == "" { // the receiver reported no address

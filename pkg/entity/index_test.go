@@ -15,6 +15,7 @@ func parse(text string) Resource {
 		key, value, _ := strings.Cut(field, "=")
 		values[key] = value
 	}
+
 	r := FromAttributes(func(key string) string { return values[key] })
 	r.Exporter, r.Address = values["exporter"], values["address"]
 	return r

@@ -13,6 +13,7 @@ import (
 func TestReceiversMapToGraphNodes(t *testing.T) {
 	type attrs = map[string]any
 	var cache Cache // shared, because equal resources must be distinguished by their scope
+
 	for _, test := range []struct {
 		receiver             string
 		attrs                attrs
@@ -36,6 +37,7 @@ func TestReceiversMapToGraphNodes(t *testing.T) {
 		resource := traces.ResourceSpans().AppendEmpty()
 		require.NoError(t, resource.Resource().Attributes().FromRaw(test.attrs))
 		resource.ScopeSpans().AppendEmpty().Scope().SetName("github.com/open-telemetry/opentelemetry-collector-contrib/receiver/" + test.receiver + "receiver")
+
 		encoded, err := new(ptrace.ProtoMarshaler).MarshalTraces(traces)
 		require.NoError(t, err)
 		var view otlp.Traces

@@ -202,6 +202,7 @@ func FromOTLP(g *otlp.Groups, resource int32) Resource {
 		if key == ScopeName {
 			return firstScopeName(g, resource)
 		}
+
 		for _, a := range attrs {
 			if string(a.key) == key {
 				return a.value.Text()

@@ -38,6 +38,7 @@ func ParseService(id string) Service {
 	if !strings.Contains(id, ",") {
 		return Service{Name: id}
 	}
+
 	rest, environment := cutTag(id, environmentTag)
 	name, namespace := cutTag(rest, namespaceTag)
 	return Service{unescape(name), unescape(namespace), unescape(environment)}
@@ -54,6 +55,7 @@ func MatchService(filter, id string) bool {
 	if filter == "" || filter == id {
 		return true
 	}
+
 	service := ParseService(id)
 	return filter == service.Name || ParseService(filter) == service
 }
@@ -101,6 +103,7 @@ func Identified(id string) string {
 	if match == nil {
 		return id
 	}
+
 	s.Name = match[1]
 	return s.ID()
 }

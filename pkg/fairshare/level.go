@@ -11,6 +11,7 @@ func Level(capacity int64, usage []int64) int64 {
 		if share := left / int64(len(usage)-i); u > share {
 			return share
 		}
+
 		left -= u
 	}
 	return capacity

@@ -39,6 +39,7 @@ func parse(dst []byte, s string) error {
 	if _, err := hex.Decode(dst, []byte(s)); err != nil {
 		return fmt.Errorf("%q, want %d hex digits", s, 2*len(dst))
 	}
+
 	for _, b := range dst {
 		if b != 0 {
 			return nil
@@ -59,6 +60,7 @@ func (t Trace) Compare(u Trace) int {
 	if a == b {
 		a, b = binary.BigEndian.Uint64(t[8:]), binary.BigEndian.Uint64(u[8:])
 	}
+
 	switch {
 	case a < b:
 		return -1

@@ -33,6 +33,7 @@ func TestParseSpan(t *testing.T) {
 	got, err := id.ParseSpan("00f067aa0ba902b7")
 	require.NoError(t, err)
 	require.Equal(t, "00f067aa0ba902b7", got.String())
+
 	_, err = id.ParseSpan("0000000000000000")
 	require.EqualError(t, err, "all zero, want a valid ID")
 }

@@ -68,6 +68,7 @@ func EnumWord(value protoreflect.Enum) string {
 	if value.Number() == 0 {
 		return ""
 	}
+
 	zero := value.Descriptor().Values().ByNumber(0)
 	prefix := strings.TrimSuffix(string(zero.Name()), "UNSPECIFIED")
 	return strings.ToLower(strings.TrimPrefix(fmt.Sprint(value), prefix))

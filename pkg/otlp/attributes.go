@@ -47,6 +47,7 @@ func HashKeyValue(b []byte) uint64 {
 	if isCanonicalString(b) {
 		return xxhash.Sum64(b)
 	}
+
 	key, v := splitKeyValue(b)
 	if s, ok := v.StringBytes(); ok && len(key)+len(s)+canonicalOverhead <= maxCanonicalBytes {
 		canonical := wire.AppendBytes(make([]byte, 0, maxCanonicalBytes), 1, key)

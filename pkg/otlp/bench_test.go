@@ -26,6 +26,7 @@ func traceLoad(t testing.TB, spans int) []byte {
 	for i := range 4 {
 		m.ResourceSpans = append(m.ResourceSpans, &tracev1.ResourceSpans{Resource: shop(i), ScopeSpans: []*tracev1.ScopeSpans{{Scope: httpScope()}}})
 	}
+
 	for i := range spans {
 		group := m.ResourceSpans[i%4].ScopeSpans[0]
 		group.Spans = append(group.Spans, typicalSpan(uint64(i)))
@@ -75,6 +76,7 @@ func logLoad(t testing.TB, records int) []byte {
 	for i := range 4 {
 		m.ResourceLogs = append(m.ResourceLogs, &logsv1.ResourceLogs{Resource: shop(i), ScopeLogs: []*logsv1.ScopeLogs{{Scope: httpScope()}}})
 	}
+
 	for i := range uint64(records) {
 		group, s := m.ResourceLogs[i%4].ScopeLogs[0], typicalSpan(i)
 		group.LogRecords = append(group.LogRecords, &logsv1.LogRecord{
@@ -92,6 +94,7 @@ func metricLoad(t testing.TB, points int) []byte {
 	for i := range 4 {
 		m.ResourceMetrics = append(m.ResourceMetrics, &metricsv1.ResourceMetrics{Resource: shop(i), ScopeMetrics: []*metricsv1.ScopeMetrics{{Scope: httpScope()}}})
 	}
+
 	for from := 0; from < points; from += 100 {
 		sum, wait := &metricsv1.Sum{AggregationTemporality: 2, IsMonotonic: true}, &metricsv1.Histogram{AggregationTemporality: 2}
 		for i := from; i < min(from+100, points); i++ {
@@ -102,11 +105,13 @@ func metricLoad(t testing.TB, points int) []byte {
 				})
 				continue
 			}
+
 			wait.DataPoints = append(wait.DataPoints, &metricsv1.HistogramDataPoint{
 				StartTimeUnixNano: s.StartTimeUnixNano, TimeUnixNano: s.EndTimeUnixNano, Count: 28, Sum: proto.Float64(3.5),
 				BucketCounts: []uint64{1, 2, 3, 4, 5, 6, 7}, ExplicitBounds: []float64{0.005, 0.01, 0.05, 0.1, 0.5, 1}, Attributes: s.Attributes[:4],
 			})
 		}
+
 		group := m.ResourceMetrics[from/100%4].ScopeMetrics[0]
 		if len(sum.DataPoints) > 0 {
 			group.Metrics = append(group.Metrics, &metricsv1.Metric{Name: "shop.orders", Unit: "{order}", Data: &metricsv1.Metric_Sum{Sum: sum}})
@@ -177,6 +182,7 @@ func perItem(b *testing.B, do func(otlp.Signal, []byte) error) {
 					b.Skip("the operation does not apply to this signal")
 				}
 				b.ReportAllocs()
+
 				for b.Loop() {
 					if err := do(otlp.Signal(s), body); err != nil {
 						b.Fatal(err)
@@ -198,6 +204,7 @@ func BenchmarkJSONRequest(b *testing.B) {
 	var r otlp.Request
 	var out []byte
 	b.ReportAllocs()
+
 	for b.Loop() {
 		if out, _, err = otlp.Transcode(out[:0], otlp.SignalTraces, body, limit); err != nil {
 			b.Fatal(err)

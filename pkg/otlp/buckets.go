@@ -116,6 +116,7 @@ func eachNumber(b []byte, num uint32, wireType uint8, yield func(uint64) bool) b
 				if n < 0 || !yield(x) {
 					return n < 0
 				}
+
 				v = v[n:]
 			}
 		}

@@ -19,6 +19,7 @@ func TestBucketMismatch(t *testing.T) {
 	sides := func(counts ...uint64) *metricsv1.ExponentialHistogramDataPoint_Buckets {
 		return &metricsv1.ExponentialHistogramDataPoint_Buckets{BucketCounts: counts}
 	}
+
 	for name, c := range map[string]struct {
 		point       proto.Message
 		field, text string
@@ -39,8 +40,10 @@ func TestBucketMismatch(t *testing.T) {
 			if _, ok := c.point.(*exponential); ok {
 				id = schema.ExponentialPoint
 			}
+
 			b, err := proto.Marshal(c.point)
 			require.NoError(t, err)
+
 			field, text := sumBuckets(b, id, Range{Len: uint32(len(b))}).mismatch()
 			require.Equal(t, []string{c.field, c.text}, []string{field, text})
 		})

@@ -31,6 +31,7 @@ func fastSpan(b []byte) (t times, ok bool) {
 
 			v := b[at : at+n]
 			p = at + n
+
 			switch tag {
 			case 9<<3 | wire.Bytes: // attributes
 				if elements++; !fastKeyValue(v) && !validKeyValue(v) {
@@ -95,6 +96,7 @@ func fastNumberPoint(b []byte) (t times, ok bool) {
 			if elements++; n > len(b)-at || !fastKeyValue(b[at:at+n]) {
 				return t, false
 			}
+
 			b = b[at+n:]
 		case len(b) < 9:
 			return t, false
@@ -121,12 +123,15 @@ func fastEvent(b []byte) bool {
 			p += 8
 			continue
 		}
+
 		n, at := wire.ShortLength(b, p)
 		if n > len(b)-at {
 			return false
 		}
+
 		v := b[at : at+n]
 		p = at + n
+
 		switch tag {
 		case 2<<3 | wire.Bytes: // name
 			if !isASCII(v) {
@@ -170,14 +175,17 @@ func fastKeyValue(b []byte) bool {
 	if len(b) < 6 || b[0] != 1<<3|wire.Bytes || b[1] >= 0x80 {
 		return false
 	}
+
 	v := 2 + int(b[1]) // where the value begins
 	if len(b) < v+4 || b[v] != 2<<3|wire.Bytes {
 		return false
 	}
+
 	n, at := wire.ShortLength(b, v+1)
 	if n != len(b)-at || n < 2 {
 		return false
 	}
+
 	switch b[at] {
 	case uint8(ValueString)<<3 | wire.Bytes:
 		text, from := wire.ShortLength(b, at+1)
@@ -201,6 +209,7 @@ func isShortVarint(b []byte) bool {
 	if len(b) == 0 || len(b) > 9 || b[len(b)-1] >= 0x80 {
 		return false
 	}
+
 	for _, x := range b[:len(b)-1] {
 		if x < 0x80 {
 			return false
@@ -220,6 +229,7 @@ func isASCII(b []byte) bool {
 		}
 		return or < 0x80
 	}
+
 	or := binary.LittleEndian.Uint64(b[len(b)-8:])
 	for ; len(b) >= 8; b = b[8:] {
 		or |= binary.LittleEndian.Uint64(b)

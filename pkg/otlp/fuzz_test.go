@@ -104,8 +104,10 @@ func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 		}
 		return
 	}
+
 	kept := r.Sanitized()
 	require.NoError(t, proto.Unmarshal(kept, want))
+
 	rejections, repairs := r.Rejections(), r.Repairs()
 	text := r.Message(len(b)%2 == 0)
 	require.True(t, utf8.ValidString(text))
@@ -122,6 +124,7 @@ func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 	require.NoError(t, again.Scan(s, kept, nil))
 	require.Empty(t, again.Message(false))
 	require.Equal(t, r.Items-r.Rejected, again.Items)
+
 	for _, rejection := range rejections {
 		require.NotEmpty(t, rejection.Text)
 	}
@@ -151,6 +154,7 @@ func repairIDs(m *collectorv1.ExportTraceServiceRequest) {
 				if zeros(s.GetParentSpanId()) {
 					s.ParentSpanId = nil
 				}
+
 				s.Links = slices.DeleteFunc(s.GetLinks(), func(l *tracev1.Span_Link) bool {
 					invalidTraceID := len(l.GetTraceId()) != 16 || zeros(l.GetTraceId())
 					invalidSpanID := len(l.GetSpanId()) != 8 || zeros(l.GetSpanId())
@@ -169,8 +173,10 @@ func requireSameHead(t require.TestingT, v *otlp.Traces, s *otlp.Span) {
 	if !s.Ordered {
 		return
 	}
+
 	again := otlp.Span{Raw: s.Raw}
 	v.ScanHead(&again)
+
 	want := otlp.Span{Raw: s.Raw, ID: s.ID, Parent: s.Parent, TraceState: s.TraceState, Name: s.Name, Kind: s.Kind, Start: s.Start, End: s.End}
 	require.Equal(t, want, again)
 }

@@ -121,6 +121,7 @@ func (g *Groups) scan(root schema.MessageID, b []byte, level Level, v itemView) 
 	if len(b) > math.MaxInt32 {
 		return malformed(b, root, 0, wire.TooLarge)
 	}
+
 	g.root = newHeader(root, Range{Len: uint32(len(b))})
 	c := wire.Cursor{Buf: b, End: len(b)}
 	for c.Next() {
@@ -144,6 +145,7 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 	if schema.Messages[id].Role == schema.RoleSource {
 		list = &g.Resources
 	}
+
 	index, from, violation := int32(len(*list)), v.count(), Violation(0)
 	*list = append(*list, Group{})
 	found := Group{Parent: parent, header: newHeader(id, rng)}
@@ -152,12 +154,14 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 		if c.Type != wire.Bytes {
 			continue
 		}
+
 		at, status := c.Start, wire.OK
 		switch c.Num {
 		case 1:
 			if found.Self != (Range{}) {
 				return c.Start, wire.DuplicateField
 			}
+
 			found.Self = c.Range()
 			if list == &g.Resources {
 				found.keys = newKeyFilter(g.Bytes, found.Self, 1)
@@ -184,6 +188,7 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 			return at, status
 		}
 	}
+
 	(*list)[index] = found
 	if violation != 0 {
 		v.invalidate(from, violation)

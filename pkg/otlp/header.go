@@ -36,6 +36,7 @@ func (h *header) addChild(c *wire.Cursor) {
 	case h.last != uint32(c.Start):
 		h.interleaved = true
 	}
+
 	h.last = uint32(c.Pos)
 }
 
@@ -44,6 +45,7 @@ func (h *header) appendTo(dst, b []byte) []byte {
 	if !h.interleaved {
 		return append(append(dst, b[h.all.Off:h.first]...), b[h.last:h.end()]...)
 	}
+
 	for c := wire.NewCursor(b, h.all); c.Next(); {
 		if !h.id.IsChild(&c) {
 			dst = append(dst, b[c.Start:c.Pos]...)
@@ -65,6 +67,7 @@ func (h *header) equal(b, written []byte) bool {
 	if h.interleaved {
 		return bytes.Equal(h.appendTo(nil, b), written)
 	}
+
 	head, tail := b[h.all.Off:h.first], b[h.last:h.end()]
 	return len(written) == len(head)+len(tail) && bytes.Equal(head, written[:len(head)]) && bytes.Equal(tail, written[len(head):])
 }

@@ -17,6 +17,7 @@ func Join(s Signal, requests ...[]byte) ([]byte, error) {
 	for _, b := range requests {
 		size += len(b)
 	}
+
 	w := Writer{out: make([]byte, 0, size)}
 	for i, b := range requests {
 		c := copier{b: b, to: &w}
@@ -79,6 +80,7 @@ func (c *copier) copyRequest(s Signal) error {
 	if len(c.b) > math.MaxInt32 {
 		return malformed(c.b, root, 0, wire.TooLarge)
 	}
+
 	all := Range{Len: uint32(len(c.b))}
 	at, status := c.scanHeader(root, all, &c.root)
 	if status == wire.OK {
@@ -103,6 +105,7 @@ func (c *copier) scanHeader(id schema.MessageID, rng Range, f *header) (int, wir
 			if f.kind != MetricNone {
 				return field.Start, f.kind.duplicateError(field.Num)
 			}
+
 			f.kind = MetricKind(field.Num)
 		}
 	}
@@ -114,6 +117,7 @@ func (c *copier) copyChildren(f *header) (int, wire.Status) {
 	if f.empty() {
 		c.put(nil)
 	}
+
 	field := wire.NewCursor(c.b, f.all)
 	for field.Next() {
 		switch {
@@ -126,10 +130,12 @@ func (c *copier) copyChildren(f *header) (int, wire.Status) {
 			if status != wire.OK {
 				return at, status
 			}
+
 			c.path, c.entered = append(c.path, g), false
 			if at, status = c.copyChildren(&g.header); status != wire.OK {
 				return at, status
 			}
+
 			c.path, c.entered = c.path[:len(c.path)-1], false
 		}
 	}

@@ -54,6 +54,7 @@ func TestIdenticalAdjacentGroupsMerge(t *testing.T) {
 	var v otlp.Traces
 	for _, body := range [][]byte{a, b, b} {
 		require.NoError(t, v.Scan(body, otlp.LevelFraming))
+
 		for i := range v.Spans {
 			w.AddSpan(&v, &v.Spans[i])
 		}
@@ -74,6 +75,7 @@ func TestSplitRepeatsHeaders(t *testing.T) {
 	parts, err := otlp.Split(otlp.SignalMetrics, encode(t, m), otlp.Limits{Items: 1})
 	require.NoError(t, err)
 	require.Len(t, parts, 3)
+
 	gauge := m.ResourceMetrics[0].ScopeMetrics[0].Metrics[0].GetGauge()
 	points := gauge.DataPoints
 	gauge.DataPoints = points[1:]
@@ -86,6 +88,7 @@ func TestSplitRepeatsHeaders(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []otlp.Part{{Bytes: b, Items: 1}}, full, "a request within the limits is unchanged")
 	}
+
 	alone, err := otlp.Split(otlp.SignalMetrics, b, otlp.Limits{Bytes: 1})
 	require.NoError(t, err)
 	require.Len(t, alone, 1)
@@ -117,6 +120,7 @@ func requireLossless(t require.TestingT, s otlp.Signal, a, b []byte, limit otlp.
 	if ra.Scan(s, a, nil) != nil || rb.Scan(s, b, nil) != nil {
 		return
 	}
+
 	a, b = ra.Sanitized(), rb.Sanitized()
 	both, err := otlp.Join(s, a, b)
 	require.NoError(t, err)
@@ -145,6 +149,7 @@ func requireLossless(t require.TestingT, s otlp.Signal, a, b []byte, limit otlp.
 		require.True(t, limit.Bytes == 0 || len(p.Bytes) <= limit.Bytes || p.Items <= 1, "%d items in %d bytes, want %d", p.Items, len(p.Bytes), limit.Bytes)
 		pieces = append(pieces, p.Bytes)
 	}
+
 	full, err := otlp.Join(s, pieces...)
 	require.NoError(t, err)
 	require.Equal(t, both, full, "Join must reverse Split")

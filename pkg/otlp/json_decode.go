@@ -110,11 +110,13 @@ func (t *transcoder) message(id schema.MessageID, depth int) {
 		t.wrongType("an object")
 		return
 	}
+
 	m := &schema.Messages[id]
 	if m.Role == schema.RoleItem {
 		t.inItem, t.invalid = true, false
 		defer func() { t.items, t.inItem = t.items+1, false }()
 	}
+
 	outermost := t.Depth() == 0
 	t.Object(func(key []byte) {
 		num := m.Lookup(key)
@@ -125,6 +127,7 @@ func (t *transcoder) message(id schema.MessageID, depth int) {
 			t.Skip()
 			return
 		}
+
 		f := &m.Fields[num]
 		t.path = append(t.path, pathElement{field: f})
 		switch {
@@ -140,6 +143,7 @@ func (t *transcoder) message(id schema.MessageID, depth int) {
 				t.field(f, protowire.Number(num), depth)
 			})
 		}
+
 		t.path = t.path[:len(t.path)-1]
 	})
 }
@@ -203,12 +207,14 @@ func (t *transcoder) reject(f Violation, text string) {
 	if t.invalid {
 		return
 	}
+
 	m := ItemError{Item: t.items, Path: t.pathText(), Text: text, Violation: f}
 	t.errBytes += itemErrorBytes + len(m.Path) + len(m.Text)
 	t.reserve(0)
 	if len(t.itemErrs) == MaxItemErrors {
 		t.Stop(fmt.Errorf("%w: more than %d items are invalid", ErrTooLarge, MaxItemErrors))
 	}
+
 	t.itemErrs, t.invalid = append(t.itemErrs, m), true
 }
 
@@ -244,6 +250,7 @@ func (t *transcoder) appendNumber(k schema.Kind, num protowire.Number, v uint64)
 		if k == schema.KindSint32 {
 			v = protowire.EncodeZigZag(int64(v))
 		}
+
 		t.out = protowire.AppendVarint(t.out, v)
 	}
 }
@@ -331,6 +338,7 @@ func (t *transcoder) integer(f *schema.Field) (uint64, bool) {
 		t.wrongType("an integer")
 		return 0, false
 	}
+
 	low, high := f.Kind.Limits()
 	if v, ok := jsonreader.Integer(text, low, high); ok {
 		return v, true

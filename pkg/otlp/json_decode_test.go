@@ -31,6 +31,7 @@ func spans(fields ...string) string {
 // transcoded returns the spans of a valid OTLP/JSON request.
 func transcoded(t *testing.T, body string) []*tracev1.Span {
 	t.Helper()
+
 	b, itemErrs, err := otlp.Transcode(nil, otlp.SignalTraces, []byte(body), limit)
 	require.NoError(t, err)
 	require.Empty(t, itemErrs)
@@ -148,10 +149,12 @@ func TestTranscodeSizeLimit(t *testing.T) {
 			body := []byte(spans(fields))
 			full, _, err := otlp.Transcode(nil, otlp.SignalTraces, body, limit)
 			require.NoError(t, err)
+
 			prefix := []byte("before")
 			b, _, err := otlp.Transcode(prefix, otlp.SignalTraces, body, len(full))
 			require.NoError(t, err)
 			require.Equal(t, append(prefix, full...), b)
+
 			for limit := range len(full) {
 				b, itemErrs, err := otlp.Transcode(nil, otlp.SignalTraces, body, limit)
 				require.ErrorIs(t, err, otlp.ErrTooLarge)
@@ -170,6 +173,7 @@ func TestItemErrorsCountTowardLimit(t *testing.T) {
 	_, itemErrs, err := otlp.Transcode(nil, otlp.SignalTraces, body(""), limit)
 	require.NoError(t, err)
 	require.Len(t, itemErrs, otlp.MaxItemErrors)
+
 	_, _, err = otlp.Transcode(nil, otlp.SignalTraces, body(`},{"name":1`), limit)
 	require.ErrorIs(t, err, otlp.ErrTooLarge)
 	require.EqualError(t, err, "request too large: more than 65536 items are invalid")
@@ -196,12 +200,15 @@ func requireTranscodes(t *testing.T, s otlp.Signal, m interface {
 },
 ) {
 	t.Helper()
+
 	body, err := m.MarshalJSON()
 	require.NoError(t, err)
 	plain, err := m.MarshalProto()
 	require.NoError(t, err)
+
 	want := message(s)
 	require.NoError(t, proto.Unmarshal(plain, want))
+
 	b, itemErrs, err := otlp.Transcode(nil, s, body, limit)
 	require.NoError(t, err, string(body))
 	require.Empty(t, itemErrs)

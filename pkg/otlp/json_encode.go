@@ -50,6 +50,7 @@ func AppendItemJSON(dst []byte, m MessageType, b []byte, limit int) []byte {
 	case limit < len(end):
 		return w.out[:start]
 	}
+
 	at := w.limit - len(end)
 	for at > start && !utf8.RuneStart(w.out[at]) {
 		at--
@@ -65,8 +66,10 @@ func AppendJSON(dst []byte, s Signal, b []byte) ([]byte, error) {
 	if len(b) > math.MaxInt32 {
 		return nil, malformed(b, s.root(), 0, wire.TooLarge)
 	}
+
 	w := jsonEncoder{out: dst, b: b, limit: math.MaxInt}
 	w.message(s.root(), Range{Len: uint32(len(b))}, 0)
+
 	switch {
 	case w.status != wire.OK:
 		return nil, malformed(b, s.root(), w.at, w.status)
@@ -114,6 +117,7 @@ func (e *jsonEncoder) indexFields(id schema.MessageID, rng Range) (p fieldIndex)
 		if p.set&(1<<c.Num) == 0 {
 			p.first[c.Num] = c.Start
 		}
+
 		p.set, p.last[c.Num] = p.set|1<<c.Num, c.Start
 	}
 	e.setError(c.Start, c.Status)
@@ -133,16 +137,19 @@ func (e *jsonEncoder) message(id schema.MessageID, rng Range, depth int) {
 			if e.status == wire.OK && !e.tooDeep {
 				e.at, e.tooDeep = int(rng.Off), true
 			}
+
 			e.out = append(e.out, "null"...)
 			return
 		}
 	}
+
 	p := e.indexFields(id, rng)
 	e.out = append(e.out, '{')
 	for num := range schema.Messages[id].Fields {
 		if p.set&(1<<num) == 0 || e.full() {
 			continue
 		}
+
 		f := &schema.Messages[id].Fields[num]
 		e.out = appendJSONName(appendComma(e.out, '{'), f.Name)
 		c := wire.Cursor{Buf: e.b, Pos: p.first[num], End: int(rng.Off + rng.Len)}
@@ -157,6 +164,7 @@ func (e *jsonEncoder) message(id schema.MessageID, rng Range, depth int) {
 			e.value(f, &c, depth)
 		}
 	}
+
 	e.out = append(e.out, '}')
 }
 
@@ -173,6 +181,7 @@ func (e *jsonEncoder) list(f *schema.Field, num uint32, c wire.Cursor, depth int
 			e.packed(f, &c)
 		}
 	}
+
 	e.out = append(e.out, ']')
 }
 
@@ -185,6 +194,7 @@ func (e *jsonEncoder) merged(f *schema.Field, num uint32, c wire.Cursor, depth i
 			all = append(all, c.Value()...)
 		}
 	}
+
 	part := jsonEncoder{out: e.out, b: all, limit: e.limit}
 	part.message(f.Message, Range{Len: uint32(len(all))}, depth)
 	e.out = part.out
@@ -218,6 +228,7 @@ func (e *jsonEncoder) packed(f *schema.Field, c *wire.Cursor) {
 			e.setError(c.Start, wire.BadPacked)
 			return
 		}
+
 		e.out = appendJSONNumber(appendComma(e.out, '['), f.Kind, v)
 		b = b[n:]
 	}
@@ -239,6 +250,7 @@ func appendJSONNumber(dst []byte, k schema.Kind, v uint64) []byte {
 	case schema.KindUint64, schema.KindFixed64:
 		return append(strconv.AppendUint(append(dst, '"'), v, 10), '"')
 	}
+
 	switch x := math.Float64frombits(v); {
 	case math.IsNaN(x):
 		return append(dst, `"NaN"`...)
@@ -260,6 +272,7 @@ func appendJSONName(dst []byte, name string) []byte {
 			i++
 			c = name[i] - 'a' + 'A'
 		}
+
 		dst = append(dst, c)
 	}
 	return append(dst, `":`...)
@@ -282,6 +295,7 @@ func appendJSONString(dst, s []byte) []byte {
 		default:
 			dst = utf8.AppendRune(dst, r)
 		}
+
 		s = s[n:]
 	}
 	return append(dst, '"')

@@ -187,6 +187,7 @@ func TestAppendItemJSONTruncatesAtRune(t *testing.T) {
 	item, typ := r.Bytes[at.Off:at.Off+at.Len], r.MessageTypeAt(at)
 	full := string(otlp.AppendItemJSON(nil, typ, item, 1<<20))
 	require.True(t, json.Valid([]byte(full)))
+
 	for limit := range 100 {
 		got := string(otlp.AppendItemJSON([]byte("> "), typ, item, limit))
 		require.True(t, utf8.ValidString(got))
@@ -224,6 +225,7 @@ func TestJSONRoundTripAtMaxDepth(t *testing.T) {
 	for range otlp.MaxDepth - 1 {
 		v = &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: &commonv1.KeyValueList{Values: []*commonv1.KeyValue{{Value: v}}}}}
 	}
+
 	want := everyValue()
 	want.ResourceLogs[0].ScopeLogs[0].LogRecords[0].Body = v
 	js, err := otlp.AppendJSON(nil, otlp.SignalLogs, encode(t, want))
@@ -242,6 +244,7 @@ func TestAppendJSONErrors(t *testing.T) {
 	require.NoError(t, err)
 	_, err = otlp.AppendJSON(nil, otlp.SignalLogs, logs(nested(66)))
 	require.ErrorContains(t, err, "values nested deeper than 64 at byte")
+
 	for want, b := range map[string]string{
 		"resource_logs[0].scope_logs[0]: length runs past the end of the message at byte 2": "\x0a\x03\x12\x09\x12",
 		"truncated or overlong varint at byte 0":                                            "\xff",
@@ -249,6 +252,7 @@ func TestAppendJSONErrors(t *testing.T) {
 		_, err = otlp.AppendJSON(nil, otlp.SignalLogs, []byte(b))
 		require.EqualError(t, err, want)
 	}
+
 	_, err = otlp.AppendJSON(nil, otlp.SignalMetrics, wrap([]byte("\x32\x03abc"), 1, 9, 2, 2, 1))
 	require.ErrorContains(t, err, "bucket_counts[0]: truncated packed field at byte")
 }
@@ -272,6 +276,7 @@ func FuzzJSONRoundTrip(f *testing.F) {
 		if decoded != nil || len(itemErrs) > 0 { // invalid UTF-8 or an invalid ID
 			return
 		}
+
 		got := message(s)
 		require.NoError(t, proto.Unmarshal(back, got))
 		require.True(t, proto.Equal(want, got), "want %v\ngot %v\n%s", want, got, js)
@@ -288,13 +293,16 @@ func FuzzAppendItemJSON(f *testing.F) {
 		if r.Scan(otlp.Signal(signal%3), b, nil) != nil {
 			return
 		}
+
 		for _, rejection := range r.Rejections() {
 			typ := r.MessageTypeAt(rejection.Item)
 			require.NotZero(t, typ)
+
 			item := b[rejection.Item.Off : rejection.Item.Off+rejection.Item.Len]
 			got := otlp.AppendItemJSON(nil, typ, item, limit)
 			require.LessOrEqual(t, len(got), limit)
 			require.True(t, utf8.Valid(got))
+
 			for cut := range item {
 				otlp.AppendItemJSON(nil, typ, item[:cut], limit)
 			}

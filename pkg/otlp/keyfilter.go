@@ -38,6 +38,7 @@ func keyBits[T string | []byte](key T) KeyFilter {
 	default:
 		return KeyFilter{low: filterInitialized}
 	}
+
 	h *= 0x9e3779b97f4a7c15
 	return KeyFilter{low: 1<<(h>>58) | 1<<(h>>52&63), high: 1<<(h>>46&63) | 1<<(h>>40&63)}
 }
@@ -59,11 +60,13 @@ func (k *KeyFilter) add(kv []byte) {
 		k.matchAll()
 		return
 	}
+
 	end := 2 + int(kv[1])
 	if end > len(kv) {
 		k.matchAll()
 		return
 	}
+
 	b := keyBits(kv[2:end])
 	k.low, k.high = k.low|b.low, k.high|b.high
 	switch rest := kv[end:]; {
@@ -88,9 +91,11 @@ func (k *KeyFilter) addRun(c *wire.Cursor) (n uint32) {
 		if size > len(b)-at {
 			break
 		}
+
 		p = at + size
 		k.add(b[at:p])
 	}
+
 	c.Pos = p
 	return n
 }

@@ -22,8 +22,10 @@ func TestKeyFilterHasNoFalseNegatives(t *testing.T) {
 				key = rapid.String().Draw(rt, "other key")
 				kv = protowire.AppendString(protowire.AppendTag(kv, 1, protowire.BytesType), key)
 			}
+
 			b, keys = protowire.AppendBytes(protowire.AppendTag(b, 9, protowire.BytesType), kv), append(keys, key)
 		}
+
 		all := Range{Len: uint32(len(b))}
 		filter := newKeyFilter(b, all, 9)
 		for _, key := range append(keys, "http.request.method") {
@@ -44,6 +46,7 @@ func TestKeyFilterFalsePositiveRate(t *testing.T) {
 		b := keyBits(key)
 		k.low, k.high = k.low|b.low, k.high|b.high
 	}
+
 	possible := 0
 	others := []string{
 		"db.system", "db.system.name", "messaging.system", "messaging.destination.name", "peer.service", "net.peer.name", "net.peer.port",

@@ -101,6 +101,7 @@ func (l *LogRecord) scan(b []byte, level Level) (int, wire.Status) {
 			l.EventName = c.Range()
 		}
 	}
+
 	switch {
 	case c.Status != wire.OK || level == LevelFraming:
 	case level == LevelAll:

@@ -46,6 +46,7 @@ func TestLogsScan(t *testing.T) {
 	free, ok := v.RecordAttr(r, "disk.free")
 	require.True(t, ok)
 	require.Equal(t, "5", free.Text())
+
 	keys := ""
 	for key := range v.RecordAttrs(r) {
 		keys += string(key) + " "

@@ -40,6 +40,7 @@ func pathTo(c wire.Cursor, root schema.MessageID, resources, offset int) string 
 		if !c.Next() && (c.Status == wire.OK || c.Start != offset) {
 			return string(path)
 		}
+
 		f := m.Field(c.Num)
 		if offset > c.Start && (offset >= c.Pos || f == nil) {
 			if c.Num < uint32(len(seen)) {
@@ -47,10 +48,12 @@ func pathTo(c wire.Cursor, root schema.MessageID, resources, offset int) string 
 			}
 			continue
 		}
+
 		path = appendField(path, f, c.Num, seen)
 		if offset == c.Start || f.Kind != schema.KindMessage || c.Type != wire.Bytes {
 			return string(path)
 		}
+
 		m, seen = &schema.Messages[f.Message], [32]int{}
 		c = wire.NewCursor(b, c.Range())
 	}
@@ -66,6 +69,7 @@ func appendField(path []byte, f *schema.Field, num uint32, seen [32]int) []byte 
 	if f == nil {
 		return strconv.AppendUint(append(path, "field "...), uint64(num), 10)
 	}
+
 	path = append(path, f.Name...)
 	if f.Repeated {
 		path = strconv.AppendInt(append(path, '['), int64(seen[num]), 10)

@@ -125,6 +125,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 			plain, itemErrs, err := otlp.Transcode(nil, c.signal, []byte(c.kept), limit)
 			require.NoError(t, err)
 			require.Empty(t, itemErrs)
+
 			want := message(c.signal)
 			require.NoError(t, proto.Unmarshal(plain, want))
 			requireMessage(t, want, r.Sanitized())

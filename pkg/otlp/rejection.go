@@ -47,6 +47,7 @@ func (r *Request) rejections(edits []edit) []Rejection {
 			out[at-1].Items += int(e.items)
 			continue
 		}
+
 		out = append(out, r.explain(e))
 		index[e.violation] = len(out)
 	}
@@ -104,6 +105,7 @@ func (r *Request) reason(e *edit) string {
 func (r *Request) idReason(e *edit, want int) string {
 	field := wire.Cursor{Buf: r.Bytes, Pos: int(e.at), End: int(e.end)}
 	field.Next()
+
 	switch n := field.Pos - field.Off; {
 	case e.at == e.start:
 		return fmt.Sprintf("missing, want %d bytes", want)
@@ -189,15 +191,19 @@ func (r *Request) Message(json bool) string {
 		if json {
 			path = JSONPath(path)
 		}
+
 		line := got + truncatePath(path) + ": " + truncate(text, 256)
 		if n > 1 {
 			line += fmt.Sprintf("; and %d more", n-1)
 		}
+
 		lines = append(lines, line)
 	}
+
 	for _, f := range r.Rejections() {
 		add("", f.Path, f.Text, f.Items)
 	}
+
 	for _, f := range r.Repairs() {
 		add("warning: ", f.Path, f.Text, f.Count)
 	}
@@ -210,6 +216,7 @@ func truncate(s string, n int) string {
 	if s = strings.ToValidUTF8(s, string(utf8.RuneError)); len(s) <= n {
 		return s
 	}
+
 	for n -= len(dots); !utf8.RuneStart(s[n]); n-- {
 	}
 	return s[:n] + dots

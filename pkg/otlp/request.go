@@ -67,6 +67,7 @@ func (r *Request) Scan(s Signal, b []byte, itemErrs []ItemError) error {
 	if len(b) > math.MaxInt32 {
 		return malformed(b, s.root(), 0, wire.TooLarge)
 	}
+
 	at, status := r.walk(s.root(), Range{Len: uint32(len(b))}, 0)
 	if status != wire.OK {
 		return malformed(b, s.root(), at, status)
@@ -85,6 +86,7 @@ func (r *Request) walk(id schema.MessageID, rng Range, start int) (int, wire.Sta
 		r.openSource(start)
 		r.source.Bytes = int(rng.Off+rng.Len) - start
 	}
+
 	r.monotonicDelta = id == schema.Sum && isMonotonicDelta(r.Bytes, rng)
 	items, edits := r.Items, len(r.edits)
 	found := edit{start: uint32(start), end: rng.Off + rng.Len}
@@ -102,8 +104,10 @@ func (r *Request) walk(id schema.MessageID, rng Range, start int) (int, wire.Sta
 			case seen&id.Oneof() != 0: // protobuf would keep only the last one and lose accepted items
 				return c.Start, wire.MultipleDataTypes
 			}
+
 			seen |= 1 << c.Num
 		}
+
 		at, status := c.Start, wire.OK
 		switch {
 		case f.Kind == schema.KindString:
@@ -116,6 +120,7 @@ func (r *Request) walk(id schema.MessageID, rng Range, start int) (int, wire.Sta
 			if first && f.Message == schema.Span {
 				r.recordSequence(c.Value())
 			}
+
 			first = false
 		case schema.Messages[f.Message].Role != schema.RolePart:
 			at, status = r.walk(f.Message, c.Range(), c.Start)
@@ -140,6 +145,7 @@ func (r *Request) headerField(id schema.MessageID, c *wire.Cursor, parent *edit)
 	if id == schema.Resource && r.source.fastResource(r.Bytes, c.Range()) {
 		return 0, wire.OK
 	}
+
 	result := validate(r.Bytes, id, c.Range(), 0)
 	switch {
 	case result.status != wire.OK:
@@ -166,12 +172,14 @@ func (r *Request) item(id schema.MessageID, rng Range, start int) (int, wire.Sta
 			return 0, wire.OK
 		}
 	}
+
 	found := edit{start: uint32(start), end: rng.Off + rng.Len, at: uint32(start), items: 1}
 	if hasError {
 		found.itemErr, found.violation = &r.itemErrs[0], r.itemErrs[0].Violation
 		r.itemErrs = r.itemErrs[1:]
 		return start, r.addEdit(found)
 	}
+
 	result := validateItem(r.Bytes, id, rng)
 	if result.status != wire.OK {
 		return result.at, result.status

@@ -64,6 +64,7 @@ func TestRejectsOnlyInvalidSpan(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, encode(t, oneBadSpan(c.change)), nil))
 			require.Equal(t, []int{3, 1}, []int{r.Items, r.Rejected})
+
 			path := "resource_spans[0].scope_spans[0].spans[1]" + c.path
 			if c.violation == otlp.ViolationCount {
 				path = "resource_spans[0].scope_spans[0].spans[1].events[16382]" // after two attributes
@@ -94,6 +95,7 @@ func fill(events []*tracev1.Span_Event) {
 
 func requireMessage(t *testing.T, want proto.Message, b []byte) {
 	t.Helper()
+
 	got := want.ProtoReflect().New().Interface()
 	require.NoError(t, proto.Unmarshal(b, got))
 	require.True(t, proto.Equal(want, got), "want %v\ngot %v", want, got)
@@ -165,6 +167,7 @@ func TestFastPathRespectsMaxDepth(t *testing.T) {
 		for range depth - 1 {
 			v = mapOf(v)
 		}
+
 		body := encode(t, logsOf(&logsv1.LogRecord{Body: v}))
 		var r otlp.Request
 		require.NoError(t, r.Scan(otlp.SignalLogs, body, nil))
@@ -219,6 +222,7 @@ func TestRejectsOnlyInvalidLogRecords(t *testing.T) {
 		{Violation: otlp.ViolationSpanID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[3].span_id", Text: "4 bytes, want 8"},
 		{Violation: otlp.ViolationDepth, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[4].body", Text: "values nested deeper than 64"},
 	}, withoutRanges(r.Rejections()))
+
 	records := m.ResourceLogs[0].ScopeLogs[0]
 	records.LogRecords = []*logsv1.LogRecord{records.LogRecords[0], records.LogRecords[2]}
 	requireMessage(t, m, r.Sanitized())
@@ -247,6 +251,7 @@ func TestRejectsOnlyInvalidDataPoints(t *testing.T) {
 			Text: `metric "lb.wait": 2 bucket counts, want 3 for 2 bounds`,
 		},
 	}, withoutRanges(r.Rejections()))
+
 	gauge.GetGauge().DataPoints = gauge.GetGauge().DataPoints[:2]
 	gauge.GetGauge().DataPoints[1] = &metricsv1.NumberDataPoint{}
 	points.DataPoints = append(points.DataPoints[:1], points.DataPoints[2:]...)
@@ -263,12 +268,15 @@ func TestScanDoesNotAllocate(t *testing.T) {
 		for s, b := range bodies {
 			_ = r.Scan(otlp.Signal(s), b, nil)
 		}
+
 		for level := otlp.LevelFraming; level <= otlp.LevelAll; level++ {
 			_, _ = traces.Scan(bodies[0], level), logs.Scan(bodies[1], level)
 		}
+
 		for i := range traces.Spans {
 			traces.SpanAttr(&traces.Spans[i], "http.route")
 		}
+
 		for i := range logs.Records {
 			for key := range logs.RecordAttrs(&logs.Records[i]) {
 				seen += len(key)

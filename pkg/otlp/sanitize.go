@@ -116,6 +116,7 @@ func (s *sanitizer) field(f *schema.Field, c *wire.Cursor) {
 		if !utf8.Valid(c.Value()) {
 			s.record(RepairUTF8, c.Start)
 		}
+
 		s.out = wire.AppendBytes(s.out, protowire.Number(c.Num), toValidUTF8(c.Value()))
 		return
 	case f.Message == schema.SpanLink && !validLink(c.Value()):
@@ -130,6 +131,7 @@ func (s *sanitizer) field(f *schema.Field, c *wire.Cursor) {
 		s.record(RepairParentID, c.Start)
 		return
 	}
+
 	s.out = append(s.out, s.b[c.Start:c.Pos]...)
 }
 
@@ -218,6 +220,7 @@ func (r *Request) addEdit(e edit) wire.Status {
 	if len(r.edits) == MaxViolations {
 		return wire.TooManyViolations
 	}
+
 	r.edits = append(r.edits, e)
 	return wire.OK
 }
@@ -247,6 +250,7 @@ func (s *sanitizer) container(id schema.MessageID, rng Range, edits []edit) []ed
 		for len(edits) > 0 && int(edits[0].end) <= c.Start {
 			edits = edits[1:]
 		}
+
 		switch {
 		case len(edits) == 0 || int(edits[0].start) >= c.Pos:
 			s.out = append(s.out, s.b[c.Start:c.Pos]...)

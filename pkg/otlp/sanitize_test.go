@@ -90,6 +90,7 @@ func TestSpanRepairs(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, encodeInvalidUTF8(t, oneBadSpan(c.before)), nil))
 			require.Equal(t, []int{3, 0}, []int{r.Items, r.Rejected})
+
 			c.repair.Path = "resource_spans[0].scope_spans[0].spans[1]" + c.path
 			require.Equal(t, []otlp.Repair{c.repair}, r.Repairs())
 			require.Equal(t, "warning: "+c.repair.Path+": "+c.repair.Text, firstOf(r.Message(false)))
@@ -109,6 +110,7 @@ func list(m map[string]string) *commonv1.AnyValue {
 	for k, v := range m {
 		kvs.Values = append(kvs.Values, text(k, v))
 	}
+
 	inner := &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: kvs}}
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{inner}}}}
 }

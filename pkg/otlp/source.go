@@ -63,6 +63,7 @@ func (r *Request) Resources(g *Groups) {
 				resource.Self = c.Range()
 			}
 		}
+
 		g.Resources = append(g.Resources, resource)
 	}
 }
@@ -72,6 +73,7 @@ func (s *Source) MeanTime() uint64 {
 	if s.Timestamped == 0 {
 		return 0
 	}
+
 	mean, _ := bits.Div64(s.sumHigh, s.sumLow, uint64(s.Timestamped))
 	return mean
 }
@@ -90,12 +92,14 @@ func (r *Request) finishSources() {
 		if e.violation == 0 {
 			continue
 		}
+
 		s := &r.sources[e.source]
 		s.Rejected += int(e.items)
 		if s.Violation == 0 {
 			s.Violation = e.violation
 		}
 	}
+
 	from := 0
 	for i := range r.sources {
 		s := &r.sources[i]

@@ -30,10 +30,12 @@ func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 		s.Trace, traceLen, spanLen, last = id.Trace(b[c.Pos+2:]), len(s.Trace), len(s.ID), lastHeadField
 		c.Pos += n
 	}
+
 	for c.Next() {
 		if c.Num <= lastHeadField {
 			s.Ordered = s.Ordered && c.Num > last
 		}
+
 		last = min(c.Num, lastHeadField+1)
 		switch uint64(c.Num)<<3 | uint64(c.Type) {
 		case 1<<3 | wire.Bytes:
@@ -71,6 +73,7 @@ func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 			s.Flags = uint32(c.Val)
 		}
 	}
+
 	switch {
 	case c.Status != wire.OK || level == LevelFraming:
 	case level == LevelAll:
@@ -96,6 +99,7 @@ func (g *Groups) ScanHead(s *Span) {
 	if s.fastHead(g.Bytes[s.Raw.Off:s.Raw.Off+s.Raw.Len]) > 0 {
 		return
 	}
+
 	for c := wire.NewCursor(g.Bytes, s.Raw); c.Next() && c.Num <= lastHeadField; {
 		switch uint64(c.Num)<<3 | uint64(c.Type) {
 		case 2<<3 | wire.Bytes:

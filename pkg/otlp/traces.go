@@ -89,6 +89,7 @@ func (t *Traces) statusMessage(s *Span) Range {
 		if c.Num != 15 || c.Type != wire.Bytes {
 			continue
 		}
+
 		for m := wire.NewCursor(t.Bytes, c.Range()); m.Next(); {
 			if m.Num == 2 && m.Type == wire.Bytes {
 				message = m.Range()
@@ -121,6 +122,7 @@ func (t *Traces) eventsOrLinks(s *Span, num, attrs uint32) iter.Seq[EventOrLink]
 			if c.Num != num || c.Type != wire.Bytes {
 				continue
 			}
+
 			p := EventOrLink{Raw: c.Range(), attrs: attrs}
 			for m := wire.NewCursor(t.Bytes, p.Raw); num == 11 && m.Next(); {
 				switch {

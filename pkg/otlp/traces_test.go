@@ -44,6 +44,7 @@ func checkout() *collectorv1.ExportTraceServiceRequest {
 
 func encode(t testing.TB, m proto.Message) []byte {
 	t.Helper()
+
 	b, err := proto.Marshal(m)
 	require.NoError(t, err)
 	return b
@@ -75,6 +76,7 @@ func TestTracesScan(t *testing.T) {
 	code, ok := view.SpanAttr(s, "http.response.status_code")
 	require.True(t, ok)
 	require.Equal(t, "500", code.Text())
+
 	_, ok = view.SpanAttr(s, "http.method")
 	require.False(t, ok)
 }
@@ -93,6 +95,7 @@ func TestWriterReplacesTraceState(t *testing.T) {
 		var got collectorv1.ExportTraceServiceRequest
 		written := bytes.Clone(w.Bytes())
 		require.NoError(t, proto.Unmarshal(written, &got))
+
 		result.ResourceSpans[0].ScopeSpans[0].Spans[0].TraceState = "ot=th:8"
 		require.True(t, proto.Equal(result, &got), "%v", &got)
 		require.Len(t, written, proto.Size(result))
@@ -117,11 +120,13 @@ func TestEventLinkAndScopeAttributes(t *testing.T) {
 		found = append(found, v.Text(e.Name), value.Text())
 		require.Equal(t, e.Time != 0, value.Text() == "")
 	}
+
 	for l := range v.Links(&v.Spans[0]) {
 		for key, value := range v.EventOrLinkAttrs(l) {
 			found = append(found, string(key), value.Text())
 		}
 	}
+
 	value, ok := v.ScopeAttr(0, "a")
 	require.True(t, ok)
 	require.Equal(t, []string{"first", "", "second", "event", "a", "link", "scope"}, append(found, value.Text()))

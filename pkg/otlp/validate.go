@@ -63,6 +63,7 @@ func (v *validation) message(b []byte, id schema.MessageID, rng Range, depth int
 			return v.fail(ViolationDepth, -1)
 		}
 	}
+
 	m := &schema.Messages[id]
 	elements, seen := 0, uint32(0)
 	c := wire.NewCursor(b, rng)
@@ -77,12 +78,14 @@ func (v *validation) message(b []byte, id schema.MessageID, rng Range, depth int
 			}
 			continue
 		}
+
 		seen |= 1 << c.Num
 		if f.Repeated {
 			if elements++; elements > MaxElements {
 				return v.fail(ViolationCount, c.Start)
 			}
 		}
+
 		switch f.Kind {
 		case schema.KindMessage:
 			if f.Message == schema.KeyValue && depth < MaxDepth && fastKeyValue(c.Value()) {

@@ -159,6 +159,7 @@ func (v Value) appendJSON(dst []byte, depth int) []byte {
 	if depth > MaxDepth {
 		return append(dst, "null"...)
 	}
+
 	k, bits, b := v.decode()
 	switch k {
 	case ValueString:
@@ -214,6 +215,7 @@ func splitKeyValue(b []byte) (key []byte, v Value) {
 			}
 		}
 	}
+
 	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
 		switch {
 		case c.Num == 1 && c.Type == wire.Bytes:

@@ -40,12 +40,14 @@ func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 	if r.Signal == otlp.SignalMetrics || exceedsLimit {
 		return
 	}
+
 	all, err := violations(r.Signal, r.Bytes, otlp.LevelAll)
 	if err != nil { // Request stops at an item's first violation, whereas a view reads the entire item
 		require.True(t, scanned != nil || r.Rejected > 0, "%v", err)
 		return
 	}
 	require.NoError(t, scanned)
+
 	rejected, texts := 0, 0
 	for _, f := range all {
 		switch f {
@@ -60,11 +62,13 @@ func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 	if r.Rejected == 0 {
 		require.True(t, texts == 0 || slices.ContainsFunc(r.Repairs(), func(r otlp.Repair) bool { return r.Kind == otlp.RepairUTF8 }))
 	}
+
 	fields, err := violations(r.Signal, r.Bytes, otlp.LevelFields)
 	require.NoError(t, err)
 	framing, err := violations(r.Signal, r.Bytes, otlp.LevelFraming)
 	require.NoError(t, err)
 	require.Len(t, framing, len(all))
+
 	for i := range all {
 		require.Zero(t, framing[i])
 		require.True(t, fields[i] == 0 || all[i] != 0, "item %d: %v at LevelFields, but valid at LevelAll", i, fields[i])
@@ -88,6 +92,7 @@ func requireSameRecords(t require.TestingT, m *collectorlogsv1.ExportLogsService
 	i := 0
 	for r, resource := range m.GetResourceLogs() {
 		require.Equal(t, resource.GetSchemaUrl(), view.Text(view.Resources[r].Schema))
+
 		for _, g := range resource.GetScopeLogs() {
 			for _, want := range g.GetLogRecords() {
 				got := &view.Records[i]
@@ -137,6 +142,7 @@ func atMostOnce(b []byte, num protowire.Number) bool {
 		if got == num {
 			times++
 		}
+
 		b = b[n:]
 		b = b[protowire.ConsumeFieldValue(got, typ, b):]
 	}

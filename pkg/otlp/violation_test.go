@@ -75,6 +75,7 @@ func TestHeaderViolationsRequireLevelAll(t *testing.T) {
 	group.ScopeSpans[0].Scope.Name = bad
 	require.Equal(t, []otlp.Violation{0, otlp.ViolationTraceID, 0, 0, otlp.ViolationTraceID, 0}, found(otlp.LevelFields))
 	require.Equal(t, []otlp.Violation{otlp.ViolationUTF8, otlp.ViolationTraceID, otlp.ViolationUTF8, 0, otlp.ViolationTraceID, 0}, found(otlp.LevelAll))
+
 	group.ScopeSpans[0].SchemaUrl = bad
 	group.Resource.Attributes[0].Value = nested(65)
 	require.Equal(t, bytes.Repeat([]byte{byte(otlp.ViolationDepth)}, 6), asBytes(found(otlp.LevelAll)))

@@ -58,6 +58,7 @@ func (v *Traces) AppendWithoutTraceState(dst []byte, s *Span) []byte {
 	if s.TraceState.Len == 0 {
 		return append(dst, v.BytesOf(s.Raw)...)
 	}
+
 	for c := wire.NewCursor(v.Bytes, s.Raw); c.Next(); {
 		if c.Num != traceStateField {
 			dst = append(dst, v.Bytes[c.Start:c.Pos]...)
@@ -95,6 +96,7 @@ func (w *Writer) enter(b []byte, root *header, path []pathGroup) {
 	w.addRootFields(b, root)
 	shared := w.shared(b, path)
 	w.leave(shared)
+
 	for i := range path[shared:] {
 		g := &path[shared+i]
 		w.out = append(protowire.AppendTag(w.out, protowire.Number(g.num), protowire.BytesType), "01"[:lengthBytes]...)
@@ -148,11 +150,13 @@ func (w *Writer) sizeWith(b []byte, root *header, path []pathGroup, n int) int {
 	for i := len(path) - 1; i >= shared; i-- {
 		more = wire.SizeField(path[i].num, path[i].size(b)+more)
 	}
+
 	grown := 0 // includes the difference between actual and reserved length prefixes
 	for i := len(w.open) - 1; i >= 0; i-- {
 		if i == shared-1 {
 			grown += more
 		}
+
 		grown += protowire.SizeVarint(uint64(len(w.out)-w.open[i].start+grown)) - lengthBytes
 	}
 	if shared == 0 {

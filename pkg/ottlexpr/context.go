@@ -119,6 +119,7 @@ func (c compiler) parseVariable(path ottl.Path[*variables]) (ottl.GetSetter[*var
 		path = path.Next()
 		name += "." + path.Name()
 	}
+
 	example, known := c.Variables[name]
 	if !known {
 		return nil, fmt.Errorf("unknown path %q, want one of %v", name, slices.Sorted(maps.Keys(c.Variables)))

@@ -36,6 +36,7 @@ func functions[K any](src Source, extra []ottl.Factory[K]) map[string]ottl.Facto
 	for _, f := range extra {
 		all[f.Name()] = f
 	}
+
 	for name, f := range all {
 		all[name] = meteredFactory[K]{f, len(src.Statements) > 0}
 	}
@@ -68,6 +69,7 @@ func (f meteredFactory[K]) CreateFunction(settings ottl.FunctionContext, args ot
 	if !f.inStatement && slices.Contains([]string{"Now", "UUID", "UUIDv7", "UserAgent", "ExtractGrokPatterns"}, name) {
 		return nil, fmt.Errorf("%s is available only in a transform stage", name)
 	}
+
 	argument := func(name string) (field reflect.Value, value any) {
 		if args != nil {
 			field = reflect.ValueOf(args).Elem().FieldByName(name)
@@ -84,8 +86,10 @@ func (f meteredFactory[K]) CreateFunction(settings ottl.FunctionContext, args ot
 		if err != nil {
 			return nil, fmt.Errorf("argument %s: %w", name, err)
 		}
+
 		instructions += n
 	}
+
 	field, target := argument("Target")
 	switch getter := target.(type) {
 	case ottl.StringGetter[K]:
@@ -93,6 +97,7 @@ func (f meteredFactory[K]) CreateFunction(settings ottl.FunctionContext, args ot
 	case ottl.StringLikeGetter[K]:
 		field.Set(reflect.ValueOf(meteredStringLike[K]{getter, instructions}))
 	}
+
 	call, err := f.Factory.CreateFunction(settings, args)
 	if unicode.IsLower(rune(name[0])) {
 		return meterEditor(call, target, instructions), err
@@ -102,6 +107,7 @@ func (f meteredFactory[K]) CreateFunction(settings ottl.FunctionContext, args ot
 		if err != nil {
 			return nil, err
 		}
+
 		size := sizeOf(result, 0)
 		return result, meterOf(ctx).chargeValue(1+size/BytesPerStep, size)
 	}, err
@@ -168,6 +174,7 @@ func meterEditor[K any](call ottl.ExprFunc[K], target any, instructions int) ott
 		if err := m.chargeValue(before*instructions/instructionsPerPass/BytesPerStep, before); err != nil {
 			return nil, err
 		}
+
 		_, err := call(ctx, tc)
 		growth := max(0, measure(ctx, tc)-before)
 		m.inputBytes += growth

@@ -63,6 +63,7 @@ func (m *Meter) evaluate(text, errorMode string, eval func() error) error {
 	if work > maxWork || !m.Charge(1+work/workPerStep) {
 		return ErrLimit
 	}
+
 	err := eval()
 	if m.steps < 0 { // some functions discard the errors of their arguments
 		return ErrLimit

@@ -56,6 +56,7 @@ func Compile(src Source, contexts ...string) (_ *Program, err error) {
 	if !slices.Contains([]string{"", "propagate", "ignore", "silent"}, src.ErrorMode) {
 		return nil, fmt.Errorf("error_mode must be propagate, ignore or silent, got %q", src.ErrorMode)
 	}
+
 	for _, text := range slices.Concat(src.Conditions, src.Statements, []string{src.Value}) {
 		if len(text) > maxTextBytes {
 			return nil, fmt.Errorf("OTTL text has %d bytes, want at most %d", len(text), maxTextBytes)
@@ -64,6 +65,7 @@ func Compile(src Source, contexts ...string) (_ *Program, err error) {
 			return nil, fmt.Errorf("%q has too many levels of brackets for its length", text)
 		}
 	}
+
 	for _, name := range contexts {
 		var run runFunc
 		if run, err = (compiler{src, len(contexts) > 1}).compile(name); err == nil {
@@ -86,6 +88,7 @@ func parseCost(text string) (cost float64) {
 		case ')', ']', '}':
 			depth--
 		}
+
 		cost += math.Ldexp(1, 2*depth)
 	}
 	return cost
@@ -96,6 +99,7 @@ func parseCost(text string) (cost float64) {
 // and the item may then be partly modified.
 func (p *Program) Run(m *Meter, item *Item) (result any, err error) {
 	defer recoverAsError(&err)
+
 	m.inputBytes = item.totalSize()
 	return p.run(m, item)
 }
@@ -124,10 +128,12 @@ func compileFor[K interface{ Close() }](
 	if c.requirePrefix {
 		options = append(options, prefixes)
 	}
+
 	parser, err := newParser(functions(c.Source, extra), component.TelemetrySettings{Logger: zap.NewNop()}, options...)
 	if err != nil {
 		return nil, err
 	}
+
 	conditions, conditionsErr := parser.ParseConditions(c.Conditions)
 	statements, statementsErr := parser.ParseStatements(c.Statements)
 	var value *ottl.ValueExpression[K]
@@ -137,6 +143,7 @@ func compileFor[K interface{ Close() }](
 	return func(m *Meter, item *Item) (result any, err error) {
 		target := bind(item)
 		defer target.Close()
+
 		matched := len(conditions) == 0
 		for i := 0; i < len(conditions) && !matched && err == nil; i++ {
 			err = m.evaluate(c.Conditions[i], c.ErrorMode, func() error {
@@ -145,6 +152,7 @@ func compileFor[K interface{ Close() }](
 				return err
 			})
 		}
+
 		for i := 0; i < len(statements) && matched && err == nil; i++ {
 			err = m.evaluate(c.Statements[i], c.ErrorMode, func() error {
 				_, _, err := statements[i].Execute(m.ctx, target)
@@ -154,6 +162,7 @@ func compileFor[K interface{ Close() }](
 		if value == nil || !matched || err != nil {
 			return matched, err
 		}
+
 		err = m.evaluate(c.Value, c.ErrorMode, func() (err error) {
 			result, err = value.Eval(m.ctx, target)
 			return err

@@ -34,6 +34,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 			focus = append(focus, e.ID)
 		}
 	}
+
 	m.MayBeHealthy = true
 	return DiagnoseWindow(s, window(r, withBaseline(known)), focus, m)
 }
@@ -46,6 +47,7 @@ func window(r evidence.Range, known []incident.Known) symptom.Window {
 		if until := min(k.Window.Fault.Start, r.Start); from < until {
 			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
 		}
+
 		from = max(from, k.Window.Fault.End)
 	}
 	if from < r.Start {
@@ -72,6 +74,7 @@ func observeCustomMetrics(s *evidence.Snapshot, w symptom.Window, m Model) []sym
 		if definition.Metric == nil {
 			continue
 		}
+
 		for i := range s.Series {
 			metric := &s.Series[i]
 			if metric.Signal != "" || !definition.Metric.MatchString(metric.Name) {

@@ -20,15 +20,18 @@ func serviceTree(services int, faultyMetric string) (*evidence.Snapshot, evidenc
 	s := &evidence.Snapshot{Range: fault, Complete: fault.End}
 	id := func(i int) string { return fmt.Sprintf("service-%04d", i) }
 	slow := map[int]bool{}
+
 	for i := services; i > 0; i /= 2 {
 		slow[i] = true
 	}
+
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := 1; i <= services; i++ {
 		s.Entities = append(s.Entities, evidence.Entity{ID: id(i), Kind: evidence.Service})
 		if i > 1 {
 			s.Edges = append(s.Edges, evidence.Edge{Caller: id(i / 2), Callee: id(i)})
 		}
+
 		for _, name := range []string{latency, "process.cpu.utilization", "process.memory.usage", "requests", "cache.shards"} {
 			metric := evidence.Series{Entity: id(i), Source: evidence.Metrics, Name: name}
 			for t := start.Add(time.Second); t <= fault.End; t = t.Add(time.Second) {
@@ -36,8 +39,10 @@ func serviceTree(services int, faultyMetric string) (*evidence.Snapshot, evidenc
 				if fault.Contains(t) && (name == latency && slow[i] || name == faultyMetric && i == services) {
 					value += 0.8
 				}
+
 				metric.Times, metric.Values = append(metric.Times, t), append(metric.Values, value)
 			}
+
 			s.Series = append(s.Series, metric)
 		}
 	}
@@ -63,6 +68,7 @@ func TestDiagnoseUserDefinedMetric(t *testing.T) {
 symptoms: [{name: shards, metric: '^cache\.shards$'}]
 faults: [{kind: resharding, title: '{entity} is resharding', required: [[shards]]}]`})
 	require.NoError(t, err)
+
 	s, fault := serviceTree(5, "cache.shards")
 	require.Equal(t, knowledge.Unknown, Diagnose(s, fault, "", Model{}).Causes[0].Kind)
 	require.Equal(t, "service-0005 is resharding", Diagnose(s, fault, "", Model{Knowledge: base}).Causes[0].Title)
@@ -73,6 +79,7 @@ func BenchmarkDiagnose(b *testing.B) {
 		b.Run(fmt.Sprintf("services=%d/series=%d", services, 5*services), func(b *testing.B) {
 			s, fault := serviceTree(services, "process.cpu.utilization")
 			b.ReportAllocs()
+
 			for b.Loop() {
 				require.Equal(b, s.Entities[services-1].ID, Diagnose(s, fault, "", Model{}).Causes[0].Entity)
 			}

@@ -109,6 +109,7 @@ func (f *fleet) serve(trace *evidence.Trace, service string, parent int, t float
 	for t < p.start || t >= p.end {
 		p = pods[f.random.IntN(len(pods))]
 	}
+
 	d, index := p.defectAt(t), len(trace.Spans)
 	self := time.Duration((0.015*p.speed*f.noise(0.5)*(1+4*p.coldness(t)) + d.delay) * float64(time.Second))
 	span := evidence.Span{Parent: parent, Entity: service, Instance: p.id, Name: "GET /" + service, Kind: 2, Offset: offset, Duration: self, Critical: self}
@@ -122,6 +123,7 @@ func (f *fleet) serve(trace *evidence.Trace, service string, parent int, t float
 	if span.Failed {
 		span.Error = "HTTP 500"
 	}
+
 	trace.Spans[index] = span
 	return span.Failed || f.random.Float64() < d.wrongResults
 }
@@ -149,10 +151,12 @@ func (f *fleet) run(step int) (traces []evidence.Trace, windows map[subject][]to
 			} else if span.Parent >= 0 {
 				subjects[2].service = spans[span.Parent].Entity
 			}
+
 			for _, s := range subjects {
 				if windows[s] == nil {
 					windows[s] = make([]totals, fleetEnd/step)
 				}
+
 				w := &windows[s][int(t)/step]
 				w.requests++
 				w.seconds += span.Duration.Seconds()
@@ -190,6 +194,7 @@ func (f *fleet) snapshot(step int) *evidence.Snapshot {
 				}
 			}
 		}
+
 		s.Series = append(s.Series, series)
 	}
 	rate := func(w totals, _ float64) float64 { return w.requests / float64(step) }
@@ -226,14 +231,17 @@ func (f *fleet) snapshot(step int) *evidence.Snapshot {
 			add(of, gauge("latency", "s"), latency)
 			add(of, gauge("success_rate", "%"), func(w totals, _ float64) float64 { return 100 - 100*w.failed/w.requests })
 		}
+
 		s.Entities = append(s.Entities, e)
 		if step != 5 {
 			continue
 		}
+
 		s.Traces = traces
 		addSpans(subject{service: service})
 		add(subject{service: service}, signal(evidence.SelfTime), func(w totals, _ float64) float64 { return w.selfSeconds / w.requests })
 		add(subject{service: service}, signal(evidence.OwnErrors), func(w totals, _ float64) float64 { return w.ownFailed / w.requests })
+
 		for _, callee := range slices.Compact(slices.Clone(f.calls[service])) {
 			s.Edges = append(s.Edges, evidence.Edge{Caller: service, Callee: callee})
 			addSpans(subject{service: service, peer: callee})

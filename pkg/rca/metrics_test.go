@@ -34,8 +34,10 @@ func gaugeSystem(added map[string]float64, seconds int) *evidence.Snapshot {
 				if second > 300 && second <= 300+seconds {
 					v += added[id+" "+name]
 				}
+
 				g.Times, g.Values = append(g.Times, start+evidence.Time(1000*second)), append(g.Values, v)
 			}
+
 			s.Series = append(s.Series, g)
 		}
 	}
@@ -146,12 +148,14 @@ func routes(of map[[2]string]func(today bool, minute int) (requests, latency flo
 				g.Values = append(g.Values, latency*(1+0.03*random.NormFloat64()))
 				g.Counts = append(g.Counts, requests)
 			}
+
 			all = append(all, g)
 		}
 		return r, all
 	}
 	s := &evidence.Snapshot{Complete: start.Add(time.Hour)}
 	s.Range, s.Series = generate(0)
+
 	for _, lag := range []time.Duration{day, 2 * day} {
 		e := evidence.Earlier{Lag: lag}
 		e.Range, e.Series = generate(lag)
@@ -193,10 +197,12 @@ func TestChangedMixOfOperationsExplainsSelfTime(t *testing.T) {
 				series.Counts = append(series.Counts, counts[i/change])
 				series.Values = append(series.Values, seconds[i/change]*(1+float64(i%3)/100))
 			}
+
 			s.Series = append(s.Series, series)
 		}
 		add(evidence.Latency, "/fast", [2]float64{95, 50}, [2]float64{0.02, 0.02 * slowdown})
 		add(evidence.Latency, "/slow", [2]float64{5, 50}, [2]float64{1, slowdown})
+
 		for _, signal := range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
 			add(signal, "", [2]float64{100, 100}, [2]float64{0.069, 0.51 * slowdown})
 		}
@@ -239,6 +245,7 @@ func TestNamesAreNoEvidence(t *testing.T) {
 		for i := range s.Series {
 			s.Series[i].Entity = strings.Replace(s.Series[i].Entity, "stock", name, 1)
 		}
+
 		cause := Analyze(s, Model{})[0].Diagnosis.Causes[0]
 		require.Equal(t, name, cause.Entity)
 		return cause.Confidence

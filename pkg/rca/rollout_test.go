@@ -64,6 +64,7 @@ func TestRolloutsAreJudgedByTheirInstances(t *testing.T) {
 		{"old pods that ended in a rollout", all, func(f *fleet) {
 			f.canary("pay", defect{errors: 0.3, from: rolloutStart + 300})
 			f.canary("pay", defect{errors: 0.3, from: rolloutStart + 300})
+
 			for _, old := range f.pods["pay"][:3] {
 				old.end = rolloutStart + 280
 			}

@@ -47,9 +47,11 @@ func (all states) explaining(s *evidence.Snapshot, fault evidence.Range, symptom
 			affected[o.Peer] = true
 		}
 	}
+
 	for _, e := range s.Edges {
 		related[e.Callee] = related[e.Callee] || affected[e.Caller]
 	}
+
 	for _, e := range s.Entities {
 		for _, i := range e.Instances {
 			related[i.Host] = related[i.Host] || affected[e.ID]
@@ -68,6 +70,7 @@ func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Mod
 		if !g.Window.Fault.Overlaps(s.Range) && !g.Ongoing {
 			continue
 		}
+
 		owner := slices.IndexFunc(incidents, g.belongsTo)
 		if owner < 0 {
 			g.Diagnosis = rank.Rank(s, g.Window, g.own.observations(), nil, m)
@@ -99,6 +102,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		if (p.Kind == symptom.NodeNotReady || p.Kind == symptom.FailedScrapes) && all.wasStopped(s, p.Entity, p.Range) {
 			continue
 		}
+
 		owner := cmp.Or(bad.failedNode(s, p), p.Entity)
 		g := latest[owner]
 		if g == nil || p.Range.Start.Sub(g.Window.Fault.End) > state.MaxPause {
@@ -110,6 +114,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		if p.Entity == owner {
 			g.own = append(g.own, p)
 		}
+
 		g.Window.Fault.End = max(g.Window.Fault.End, p.Range.End)
 		g.Ongoing = g.Ongoing || p.Ongoing
 		g.Severity = incident.MaxSeverity(g.Severity, incident.Severity(p.Severity))
@@ -152,6 +157,7 @@ func (g *stateGroup) belongsTo(i Incident) bool {
 	if len(i.Diagnosis.Causes) == 0 || !i.Window.Fault.Overlaps(g.Window.Fault) {
 		return false
 	}
+
 	cause, lead := i.Diagnosis.Causes[0], i.Window.Fault.Start.Sub(g.Window.Fault.Start)
 	if cause.Entity == g.own[0].Entity {
 		return lead <= maxStateLead && (g.Severity != incident.Info || cause.Mechanism == knowledge.Disk)

@@ -47,12 +47,14 @@ func (h *hour) metric(text string, value func(minute float64) float64) {
 		name, value, _ := strings.Cut(label, "=")
 		s.Attributes[name] = value
 	}
+
 	for m := 0.5; m <= 60; m += 0.5 {
 		if value(m) != absent {
 			s.Times = append(s.Times, minute(m))
 			s.Values = append(s.Values, value(m))
 		}
 	}
+
 	h.Series = append(h.Series, s)
 }
 
@@ -237,6 +239,7 @@ metrics:
   - {names: [backup_age_hours], class: status, states: [{symptom: stale_backup, above: 26}]}
 `})
 	require.NoError(t, err)
+
 	h := newHour()
 	h.metric("db backup_age_hours", between(30, 61, 25, 27))
 	h.Series[0].Meaning = h.Series[0].Resolve(base.Metrics)

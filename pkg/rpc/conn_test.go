@@ -70,10 +70,13 @@ func TestLocalAndNetworkConformance(t *testing.T) {
 		e := &fakeService{response: response()}
 		gatewayv1.RegisterConfigServiceServer(s, e)
 		gatewayv1.RegisterLiveServiceServer(s, e)
+
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
+
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(listener) }()
+
 		conn, err := rpc.Dial("passthrough:///"+listener.Addr().String(), time.Minute)
 		require.NoError(t, err)
 		testConn(t, conn, e)
@@ -108,16 +111,19 @@ func testConn(t *testing.T, conn grpc.ClientConnInterface, e *fakeService) {
 
 	ctx, cancel := context.WithTimeout(mode("hang"), time.Millisecond)
 	defer cancel()
+
 	_, err = client.GetConfig(ctx, &gatewayv1.GetConfigRequest{})
 	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
 
 	stream, err := gatewayv1.NewLiveServiceClient(conn).Watch(context.Background(), &gatewayv1.WatchRequest{})
 	require.NoError(t, err)
+
 	for _, want := range []string{"a", "b"} {
 		event, err := stream.Recv()
 		require.NoError(t, err)
 		require.Equal(t, want, event.GetId())
 	}
+
 	_, err = stream.Recv()
 	require.EqualError(t, err, "EOF")
 }

@@ -32,6 +32,7 @@ func (v Violations) Err() error {
 	if len(v) == 0 {
 		return nil
 	}
+
 	messages := make([]string, len(v))
 	for i, f := range v {
 		messages[i] = f.GetField() + ": " + f.GetDescription()

@@ -30,6 +30,7 @@ func (m *Map[V]) Get(id uint64) *V {
 			return nil
 		}
 	}
+
 	m.next = i + 1
 	return m.entries[i].value
 }
@@ -39,6 +40,7 @@ func (m *Map[V]) Add(id uint64, value *V) {
 	if m.index == nil {
 		m.index = map[uint64]int{}
 	}
+
 	m.index[id] = len(m.entries)
 	m.entries = append(m.entries, entry[V]{id, value})
 }
@@ -66,5 +68,6 @@ func (m *Map[V]) DeleteFunc(del func(*V) bool) {
 		}
 		kept++
 	}
+
 	m.entries = slices.Delete(m.entries, kept, len(m.entries))
 }

@@ -24,6 +24,7 @@ func (h *Histogram) addBuckets(d *anomalyv1.Distribution) {
 	if h.buckets == nil {
 		h.buckets = make(map[int32]float64, len(d.GetBucketIndexes()))
 	}
+
 	h.buckets[zeroBucket] += d.GetZeroCount()
 	for i, index := range d.GetBucketIndexes() {
 		h.buckets[index] += d.GetBucketCounts()[i]
@@ -41,6 +42,7 @@ func (h *Histogram) Quantile(q float64) (seconds float64, ok bool) {
 	fromTop := q >= 0.5
 	if fromTop {
 		slices.Reverse(indexes)
+
 		rank = (1 - q) * h.Count
 	}
 	var seen, position float64
@@ -49,10 +51,12 @@ func (h *Histogram) Quantile(q float64) (seconds float64, ok bool) {
 		if count <= 0 {
 			continue
 		}
+
 		fraction := min(1, (rank-seen)/count)
 		if fromTop {
 			fraction = 1 - fraction
 		}
+
 		position = float64(index) - 1 + fraction
 		if seen += count; seen >= rank {
 			break

@@ -58,6 +58,7 @@ func (t *Totals) AddSum(c Class, count, seconds float64) (timed bool) {
 	if c.Excluded {
 		return false
 	}
+
 	t.Included += count
 	if c.Failed && !c.Abandoned {
 		t.Errors += count

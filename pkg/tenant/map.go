@@ -24,6 +24,7 @@ func NewMap[T any](newValue func() T) *Map[T] {
 func (m *Map[T]) Get(id string) T {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	v, ok := m.values[id]
 	if !ok {
 		v = m.newValue()

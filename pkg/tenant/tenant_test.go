@@ -35,6 +35,7 @@ func TestValidate(t *testing.T) {
 	for _, id := range []string{Default, "Team-1_a.b", strings.Repeat("a", 64)} {
 		assert.NoError(t, Validate(id))
 	}
+
 	for _, id := range []string{"", ".", "..", "a/b", "a|b", "a b", "a\x00", "é", strings.Repeat("a", 65)} {
 		assert.Error(t, Validate(id), "%q", id)
 	}

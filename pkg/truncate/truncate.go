@@ -11,6 +11,7 @@ func Prefix[T string | []byte](s T, n int) T {
 	if len(s) <= n {
 		return s
 	}
+
 	for n > 0 && !utf8.RuneStart(s[n]) {
 		n--
 	}

@@ -110,10 +110,12 @@ func (e *Exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 	if f := e.monitor.Load(); f != nil {
 		f.Step(e.step)
 	}
+
 	flags := e.Flags()
 	if flags == 0 {
 		return e.next.ExportSpans(ctx, spans)
 	}
+
 	reduced := make([]sdktrace.ReadOnlySpan, len(spans))
 	for i, s := range spans {
 		reduced[i] = e.degrade(s, flags)

@@ -61,8 +61,10 @@ func TestFlags(t *testing.T) {
 			e, err := New(memory, WithKeys("http.request.body", "list", "absent"), WithMaxString(64))
 			require.NoError(t, err)
 			e.Set(tc.flags)
+
 			input := []sdktrace.ReadOnlySpan{testSpan().Snapshot()}
 			require.NoError(t, e.ExportSpans(t.Context(), input))
+
 			want := testSpan()
 			tc.want(&want)
 			require.Equal(t, tracetest.SpanStubs{want}.Snapshots(), memory.GetSpans().Snapshots())
@@ -81,6 +83,7 @@ func TestExistingSizeAttributeIsKept(t *testing.T) {
 	e, err := New(memory, WithKeys("http.request.body"))
 	require.NoError(t, err)
 	e.Set(Values)
+
 	span := tracetest.SpanStub{Attributes: []attribute.KeyValue{
 		attribute.String("http.request.body", `{"cut": true`),
 		attribute.Int("status", 200),
@@ -96,6 +99,7 @@ func TestLevelFollowsPressure(t *testing.T) {
 		require.NoError(t, err)
 		var reading pressure.Reading
 		e.AdaptTo(func() pressure.Reading { return reading }, time.Second)
+
 		after := func(fill float64) Flags {
 			reading.Utilization = fill
 			<-time.After(time.Second) // fake time
@@ -138,11 +142,13 @@ func TestSequenceAttributesArePreserved(t *testing.T) {
 	require.NoError(t, err)
 	e.AdaptTo(p.Pressure, time.Second)
 	e.Set(allFlags)
+
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p))
 	_, s := provider.Tracer("").Start(t.Context(), "a", trace.WithAttributes(attribute.String("long", strings.Repeat("x", 65))))
 	s.AddEvent("gone")
 	s.End()
 	require.NoError(t, p.ForceFlush(t.Context()))
+
 	got := memory.GetSpans()[0]
 	require.Equal(t, attribute.Int("long.size", 65), got.Attributes[0])
 	require.Equal(t, []attribute.KeyValue{processor.FirstKey.Int(1), processor.CountKey.Int(1)}, got.Attributes[2:])

@@ -25,9 +25,11 @@ func ExampleExporter_Set() {
 	_, span := provider.Tracer("shop").Start(context.Background(), "POST /orders",
 		trace.WithAttributes(attribute.String("http.request.body", `{"item":7}`)))
 	span.End()
+
 	for _, a := range memory.GetSpans()[0].Attributes {
 		fmt.Println(a.Key, a.Value.String())
 	}
+
 	_ = provider.Shutdown(context.Background())
 	// Output: http.request.body.size 10
 }

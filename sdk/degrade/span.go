@@ -47,12 +47,14 @@ func (e *Exporter) replaceValues(attributes []attribute.KeyValue) []attribute.Ke
 	if !slices.ContainsFunc(attributes, e.shouldReplace) {
 		return attributes
 	}
+
 	reduced := make([]attribute.KeyValue, 0, len(attributes))
 	for _, a := range attributes {
 		if !e.shouldReplace(a) {
 			reduced = append(reduced, a)
 			continue
 		}
+
 		key := a.Key + sizeSuffix
 		if !slices.ContainsFunc(attributes, func(b attribute.KeyValue) bool { return b.Key == key }) {
 			reduced = append(reduced, key.Int(size(a.Value)))

@@ -40,6 +40,7 @@ func TestStepsAtMostOncePerInterval(t *testing.T) {
 	step(999 * time.Millisecond)
 	require.Empty(t, got)
 	step(time.Millisecond)
+
 	dropped = 4
 	step(time.Second)
 	step(time.Millisecond)

@@ -45,6 +45,7 @@ func BenchmarkOnEnd(b *testing.B) {
 					if err != nil {
 						b.Fatal(err)
 					}
+
 					ended := endMany(b, goroutines, p, pause)
 					if err := p.Shutdown(context.Background()); err != nil {
 						b.Fatal(err)
@@ -59,9 +60,11 @@ func BenchmarkOnEnd(b *testing.B) {
 // endMany ends b.N spans across the given number of goroutines and returns the count.
 func endMany(b *testing.B, goroutines int, p sdktrace.SpanProcessor, pause func(i int)) (ended int64) {
 	b.ReportAllocs()
+
 	s := testSpan()
 	var all sync.WaitGroup
 	b.ResetTimer()
+
 	for g := range goroutines {
 		n := b.N*(g+1)/goroutines - b.N*g/goroutines
 		ended += int64(n)

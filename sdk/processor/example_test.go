@@ -16,6 +16,7 @@ func ExampleNew() {
 		fmt.Println(err)
 		return
 	}
+
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	for _, name := range []string{"browse", "add to cart", "pay"} {
 		_, span := provider.Tracer("shop").Start(context.Background(), name)
@@ -37,6 +38,7 @@ type printer struct{}
 func (printer) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpan) error {
 	for _, s := range spans {
 		fmt.Print(s.Name())
+
 		for _, a := range s.Attributes() {
 			switch a.Key {
 			case processor.FirstKey:

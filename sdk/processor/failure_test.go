@@ -49,6 +49,7 @@ func untilCancelled(ctx context.Context, _ []sdktrace.ReadOnlySpan) error {
 
 func start(t *testing.T, e sdktrace.SpanExporter, opts ...Option) *Processor {
 	t.Helper()
+
 	p, err := New(e, opts...)
 	require.NoError(t, err)
 	return p
@@ -63,6 +64,7 @@ func endSpans(p *Processor, spans int) {
 
 func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
+
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
@@ -96,6 +98,7 @@ func TestOnEndDoesNotBlockWhileExporterHangs(t *testing.T) {
 		synctest.Wait() // the worker is now blocked in the export
 		endSpans(p, 100)
 		require.Equal(t, began, time.Now(), "blocking would have advanced the fake clock")
+
 		stats := p.Stats()
 		require.Equal(t, uint64(84), stats.Dropped.QueueFull)
 		require.Equal(t, 16, stats.Queued)
@@ -110,6 +113,7 @@ func TestForceFlushTimeoutDoesNotCancelExport(t *testing.T) {
 		e, unblock := blockingExporter()
 		p := start(t, e)
 		endSpans(p, 1)
+
 		began := time.Now()
 		require.ErrorIs(t, p.ForceFlush(timeoutContext(t, time.Second)), context.DeadlineExceeded, "during the export")
 		require.ErrorIs(t, p.ForceFlush(timeoutContext(t, time.Second)), context.DeadlineExceeded, "while the worker is busy")
@@ -131,6 +135,7 @@ func TestShutdownTimeoutDropsQueuedSpans(t *testing.T) {
 		p := start(t, fakeExporter{export: untilCancelled, shutdown: func(context.Context) error { shutdowns++; return nil }},
 			WithQueueSize(8), WithBatchSize(2))
 		endSpans(p, 8)
+
 		began := time.Now()
 		require.ErrorIs(t, p.Shutdown(timeoutContext(t, time.Second)), context.DeadlineExceeded)
 		require.Equal(t, time.Second, time.Since(began))
@@ -163,10 +168,12 @@ func TestConcurrentShutdown(t *testing.T) {
 		calls := 0
 		p := start(t, fakeExporter{shutdown: func(context.Context) error { calls++; return broken }})
 		endSpans(p, 3)
+
 		results := make(chan error, 8)
 		for range cap(results) {
 			go func() { results <- p.Shutdown(t.Context()) }()
 		}
+
 		for range cap(results) {
 			require.ErrorIs(t, <-results, broken)
 		}
@@ -198,6 +205,7 @@ func TestConnectionErrorsAreRetried(t *testing.T) {
 					return nil
 				}})
 				endSpans(p, 3)
+
 				began := time.Now()
 				require.NoError(t, p.ForceFlush(t.Context()))
 				require.Greater(t, time.Since(began), 3*initialBackoff/10)
@@ -227,10 +235,12 @@ func TestRetriesStopAtDeadline(t *testing.T) {
 		connErr := &net.OpError{Op: "dial", Err: errors.New("refused")}
 		p := start(t, fakeExporter{export: func(context.Context, []sdktrace.ReadOnlySpan) error { return connErr }}, WithExportTimeout(20*time.Second))
 		endSpans(p, 1)
+
 		began := time.Now()
 		require.ErrorIs(t, p.ForceFlush(t.Context()), connErr)
 		require.Equal(t, 20*time.Second, time.Since(began))
 		endSpans(p, 2)
+
 		began = time.Now()
 		require.ErrorIs(t, p.Shutdown(timeoutContext(t, time.Second)), context.DeadlineExceeded)
 		require.Equal(t, time.Second, time.Since(began))

@@ -48,6 +48,7 @@ func New(exporter sdktrace.SpanExporter, opts ...Option) (*Processor, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Processor{
 		options:  o,
@@ -63,6 +64,7 @@ func New(exporter sdktrace.SpanExporter, opts ...Option) (*Processor, error) {
 		cancel()
 		return nil, err
 	}
+
 	w := worker{Processor: p, sequencer: sequencer{stream: newStreamID(), next: 1}, batch: make([]sdktrace.ReadOnlySpan, o.batchSize)}
 	go w.run(ctx)
 	return p, nil
@@ -115,6 +117,7 @@ func (p *Processor) ForceFlush(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	result := make(chan error, 1)
 	select {
 	case p.flush <- result:
@@ -123,6 +126,7 @@ func (p *Processor) ForceFlush(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	select {
 	case err := <-result:
 		return err
@@ -140,6 +144,7 @@ func (p *Processor) Shutdown(ctx context.Context) error {
 		p.stop <- ctx
 		context.AfterFunc(ctx, p.cancel)
 	})
+
 	select {
 	case <-p.done:
 		return p.err

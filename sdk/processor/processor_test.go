@@ -24,12 +24,14 @@ func (r *receiver) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpan)
 	if r.fail != nil && r.fail(r.calls) {
 		return errors.New("rejected")
 	}
+
 	for _, a := range spans[0].Attributes() {
 		if a.Key == FirstKey {
 			r.missing += a.Value.AsInt64() - r.next
 			r.next = a.Value.AsInt64()
 		}
 	}
+
 	r.next += int64(len(spans))
 	r.got += int64(len(spans))
 	return nil
@@ -47,6 +49,7 @@ func TestSequenceGapsEqualDroppedSpans(t *testing.T) {
 	r := &receiver{next: 1, fail: func(call int) bool { return call%3 == 0 }}
 	p, err := New(r, WithQueueSize(32), WithBatchSize(8))
 	require.NoError(t, err)
+
 	s := testSpan()
 	var producers sync.WaitGroup
 	for range 8 {
@@ -57,6 +60,7 @@ func TestSequenceGapsEqualDroppedSpans(t *testing.T) {
 		})
 	}
 	producers.Wait()
+
 	_ = p.ForceFlush(context.Background())
 	r.fail = nil // the worker is idle now
 	p.OnEnd(s)   // reveals the last gap

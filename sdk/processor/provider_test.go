@@ -24,6 +24,7 @@ func (b batchRecorder) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnl
 	if err := e.ExportSpans(ctx, spans); err != nil {
 		return err
 	}
+
 	*b.got = append(*b.got, e.GetSpans())
 	return nil
 }
@@ -35,6 +36,7 @@ func TestOnlyFirstSpanCarriesSequence(t *testing.T) {
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p), sdktrace.WithSpanProcessor(other),
 		sdktrace.WithRawSpanLimits(sdktrace.SpanLimits{AttributeCountLimit: 1, EventCountLimit: 1, LinkCountLimit: 1}))
 	tracer := provider.Tracer("shop")
+
 	for i := range 10 {
 		_, s := tracer.Start(t.Context(), "span")
 		s.SetAttributes(attribute.Int("i", i))
@@ -44,6 +46,7 @@ func TestOnlyFirstSpanCarriesSequence(t *testing.T) {
 
 	stream := got[0][0].Attributes[1].Value.AsString()
 	require.Regexp(t, "^[0-9a-f]{16}$", stream)
+
 	next := 0
 	for _, batch := range got {
 		for i, s := range batch {
@@ -53,9 +56,11 @@ func TestOnlyFirstSpanCarriesSequence(t *testing.T) {
 			}
 			require.Equal(t, want, s.Attributes)
 		}
+
 		next += len(batch)
 	}
 	require.Equal(t, 10, next)
+
 	for i, s := range other.Ended() {
 		require.Equal(t, []attribute.KeyValue{attribute.Int("i", i)}, s.Attributes(), "other processors must see the original span")
 	}
@@ -91,6 +96,7 @@ func TestMetrics(t *testing.T) {
 	}}, WithMeterProvider(meters))
 	endSpans(p, 3)
 	require.NoError(t, p.ForceFlush(t.Context()))
+
 	fail = true
 	endSpans(p, 2)
 	require.Error(t, p.ForceFlush(t.Context()))
@@ -100,6 +106,7 @@ func TestMetrics(t *testing.T) {
 		"triflow.processor.spans.dropped queue_full": 0, "triflow.processor.spans.dropped export_failed": 2,
 		"triflow.processor.spans.dropped shutdown": 0,
 	}, collect(t, reader))
+
 	fail = false
 	require.NoError(t, p.Shutdown(t.Context()))
 	require.Empty(t, collect(t, reader))
@@ -110,6 +117,7 @@ func collect(t *testing.T, reader sdkmetric.Reader) map[string]int64 {
 	t.Helper()
 	var all metricdata.ResourceMetrics
 	require.NoError(t, reader.Collect(t.Context(), &all))
+
 	got := map[string]int64{}
 	points := func(name string, ps []metricdata.DataPoint[int64]) {
 		for _, p := range ps {
@@ -117,9 +125,11 @@ func collect(t *testing.T, reader sdkmetric.Reader) map[string]int64 {
 			if reason, ok := p.Attributes.Value("reason"); ok {
 				key += " " + reason.AsString()
 			}
+
 			got[key] = p.Value
 		}
 	}
+
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			switch data := m.Data.(type) {

@@ -60,6 +60,7 @@ func (p *Processor) registerMetrics() (metric.Registration, error) {
 	if p.meters == nil {
 		return nil, nil
 	}
+
 	meter := p.meters.Meter(scope)
 	var errs [4]error
 	counter := func(i int, name, description string) metric.Int64ObservableCounter {
@@ -72,11 +73,13 @@ func (p *Processor) registerMetrics() (metric.Registration, error) {
 	dropped := counter(2, "triflow.processor.spans.dropped", "Spans dropped, by reason.")
 	queued, err := meter.Int64ObservableGauge("triflow.processor.queue.size", metric.WithUnit("{span}"), metric.WithDescription("Spans queued for export."))
 	errs[3] = err
+
 	for _, err := range errs {
 		if err != nil {
 			return nil, fmt.Errorf("create metrics: %w", err)
 		}
 	}
+
 	reason := func(r string) metric.MeasurementOption {
 		return metric.WithAttributeSet(attribute.NewSet(attribute.String("reason", r)))
 	}

@@ -22,13 +22,16 @@ type worker struct {
 func (w *worker) run(ctx context.Context) {
 	defer close(w.done)
 	defer w.cancel()
+
 	timer := time.NewTimer(w.delay)
 	defer timer.Stop()
+
 	for {
 		w.asleep.Store(true)
 		if w.ring.Len() >= w.batchSize {
 			w.signal()
 		}
+
 		select {
 		case <-w.wake:
 			w.asleep.Store(false)
@@ -76,6 +79,7 @@ func (w *worker) take(batch []sdktrace.ReadOnlySpan) {
 		if taken == 0 {
 			runtime.Gosched()
 		}
+
 		n += taken
 	}
 }
@@ -88,6 +92,7 @@ func (w *worker) exportBatch(ctx context.Context, batch []sdktrace.ReadOnlySpan)
 	batch[0] = withSequence(batch[0], w.sequencer.stream, first, len(batch))
 	ctx, cancel := context.WithTimeout(ctx, w.exportTimeout)
 	defer cancel()
+
 	err := retryConnectionErrors(ctx, func() error {
 		return w.safeCall(func() error { return w.exporter.ExportSpans(ctx, batch) })
 	})

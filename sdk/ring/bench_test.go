@@ -52,6 +52,7 @@ func run(b *testing.B, producers int, offer func(*int) bool, take func() int) {
 			if n > 0 {
 				continue
 			}
+
 			select {
 			case <-stop:
 				return
@@ -61,6 +62,7 @@ func run(b *testing.B, producers int, offer func(*int) bool, take func() int) {
 		}
 	})
 	b.ResetTimer()
+
 	for range producers {
 		offering.Go(func() {
 			v := new(int)

@@ -73,9 +73,11 @@ func newModel(producers, offers, consumers, takes, batch uint8) model {
 	for i := range m.slots {
 		m.slots[i].sequence = uint8(i)
 	}
+
 	for i := range producers {
 		m.threads[i] = modelThread{at: offerLoadTail, left: offers - 1, value: 16*(i+1) + 1}
 	}
+
 	for i := range consumers {
 		m.threads[producers+i] = modelThread{at: takeLoadHead, left: takes - 1, batch: batch}
 	}
@@ -105,6 +107,7 @@ func (m *model) advanceOffer(t *modelThread, o order) error {
 			t.next(offerLoadTail)
 			return nil
 		}
+
 		t.position, t.at = m.tail, offerLoadSequence
 	case offerLoadSequence:
 		switch {
@@ -133,6 +136,7 @@ func (m *model) advanceOffer(t *modelThread, o order) error {
 		if s.value != 0 {
 			return fmt.Errorf("value %d overwrote %d", t.value, s.value)
 		}
+
 		s.value = t.value
 		t.at = offerPublish
 		if o == publishThenWrite {
@@ -161,11 +165,13 @@ func (m *model) advanceTake(t *modelThread) error {
 				return nil
 			}
 		}
+
 		t.at = takeClaim
 		if t.n == 0 {
 			if m.head == t.position && m.tail != m.head && !m.any(offerWrite, offerPublish) {
 				return fmt.Errorf("take failed with %d values queued", m.tail-m.head)
 			}
+
 			t.at = takeLoadHeadAgain
 		}
 	case takeLoadHeadAgain:
@@ -179,6 +185,7 @@ func (m *model) advanceTake(t *modelThread) error {
 			t.at = takeLoadHead
 			return nil
 		}
+
 		m.head += t.n
 		t.at = takeRead
 	case takeRead:
@@ -189,6 +196,7 @@ func (m *model) advanceTake(t *modelThread) error {
 		if m.taken[t.position] {
 			return fmt.Errorf("position %d: taken twice", t.position)
 		}
+
 		m.taken[t.position] = true
 		s.value = 0
 		t.at = takeRelease
@@ -211,6 +219,7 @@ func (t *modelThread) next(first step) {
 		*t = modelThread{}
 		return
 	}
+
 	*t = modelThread{at: first, left: t.left - 1, batch: t.batch, value: t.value}
 	if t.value != 0 {
 		t.value++
@@ -235,10 +244,12 @@ func (m *model) checkRace() error {
 		if t.at != offerWrite && t.at != takeRead {
 			continue
 		}
+
 		slot := t.position % modelCapacity
 		if owners[slot] != 0 {
 			return fmt.Errorf("threads %d and %d both own slot %d", owners[slot]-1, i, slot)
 		}
+
 		owners[slot] = i + 1
 	}
 	return nil
@@ -252,6 +263,7 @@ func (m *model) checkFinal() error {
 		if v <= last[v/16] {
 			return fmt.Errorf("position %d: value %d after %d", p, v, last[v/16])
 		}
+
 		last[v/16] = v
 		if m.taken[p] != (p < m.head) {
 			return fmt.Errorf("position %d: taken %v with head %d", p, m.taken[p], m.head)
@@ -275,6 +287,7 @@ func explore(start model, o order) (states int, err error) {
 			if m.threads[i].at == idle {
 				continue
 			}
+
 			moved = true
 			n := m
 			if err := n.advance(i, o); err != nil {
@@ -316,6 +329,7 @@ func TestIntegrationAllInterleavings(t *testing.T) {
 			if tc.close {
 				m.threads[modelThreads-1].at = closeTail
 			}
+
 			states, err := explore(m, writeThenPublish)
 			require.NoError(t, err)
 			t.Logf("%d states", states)

@@ -38,6 +38,7 @@ func New[T any](capacity int) *Ring[T] {
 	if capacity > minCapacity {
 		n = 1 << bits.Len64(uint64(capacity)-1)
 	}
+
 	r := &Ring[T]{slots: make([]slot[T], n), mask: n - 1}
 	for i := range r.slots {
 		r.slots[i].sequence.Store(uint64(i))
@@ -52,6 +53,7 @@ func (r *Ring[T]) Offer(v T) bool {
 		if position&closedBit != 0 {
 			return false
 		}
+
 		s := &r.slots[position&r.mask]
 		switch sequence := s.sequence.Load(); {
 		case sequence < position: // full: the slot is still in use from the previous lap

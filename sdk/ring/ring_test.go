@@ -16,6 +16,7 @@ func TestCapacityRoundsUp(t *testing.T) {
 		t.Run(fmt.Sprint(tc.requested), func(t *testing.T) {
 			r := New[int](tc.requested)
 			require.Equal(t, tc.got, r.Cap())
+
 			for i := range tc.got {
 				require.True(t, r.Offer(i))
 			}
@@ -59,6 +60,7 @@ func TestSequentialUseMatchesSlice(t *testing.T) {
 			"close": func(t *rapid.T) {
 				if rapid.IntRange(0, 9).Draw(t, "chance") == 0 {
 					r.Close()
+
 					isClosed = true
 				}
 			},
@@ -77,6 +79,7 @@ func TestTakeClearsSlot(t *testing.T) {
 		require.True(t, r.Offer(new(int)))
 	}
 	require.Equal(t, 3, r.TakeBatch(make([]*int, 3)))
+
 	for i := range r.slots {
 		require.Nil(t, r.slots[i].value)
 	}
@@ -114,6 +117,7 @@ func TestConcurrentProducersAndConsumers(t *testing.T) {
 					}
 				})
 			}
+
 			taken := make([][]pair, consumers)
 			for c := range consumers {
 				taking.Go(func() { taken[c] = takeAll(r) })
@@ -170,6 +174,7 @@ func TestAcceptedIsFinalAfterClose(t *testing.T) {
 				}
 				mu.Lock()
 				defer mu.Unlock()
+
 				accepted += n
 			})
 		}

@@ -43,6 +43,7 @@ func NewAdaptive(target, floor float64, interval time.Duration, source func() pr
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+
 	a := &Adaptive{target: target, floor: floor, ratio: target, monitor: pressure.NewMonitor(source, interval, time.Now)}
 	a.set(target)
 	return a, nil

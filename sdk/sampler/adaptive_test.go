@@ -37,6 +37,7 @@ func TestAdaptiveStaysBetweenFloorAndTarget(t *testing.T) {
 		}
 		run()
 		require.Equal(t, 0.05, a.ratio)
+
 		reading = pressure.Reading{}
 		run()
 		require.Equal(t, "ot=th:8", a.ShouldSample(p).Tracestate.String())
@@ -48,6 +49,7 @@ func TestAdaptiveSteps(t *testing.T) {
 		var reading pressure.Reading
 		a, err := NewAdaptive(0.5, 0.4, time.Second, func() pressure.Reading { return reading })
 		require.NoError(t, err)
+
 		for _, step := range []struct {
 			name  string
 			fill  float64
@@ -68,7 +70,8 @@ func TestAdaptiveSteps(t *testing.T) {
 			reading.Utilization = step.fill
 			reading.Dropped += step.lost
 			<-time.After(time.Second) // fake time
-			for range 3 {             // only one step per interval
+
+			for range 3 { // only one step per interval
 				a.ShouldSample(parameters(t, "ffffffffffffffffffffffffffffffff", ""))
 			}
 			require.InDelta(t, step.ratio, a.ratio, 1e-12, step.name)
@@ -88,6 +91,7 @@ func TestAdaptiveCountsAreUnbiased(t *testing.T) {
 		for i := range n {
 			if i%perSecond == 0 {
 				<-time.After(time.Second) // fake time
+
 				reading.Utilization = float64(i / perSecond / 50 % 2)
 			}
 			var id trace.TraceID
@@ -108,8 +112,10 @@ func TestAdaptiveCountsAreUnbiased(t *testing.T) {
 // adjustedCount returns 2^56 / (2^56 - T) for the threshold T in state.
 func adjustedCount(t *testing.T, state trace.TraceState) float64 {
 	t.Helper()
+
 	th, ok := strings.CutPrefix(state.Get("ot"), "th:")
 	require.True(t, ok)
+
 	rejected, err := strconv.ParseUint(th+strings.Repeat("0", 14-len(th)), 16, 64)
 	require.NoError(t, err)
 	return math.Exp2(56) / (math.Exp2(56) - float64(rejected))
@@ -120,17 +126,21 @@ func TestAdaptiveChildrenKeepRootThreshold(t *testing.T) {
 		exporter := tracetest.NewInMemoryExporter()
 		a, err := NewAdaptive(1, 0.25, time.Second, func() pressure.Reading { return pressure.Reading{Utilization: 1} })
 		require.NoError(t, err)
+
 		tracer := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(a))).Tracer("")
 		ctx, root := tracer.Start(t.Context(), "root")
 		for range 60 {
 			<-time.After(time.Second) // fake time
+
 			_, other := tracer.Start(t.Context(), "other root")
 			other.End()
+
 			_, child := tracer.Start(ctx, "child")
 			child.End()
 		}
 		root.End()
 		require.Equal(t, 0.25, a.ratio)
+
 		for _, s := range exporter.GetSpans() {
 			if s.SpanContext.TraceID() == root.SpanContext().TraceID() {
 				require.Equal(t, "ot=th:0", s.SpanContext.TraceState().String(), s.Name)
@@ -172,6 +182,7 @@ func TestNewAdaptiveValidation(t *testing.T) {
 			require.Nil(t, a)
 		})
 	}
+
 	_, err := NewAdaptive(2, 0, 0, nil)
 	for _, wantErr := range []string{"ratios", "interval", "source"} {
 		require.ErrorContains(t, err, wantErr, "all errors must be reported")

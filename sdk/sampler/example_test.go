@@ -34,11 +34,13 @@ func ExampleNewAdaptive() {
 		fmt.Println(err)
 		return
 	}
+
 	adaptive, err := sampler.NewAdaptive(0.5, 0.01, time.Second, spans.Pressure)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
+
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(adaptive)),
 		sdktrace.WithSpanProcessor(spans),

@@ -14,6 +14,7 @@ func Consistent(ratio float64) sdktrace.Sampler {
 	if !(ratio >= minRatio) { // also true for NaN
 		return neverSampler{description}
 	}
+
 	t := fromRatio(min(ratio, 1), precision)
 	return consistent{t, t.String(), description}
 }

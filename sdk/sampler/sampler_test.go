@@ -99,6 +99,7 @@ func TestOutOfRangeRatios(t *testing.T) {
 			if tc.keep {
 				id = "00000000000000000000000000000001"
 			}
+
 			got := s.ShouldSample(parameters(t, id, "ot=th:c"))
 			require.Equal(t, tc.keep, got.Decision == sdktrace.RecordAndSample)
 			require.Equal(t, tc.want, got.Tracestate.String())
@@ -171,6 +172,7 @@ func TestOtherTracestateIsPreserved(t *testing.T) {
 		if len(pairs) > 0 {
 			members = append([]string{"ot=" + strings.Join(pairs, ";")}, vendors...)
 		}
+
 		state, err := trace.ParseTraceState(strings.Join(members, ","))
 		require.NoError(t, err)
 
@@ -178,6 +180,7 @@ func TestOtherTracestateIsPreserved(t *testing.T) {
 		got := Consistent(rapid.Float64Range(0, 1).Draw(t, "ratio")).ShouldSample(p)
 		left := otherPairs(got.Tracestate.Get("ot"))
 		require.ElementsMatch(t, pairs, left)
+
 		for _, v := range vendors {
 			key, value, _ := strings.Cut(v, "=")
 			require.Equal(t, value, got.Tracestate.Get(key))
@@ -208,6 +211,7 @@ func TestChildrenInheritRootThreshold(t *testing.T) {
 	exporter := tracetest.NewInMemoryExporter()
 	root := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(Consistent(0.5))))
 	child := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(Consistent(0.001))))
+
 	for range 64 {
 		ctx, rootSpan := root.Tracer("").Start(context.Background(), "root")
 		_, childSpan := child.Tracer("").Start(ctx, "child")
@@ -215,8 +219,10 @@ func TestChildrenInheritRootThreshold(t *testing.T) {
 		childSpan.End()
 		rootSpan.End()
 	}
+
 	spans := exporter.GetSpans()
 	require.NotEmpty(t, spans)
+
 	for _, s := range spans {
 		require.Equal(t, "ot=th:8", s.SpanContext.TraceState().String())
 	}
@@ -232,6 +238,7 @@ func traceIDGen() *rapid.Generator[trace.TraceID] {
 
 func parameters(t *testing.T, id, state string) sdktrace.SamplingParameters {
 	t.Helper()
+
 	parsed, err := trace.TraceIDFromHex(id)
 	require.NoError(t, err)
 	ts, err := trace.ParseTraceState(state)

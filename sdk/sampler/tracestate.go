@@ -26,6 +26,7 @@ func parseRandomness(ot string) (randomness, bool) {
 		if len(value) != digits || strings.Trim(value, "0123456789abcdef") != "" {
 			return 0, false
 		}
+
 		r, err := strconv.ParseUint(value, 16, 64)
 		return randomness(r), err == nil
 	}
@@ -46,6 +47,7 @@ func withThreshold(state trace.TraceState, th string) trace.TraceState {
 			}
 			return next
 		}
+
 		kept = withoutLast(kept)
 	}
 }
@@ -61,6 +63,7 @@ func withoutThreshold(state trace.TraceState) trace.TraceState {
 	case value == "":
 		return state.Delete(otKey)
 	}
+
 	next, err := state.Insert(otKey, value)
 	if err != nil {
 		return state.Delete(otKey)

@@ -38,6 +38,7 @@ func startBackend(t *testing.T, program string, args ...string) *backend {
 	path, dir := testenv.Program(t, program), t.TempDir()
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	b := &backend{program, &url.URL{Scheme: "http", Host: "127.0.0.1:" + ports[0]}}
 	ready := "/health"
 	if program == prometheus {

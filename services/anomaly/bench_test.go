@@ -24,6 +24,7 @@ func BenchmarkPush(b *testing.B) {
 		for i := range points {
 			all = append(all, gauge(fmt.Sprint("process.m", i), r.deps.Now(), float64(i)))
 		}
+
 		batch := metricsBatch(b, position, all...)
 		batch.ReceiveTime = r.deps.Now()
 		b.StartTimer()
@@ -56,14 +57,17 @@ func BenchmarkFleet(b *testing.B) {
 			batches = append(batches, batch)
 		}
 		b.StartTimer()
+
 		for _, batch := range batches {
 			require.NoError(b, h.s.Push(b.Context(), batch))
 		}
 	}
 	empty := heapBytes()
+
 	for range warmUpExports {
 		export()
 	}
+
 	for b.Loop() {
 		export()
 	}

@@ -83,6 +83,7 @@ func TestRareEventsAreNormalUntilTheyBurst(t *testing.T) {
 		if n >= -5 {
 			total += 15
 		}
+
 		all = append(all, counter("errors", windowEnd(12*n).Add(-time.Duration(random.IntN(1e7))), total))
 	}
 	h.export("a", all)
@@ -113,11 +114,13 @@ func TestReplayWithRestartEqualsTheDetector(t *testing.T) {
 				want = append(want, fmt.Sprint(a.Start, a.End, a.Score))
 			}
 		}
+
 		for _, a := range h.all() {
 			got = append(got, fmt.Sprint(a.GetStartTime().AsTime().UnixNano(), a.GetEndTime().AsTime().UnixNano(), a.GetScore()))
 			require.Greater(t, len(h.chart(a)), 60)
 		}
 		require.ElementsMatch(t, want, got)
+
 		scores[h.all()[0].GetScore()] = true
 	}
 	require.Len(t, scores, 2, "the false-alarm rate must have an effect")
@@ -131,6 +134,7 @@ func TestOldOrCorruptSnapshotIsCompletedFromRecentData(t *testing.T) {
 		h.replay(-80, -21, healthy("pay"))
 		h.wait(time.Second)
 		require.NoError(t, h.s.monitor.SaveBaselines())
+
 		old, err := os.ReadFile(path)
 		require.NoError(t, err)
 		if corrupt {
@@ -217,6 +221,7 @@ func TestChartShowsTheExpectedBand(t *testing.T) {
 	require.Equal(t, anomalyv1.AnomalyKind_ANOMALY_KIND_LEVEL_SHIFT, a.GetKind())
 	require.Regexp(t, `^threads rose to \d{4} \(expected [\d.]+\)\.$`, a.GetDescription())
 	require.Len(t, h.chart(a), 70)
+
 	for i, p := range h.chart(a) {
 		require.InDelta(t, 40, p.GetBand().GetExpected(), 3)
 		require.Equal(t, i >= 60, p.GetValue() > p.GetBand().GetUpper())

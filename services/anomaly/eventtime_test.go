@@ -174,6 +174,7 @@ func TestFaultOfEitherReplicaIsDetectedPromptlyWhenOneIsAhead(t *testing.T) {
 		h.live(1, 29, func(n int) []load {
 			return append(failing("pay", 26+faulty, 999)(n+faulty), load{window: n + other, service: "pay", instance: "b", ok: 200})
 		})
+
 		want := []string{fmt.Sprintf("pay service.error.ratio %d-", 26+faulty)}
 		require.Equal(t, want, h.anomalies())
 		h.restart(time.Second)
@@ -198,6 +199,7 @@ func TestSkewedReplicaDoesNotChangeTheRate(t *testing.T) {
 				h.restart(0)
 				h.wait(time.Second)
 				require.Empty(t, h.anomalies())
+
 				each *= 10
 				h.live(101, 130, traffic)
 				require.Len(t, h.anomalies(), 1, "a real increase")

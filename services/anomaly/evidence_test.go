@@ -26,6 +26,7 @@ func (h *harness) readEvidence(source evidencev1.Source, from, to int, services 
 		Source: source, History: true, Services: services, Range: &evidencev1.Range{Start: windowEnd(from).UnixMilli(), End: windowEnd(to).UnixMilli()},
 	})
 	require.NoError(h.t, err)
+
 	byName := map[string]*evidencev1.Series{}
 	for _, s := range out.GetSeries() {
 		names := fmt.Sprintln(s.GetResource().GetServiceId(), s.GetPeer().GetServiceId(), s.GetOperation(), s.GetSignal(), s.GetName())
@@ -66,6 +67,7 @@ func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
 	h := newHarness(t, nil)
 	last := begin.AddDate(0, -3, 0)
 	var metrics []*metricsv1.Metric
+
 	for i := -400; i <= 0; i++ {
 		metrics = append(metrics, gauge("slow", last.Add(time.Duration(i)*5*time.Minute), float64(i)), gauge("fast", last.Add(time.Duration(i)*time.Second), float64(i)))
 	}
@@ -75,6 +77,7 @@ func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
 	for i := -359.0; i <= 1; i++ {
 		want = append(want, i)
 	}
+
 	got, _ := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
 	require.Equal(t, want, got["pay slow"].GetValues())
 	require.Equal(t, want, got["pay fast"].GetValues())
@@ -83,6 +86,7 @@ func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
 func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 	h := newHarness(t, nil)
 	var metrics []*metricsv1.Metric
+
 	for i := range 5001 {
 		metrics = append(metrics, gauge(fmt.Sprint("m", i), windowEnd(1), 1))
 	}
@@ -109,6 +113,7 @@ func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
 	h := newHarness(t, nil)
 	var metrics []*metricsv1.Metric
+
 	for i := -1000; i <= 1; i++ {
 		at := begin.Add(time.Duration(i) * 5 * time.Second)
 		metrics = append(metrics, gauge("m", at, 1))

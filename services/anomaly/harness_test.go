@@ -78,6 +78,7 @@ func newHarnessWithMeter(t testing.TB, change func(*Config), meter metric.Meter)
 	if change != nil {
 		change(&h.cfg)
 	}
+
 	h.deps = Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: meter, Dir: t.TempDir(), Logs: &h.templates,
 		Now:      func() time.Time { return begin.Add(time.Duration(h.clock.Load())) },
@@ -124,6 +125,7 @@ func (h *harness) wait(d time.Duration) {
 	h.clock.Add(int64(d))
 	_, err := h.ReportBacklog(h.t.Context(), h.backlog)
 	require.NoError(h.t, err)
+
 	for range 2 {
 		_, err = h.ReportProgress(h.t.Context(), h.spans.Report("assembly", handoffv1.Signal_SIGNAL_TRACES))
 		require.NoError(h.t, err)
@@ -173,8 +175,10 @@ func (l load) series() (out []*anomalyv1.IncrementSeries) {
 		add("triflow_log_records_total", l.ok, map[string]string{spanseries.Service: l.service, "template_id": cmp.Or(l.template, "t1"), "severity": l.severity})
 		return out
 	}
+
 	w := cmp.Or(l.weight, 1)
 	add(spanseries.RequestVariance, (l.ok+l.failed)*w*(w-1), map[string]string{spanseries.Service: l.service})
+
 	for i, count := range []float64{l.ok * w, l.failed * w} {
 		name, labels := spanseries.InstanceRequests, map[string]string{spanseries.Service: l.service}
 		if l.server != "" {
@@ -183,6 +187,7 @@ func (l load) series() (out []*anomalyv1.IncrementSeries) {
 		if i == 1 {
 			labels[spanseries.Failed] = spanseries.True
 		}
+
 		add(name, count, labels).Distribution = &anomalyv1.Distribution{Sum: count * math.Exp2(-5), BucketIndexes: []int32{-5 << spanseries.Schema}, BucketCounts: []float64{count}}
 	}
 	return out
@@ -202,8 +207,10 @@ func (h *harness) send(loads ...load) {
 		batch.Sender(l.service, l.instance).Observe(uint64(windowEnd(l.window).UnixNano()))
 		tracker.Accept(batch)
 		tracker.Release(batch)
+
 		in.Series = append(in.Series, incrementstest.Encode(l.series())...)
 	}
+
 	_, err := h.series.AddIncrements(tenant.NewContext(h.t.Context(), h.tenant), in)
 	require.NoError(h.t, err)
 }
@@ -237,6 +244,7 @@ func (h *harness) anomalies() (out []string) {
 		if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
 			text += " absent"
 		}
+
 		out = append(out, text)
 	}
 	slices.Sort(out)
@@ -273,6 +281,7 @@ func (h *harness) promQL(query string, at time.Time) (matrix model.Matrix, warni
 	}
 	var vector model.Vector
 	require.NoError(h.t, json.Unmarshal(data.Result, &vector))
+
 	for _, s := range vector {
 		stream := &model.SampleStream{Metric: s.Metric}
 		if s.Histogram != nil {
@@ -280,6 +289,7 @@ func (h *harness) promQL(query string, at time.Time) (matrix model.Matrix, warni
 		} else {
 			stream.Values = []model.SamplePair{{Timestamp: s.Timestamp, Value: s.Value}}
 		}
+
 		matrix = append(matrix, stream)
 	}
 	return matrix, warnings
@@ -288,6 +298,7 @@ func (h *harness) promQL(query string, at time.Time) (matrix model.Matrix, warni
 // valuesOf returns the values of the only series of a result.
 func (h *harness) valuesOf(matrix model.Matrix) (values []float64) {
 	require.Len(h.t, matrix, 1)
+
 	for _, p := range matrix[0].Values {
 		values = append(values, float64(p.Value))
 	}

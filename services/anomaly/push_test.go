@@ -42,6 +42,7 @@ func resourceBatch(t testing.TB, position uint64, resource map[string]string, me
 	for key, value := range resource {
 		attributes = append(attributes, &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}})
 	}
+
 	payload, err := proto.Marshal(&collectorv1.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{
 		Resource: &resourcev1.Resource{Attributes: attributes}, ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: metrics}},
 	}}})
@@ -79,10 +80,12 @@ func TestDetectsGaugesAndCounters(t *testing.T) {
 	total := int64(0)
 	for i := range 40 {
 		r.clock.Add(int64(10 * time.Second))
+
 		busy, rate := 0.2, int64(500)
 		if i >= 30 {
 			busy, rate = 0.9, 0
 		}
+
 		total += rate
 		r.push(uint64(i+1), gauge("process.cpu.utilization", r.deps.Now(), busy), counter("orders", r.deps.Now(), total))
 		if i == 15 {
@@ -101,6 +104,7 @@ func TestSparseSeriesDoesNotTimeOut(t *testing.T) {
 	r := newHarness(t, nil)
 	for i := range 30 {
 		r.wait(time.Second)
+
 		busy := 0.2
 		if i >= 20 {
 			busy = 0.9
@@ -108,6 +112,7 @@ func TestSparseSeriesDoesNotTimeOut(t *testing.T) {
 		r.push(uint64(i+1), gauge("process.cpu.utilization", r.deps.Now(), busy))
 		r.wait(79 * time.Second)
 	}
+
 	got := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
 	require.Len(t, got, 1)
 	require.Nil(t, got[0].GetEndTime())
@@ -149,6 +154,7 @@ func TestCanceledPushSurvivesRestart(t *testing.T) {
 	r := newHarness(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	batch := metricsBatch(t, 1, gauge("load", begin, 2))
 	if r.s.Push(ctx, batch) != nil {
 		r.deliver(batch)

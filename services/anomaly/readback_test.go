@@ -31,6 +31,7 @@ func exportsOfAllTypes(n int) (exports [][]*metricsv1.Metric) {
 		if i == 1-n || i == n/3-n {
 			start, fast, slow = at-uint64(4*time.Second), 0, 0
 		}
+
 		value := noisy(-29, -20, 5)(i)
 		fast += 40
 		slow += uint64(value) - 35
@@ -81,9 +82,11 @@ func TestDeliveryOfMetricsDoesNotChangeAnomalies(t *testing.T) {
 	exports := exportsOfAllTypes(120)
 	live := newHarness(t, nil)
 	live.exportEach(exports)
+
 	for _, name := range []string{"level", "total", "added", "classic.rate", "classic.mean", "native.rate", "native.mean"} {
 		require.Contains(t, fmt.Sprint(live.anomalies()), "pay "+name+" -29-")
 	}
+
 	for name, deliver := range map[string]func(*harness){
 		"at once": func(h *harness) { h.export("a", slices.Concat(exports...)) },
 		"repeated": func(h *harness) {
@@ -172,10 +175,12 @@ func TestFailedReadOfLateMetricsIsRepeated(t *testing.T) {
 	h := newHarness(t, nil)
 	store, points := h.countReads(), utilization()
 	h.export("a", points[15:])
+
 	store.err = errors.New("disk error")
 	h.export("a", points[:15])
 	require.ErrorIs(t, h.s.evaluate(t.Context()), store.err)
 	require.Empty(t, h.anomalies())
+
 	store.err = nil
 	h.wait(0)
 	require.Equal(t, []string{"pay cpu.utilization -4-"}, h.anomalies())
@@ -188,6 +193,7 @@ func TestMetricAnomalyIsLocalizedByStoredAttributes(t *testing.T) {
 		resource := map[string]string{"service.name": "pay", "service.instance.id": fmt.Sprint(i), "service.version": version}
 		h.deliver(resourceBatch(t, h.sequence, resource, threads(-80, 0, noisy(-5, 0, float64(1+i/2*3)))))
 	}
+
 	got, err := h.LocalizeAnomaly(t.Context(), &anomalyv1.LocalizeAnomalyRequest{Id: h.all()[0].GetId()})
 	require.NoError(t, err)
 	require.Empty(t, got.GetUnavailableReason())

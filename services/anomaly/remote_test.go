@@ -58,6 +58,7 @@ func newRemoteHarness(t *testing.T, p *proxy) remoteHarness {
 	if p != nil {
 		configure = p.config
 	}
+
 	h.harness = newHarnessWithMeter(t, configure, sdkmetric.NewMeterProvider(sdkmetric.WithReader(h.metrics)).Meter(""))
 	h.tenant = t.Name()[strings.LastIndex(t.Name(), "/")+1:]
 	return h
@@ -86,15 +87,18 @@ func (h remoteHarness) serve(from, to int) {
 func (h remoteHarness) samples(query string, window int) map[string][]string {
 	matrix, warnings := h.promQL(query, windowEnd(window))
 	require.Empty(h.t, warnings, query)
+
 	all := map[string][]string{}
 	for _, s := range matrix {
 		name := model.LabelSet(s.Metric).String()
 		for _, p := range s.Values {
 			all[name] = append(all[name], fmt.Sprintf("%d %.9g", p.Timestamp, float64(p.Value)))
 		}
+
 		for _, p := range s.Histograms {
 			encoded, err := p.MarshalJSON()
 			require.NoError(h.t, err)
+
 			all[name] = append(all[name], string(encoded))
 		}
 	}
@@ -111,6 +115,7 @@ func (h remoteHarness) direct(query string, window int) model.Matrix {
 	client, err := promapi.NewClient(promapi.Config{Address: h.proxy.url.String()})
 	require.NoError(h.t, err)
 	defer client.(promapi.CloseIdler).CloseIdleConnections()
+
 	result, _, _, err := promv1.NewAPI(client).Query(h.t.Context(), query, windowEnd(window))
 	require.NoError(h.t, err)
 	return result.(model.Matrix)
@@ -141,6 +146,7 @@ func (h remoteHarness) expectExported(window int, increase float64, resets int) 
 func (h remoteHarness) stats() map[string]float64 {
 	var data metricdata.ResourceMetrics
 	require.NoError(h.t, h.metrics.Collect(h.t.Context(), &data))
+
 	all := map[string]float64{}
 	for _, m := range data.ScopeMetrics[0].Metrics {
 		name := strings.TrimPrefix(m.Name, "triflow.anomaly.remote.")
@@ -194,6 +200,7 @@ func (h remoteHarness) everyKind(from, to int) {
 func testRemoteEquality(t *testing.T, p *proxy) {
 	const everything = `{__name__=~".+"}[10m]`
 	h, local := newRemoteHarness(t, p), newRemoteHarness(t, nil)
+
 	for _, end := range []int{10, 20, 30} {
 		local.everyKind(end-9, end)
 		h.everyKind(end-9, end)
@@ -203,6 +210,7 @@ func testRemoteEquality(t *testing.T, p *proxy) {
 	}
 	local.at(60)
 	h.at(60)
+
 	want := local.samples(everything, 30)
 	for _, name := range []string{
 		"queue_length", "bytes_total", "orders_total", "classic_bucket", "native", "target_info", requests, "triflow_instance_latency_seconds",
@@ -216,6 +224,7 @@ func testRemoteEquality(t *testing.T, p *proxy) {
 	require.Zero(t, h.stats()["samples rejected"])
 	wiped := newRemoteHarness(t, p)
 	wiped.at(60)
+
 	queries := []string{
 		`sum(rate(orders_total[1m]))`, `histogram_quantile(0.5, rate(classic_bucket[1m]))`, `bytes_total - bytes_total offset 1m`,
 		`triflow_instance_requests_failed_total / ` + requests, `queue_length * on (job, instance) target_info`,
@@ -226,10 +235,12 @@ func testRemoteEquality(t *testing.T, p *proxy) {
 		maps.DeleteFunc(want, func(_ string, samples []string) bool { return strings.Contains(samples[0], "count") }) // native histograms
 	}
 	require.Equal(t, want, wiped.samples(everything, 30))
+
 	for _, query := range queries {
 		require.NotEmpty(t, local.samples(query, 30), query)
 		require.Equal(t, local.samples(query, 30), wiped.samples(query, 30), query)
 	}
+
 	selection := `{__name__=~"classic.*|queue_length"}`
 	require.Equal(t, local.listing(selection, "le"), wiped.listing(selection, "le"))
 }
@@ -247,6 +258,7 @@ func (h remoteHarness) listing(selector, label string) (all []string) {
 func testRemoteTenants(t *testing.T, p *proxy) {
 	h := newRemoteHarness(t, p)
 	h.at(1)
+
 	for name, resource := range map[string]map[string]string{
 		"victim":   {"service.name": "secret", "secret.label": "secret"},
 		"attacker": {"service.name": "own", "triflow.tenant": "victim"},
@@ -255,6 +267,7 @@ func testRemoteTenants(t *testing.T, p *proxy) {
 		h.deliver(resourceBatch(t, 1, resource, []*metricsv1.Metric{gauge("shared", windowEnd(1), 1), gauge(resource["service.name"], windowEnd(1), 1)}))
 	}
 	require.NoError(t, h.export(1))
+
 	for _, name := range []string{"victim", "attacker"} {
 		_, sent := p.tenants.Load(name)
 		require.True(t, sent, "tenant header")
@@ -267,11 +280,13 @@ func testRemoteTenants(t *testing.T, p *proxy) {
 	require.Len(t, h.samples(`shared`, 1), 1)
 	h.tenant = "attacker"
 	require.Len(t, h.samples(`shared{job="own",triflow_tenant="victim"}`, 1), 1, "the label of the series is preserved")
+
 	for _, selector := range []string{
 		`secret`, `shared`, `{__name__=~".+"}`, `{triflow_tenant="victim"}`, `{triflow_tenant=~".+"}`, `{__name__=~".+",triflow_tenant!="attacker"}`,
 		`{job="\"} or {job=\"secret"}`, `{job="\\",job=~".+"}`, `{"job=\"x\"} or {job"="secret"}`, `{__graphite__="*"}`,
 	} {
 		assert.NotContains(t, fmt.Sprint(h.promQL(selector, windowEnd(1))), "secret", selector)
+
 		for _, label := range []string{"job", "__name__", "../../label/job", "job/values?"} {
 			assert.NotContains(t, fmt.Sprint(h.listing(selector, label)), "secret", selector)
 		}
@@ -357,6 +372,7 @@ func TestIntegrationRemoteWriteRejections(t *testing.T) {
 		h.serve(999, 1000)
 	}
 	require.NoError(t, h.export(1000))
+
 	for _, h.tenant = range []string{"a", "b"} {
 		h.expectExported(1000, 40, 0)
 	}

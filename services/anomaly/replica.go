@@ -44,6 +44,7 @@ func NewReplica(cfg Config, deps Deps, db *clickhouse.DB) (*Replica, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	r, m := &Replica{cfg: cfg, deps: deps, db: db}, newMetrics(deps.Meter)
 	var err error
 	r.follower, err = replication.Open(replication.Options{
@@ -105,12 +106,14 @@ func (r *Replica) Activate(ctx context.Context, resign context.CancelCauseFunc) 
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Service{deps: r.deps, metrics: newMetrics(r.deps.Meter), spanView: r.cfg.spanView(), store: leader.Store(), ingester: leader}
 	s.closers = []func() error{leader.Close, func() error { r.active.Store(nil); return nil }}
 	a := &Active{service: s, leader: leader, resign: resign}
 	if err := r.open(ctx, a); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
+
 	s.closers = append(s.closers, leader.SaveBaselines)
 	r.active.Store(a)
 	return a, nil

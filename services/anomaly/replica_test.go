@@ -56,9 +56,11 @@ func (h replicaHarness) activate(r *Replica) term {
 	require.NoError(h.t, err)
 	var writes sync.WaitGroup
 	writes.Go(func() { a.leader.Run(ctx, resign) })
+
 	stopWrites := func() { resign(nil); writes.Wait() }
 	crash := sync.OnceFunc(func() {
 		stopWrites()
+
 		a.service.closers = a.service.closers[:len(a.service.closers)-1]
 		require.NoError(h.t, a.service.close())
 	})
@@ -129,6 +131,7 @@ func TestIntegrationHistoryAndBaselinesOutliveTheLog(t *testing.T) {
 	require.NoError(t, first.leader.SaveBaselines())
 	require.NoError(t, first.leader.Snapshot(t.Context()))
 	first.crash()
+
 	second := h.activate(h.standby())
 	var logged uint64
 	require.NoError(t, h.db.Open(t).QueryRow(t.Context(), "SELECT sum(metrics_bytes) FROM anomaly_log").Scan(&logged))
@@ -160,6 +163,7 @@ func TestIntegrationFormerActiveReplicaAcknowledgesNothing(t *testing.T) {
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.ErrorIs(t, context.Cause(first.ctx), table.ErrSuperseded)
 	first.crash()
+
 	_, err = former.QueryPrometheus(t.Context(), &anomalyv1.QueryPrometheusRequest{Endpoint: "query", Parameters: "query=" + url.QueryEscape(allRequests)})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 
@@ -177,10 +181,12 @@ func TestIntegrationWritesWaitForClickHouse(t *testing.T) {
 	first := h.activate(h.standby())
 	h.send(load{service: "pay", ok: 1})
 	h.db.SetLosingResponses(true)
+
 	in := &anomalyv1.AddIncrementsRequest{Source: "other", Sequence: 1, Series: incrementstest.Encode(load{service: "pay", ok: 10}.series())}
 	add := func(t require.TestingT, want codes.Code, message string) {
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Second)
 		defer cancel()
+
 		_, err := h.series.AddIncrements(ctx, in)
 		require.Equal(t, want, status.Code(err))
 		require.Contains(t, status.Convert(err).Message(), message)

@@ -87,6 +87,7 @@ func TestListAnomaliesPaginationAndFilters(t *testing.T) {
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{Service: "b"}))
 	require.Equal(t, 0, count(&anomalyv1.ListAnomaliesRequest{Service: "d"}))
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{Active: true}))
+
 	first := windowEnd(-17) // the end of the anomaly of a
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{EndTime: timestamppb.New(first)}))
 	require.Equal(t, 2, count(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(first.Add(1))}))
@@ -100,6 +101,7 @@ func TestConfigValidation(t *testing.T) {
 	} {
 		require.ErrorContains(t, err, "anomaly."+field+" must be")
 	}
+
 	_, err = New(Config{}, Deps{})
 	require.Error(t, err)
 }
@@ -109,6 +111,7 @@ func TestSeriesAgreeInRESTAndPromQL(t *testing.T) {
 	r.send(load{window: -9, service: "pay", ok: 5}, load{window: -6, service: "pay", ok: 10}, load{window: -4, service: "pay", ok: 15}, load{window: -6, service: "cart", ok: 1})
 	r.wait(time.Minute)
 	r.restart(time.Second)
+
 	want := []float64{0, 2, 0}
 	rest, err := r.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{
 		Name: "service.request.rate", Service: "pay", StartTime: timestamppb.New(windowEnd(-7)), EndTime: timestamppb.New(windowEnd(-4)),

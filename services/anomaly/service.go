@@ -81,6 +81,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &Service{deps: deps, metrics: newMetrics(deps.Meter), spanView: cfg.spanView()}
 	if err := s.open(cfg); err != nil {
 		return nil, errors.Join(err, s.close())
@@ -92,10 +93,12 @@ func (s *Service) open(cfg Config) (err error) {
 	if s.store, err = metricstore.Open(storeOptions(cfg, s.deps, s.view)); err != nil {
 		return err
 	}
+
 	s.closers = append(s.closers, s.store.Close)
 	if err := s.openDetection(context.Background(), cfg, nil); err != nil {
 		return err
 	}
+
 	writer := &ingest.Writer{Store: s.store, Metrics: s.metrics.ingest, Log: s.deps.Log}
 	s.ingester = &ingest.Ingester{Writer: writer, Monitor: s.monitor, Anomalies: s.anomalies}
 	s.closers = append(s.closers, s.monitor.SaveBaselines, s.monitor.Save)
@@ -129,6 +132,7 @@ func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.S
 	if s.anomalies, err = anomalystore.Open(anomaliesDir(s.deps), shared, maxAnomalies, s.notify); err != nil {
 		return err
 	}
+
 	s.closers = append(s.closers, s.anomalies.Close)
 	s.monitor, err = monitor.New(monitor.Options{
 		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
@@ -155,12 +159,15 @@ func (s *Service) openExport(cfg Config) (err error) {
 		if err != nil {
 			return err
 		}
+
 		s.closers = append(s.closers, s.remote.Close)
 	}
+
 	gauges, err := s.metrics.observe(s.monitor, s.store)
 	if err != nil {
 		return err
 	}
+
 	s.closers = append(s.closers, gauges.Unregister)
 	return nil
 }
@@ -215,6 +222,7 @@ func (s *Service) run(ctx context.Context) {
 	if s.remote != nil {
 		export.Go(func() { s.remote.Run(ctx) })
 	}
+
 	for range ctxtime.Ticks(ctx, evaluationInterval) {
 		if err := s.evaluate(ctx); err != nil && ctx.Err() == nil {
 			s.deps.Log.Error("failed to evaluate series", "error", err)
@@ -232,6 +240,7 @@ func (s *Service) evaluate(ctx context.Context) (err error) {
 
 func (s *Service) close() (err error) {
 	s.stopped.Store(true)
+
 	for _, closer := range slices.Backward(s.closers) {
 		err = errors.Join(err, closer())
 	}

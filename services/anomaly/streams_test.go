@@ -27,10 +27,12 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 	gap.GetGauge().GetDataPoints()[0].Flags = 1
 	total := counter("orders", second(2), 1<<40+1)
 	first := counter("orders", second(1), 1<<40)
+
 	for _, m := range []*metricsv1.Metric{first, total} {
 		m.GetSum().DataPoints[0].StartTimeUnixNano = uint64(begin.UnixNano())
 	}
 	r.push(1, gauge("lb.limit", second(1), 1.5), gauge("lb.limit", second(2), math.Inf(-1)), gap, first, total)
+
 	check := func() {
 		streams := r.streams(&anomalyv1.QueryMetricsRequest{Service: "pay"})
 		require.Len(t, streams, 2)
@@ -95,6 +97,7 @@ func TestQueryMetricsPaginationAndFilters(t *testing.T) {
 	for {
 		out, err := r.QueryMetrics(t.Context(), in)
 		require.NoError(t, err)
+
 		for _, s := range out.GetStreams() {
 			got = append(got, s.GetName()+s.GetUnit())
 		}
@@ -122,12 +125,14 @@ func TestQueryMetricsReportsTruncation(t *testing.T) {
 	for i := 1; i <= 12; i++ {
 		r.push(uint64(i), gauge("g", second(i), 1))
 	}
+
 	for start, truncated := range map[int]bool{0: true, 2: true, 3: false} {
 		out, err := r.QueryMetrics(t.Context(), &anomalyv1.QueryMetricsRequest{StartTime: timestamppb.New(second(start))})
 		require.NoError(t, err)
 		require.Equal(t, truncated, out.GetStreams()[0].GetTruncated(), start)
 		require.Equal(t, truncated, len(out.GetWarnings()) > 0, start)
 	}
+
 	out, err := r.QueryMetrics(t.Context(), &anomalyv1.QueryMetricsRequest{Name: "expired", EndTime: timestamppb.New(begin)})
 	require.NoError(t, err)
 	require.Contains(t, out.GetWarnings()[0], "/prometheus/api/v1/query_range")

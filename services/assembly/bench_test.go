@@ -43,13 +43,16 @@ func newLoadGenerator(tb testing.TB) *loadGenerator {
 			if i%2 == 0 {
 				kind = KindServer
 			}
+
 			s := NewSpan(uint64(t+1), uint64(t*8+i+1), uint64(t*8+i), fmt.Sprintf("operation %d of the service", i), kind, i, 100-i)
 			if i == 0 {
 				s.ParentSpanId = nil
 			}
+
 			for a := range 10 {
 				s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, t)))
 			}
+
 			spans[service] = append(spans[service], s)
 		}
 	}
@@ -57,12 +60,15 @@ func newLoadGenerator(tb testing.TB) *loadGenerator {
 	for _, service := range services {
 		all = append(all, ServiceSpans(service, spans[service]...))
 	}
+
 	l := &loadGenerator{payload: EncodeRequest(tb, all...)}
 	var v otlp.Traces
 	require.NoError(tb, v.Scan(l.payload, otlp.LevelFraming))
+
 	for i := range v.Spans {
 		raw := v.BytesOf(v.Spans[i].Raw)
 		require.Equal(tb, byte(0x0a), raw[0], "the trace id comes first")
+
 		l.ids = append(l.ids, int(v.Spans[i].Raw.Off)+2)
 		l.trace = append(l.trace, int(binary.BigEndian.Uint64(v.Spans[i].Trace[8:]))-1)
 	}
@@ -84,8 +90,10 @@ func BenchmarkPush(b *testing.B) {
 	h.sampler.drop = func(id.Trace) bool { return true }
 	b.ReportAllocs()
 	b.ResetTimer()
+
 	for i := range b.N {
 		b.StopTimer()
+
 		batch := handoff.Batch{
 			Sender: "a", Position: uint64(i + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES,
 			Payload: l.next(i), Done: func() {},
@@ -111,8 +119,10 @@ func BenchmarkFlush(b *testing.B) {
 			h.sampler.drop = func(id.Trace) bool { return drop }
 			b.ReportAllocs()
 			b.ResetTimer()
+
 			for i := range b.N {
 				b.StopTimer()
+
 				for j := range 16 {
 					n := i*16 + j
 					require.NoError(b, h.Push(context.Background(), handoff.Batch{
@@ -148,8 +158,10 @@ func BenchmarkRouted(b *testing.B) {
 	best := time.Hour // the fastest round is least affected by other load
 	b.ReportAllocs()
 	b.ResetTimer()
+
 	for i := range b.N {
 		b.StopTimer()
+
 		all := make([]handoff.Batch, batches)
 		for j := range all {
 			n := i*batches + j
@@ -157,8 +169,10 @@ func BenchmarkRouted(b *testing.B) {
 				Sender: "a", Position: uint64(n + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: l.next(n), Done: func() {},
 			}
 		}
+
 		before := processTime(b)
 		b.StartTimer()
+
 		for j := range all {
 			require.NoError(b, h.Push(context.Background(), all[j]))
 		}
@@ -188,9 +202,11 @@ func BenchmarkHugeTrace(b *testing.B) {
 	timed := func(name string, f func() error) {
 		start, before := time.Now(), processTime(b)
 		require.NoError(b, f())
+
 		took[name] += time.Since(start)
 		spent[name] += processTime(b) - before
 	}
+
 	for range b.N {
 		h := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
 		for n := range spans / batch {
@@ -201,6 +217,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 				for a := range 5 {
 					s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, at)))
 				}
+
 				all = append(all, s)
 			}
 			require.NoError(b, h.Push(b.Context(), handoff.Batch{
@@ -208,6 +225,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 			}))
 		}
 		h.clock.advance(3 * time.Second)
+
 		trace := TraceID(1)
 		timed("flush", func() error { return h.flusher.Flush(b.Context()) })
 		timed("path", func() error {
@@ -225,6 +243,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 		})
 		h.close()
 	}
+
 	for name, d := range took {
 		b.ReportMetric(float64(d.Milliseconds())/float64(b.N), name+"-ms")
 		b.ReportMetric(float64(spent[name].Milliseconds())/float64(b.N), name+"-CPU-ms")
@@ -239,6 +258,7 @@ func BenchmarkLiveTraces(b *testing.B) {
 		var before, after runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&before)
+
 		bytes := 0
 		for n := range batches {
 			p := l.next(n)
@@ -248,13 +268,16 @@ func BenchmarkLiveTraces(b *testing.B) {
 			}))
 		}
 		runtime.GC()
+
 		collecting, start := processTime(b), time.Now()
 		runtime.GC()
+
 		collecting, took := processTime(b)-collecting, time.Since(start)
 		runtime.ReadMemStats(&after)
 		b.ReportMetric(float64(int(after.HeapAlloc-before.HeapAlloc)-bytes)/batches/benchSpans, "overhead-B/span")
 		b.ReportMetric(collecting.Seconds()*1000, "GC-CPU-ms")
 		b.ReportMetric(took.Seconds()*1000, "GC-ms")
+
 		start = time.Now()
 		found, err := h.server.SearchTraces(b.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
 		require.NoError(b, err)

@@ -24,6 +24,7 @@ func TestIntegrationExporterColumns(t *testing.T) {
 	for i := range 300 {
 		WithAttrs(root, StringAttr(fmt.Sprint("key", i), fmt.Sprint(i)))
 	}
+
 	child := WithAttrs(WithError(NewSpan(1, 2, 1, "query", KindServer, 1, 3), "failed"), StringAttr("b", "1"), StringAttr("a", ""))
 	child.TraceState = "x=1"
 	child.Events = []*tracev1.Span_Event{{Name: "retry", TimeUnixNano: 5, Attributes: []*commonv1.KeyValue{StringAttr("n", "2")}}, {Name: "end"}}

@@ -92,6 +92,7 @@ func TestIntegrationServiceOnClickHouse(t *testing.T) {
 
 func requireLedger(t *testing.T, h *harness, traces, kept, duplicates uint64) {
 	t.Helper()
+
 	l := h.checkLedger()
 	require.Equal(t, []uint64{traces, kept, duplicates, 0}, []uint64{l.GetTracesKept(), l.GetKept(), l.GetDuplicates(), l.GetPending()})
 }
@@ -100,6 +101,7 @@ func requireLedger(t *testing.T, h *harness, traces, kept, duplicates uint64) {
 func TestCrashBeforeCheckpointKeepsLedgerExact(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	trace := ShopTrace(1)
 	for range 2 {
 		done := h.push(1, trace[1])
@@ -126,6 +128,7 @@ func TestIntegrationClickHouseOutageLosesNothing(t *testing.T) {
 	server.SetReachable(false)
 	h := newClickHouseHarness(t, server)
 	defer h.close()
+
 	done := h.push(1, ShopTrace(1)...)
 	h.clock.advance(3 * time.Second)
 	require.ErrorIs(t, h.flusher.Flush(t.Context()), tracestore.ErrUnavailable)
@@ -153,6 +156,7 @@ func TestIntegrationClickHouseOutageLosesNothing(t *testing.T) {
 func TestIntegrationLateSpansOnAnotherReplica(t *testing.T) {
 	first := newClickHouseHarness(t, clickhousetest.New(t))
 	defer first.close()
+
 	second := first.newReplica()
 	defer second.close()
 	first.push(1, ShopTrace(1)[1])
@@ -180,6 +184,7 @@ func TestIntegrationConcurrentWritesAreMerged(t *testing.T) {
 		require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, request)}}))
 	}
 	requireCounts(t, s, 1, 2)
+
 	for _, c := range []struct {
 		q    tracestore.Query
 		want []uint64
@@ -203,6 +208,7 @@ func TestIntegrationReplayAfterInterruptedWrite(t *testing.T) {
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
 	require.NoError(t, server.Open(t).Exec(t.Context(), "TRUNCATE TABLE triflow_traces"))
+
 	other := h.newReplica()
 	defer other.close()
 	other.push(1, ShopTrace(1)...)
@@ -214,12 +220,14 @@ func TestIntegrationReplayAfterInterruptedWrite(t *testing.T) {
 func TestIntegrationSearchContinuesAcrossWindows(t *testing.T) {
 	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
 	defer s.Close()
+
 	c := &tracestore.Commit{Time: BaseTime()}
 	for n := uint64(1); n <= 10_002; n++ {
 		span := NewSpan(n, 1, 0, "GET", KindServer, -int(n), 0)
 		if n == 1 || n >= 10_000 {
 			WithAttrs(span, StringAttr("user", "ann"))
 		}
+
 		c.Fragments = append(c.Fragments, NewFragment(t, n, EncodeRequest(t, ServiceSpans("front", span))))
 	}
 	require.NoError(t, s.Commit(t.Context(), c))
@@ -234,6 +242,7 @@ func TestIntegrationOldTablesAreRejected(t *testing.T) {
 	for _, name := range []string{"otel_traces", "triflow_trace_parts", "diagnosis_incidents"} {
 		require.NoError(t, db.Exec(t.Context(), "CREATE TABLE "+name+" (Timestamp DateTime64(9)) ENGINE = MergeTree ORDER BY Timestamp"))
 	}
+
 	requireTables := func(want ...string) {
 		var got []string
 		require.NoError(t, db.QueryRow(t.Context(), "SELECT groupArray(name) FROM system.tables WHERE database = currentDatabase()").Scan(&got))
@@ -248,6 +257,7 @@ func TestIntegrationOldTablesAreRejected(t *testing.T) {
 	for _, statement := range regexp.MustCompile(`DROP TABLE [^;]+`).FindAllString(err.Error(), -1) {
 		require.NoError(t, db.Exec(t.Context(), statement))
 	}
+
 	s := onClickHouse(t, server)(openCheckpoint(t, vfs.NewMem()))
 	defer s.Close()
 	PutTrace(t, s, 1, "front", "GET", 0, 10)
@@ -283,6 +293,7 @@ func TestIntegrationFiltersIgnoreSupersededCopies(t *testing.T) {
 	PutTrace(t, s, 1, "front", "started", 0, 1)
 	PutTrace(t, s, 1, "front", "finished", 0, 10)
 	requireCounts(t, s, 1, 1)
+
 	for operation, want := range map[string][]uint64{"started": nil, "finished": {1}} {
 		page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Operation: operation, Limit: 9})
 		require.NoError(t, err)
@@ -294,15 +305,18 @@ func TestIntegrationFiltersIgnoreSupersededCopies(t *testing.T) {
 func TestIntegrationLateSpanMovesTraceOutOfRange(t *testing.T) {
 	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
 	defer s.Close()
+
 	child := EncodeRequest(t, ServiceSpans("job", NewSpan(1, 2, 1, "step", KindInternal, hour, hour+1)))
 	root := EncodeRequest(t, ServiceSpans("job", NewSpan(1, 1, 0, "run", KindInternal, 0, 2*hour)))
 	for i, f := range []tracestore.Fragment{NewFragment(t, 1, child), NewFragment(t, 1, root, child)} {
 		require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Hour), Fragments: []tracestore.Fragment{f}}))
 	}
+
 	for offset, want := range map[time.Duration]uint64{0: 1, time.Hour: 0} {
 		from := BaseTime().Add(offset)
 		table, err := s.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default, Operation: "step", From: from, Until: from.Add(time.Second)}, tracestore.Grouping{})
 		require.NoError(t, err)
+
 		_, all := table.Top(0)
 		require.Equal(t, want, all.Kept)
 	}

@@ -33,6 +33,7 @@ func skewedTrace(trace uint64, ms int) []*tracev1.ResourceSpans {
 func TestVisitCorrectsClockSkew(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for n := range uint64(12) {
 		h.push(n+1, skewedTrace(n+1, 1000*int(n))...)
 		h.wait(time.Second)
@@ -51,12 +52,14 @@ func TestVisitCorrectsClockSkew(t *testing.T) {
 func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	got := func(trace uint64) *assemblyv1.GetTraceResponse {
 		got, err := h.trace(trace)
 		require.NoError(t, err)
 		return got
 	}
 	h.push(1, skewedTrace(1, 0)...)
+
 	for range 2 { // live, then stored
 		first := got(1).GetSummary()
 		require.Equal(t, assemblyv1.ClockStatus_CLOCK_STATUS_ESTIMATED, first.GetClocks()[1].GetStatus())
@@ -64,6 +67,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		require.Equal(t, BaseTime().Add(20*time.Millisecond), noteOf(t, got(1), "3").GetCorrectedStartTime().AsTime())
 		h.wait(3 * time.Second)
 	}
+
 	for n := range uint64(8) {
 		h.push(n+2, skewedTrace(n+2, 1000*int(n+1))...)
 		h.wait(time.Second)
@@ -85,6 +89,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		require.True(t, g.GetFindings()[0].GetExplainedByClocks())
 	}
 	check(got(9))
+
 	path, err := h.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(9).String()})
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE, path.GetStatus(), path.GetReason())
@@ -110,14 +115,17 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 	require.Equal(t, assemblyv1.ClockStatus_CLOCK_STATUS_KNOWN, node.GetStatus())
 	require.LessOrEqual(t, node.GetLower().AsDuration(), -time.Second)
 	require.GreaterOrEqual(t, node.GetUpper().AsDuration(), -time.Second)
+
 	resp, err = list("node-7")
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, resp.GetClocks()[0].GetUpper().AsDuration(), time.Second)
+
 	_, err = list("elsewhere")
 	require.Equal(t, codes.NotFound, status.Code(err))
 
 	h.crash()
 	check(got(9))
+
 	resp, err = list("")
 	require.NoError(t, err)
 	require.Empty(t, resp.GetClocks(), "estimates are not persisted")
@@ -126,11 +134,13 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	attrs := []*commonv1.KeyValue{StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1")}
 	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 90), WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), attrs...), NewSpan(1, 3, 1, "then", KindInternal, 20, 30)))
 	linked := NewSpan(3, 6, 0, "audit", KindInternal, 500, 510)
 	linked.Links = []*tracev1.Span_Link{{TraceId: NewSpan(1, 1, 0, "", 0, 0, 0).GetTraceId(), SpanId: NewSpan(1, 3, 0, "", 0, 0, 0).GetSpanId()}}
 	h.push(2, ServiceSpans("mail", WithAttrs(NewSpan(2, 4, 0, "take", KindConsumer, 200, 210), attrs...), NewSpan(2, 5, 4, "render", KindInternal, 201, 205)), ServiceSpans("audit", linked))
+
 	relation := func(x string, trace uint64, y string) assemblyv1.SpanRelation {
 		resp, err := h.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y, OtherTraceId: TraceID(trace).String(),
@@ -148,10 +158,12 @@ func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
 func TestOrderAcrossHostsRequiresClockOffsets(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	publish := WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
 	take := WithAttrs(NewSpan(1, 3, 0, "take", KindConsumer, 200, 210), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
 	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 300), publish), ServiceSpans("mail", take),
 		ServiceSpans("price", NewSpan(1, 4, 1, "first", KindInternal, 20, 30)), ServiceSpans("price", NewSpan(1, 5, 1, "then", KindInternal, 40, 50)), ServiceSpans("tax", NewSpan(1, 6, 1, "other", KindInternal, 60, 70)))
+
 	relation := func(x, y string) assemblyv1.SpanRelation {
 		resp, err := h.server.GetExecutionOrder(context.Background(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y,
@@ -170,6 +182,7 @@ func TestLinkToUnknownTraceIsReported(t *testing.T) {
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
 	h.push(2, ShopTrace(2)...)
+
 	batch := NewSpan(3, 1, 0, "batch", KindInternal, 0, 10)
 	for _, n := range []uint64{1, 2, 3, 99, 99} { // stored, live, itself, and unknown twice
 		target := TraceID(n)
@@ -189,10 +202,12 @@ func TestTimeBucketsAgreeUnderClockSkew(t *testing.T) {
 	defer h.close()
 	h.push(1, skewedTrace(1, 5000)...)
 	h.wait(3 * time.Second)
+
 	buckets := func(keys ...tracestore.GroupKey) map[string]float64 {
 		by := tracestore.Grouping{Keys: append([]tracestore.GroupKey{{Field: tracestore.ByTime}}, keys...), Step: time.Second}
 		table, err := h.store.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, by)
 		require.NoError(t, err)
+
 		rows, _ := table.Top(10)
 		counts := map[string]float64{}
 		for _, r := range rows {

@@ -26,6 +26,7 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cl := newCluster(t, 3)
 				defer cl.close()
+
 				for i, b := range cl.nodes {
 					b.push(1, ShopTrace(uint64(i+1))...)
 				}
@@ -45,6 +46,7 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 				require.Empty(t, missing.Get(rpc.PartialHeader))
 
 				third.set(!hangs, hangs)
+
 				for range 5 {
 					require.Equal(t, 3, search(), "only the live trace is missing")
 					require.Equal(t, []string{cl.addresses[2]}, missing.Get(rpc.PartialHeader))
@@ -61,6 +63,7 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 
 				third.set(false, false)
 				cl.advance(fanout.BreakerTimeout)
+
 				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: tenant.Default})
 				require.NoError(t, err)
 				require.Zero(t, gone.GetTraces())
@@ -74,6 +77,7 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 func TestReplicaDoesNotQueryItself(t *testing.T) {
 	cl := newCluster(t, 1)
 	defer cl.close()
+
 	for range 3 {
 		_, _, err := cl.nodes[0].querier.Counts(context.Background())
 		require.NoError(t, err)
@@ -84,6 +88,7 @@ func TestReplicaDoesNotQueryItself(t *testing.T) {
 func TestMembershipChanges(t *testing.T) {
 	cl := newCluster(t, 3)
 	defer cl.close()
+
 	for i, b := range cl.nodes {
 		b.push(1, ShopTrace(uint64(i+1))...)
 	}
@@ -103,12 +108,14 @@ func TestMembershipChanges(t *testing.T) {
 		{nil, []uint64{1}, []string{"10.0.0.3:7403", "[fd00::2]:7403"}},
 	} {
 		cl.setMembers(c.members)
+
 		for range 2 {
 			ctx, missing := fanout.WithMissing(context.Background())
 			page, _, err := cl.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 9})
 			require.NoError(t, err)
 			require.ElementsMatch(t, []uint64{1, 2, 3}, TraceNumbers(page))
 			require.Empty(t, missing.Addresses, "stored traces do not depend on the members")
+
 			ledger, _, err := cl.nodes[0].querier.Counts(ctx)
 			require.NoError(t, err)
 			require.Equal(t, c.left, missing.Addresses)
@@ -116,6 +123,7 @@ func TestMembershipChanges(t *testing.T) {
 		}
 	}
 	cl.advance(fanout.DepartureTTL + 1)
+
 	ctx, missing := fanout.WithMissing(t.Context())
 	_, _, err := cl.nodes[0].querier.Counts(ctx)
 	require.NoError(t, err)
@@ -125,12 +133,14 @@ func TestMembershipChanges(t *testing.T) {
 func TestReplacementAtSameAddressIsQueried(t *testing.T) {
 	cl := newCluster(t, 2)
 	defer cl.close()
+
 	_, _, err := cl.nodes[0].querier.Counts(t.Context()) // learns the original name
 	require.NoError(t, err)
 	cl.nodes[1].close()
 	cl.nodes[1].node, cl.conns["replacement"] = "replacement", cl.conns[cl.addresses[1]]
 	cl.start(cl.nodes[1])
 	cl.nodes[1].push(1, ShopTrace(1)...)
+
 	ctx, missing := fanout.WithMissing(t.Context())
 	ledger, _, err := cl.nodes[0].querier.Counts(ctx)
 	require.NoError(t, err)

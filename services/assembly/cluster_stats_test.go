@@ -18,12 +18,15 @@ import (
 func TestClusterCountsMatchSingleReplica(t *testing.T) {
 	cl := newCluster(t, 3)
 	defer cl.close()
+
 	reference := cl.standalone(t).withMetricStore(t)
 	cl.nodes[0].withMetricStore(t)
+
 	for _, node := range cl.nodes {
 		node.anomaly.store = cl.nodes[0].anomaly.store
 	}
 	defer reference.close()
+
 	for i := range uint64(12) {
 		spans := ShopTraceAt(i+1, int(i*i)*10)
 		if i%4 == 0 {
@@ -35,11 +38,13 @@ func TestClusterCountsMatchSingleReplica(t *testing.T) {
 		reference.push(i+1, spans...)
 		cl.nodes[i%3].push(i+1, spans...)
 	}
+
 	for range 40 {
 		cl.wait(time.Second)
 		reference.publish()
 		require.NoError(t, reference.flusher.Flush(context.Background()))
 	}
+
 	ctx := context.Background()
 	for _, b := range cl.nodes {
 		requireSameResponse(t, reference.server.GetLedger, b.server.GetLedger, new(assemblyv1.GetLedgerRequest))
@@ -53,11 +58,13 @@ func TestClusterCountsMatchSingleReplica(t *testing.T) {
 		for req := (&assemblyv1.ListControlFaultsRequest{PageSize: 1}); ; {
 			page, err := b.server.ListControlFaults(ctx, req)
 			require.NoError(t, err)
+
 			got = append(got, faultTexts(page)...)
 			if req.PageToken = page.GetNextPageToken(); req.PageToken == "" {
 				break
 			}
 		}
+
 		want, err := reference.server.ListControlFaults(ctx, new(assemblyv1.ListControlFaultsRequest))
 		require.NoError(t, err)
 		require.NotEmpty(t, got)
@@ -69,17 +76,20 @@ func TestControlFlowOfRemoteTrace(t *testing.T) {
 	cl := newCluster(t, 2)
 	defer cl.close()
 	cl.nodes[1].push(1, ShopTrace(1)...)
+
 	state := func() assemblyv1.ControlState {
 		f, err := cl.nodes[0].controlFlow(1)
 		require.NoError(t, err)
 		return f.GetState()
 	}
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_CREATE, state())
+
 	cl.nodes[1].sampler.down = true
 	cl.advance(3 * time.Second)
 	require.Error(t, cl.nodes[1].flusher.Flush(context.Background()))
 	cl.nodes[1].live.Waiting()[0].State = control.StatePropagate // as during a failing commit
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_PROPAGATE, state())
+
 	cl.nodes[1].live.Waiting()[0].State = control.StateCreate
 	cl.nodes[1].sampler.down = false
 	cl.wait(3 * time.Second)
@@ -92,6 +102,7 @@ var loadFields = regexp.MustCompile(` *(utilisation|(mean|peak)_concurrency):\S+
 // requireSameResponse compares the responses of two replicas.
 func requireSameResponse[Q any, A fmt.Stringer](t *testing.T, one, other func(context.Context, Q) (A, error), q Q) {
 	t.Helper()
+
 	want, err := one(context.Background(), q)
 	require.NoError(t, err)
 	got, err := other(context.Background(), q)

@@ -49,6 +49,7 @@ func (cl *cluster) Addresses() ([]string, <-chan struct{}) {
 func (cl *cluster) setMembers(members []string) {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
+
 	cl.addresses = members
 	close(cl.changed)
 	cl.changed = make(chan struct{})
@@ -65,6 +66,7 @@ type faultyConn struct {
 func (c *faultyConn) set(dead, hangs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.dead, c.hangs, c.calls = dead, hangs, 0
 }
 
@@ -81,6 +83,7 @@ func (c *faultyConn) Invoke(ctx context.Context, method string, in, out any, opt
 	c.calls++
 	dead, hangs := c.dead, c.hangs
 	c.mu.Unlock()
+
 	switch {
 	case dead:
 		return status.Error(codes.Unavailable, "connection refused")
@@ -97,9 +100,11 @@ func newCluster(t require.TestingT, nodes int, change ...func(*Config)) *cluster
 	var err error
 	cl.store, err = embedded.Open(vfs.NewMem(), "traces", embedded.Options{Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
+
 	for i := range nodes {
 		cl.addresses = append(cl.addresses, fmt.Sprintf("10.0.0.%d:7403", i+1))
 	}
+
 	for _, address := range cl.addresses {
 		h := newHarness(t, func(c *Config) {
 			for _, f := range change {
@@ -129,13 +134,16 @@ func (s sharedStore) Close() error { return s.local.Close() }
 // start starts or restarts a replica.
 func (cl *cluster) start(h *harness) {
 	h.start()
+
 	watch, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(h.t, err)
+
 	local := rpc.NewLocal(watch, time.Minute)
 	h.Register(local)
 	if cl.conns[h.node] == nil {
 		cl.conns[h.node] = new(faultyConn)
 	}
+
 	cl.conns[h.node].ClientConnInterface = local.Conn()
 }
 
@@ -159,6 +167,7 @@ func (cl *cluster) close() {
 func (cl *cluster) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		cl.advance(min(d, time.Second))
+
 		for _, b := range cl.nodes {
 			b.publish()
 			require.NoError(b.t, b.flusher.Flush(context.Background()))
@@ -200,6 +209,7 @@ func (s scatteredCluster) pushRound(t *rapid.T, time, traces, spans int) {
 		}
 	}
 	s.reference.push(uint64(time), together...)
+
 	for i, spans := range apart {
 		if len(spans) > 0 {
 			s.nodes[i].push(uint64(time), spans...)
@@ -238,12 +248,14 @@ func TestClusterSearchMatchesSingleReplica(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newScatteredCluster(t, 4, 3)
 		defer s.close()
+
 		flushed := rapid.Bool().Draw(t, "settled")
 		if flushed {
 			s.flushAll()
 		}
 		if rapid.Bool().Draw(t, "others are open") {
 			s.pushRound(t, 2, 3, 3)
+
 			flushed = false
 		}
 		// Positive conditions may match on any replica; negative ones must hold for the merged
@@ -262,10 +274,12 @@ func TestClusterSearchMatchesSingleReplica(t *testing.T) {
 		q.Limit = rapid.IntRange(1, 7).Draw(t, "limit")
 		got, want := searchAllPages(t, s.anyReplica(t), q), searchAllPages(t, s.reference, q)
 		require.ElementsMatch(t, want, got)
+
 		selectsSpans := q.Service+q.Operation != "" || q.Attributes != nil || q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 		if flushed && !selectsSpans {
 			require.Equal(t, want, got, "the newest start comes first")
 		}
+
 		all, some := searchAllPages(t, s.reference, tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond}), searchAllPages(t, s.anyReplica(t), tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond})
 		require.Subset(t, all, some)
 	})
@@ -297,6 +311,7 @@ func requireSameTrace(t *rapid.T, a, b *api.Server, trace string) {
 	require.Equal(t, want.GetSummary().String(), got.GetSummary().String())
 	require.ElementsMatch(t, spanTexts(want), spanTexts(got))
 	require.ElementsMatch(t, texts(want.GetFindings()), texts(got.GetFindings()))
+
 	path, err := a.GetCriticalPath(ctx, &assemblyv1.GetCriticalPathRequest{TraceId: trace})
 	require.NoError(t, err)
 	wantPath, err := b.GetCriticalPath(ctx, &assemblyv1.GetCriticalPathRequest{TraceId: trace})

@@ -25,11 +25,13 @@ func failingNode(h *harness, traces int) {
 		if n%3 == 2 {
 			took = 70
 		}
+
 		at := 1000 * n
 		query := NewSpan(uint64(n+1), 2, 1, "SELECT", KindClient, at+10, at+10+took)
 		if n%3 == 2 {
 			query = WithError(query, "no disk")
 		}
+
 		db := ServiceSpans("db", WithAttrs(query, StringAttr("query.id", fmt.Sprint(n))))
 		db.Resource.Attributes = append(db.Resource.Attributes, StringAttr("host.name", node))
 		h.push(uint64(n+1), ServiceSpans("front", NewSpan(uint64(n+1), 1, 0, "GET", KindServer, at, at+20+took)), db)
@@ -67,6 +69,7 @@ func TestCompareWithExplicitBaseline(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
 	failingNode(h, 60)
+
 	compare := func(req *assemblyv1.CompareTracesRequest) *assemblyv1.CompareTracesResponse {
 		resp, err := h.server.CompareTraces(context.Background(), req)
 		require.NoError(t, err)
@@ -89,6 +92,7 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
 	failingNode(h, 90)
+
 	q := tracestore.Query{Tenant: tenant.Default, Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
 	selected, err := h.querier.Select(context.Background(), q, 500, nil)
 	require.NoError(t, err)
@@ -96,6 +100,7 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, others.Traces, 19, "no trace follows the last failure")
 	require.True(t, others.More)
+
 	for i, o := range others.Traces {
 		require.InDelta(t, 88-4.5*float64(i), o.Start.Sub(BaseTime()).Seconds(), 4)
 	}
@@ -119,6 +124,7 @@ func TestBottlenecksCompareSlowTraces(t *testing.T) {
 	named := func(least float64) (names []string) {
 		resp, err := h.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3, MinShare: &least})
 		require.NoError(t, err)
+
 		for _, h := range resp.GetBottlenecks() {
 			names = append(names, h.GetOperation())
 		}
@@ -143,6 +149,7 @@ func TestCompareTwoTraces(t *testing.T) {
 		sum += s.GetOtherPathTime().AsDuration() - s.GetPathTime().AsDuration()
 	}
 	require.Equal(t, 40*time.Millisecond, sum)
+
 	last := resp.GetSpans()[len(resp.GetSpans())-1]
 	require.Equal(t, []any{"c", tracev1.Span_SPAN_KIND_CLIENT, uint32(1), "0000000000000004", "0000000000000004"},
 		[]any{last.GetOperation(), last.GetKind(), last.GetDepth(), last.GetSpanId(), last.GetOtherSpanId()})
@@ -151,22 +158,27 @@ func TestCompareTwoTraces(t *testing.T) {
 func TestCompareValidatesRequests(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	ctx := context.Background()
 	_, err := h.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
 		Selected: &assemblyv1.SearchTracesRequest{Status: 9}, Baseline: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: -1,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
+
 	for _, field := range []string{"selected.status", "baseline.attribute[0]", "max_traces: must be between 1 and 5000, got -1"} {
 		require.ErrorContains(t, err, field)
 	}
+
 	for _, share := range []float64{-0.1, 1, math.NaN()} {
 		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{Slowest: share})
 		require.ErrorContains(t, err, "slowest: ")
 	}
+
 	for _, share := range []float64{-0.1, 1.1, math.NaN()} {
 		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
 		require.ErrorContains(t, err, "min_share: ")
 	}
+
 	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: "7"})
 	require.ErrorContains(t, err, "other_trace_id")
 	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
@@ -174,6 +186,7 @@ func TestCompareValidatesRequests(t *testing.T) {
 	resp, err := h.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
 	require.NoError(t, err)
 	require.Zero(t, resp.GetCompared())
+
 	none, err := h.server.GetBottlenecks(ctx, new(assemblyv1.GetBottlenecksRequest))
 	require.NoError(t, err)
 	require.Empty(t, none.GetBottlenecks())

@@ -70,10 +70,12 @@ func (rt *refTrace) groupValue(key string) string {
 	if rt.failed() {
 		full.err = "any"
 	}
+
 	switch key {
 	case "service", "operation", "status", "time":
 		return full.groupValue(key)
 	}
+
 	for _, s := range rt.spans { // root first
 		if text := s.groupValue(key); text != "" {
 			return text
@@ -120,6 +122,7 @@ func (rt *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 			parts = append(parts, EncodeRequest(t, request...))
 		}
 	}
+
 	for i, part := range parts {
 		f := NewFragment(t, number, part, parts[:i]...)
 		f.Summary.Proto.AdjustedCount = rt.weight
@@ -135,6 +138,7 @@ func formatGroup(values []string, weight, failed float64, kept int, longest time
 // testAggregation compares random aggregations with the reference implementation.
 func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
+
 	number, all := uint64(1), []refTrace(nil)
 	rapid.Check(t, func(t *rapid.T) {
 		for range rapid.IntRange(0, 4).Draw(t, "more") {
@@ -142,6 +146,7 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 			k.store(t, s, number)
 			number, all = number+1, append(all, k)
 		}
+
 		keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"service", "operation", "status", "time", "resource.service.name", "span.user", "event.exception.message", "kind"}), 0, 3, rapid.ID).Draw(t, "keys")
 		q := tracestore.Query{
 			Tenant:  tenant.Default,
@@ -154,20 +159,25 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 		if rapid.IntRange(0, 3).Draw(t, "bounded") == 0 {
 			q.From, q.Until = BaseTime().Add(time.Second/2), BaseTime().Add(2*time.Second)
 		}
+
 		by := tracestore.Grouping{Step: time.Second, Traces: !slices.Contains(keys, "kind") && rapid.Bool().Draw(t, "traces")}
 		for _, key := range keys {
 			k, err := tracestore.ParseGroupKey(key)
 			require.NoError(t, err)
+
 			by.Keys = append(by.Keys, k)
 		}
+
 		table, err := s.Aggregate(context.Background(), q, by)
 		require.NoError(t, err)
+
 		groups, other := table.Top(tracestore.MaxAggregateGroups)
 		require.Zero(t, other.Kept)
 		var got []string
 		for _, r := range groups {
 			got = append(got, formatGroup(by.Values(r.Key), r.Count, r.Failed, int(r.Kept), time.Duration(r.Max)))
 		}
+
 		want := referenceAggregate(all, &q, &by, keys)
 		slices.Sort(got)
 		slices.Sort(want)
@@ -189,16 +199,19 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 		for _, key := range keys {
 			values = append(values, text(key))
 		}
+
 		g := sums[strings.Join(values, "\x00")]
 		if g == nil {
 			g = &group{values: values}
 			sums[strings.Join(values, "\x00")] = g
 		}
+
 		g.weight, g.kept, g.longest = g.weight+weight, g.kept+1, max(g.longest, duration)
 		if failed {
 			g.failed += weight
 		}
 	}
+
 	for i := range all {
 		k := &all[i]
 		from, to := k.bounds()
@@ -213,6 +226,7 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 		if !k.has(matches) || isTooShort || isOutOfRange {
 			continue
 		}
+
 		hasUser := k.has(func(s refSpan) bool { return s.user == "ann" })
 		hasError := k.has(func(s refSpan) bool { return s.err == "lost" })
 		if len(q.Attributes) > 0 && (!hasUser || !hasError) {
@@ -222,12 +236,14 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 			add(k.groupValue, k.weight, k.failed(), to-from)
 			continue
 		}
+
 		for _, s := range k.spans {
 			if matches(s) {
 				add(s.groupValue, k.weight, s.err != "", s.to-s.from)
 			}
 		}
 	}
+
 	for _, g := range sums {
 		groups = append(groups, formatGroup(g.values, g.weight, g.failed, g.kept, time.Duration(g.longest)*time.Millisecond))
 	}

@@ -20,6 +20,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 	number := uint64(0)
 	rapid.Check(t, func(t *rapid.T) {
 		spans := make(map[model.TraceKey][]string)
+
 		for _, tenant := range []string{"ann", "bob", "eve"} {
 			_, err := s.Delete(context.Background(), tenant)
 			require.NoError(t, err)
@@ -38,6 +39,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 				if err != nil {
 					require.ErrorIs(t, err, tracestore.ErrNotFound)
 				}
+
 				name := fmt.Sprint("span ", number)
 				f := tracestore.Fragment{Trace: TraceID(trace), Spans: model.Spans{
 					Request:  EncodeRequest(t, ServiceSpans(tenant, NewSpan(trace, number, 0, name, KindServer, int(number), int(number)+5))),
@@ -46,8 +48,10 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 				}}
 				tv, err := model.ParseView(append(stored, f.Spans))
 				require.NoError(t, err)
+
 				f.Summary = model.Summarize(f.Trace, tv, 2, nil)
 				require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
+
 				spans[key] = append(spans[key], name)
 			},
 			"delete": func(t *rapid.T) {
@@ -59,6 +63,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 						delete(spans, key)
 					}
 				}
+
 				n, err := s.Delete(context.Background(), tenant)
 				require.NoError(t, err)
 				require.Equal(t, want, n)
@@ -75,10 +80,12 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 				for _, tenant := range []string{"ann", "bob", "eve"} {
 					page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant, Limit: 200})
 					require.NoError(t, err)
+
 					for _, summary := range page.Traces {
 						key := model.TraceKey{Tenant: tenant, ID: summary.ID()}
 						_, tv, err := tracestore.ReadView(context.Background(), s, key)
 						require.NoError(t, err)
+
 						for i := range tv.Entries {
 							got[key] = append(got[key], tv.Operation(int32(i)))
 						}

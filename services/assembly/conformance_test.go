@@ -25,6 +25,7 @@ import (
 
 func TestEmbeddedStoreConformance(t *testing.T) {
 	testenv.SkipIfShort(t)
+
 	for name, block := range map[string]int{"small blocks": 1000, "unflushed chunks": 0} {
 		t.Run(name, func(t *testing.T) {
 			runConformance(t, func(t *testing.T) (tracestore.Store, func() tracestore.Store) {
@@ -78,8 +79,10 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracesto
 	require.NoError(t, s.Close())
 	s = reopen()
 	defer s.Close()
+
 	rec, err := s.Recover()
 	require.NoError(t, err)
+
 	rec.WriteState = nil
 	require.Equal(t, tracestore.Recovered{
 		Faults: map[string][]control.SavedFault{},
@@ -97,11 +100,14 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 	require.NoError(t, s.Close())
 	s = reopen()
 	defer s.Close()
+
 	summary, spans, err := s.Trace(context.Background(), Key(1))
 	require.NoError(t, err)
+
 	arrivals := []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano()}}
 	require.Equal(t, []model.Spans{{Tenant: tenant.Default, Request: late, Arrivals: arrivals}, {Tenant: tenant.Default, Request: early, Arrivals: arrivals}}, spans)
 	require.Equal(t, "front", summary.Proto.GetRootService())
+
 	for _, service := range []string{"front", "cart", ""} {
 		found, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Service: service, Limit: 10})
 		require.NoError(t, err)
@@ -117,6 +123,7 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 func testDropExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
 	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Dropped: []model.TraceKey{Key(1)}}))
+
 	for d, want := range map[time.Duration]bool{0: true, time.Hour: true} {
 		got, err := s.Dropped(Key(1), BaseTime().Add(d))
 		require.NoError(t, err)
@@ -171,6 +178,7 @@ func testSearchFilters(t *testing.T, s tracestore.Store, _ func() tracestore.Sto
 // testAttributeTypes searches for each value type by its text form, including in earlier fragments.
 func testAttributeTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
+
 	list := &commonv1.ArrayValue{Values: []*commonv1.AnyValue{StringAttr("", "a b").GetValue()}}
 	values := map[string]*commonv1.AnyValue{
 		"500": {Value: &commonv1.AnyValue_IntValue{IntValue: 500}}, "1e+06": {Value: &commonv1.AnyValue_DoubleValue{DoubleValue: 1e6}},
@@ -178,13 +186,17 @@ func testAttributeTypes(t *testing.T, s tracestore.Store, _ func() tracestore.St
 		`["a b"]`: {Value: &commonv1.AnyValue_ArrayValue{ArrayValue: list}}, "a b": StringAttr("", "a b").GetValue(),
 	}
 	odd := NewSpan(1, 1, 0, "get", KindServer, 0, 1)
+
 	for want, value := range values {
 		odd.Attributes = append(odd.Attributes, &commonv1.KeyValue{Key: "is " + want, Value: value})
 	}
+
 	first, late := EncodeRequest(t, ServiceSpans("cart", odd)), EncodeRequest(t, ServiceSpans("cart", NewSpan(1, 2, 1, "put", KindServer, 0, 1)))
 	PutTrace(t, s, 2, "cart", "get", 0, 1)
+
 	for _, f := range []tracestore.Fragment{NewFragment(t, 1, first), NewFragment(t, 1, late, first)} {
 		require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
+
 		for want := range values {
 			page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "is " + want, Value: want}}})
 			require.NoError(t, err)
@@ -201,6 +213,7 @@ func testStablePagination(t *testing.T, s tracestore.Store, _ func() tracestore.
 		for i := range n {
 			PutTrace(t, s, uint64(i+1)|rapid.Uint64Range(1, 1<<40).Draw(t, "run")<<16, service, "op", rapid.IntRange(0, 5).Draw(t, "start"), 1)
 		}
+
 		q := tracestore.Query{Tenant: tenant.Default, Service: service, Limit: rapid.IntRange(1, 5).Draw(t, "limit")}
 		var seen []uint64
 		for {
@@ -226,6 +239,7 @@ func TestEmbeddedStoreRetention(t *testing.T) {
 	s, err := embedded.Open(vfs.NewMem(), "traces", embedded.Options{SegmentBytes: 2000, BlockBytes: 1000, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	defer s.Close()
+
 	for i := range 10 {
 		start := (i - 8) * 365 * 24 * 3600 * 1000 // from years ago to next year
 		f := NewFragment(t, uint64(i+1), EncodeRequest(t, ServiceSpans("front", NewSpan(uint64(i+1), 1, 0, "GET", KindServer, start, start+10))))
@@ -234,12 +248,15 @@ func TestEmbeddedStoreRetention(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, n, "age is counted from the commit")
 	}
+
 	n, err := s.Retain(context.Background(), BaseTime().Add(4*time.Second), 1<<40)
 	require.NoError(t, err)
 	require.Equal(t, 4, n)
+
 	page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Service: "front", Limit: 20})
 	require.NoError(t, err)
 	require.Equal(t, []uint64{10, 9, 8, 7, 6, 5}, TraceNumbers(page))
+
 	_, _, err = s.Trace(context.Background(), Key(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
 	n, err = s.Retain(context.Background(), BaseTime(), 0)

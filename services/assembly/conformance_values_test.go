@@ -42,6 +42,7 @@ func testRoundTrip(t *testing.T, s tracestore.Store, _ func() tracestore.Store) 
 	for _, v := range valuesOfEachType() {
 		attrs = append(attrs, &commonv1.KeyValue{Key: "repeated", Value: v})
 	}
+
 	full, linked := WithAttrs(WithError(NewSpan(1, 1, 0, "get", KindServer, 0, 9), "failed"), attrs...), TraceID(2)
 	full.TraceState, full.Flags, full.DroppedAttributesCount = "a=b", 0x301, 3
 	full.Events = []*tracev1.Span_Event{{Name: "retry", TimeUnixNano: math.MaxUint64, Attributes: attrs}, {}}
@@ -64,11 +65,13 @@ func testRoundTrip(t *testing.T, s tracestore.Store, _ func() tracestore.Store) 
 // testFilterTypes stores value i of valuesOfEachType in trace i+1. Trace 13 has it in other places.
 func testFilterTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
+
 	c := &tracestore.Commit{Time: BaseTime()}
 	for i, v := range valuesOfEachType() {
 		span := WithAttrs(NewSpan(uint64(i+1), 1, 0, "get", KindServer, -i, 0), &commonv1.KeyValue{Key: "v", Value: v})
 		c.Fragments = append(c.Fragments, NewFragment(t, uint64(i+1), EncodeRequest(t, ServiceSpans("cart", span))))
 	}
+
 	other, linked := WithError(NewSpan(13, 1, 0, "put", KindClient, -2000, 0), "failed"), TraceID(1)
 	other.Events = []*tracev1.Span_Event{{Name: "start"}, {Name: "retry", Attributes: []*commonv1.KeyValue{StringAttr("v", "event")}}}
 	other.Links = []*tracev1.Span_Link{{TraceId: linked[:], SpanId: other.GetSpanId(), Attributes: []*commonv1.KeyValue{StringAttr("v", "link")}}}
@@ -76,6 +79,7 @@ func testFilterTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 	resource.ScopeSpans[0].Scope = &commonv1.InstrumentationScope{Name: "library", Version: "2", Attributes: []*commonv1.KeyValue{StringAttr("v", "scope")}}
 	c.Fragments = append(c.Fragments, NewFragment(t, 13, EncodeRequest(t, resource)))
 	require.NoError(t, s.Commit(t.Context(), c))
+
 	for text, want := range map[string][]uint64{
 		`span.v = "500"`: {1}, `span.v = 500`: {2, 3}, `span.v = text("500")`: {1, 2, 3}, `span.v > 9007199254740992`: {4, 6},
 		`span.v >= text("499") && span.v < text("501")`: {1, 2, 3}, `span.v =~ text("50+")`: {1, 2, 3},
@@ -93,6 +97,7 @@ func testFilterTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 		require.NoError(t, err, text)
 		require.Equal(t, want, TraceNumbers(page), text)
 	}
+
 	nested := []tracestore.Attribute{{Key: "v.k", Value: "v"}}
 	page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Attributes: nested, Limit: 20})
 	require.NoError(t, err)
@@ -101,11 +106,13 @@ func testFilterTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 
 func testQuantiles(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
+
 	request := EncodeRequest(t, ServiceSpans("front",
 		NewSpan(1, 1, 0, "get", KindServer, 0, 3000), NewSpan(1, 2, 1, "get", KindServer, 0, 20), NewSpan(1, 3, 1, "get", KindServer, 0, 0)))
 	require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, request)}}))
 	table, err := s.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, tracestore.Grouping{})
 	require.NoError(t, err)
+
 	_, all := table.Top(0)
 	require.Zero(t, all.Quantile(0.1))
 	require.InEpsilon(t, float64(20*time.Millisecond), all.Quantile(0.5), 0.011)
@@ -118,6 +125,7 @@ func testExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 		f := NewFragment(t, uint64(i+1), EncodeRequest(t, ServiceSpans("front", NewSpan(uint64(i+1), 1, 0, "GET", KindServer, start, start+10))))
 		require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Second), Fragments: []tracestore.Fragment{f}}))
 	}
+
 	_, err := s.Retain(t.Context(), BaseTime().Add(time.Second), 1<<40)
 	require.NoError(t, err)
 	page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Limit: 20})
@@ -131,16 +139,20 @@ func testExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 // requireCounts checks the numbers of traces and spans that aggregations and searches find.
 func requireCounts(t *testing.T, s tracestore.Store, traces, spans uint64) {
 	t.Helper()
+
 	q := tracestore.Query{Tenant: tenant.Default, Limit: 100}
 	for want, by := range map[*uint64]tracestore.Grouping{&traces: {Traces: true}, &spans: {}} {
 		table, err := s.Aggregate(t.Context(), q, by)
 		require.NoError(t, err)
+
 		_, all := table.Top(0)
 		require.Equal(t, *want, all.Kept, "aggregate with Traces: %v", by.Traces)
 	}
+
 	page, err := s.Search(t.Context(), q)
 	require.NoError(t, err)
 	require.Len(t, page.Traces, int(traces))
+
 	found := uint64(0)
 	for _, summary := range page.Traces {
 		found += uint64(summary.Proto.GetSpanCount())

@@ -39,6 +39,7 @@ func shortOrphanTimeout(c *Config) { c.tuning.orphanTimeout = time.Minute }
 func TestMissingParentIsReportedAfterTimeout(t *testing.T) {
 	h := newHarness(t, shortOrphanTimeout)
 	defer h.close()
+
 	for n := range uint64(3) {
 		h.push(n+1, ShopTrace(n + 1)[1]) // without the caller's spans
 	}
@@ -55,6 +56,7 @@ func TestMissingParentIsReportedAfterTimeout(t *testing.T) {
 func TestLateParentIsNotReported(t *testing.T) {
 	h := newHarness(t, shortOrphanTimeout)
 	defer h.close()
+
 	for trace := uint64(1); trace <= 2; trace++ {
 		parts := ShopTrace(trace)
 		if trace == 2 {
@@ -64,6 +66,7 @@ func TestLateParentIsNotReported(t *testing.T) {
 		h.push(2*trace+1, ServiceSpans("front", NewSpan(trace, 9, 0, "GET /early", KindServer, 0, 1)))
 	}
 	h.wait(50 * time.Second)
+
 	for trace := uint64(1); trace <= 2; trace++ {
 		h.push(2*trace+10, ShopTrace(trace)[0])                                                    // the late parent
 		h.push(2*trace+11, ServiceSpans("cart", NewSpan(trace, 8, 4, "late", KindInternal, 1, 2))) // its parent was already flushed
@@ -75,6 +78,7 @@ func TestLateParentIsNotReported(t *testing.T) {
 func TestDroppedContextIsDetected(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for n := range uint64(80) {
 		at := int(h.clock.read().Sub(BaseTime()).Milliseconds())
 		call := WithAttrs(NewSpan(2*n+1, 2, 1, "GET", KindClient, at+5, at+50), StringAttr("server.address", "price"), StringAttr("url.full", "http://price/price?id=1"))
@@ -90,6 +94,7 @@ func TestDroppedContextIsDetected(t *testing.T) {
 func TestLinkedRootIsNotDroppedContext(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for n := range uint64(80) {
 		at := int(h.clock.read().Sub(BaseTime()).Milliseconds())
 		call := WithAttrs(NewSpan(2*n+1, 2, 1, "GET", KindClient, at+5, at+50), StringAttr("server.address", "price"))
@@ -125,6 +130,7 @@ func TestDecisionConflictsAreReported(t *testing.T) {
 	h.push(20, ServiceSpans("front", unsampled))
 	h.wait(3 * time.Second)
 	require.Equal(t, "flag_against_decision →front GET / ×1", h.listFaults()[0])
+
 	other := NewSpan(2, 2, 1, "work", KindInternal, 1, 2)
 	other.Flags = 0x101
 	h.push(21, ServiceSpans("cart", other))
@@ -145,11 +151,13 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 	var logged bytes.Buffer
 	h.log = slog.New(slog.NewTextHandler(&logged, nil))
 	h.crash()
+
 	check := func(trace uint64, state assemblyv1.ControlState, moves int) *assemblyv1.GetControlFlowResponse {
 		f, err := h.controlFlow(trace)
 		require.NoError(t, err)
 		require.Equal(t, state, f.GetState())
 		require.Len(t, f.GetMoves(), moves)
+
 		for i, m := range f.GetMoves() {
 			require.EqualValues(t, i+1, m.GetEvent())
 		}
@@ -157,9 +165,11 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 	}
 	_, err := h.controlFlow(1)
 	require.Equal(t, codes.NotFound, status.Code(err))
+
 	received := h.clock.read()
 	h.push(1, ShopTrace(1)...)
 	h.push(2, unwanted(ShopTrace(2)...)...)
+
 	f := check(1, assemblyv1.ControlState_CONTROL_STATE_CREATE, 1)
 	require.Equal(t, received, f.GetMoves()[0].GetTime().AsTime())
 	require.Equal(t, "spans: 4, services: 2", f.GetMoves()[0].GetDetail())
@@ -168,6 +178,7 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 	h.clock.advance(3 * time.Second)
 	require.Error(t, h.flusher.Flush(context.Background()))
 	check(1, assemblyv1.ControlState_CONTROL_STATE_CREATE, 1)
+
 	h.sampler.down = false
 	h.wait(5 * time.Second)
 
@@ -184,6 +195,7 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 func TestControlFlowValidatesRequests(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for field, req := range map[string]*assemblyv1.ListControlFaultsRequest{
 		"page_size":  {PageSize: 201},
 		"page_token": {PageToken: "x"},
@@ -195,6 +207,7 @@ func TestControlFlowValidatesRequests(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 		require.ErrorContains(t, err, field)
 	}
+
 	_, err := h.server.GetControlFlow(context.Background(), &assemblyv1.GetControlFlowRequest{TraceId: "1"})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }

@@ -20,17 +20,21 @@ import (
 func corruptSpans(t *testing.T, disk *vfs.MemFS, dir string) {
 	names, err := disk.List(dir)
 	require.NoError(t, err)
+
 	for _, name := range names {
 		f, err := disk.OpenReadWrite(disk.PathJoin(dir, name), vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
 		info, err := f.Stat()
 		require.NoError(t, err)
+
 		b := make([]byte, info.Size())
 		_, err = f.ReadAt(b, 0)
 		require.NoError(t, err)
+
 		for at := bytes.Index(b, []byte("GET /")); at >= 0; at = bytes.Index(b, []byte("GET /")) {
 			b[at] ^= 1
 		}
+
 		_, err = f.WriteAt(b, 0)
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
@@ -45,12 +49,14 @@ func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 	corruptSpans(t, h.disk, "traces/spans")
 	_, err := h.trace(7)
 	require.ErrorContains(t, err, "stored spans are corrupt")
+
 	for _, q := range []tracestore.Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
 		q.Tenant = tenant.Default
 		page, err := h.store.Search(context.Background(), q)
 		require.NoError(t, err)
 		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")
 	}
+
 	page, err := h.store.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
 	require.NoError(t, err)
 	require.Empty(t, page.Traces)
@@ -60,6 +66,7 @@ func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 	h.wait(40 * time.Second)
 	require.True(t, *done)
 	h.crash()
+
 	for trace, spans := range map[uint64]int{7: 1, 8: 4} {
 		got, err := h.trace(trace)
 		require.NoError(t, err)

@@ -57,6 +57,7 @@ func (sim *simulation) draw(l *simSender) (s simBatch) {
 		n := rapid.Uint64Range(1, 6).Draw(sim.t, "span")
 		s.spans = append(s.spans, NewSpan(trace, n, n-1, fmt.Sprint("op", n), tracev1.Span_SpanKind(n%3+1), int(n), 20-int(n)))
 	}
+
 	s.payload = EncodeRequest(sim.t, ServiceSpans("svc-"+l.name, s.spans...))
 	if s.malformed = rapid.IntRange(0, 9).Draw(sim.t, "broken") == 0; s.malformed {
 		s.payload = s.payload[:len(s.payload)-1]
@@ -88,6 +89,7 @@ func (sim *simulation) repeat(l *simSender) {
 func (sim *simulation) tryPush(l *simSender, i int) bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // never block
+
 	err := sim.Push(ctx, handoff.Batch{
 		Sender: l.name, Position: walPosition(i), Items: len(l.batches[i].spans), Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Payload: l.batches[i].payload, Done: func() { l.batches[i].done = true },
@@ -109,6 +111,7 @@ func (sim *simulation) advance() {
 // restart crashes the service and rewinds each sender to its persisted acknowledgements.
 func (sim *simulation) restart() {
 	sim.crash(rapid.IntRange(0, 100).Draw(sim.t, "unsynced"))
+
 	for _, l := range sim.senders {
 		l.pushed = 0
 		for i := range l.batches {
@@ -172,6 +175,7 @@ func (sim *simulation) checkPending() {
 func (sim *simulation) drain() *assemblyv1.GetLedgerResponse {
 	sim.sampler.down, sim.faulty.down = false, false
 	sim.clock.advance(decision.MaxBackoff)
+
 	for _, l := range sim.senders {
 		for l.pushed < len(l.batches) {
 			sim.push(l)
@@ -180,6 +184,7 @@ func (sim *simulation) drain() *assemblyv1.GetLedgerResponse {
 	sim.wait(time.Minute)
 	ledger := sim.checkLedger()
 	require.Zero(sim.t, ledger.GetPending())
+
 	for _, l := range sim.senders {
 		for i := range l.batches {
 			require.True(sim.t, l.batches[i].done)
@@ -192,6 +197,7 @@ func (sim *simulation) drain() *assemblyv1.GetLedgerResponse {
 // finish drains the senders and compares the store with their input.
 func (sim *simulation) finish() {
 	defer sim.close()
+
 	ledger := sim.drain()
 	sent, malformed, copies := uint64(0), uint64(0), make(map[uint64]map[string]uint64)
 	for _, l := range sim.senders {
@@ -201,6 +207,7 @@ func (sim *simulation) finish() {
 				malformed += uint64(len(l.batches[i].spans))
 				continue
 			}
+
 			for _, s := range l.batches[i].spans {
 				sent++
 				trace := binary.BigEndian.Uint64(s.GetTraceId()[8:])
@@ -213,6 +220,7 @@ func (sim *simulation) finish() {
 	}
 	require.Equal(sim.t, sent, ledger.GetReceived())
 	require.Equal(sim.t, malformed, droppedFor(ledger, checkpoint.ReasonMalformed))
+
 	kept := uint64(0)
 	for trace, spans := range copies {
 		got, err := sim.trace(trace)
@@ -221,12 +229,15 @@ func (sim *simulation) finish() {
 			continue
 		}
 		require.NoError(sim.t, err)
+
 		stored := spansOf(got)
 		require.Len(sim.t, stored, len(spans))
+
 		for s, n := range stored {
 			require.Equal(sim.t, 1, n, "a span is visible once")
 			require.Contains(sim.t, spans, s)
 		}
+
 		kept += uint64(len(spans))
 	}
 	require.Equal(sim.t, kept, ledger.GetKept())
@@ -267,6 +278,7 @@ func TestLedgerToleratesSkippedBatches(t *testing.T) {
 func TestMaxWaitSurvivesCrash(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	received := h.clock.read()
 	push := func(trace uint64) {
 		require.NoError(t, h.Push(t.Context(), handoff.Batch{
@@ -294,11 +306,13 @@ func TestMaxWaitSurvivesCrash(t *testing.T) {
 func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	done := h.push(1, ShopTrace(7)...)
 	h.faulty.down = true
 	h.clock.advance(3 * time.Second)
 	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDisk)
 	require.False(t, *done)
+
 	h.faulty.down = false
 	h.wait(time.Second)
 	require.True(t, *done)
@@ -318,10 +332,12 @@ func (s *faultyStore) Commit(_ context.Context, c *tracestore.Commit) error {
 	if s.down {
 		return errDisk
 	}
+
 	size := 0
 	for _, f := range c.Fragments {
 		size += len(f.Spans.Request)
 	}
+
 	s.maxTraces, s.maxBytes = max(s.maxTraces, len(c.Fragments)), max(s.maxBytes, size)
 	return s.Store.Commit(context.Background(), c)
 }

@@ -52,6 +52,7 @@ func TestLateErrorUpgradesDropIfEnabled(t *testing.T) {
 func TestDecisionRecordsCompleteness(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	root, child := NewSpan(1, 1, 0, "root", KindServer, 0, 9), NewSpan(1, 2, 1, "child", KindInternal, 1, 2)
 	orphan, cycle := NewSpan(1, 3, 9, "orphan", KindInternal, 1, 2), NewSpan(1, 4, 4, "circle", KindInternal, 1, 2)
 	for i, c := range []struct {
@@ -78,8 +79,10 @@ func TestDecisionRecordsCompleteness(t *testing.T) {
 func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = probabilistic(1, 0.24) // threshold c28f cannot be recovered from its adjusted count
 	kept := ShopTrace(7)
+
 	for _, r := range kept {
 		r.ScopeSpans[0].Spans[0].TraceState = "ot=rv:f0000000000000"
 	}
@@ -95,9 +98,11 @@ func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 5)
 	require.InDelta(t, 1/0.24, got.GetSummary().GetAdjustedCount(), 1e-3)
+
 	for _, state := range traceStates(got) {
 		require.Equal(t, "c28f", threshold.ParseState([]byte(state)).Threshold.String())
 	}
+
 	_, err = h.trace(8)
 	require.Error(t, err)
 	_, err = h.trace(9)
@@ -108,6 +113,7 @@ func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.tuning.provisionalAfter = 10 * time.Second })
 	defer func() { h.close() }()
+
 	h.sampler.policies = probabilistic(3, 0.001)
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
@@ -116,15 +122,18 @@ func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 	WithError(failed[1].ScopeSpans[0].Spans[0], "deadlock")
 	h.push(2, failed...)
 	h.push(3, ShopTrace(8)...)
+
 	for range 5 {
 		h.clock.advance(time.Second)
 		_ = h.flusher.Flush(context.Background())
 	}
 	require.Equal(t, uint64(8), h.checkLedger().GetPending(), "traces wait during a short outage")
+
 	for range 10 {
 		h.clock.advance(time.Second)
 		_ = h.flusher.Flush(context.Background())
 	}
+
 	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.True(t, got.GetSummary().GetProvisional())
@@ -139,6 +148,7 @@ func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 	got, err = h.trace(7)
 	require.NoError(t, err)
 	require.False(t, got.GetSummary().GetProvisional())
+
 	left, err := h.store.Provisional(10)
 	require.NoError(t, err)
 	require.Empty(t, left)
@@ -147,6 +157,7 @@ func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 func TestTrafficIsReportedOnce(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = &samplingv1.PolicySet{
 		Epoch: 1, Budgets: []*samplingv1.Budget{{Name: "all", Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: 1e6}}},
 		Policies: []*samplingv1.Policy{{Name: "shared", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}, Share: &samplingv1.Policy_Budget{Budget: "all"}}},
@@ -160,6 +171,7 @@ func TestTrafficIsReportedOnce(t *testing.T) {
 		h.clock.advance(time.Second)
 		h.flushOnce(context.Background())
 	}
+
 	h.sampler.down = false
 	for range 10 {
 		h.clock.advance(time.Second)
@@ -194,10 +206,12 @@ func TestShadowSetUsesBudgetShare(t *testing.T) {
 			}
 		}
 		turn() // the first report returns the share
+
 		for n := range uint64(1000) {
 			h.push(n+1, ServiceSpans("front", NewSpan(n+1, 1, 0, "GET /", KindServer, 0, 100)))
 		}
 		turn()
+
 		for _, r := range h.sampler.reports {
 			for _, c := range r.GetShadow() {
 				if c.GetShadowVerdict() == samplingv1.Verdict_VERDICT_KEEP {
@@ -233,11 +247,13 @@ func TestEarlyKeepAppliesToOtherReplicas(t *testing.T) {
 	first, second := newHarness(t), newHarness(t)
 	defer first.close()
 	defer second.close()
+
 	first.sampler.policies = probabilistic(1, 0.001)
 	second.sampler = first.sampler
 	second.crash() // restart with the shared sampler
 	first.push(1, ShopTrace(1)...)
 	first.wait(3 * time.Second) // loads the policies
+
 	parts := ShopTrace(7)
 	WithError(parts[1].GetScopeSpans()[0].GetSpans()[0], "deadlock")
 	first.push(2, parts[1])
@@ -264,6 +280,7 @@ func TestNoEarlyKeepWithDropPolicy(t *testing.T) {
 	defer h.close()
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
+
 	parts := unwanted(ShopTrace(7)...)
 	WithError(parts[1].GetScopeSpans()[0].GetSpans()[0], "deadlock")
 	h.push(2, parts[1])

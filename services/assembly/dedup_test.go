@@ -49,6 +49,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			got, err := h.trace(7)
 			require.NoError(t, err)
 			require.Len(t, spansOf(got), 2)
+
 			want := test.stored
 			if test.replaced {
 				want = test.late
@@ -63,6 +64,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			}
 			require.Equal(t, want.GetEndTimeUnixNano(), kept.GetEndTimeUnixNano())
 			require.Equal(t, len(want.GetAttributes()), len(kept.GetAttributes()))
+
 			for i, a := range want.GetAttributes() {
 				require.Equal(t, a.GetValue().GetStringValue(), kept.GetAttributes()[i].GetValue().GetStringValue())
 			}
@@ -74,6 +76,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			require.Equal(t, uint32(test.conflicting), page.Traces[0].Proto.GetConflictingCopies())
 			table, err := h.store.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, tracestore.Grouping{Keys: []tracestore.GroupKey{{Field: tracestore.BySpan, Attribute: "note"}}})
 			require.NoError(t, err)
+
 			groups, other := table.Top(10)
 			count := other.Count
 			for _, r := range groups {
@@ -87,14 +90,17 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 // requireIncomplete checks that search, trace and critical path all report the reason.
 func requireIncomplete(t *testing.T, h *harness, trace uint64, reason string) *assemblyv1.GetTraceResponse {
 	t.Helper()
+
 	got, err := h.trace(trace)
 	require.NoError(t, err)
 	page, err := h.server.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{})
 	require.NoError(t, err)
+
 	for _, s := range []*assemblyv1.TraceSummary{got.GetSummary(), page.GetTraces()[0]} {
 		require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, s.GetState())
 		require.Equal(t, reason, s.GetIncompleteReason())
 	}
+
 	path, err := h.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(trace).String()})
 	require.NoError(t, err)
 	require.Contains(t, path.GetReason(), reason)
@@ -107,6 +113,7 @@ func TestTruncatedTraceIsIncomplete(t *testing.T) {
 	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "a", KindServer, 0, 9), NewSpan(1, 2, 1, "b", KindInternal, 0, 1), NewSpan(1, 3, 1, "b", KindInternal, 0, 1)),
 		ServiceSpans("front", NewSpan(1, 4, 1, "b", KindInternal, 0, 1), NewSpan(1, 5, 1, "b", KindInternal, 0, 1)))
 	h.wait(time.Second)
+
 	for i := range uint64(3) {
 		h.push(2+i, ServiceSpans("front", NewSpan(1, 6+i, 1, "b", KindInternal, 0, 1)))
 		h.wait(31 * time.Second)

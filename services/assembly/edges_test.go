@@ -220,10 +220,12 @@ func messagingCases() []edgeCase {
 func TestEdges(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	position := uint64(0)
 	for _, c := range slices.Concat(callCases(), messagingCases()) {
 		forward, backward := splitSpans(c.spans), splitSpans(c.spans)
 		slices.Reverse(backward)
+
 		for order, batches := range map[string][][]*tracev1.ResourceSpans{
 			"together": {c.spans}, "forward": slices.Collect(slices.Chunk(forward, 1)), "backward": slices.Collect(slices.Chunk(backward, 1)),
 		} {

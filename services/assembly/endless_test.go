@@ -31,6 +31,7 @@ func newEndlessSender(t *testing.T, batch int) *endlessSender {
 	for n := range batch {
 		spans = append(spans, NewSpan(endlessTrace, 1<<60+uint64(n), 1, "tick", KindInternal, 0, 1))
 	}
+
 	e := &endlessSender{payload: EncodeRequest(t, ServiceSpans("clock", spans...))}
 	at := 0
 	for _, s := range spans {
@@ -67,8 +68,10 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h, e := newHarness(t, c.change), newEndlessSender(t, c.batch)
 			defer h.close()
+
 			canceled, cancel := context.WithCancel(t.Context())
 			cancel() // a blocking push fails
+
 			state := func(trace uint64) assemblyv1.TraceState {
 				got, err := h.trace(trace)
 				require.NoError(t, err)

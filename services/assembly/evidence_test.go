@@ -38,6 +38,7 @@ func TestSampleRepresentsRareTracesAndTotal(t *testing.T) {
 	const total = 800 // more than the candidates of a sample
 	h := newHarness(t)
 	defer h.close()
+
 	spans := ServiceSpans("front", WithError(NewSpan(1, 1, 0, "common", KindServer, 0, 1), "failed"), NewSpan(2, 1, 0, "rare", KindServer, 7000, 7001))
 	for i := 3; i <= total; i++ {
 		spans.ScopeSpans[0].Spans = append(spans.ScopeSpans[0].Spans, NewSpan(uint64(i), 1, 0, "common", KindServer, 10*i, 10*i+1))

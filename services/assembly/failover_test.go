@@ -69,6 +69,7 @@ func TestFailoverPreservesMaxWait(t *testing.T) {
 	b.wait(2 * time.Second)
 
 	require.Equal(t, map[uint64]bool{1: true, 2: true, 3: true}, log.done, "a second after the deadline")
+
 	got, err := b.trace(open)
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{
@@ -76,8 +77,10 @@ func TestFailoverPreservesMaxWait(t *testing.T) {
 		spanIdentity("cart", NewSpan(open, 4, 2, "", KindInternal, 0, 0)): 1,
 	}, spansOf(got))
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState(), "the root is missing")
+
 	ledger := b.checkLedger()
 	require.Equal(t, []uint64{3, 1, 0}, []uint64{ledger.GetKept(), ledger.GetTracesKept(), ledger.GetDuplicates()})
+
 	proposed := 0
 	for _, p := range b.sampler.proposals {
 		proposed += len(p.GetOutcomeIndexes())

@@ -38,10 +38,12 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
 	pushFilterTraces(h)
+
 	for _, stored := range []bool{false, true} {
 		if stored {
 			h.wait(3 * time.Second)
 		}
+
 		check := func(req *assemblyv1.SearchTracesRequest, want ...uint64) {
 			req.SettledOnly = stored
 			found, err := h.server.SearchTraces(t.Context(), req)
@@ -50,8 +52,10 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 			if !stored {
 				return
 			}
+
 			counts, err := h.server.AggregateTraces(t.Context(), &assemblyv1.AggregateTracesRequest{Traces: req, Unit: assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES})
 			require.NoError(t, err)
+
 			kept := 0
 			for _, g := range counts.GetGroups() {
 				kept += int(g.GetKept())
@@ -74,6 +78,7 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 		} {
 			check(&assemblyv1.SearchTracesRequest{Filter: []string{text}}, want...)
 		}
+
 		for text, want := range map[string][]uint64{
 			`service=cart`:                      {2, 1},
 			`service=cart status=error`:         {2},
@@ -115,6 +120,7 @@ func TestFilterIsNotPartOfDefaultBaseline(t *testing.T) {
 func TestInvalidFiltersAreRejected(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for want, texts := range map[string][]string{
 		"filter[1]: character 6": {`.a = 1`, `.a = b`},
 		"at most 20 elements":    slices.Repeat([]string{`.a = 1`}, filter.MaxPerSearch+1),

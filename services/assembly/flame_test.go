@@ -37,6 +37,7 @@ func fanOut(trace uint64, length int) []*tracev1.ResourceSpans {
 func TestFlameGraph(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for n := range uint64(3) {
 		h.push(n+1, fanOut(n+1, 10)...)
 	}
@@ -51,6 +52,7 @@ func TestFlameGraph(t *testing.T) {
 
 	all := h.flame(&assemblyv1.GetFlameGraphRequest{Traces: &assemblyv1.SearchTracesRequest{Service: "front"}})
 	require.Equal(t, []any{uint32(4), false, 400 * time.Millisecond}, []any{all.GetTraces(), all.GetMore(), all.GetFrames()[0].GetTotal().AsDuration()})
+
 	some := h.flame(&assemblyv1.GetFlameGraphRequest{MaxTraces: 2})
 	require.Equal(t, []any{uint32(2), true}, []any{some.GetTraces(), some.GetMore()})
 
@@ -70,6 +72,7 @@ func TestFlameGraph(t *testing.T) {
 		require.NotEmpty(t, file.GetMediaType())
 		require.Empty(t, file.GetFrames())
 	}
+
 	file := h.flame(&assemblyv1.GetFlameGraphRequest{Format: assemblyv1.FlameFormat_FLAME_FORMAT_PPROF})
 	p, err := profile.Parse(bytes.NewReader(file.GetFile()))
 	require.NoError(t, err)
@@ -79,13 +82,16 @@ func TestFlameGraph(t *testing.T) {
 func TestFlameGraphValidatesRequest(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	_, err := h.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Status: 9}, Base: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: 9999, Format: 17,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
+
 	for _, field := range []string{"traces.status", "base.attribute[0]", "max_traces: must be between 1 and 5000, got 9999", "format: must be"} {
 		require.ErrorContains(t, err, field)
 	}
+
 	_, err = h.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: TraceID(9).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.Empty(t, h.flame(&assemblyv1.GetFlameGraphRequest{Base: &assemblyv1.SearchTracesRequest{}}).GetFrames())
@@ -94,11 +100,13 @@ func TestFlameGraphValidatesRequest(t *testing.T) {
 func TestExecutionOrder(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	spans := fanOut(1, 10)
 	consumer := NewSpan(1, 6, 0xdead, "mail", tracev1.Span_SPAN_KIND_CONSUMER, 120, 130)
 	consumer.Links = []*tracev1.Span_Link{{TraceId: spans[0].GetScopeSpans()[0].GetSpans()[0].GetTraceId(), SpanId: spans[0].GetScopeSpans()[0].GetSpans()[3].GetSpanId()}}
 	h.push(1, append(spans, ServiceSpans("mail", consumer))...)
 	h.wait(3 * time.Second)
+
 	request := func(span, other string) (*assemblyv1.GetExecutionOrderResponse, error) {
 		return h.server.GetExecutionOrder(context.Background(),
 			&assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: span, OtherSpanId: other})
@@ -118,6 +126,7 @@ func TestExecutionOrder(t *testing.T) {
 		busy = append(busy, fmt.Sprintf("%s %d %v %.3f %.3f", s.GetService(), s.GetRequests(), s.GetP90().AsDuration(), s.GetRate(), s.GetUtilisation()))
 	}
 	require.Equal(t, []string{"front 1 100ms 7.692 0.769", "back 1 20ms 7.692 0.154", "mail 1 10ms 7.692 0.077"}, busy, "over 130 ms")
+
 	for _, c := range []struct {
 		span, other int
 		want        assemblyv1.SpanRelation
@@ -131,6 +140,7 @@ func TestExecutionOrder(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.want, resp.GetRelation(), c)
 	}
+
 	_, err = request(name(5), "")
 	require.ErrorContains(t, err, "other_span_id")
 	_, err = request("00000000000000ff", name(5))
@@ -140,6 +150,7 @@ func TestExecutionOrder(t *testing.T) {
 func TestExecutionOrderOfEvents(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	root := NewSpan(1, 1, 0, "GET", tracev1.Span_SPAN_KIND_SERVER, 0, 100)
 	at := func(ms uint64) *tracev1.Span_Event {
 		return &tracev1.Span_Event{TimeUnixNano: root.GetStartTimeUnixNano() + ms*1e6}
@@ -149,6 +160,7 @@ func TestExecutionOrderOfEvents(t *testing.T) {
 	child.Events = []*tracev1.Span_Event{at(20)}
 	h.push(1, ServiceSpans("shop", root, child, NewSpan(1, 3, 1, "then", tracev1.Span_SPAN_KIND_INTERNAL, 40, 60)))
 	h.wait(3 * time.Second)
+
 	request := func(one, other string, event, otherEvent *uint32) (assemblyv1.SpanRelation, error) {
 		resp, err := h.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + one, OtherSpanId: "000000000000000" + other, Event: event, OtherEvent: otherEvent,
@@ -173,6 +185,7 @@ func TestExecutionOrderOfEvents(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, c.name)
 	}
+
 	_, err := request("1", "2", proto.Uint32(4), nil)
 	require.ErrorContains(t, err, "event: index 4 is out of range: span 0000000000000001 has 4 events")
 	_, err = request("2", "1", nil, proto.Uint32(3))

@@ -25,6 +25,7 @@ func linkedRoot(trace, to uint64) *tracev1.Span {
 func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
 	h := newHarness(t, largeMemoryLimit)
 	defer h.close()
+
 	h.sampler.down = true
 	for batch := range uint64(6) {
 		var spans []*tracev1.Span
@@ -44,6 +45,7 @@ func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
 func TestRoundBytesAreBounded(t *testing.T) {
 	h := newHarness(t, largeMemoryLimit)
 	defer h.close()
+
 	for n := range uint64(20) {
 		var spans []*tracev1.Span
 		for i := range uint64(4) {
@@ -59,6 +61,7 @@ func TestRoundBytesAreBounded(t *testing.T) {
 func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.down = true
 	for n := range uint64(20) {
 		h.push(2*n+1, ServiceSpans("a", linkedRoot(n+1, 99)))
@@ -66,9 +69,11 @@ func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
 	}
 	h.waitIgnoringErrors(30 * time.Second)
 	require.Len(t, h.live.Waiting(), 40)
+
 	for _, w := range h.live.Waiting() {
 		require.True(t, w.Inspected)
 	}
+
 	h.sampler.down = false
 	h.waitIgnoringErrors(2 * decision.MaxBackoff)
 	h.wait(10 * time.Second)

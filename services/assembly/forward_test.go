@@ -42,6 +42,7 @@ type fakeBackend struct {
 func newBackend(t *testing.T) (b *fakeBackend, at string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	b, server, served := &fakeBackend{spans: map[id.Trace]int{}, received: make(chan struct{}, 10)}, grpc.NewServer(), make(chan error)
 	collectorv1.RegisterTraceServiceServer(server, b)
 	go func() { served <- server.Serve(l) }()
@@ -55,6 +56,7 @@ func newBackend(t *testing.T) (b *fakeBackend, at string) {
 func (b *fakeBackend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.token = strings.Join(metadata.ValueFromIncomingContext(ctx, "authorization"), "")
 	for _, rs := range r.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
@@ -71,8 +73,10 @@ func (b *fakeBackend) Export(ctx context.Context, r *collectorv1.ExportTraceServ
 
 func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 	t.Parallel()
+
 	at, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	cfg := settings.Defaults[Config]()
 	cfg.TraceIdleTimeout, cfg.Forward = 100*time.Millisecond, []string{"grpc://" + at.Addr().String()}
 	dir := t.TempDir()
@@ -82,6 +86,7 @@ func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 			Sampling: newFakeSampler(), Anomaly: new(fakeAnomaly), Series: new(fakeAnomaly),
 		})
 		require.NoError(t, err)
+
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error)
 		go func() { ended <- s.Run(ctx) }()
@@ -89,6 +94,7 @@ func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 	}
 	s, end := run()
 	done := make(chan struct{}, 2)
+
 	for n, parts := range [][]byte{EncodeRequest(t, ShopTrace(1)...), EncodeRequest(t, unwanted(ShopTrace(2)...)...)} {
 		require.NoError(t, s.Push(t.Context(), handoff.Batch{
 			Sender: "a", Position: uint64(n + 1), Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: parts, Done: func() { done <- struct{}{} },
@@ -101,8 +107,10 @@ func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 	b := &fakeBackend{spans: map[id.Trace]int{}, received: make(chan struct{}, 10)}
 	server := grpc.NewServer()
 	collectorv1.RegisterTraceServiceServer(server, b)
+
 	served := make(chan error)
 	go func() { served <- server.Serve(at) }()
+
 	_, end = run()
 	<-b.received
 	end()
@@ -138,6 +146,7 @@ func TestForwardToMultipleDestinations(t *testing.T) {
 	<-second.received
 	stop()
 	require.NoError(t, <-ended)
+
 	for _, b := range []*fakeBackend{first, second} {
 		require.Equal(t, map[id.Trace]int{TraceID(1): 4}, b.spans)
 	}
@@ -148,8 +157,10 @@ func TestForwardToMultipleDestinations(t *testing.T) {
 	f, err = forwarder.New(cfg, deps, dir, noop.Int64Counter{})
 	require.NoError(t, err)
 	require.NoError(t, f.Run(ctx))
+
 	backlog, err := wal.Open(dir, wal.Options{SegmentBytes: 16 << 20, MaxBytes: cfg.MaxBytes, Log: deps.Log})
 	require.NoError(t, err)
+
 	waiting := make(map[string]uint64)
 	for _, m := range backlog.Checkpoints() {
 		waiting[m.Name] = m.Records

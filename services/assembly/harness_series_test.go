@@ -47,6 +47,7 @@ func (a *fakeAnomaly) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrem
 	if a.series == nil {
 		a.series, a.sequences = map[string][]*anomalyv1.IncrementSeries{}, map[[2]string]uint64{}
 	}
+
 	name := tenant.FromContext(ctx)
 	if key := [2]string{name, in.GetSource()}; in.GetSequence() > a.sequences[key] {
 		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], incrementstest.Decode(in.GetSeries())...)
@@ -65,6 +66,7 @@ func (a *fakeAnomaly) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncr
 	if err != nil {
 		return nil, err
 	}
+
 	series, err := a.store.ReadIncrements(ctx, metricstore.IncrementQuery{
 		Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration(),
 	})
@@ -79,6 +81,7 @@ func (h *harness) withMetricStore(t *testing.T) *harness {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
+
 	h.anomaly.store = store
 	return h
 }
@@ -86,6 +89,7 @@ func (h *harness) withMetricStore(t *testing.T) *harness {
 func (a *fakeAnomaly) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressRequest, _ ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.progress = in
 	return &anomalyv1.ReportProgressResponse{}, nil
 }
@@ -101,6 +105,7 @@ func (a *fakeAnomaly) values() map[string]float64 {
 					all[key] += math.Round(inc.GetCount() * 1e9)
 					continue
 				}
+
 				all[key+" count"] += inc.GetCount() * 1e9
 				all[key+" sum"] += math.Round(d.GetSum() * 1e9)
 				all[key+" zero"] += d.GetZeroCount() * 1e9
@@ -124,20 +129,24 @@ func (h *harness) publish() {
 // and, for a histogram, the total duration.
 func (h *harness) totals(metric string, by ...string) (lines []string) {
 	h.publish()
+
 	counts, sums := map[string]float64{}, map[string]time.Duration{}
 	for _, s := range h.anomaly.series[tenant.FromContext(tenant.NewContext(context.Background(), h.tenant))] {
 		if s.GetName() != metric {
 			continue
 		}
+
 		key := ""
 		for _, label := range by {
 			key += s.GetLabels()[label] + " "
 		}
+
 		for _, inc := range s.GetIncrements() {
 			counts[key] += inc.GetCount()
 			sums[key] += time.Duration(math.Round(inc.GetDistribution().GetSum() * 1e9))
 		}
 	}
+
 	for key, n := range counts {
 		line := fmt.Sprintf("%s %.5g", key, n)
 		if !strings.HasSuffix(metric, "_total") {

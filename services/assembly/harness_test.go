@@ -55,6 +55,7 @@ type fakeClock struct {
 func (c *fakeClock) read() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.now = c.now.Add(c.step)
 	return c.now
 }
@@ -62,6 +63,7 @@ func (c *fakeClock) read() time.Time {
 func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.now = c.now.Add(d)
 }
 
@@ -114,10 +116,12 @@ func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ 
 	if s.acceptAll {
 		return &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, nil
 	}
+
 	resp, q := &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
 	if n := len(q.GetOutcomeIndexes()); q.GetEpoch() == 0 || len(q.GetTraceIds()) != 16*n || len(q.GetStartSeconds()) != n {
 		return nil, status.Errorf(codes.InvalidArgument, "epoch %d, %d outcomes, %d bytes of ids", q.GetEpoch(), n, len(q.GetTraceIds()))
 	}
+
 	s.proposals = append(s.proposals, q)
 	for i, at := range q.GetOutcomeIndexes() {
 		t, o := id.Trace(q.GetTraceIds()[16*i:]), q.GetOutcomes()[at]
@@ -129,12 +133,14 @@ func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ 
 			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}})
 			continue
 		}
+
 		upgrade := q.GetKind() == samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE && prev.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
 		if prev != nil && !upgrade {
 			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: prev})
 			s.decisions[t] = prev
 			continue
 		}
+
 		s.decisions[t] = &samplingv1.Decision{
 			TraceId: t.String(), Verdict: o.GetVerdict(), Policy: o.GetPolicy(), Reason: o.GetReason(), Threshold: o.GetThreshold(), Upgraded: upgrade,
 			Completeness: o.GetCompleteness(),
@@ -146,6 +152,7 @@ func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ 
 func (s *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	resp := new(samplingv1.BatchGetDecisionsResponse)
 	for _, text := range in.GetTraceIds() {
 		t, _ := id.ParseTrace(text)
@@ -173,6 +180,7 @@ func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTraf
 	if s.down {
 		return nil, errDown
 	}
+
 	s.reports = append(s.reports, proto.CloneOf(in))
 	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetFraction: s.budgetShare}, nil
 }
@@ -217,6 +225,7 @@ func newHarness(t require.TestingT, change ...func(*Config)) *harness {
 	if test, ok := t.(*testing.T); ok && strings.HasPrefix(test.Name(), "TestIntegrationServiceOnClickHouse/") {
 		b.wrap = onClickHouse(test, clickhousetest.New(test))
 	}
+
 	b.cfg.TraceIdleTimeout = 2 * time.Second // the tests assume this value
 	for _, c := range change {
 		c(&b.cfg)
@@ -230,6 +239,7 @@ func (h *harness) start() {
 	if h.dir != "" {
 		fs = vfs.Default
 	}
+
 	store, err := embedded.Open(fs, filepath.Join(h.dir, "traces"), embedded.Options{SegmentBytes: h.segment, BlockBytes: h.block, Log: h.log})
 	require.NoError(h.t, err)
 	h.engine, h.faulty = store, &faultyStore{Store: store}
@@ -237,6 +247,7 @@ func (h *harness) start() {
 	if h.wrap != nil {
 		wrapped = h.wrap(wrapped)
 	}
+
 	h.Service, err = newWithStore(h.cfg, Deps{
 		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
 		Dir: h.dir, Node: h.node, Members: h.members, Dial: h.dial,
@@ -268,6 +279,7 @@ func (h *harness) wait(d time.Duration) {
 func (h *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	done := new(bool)
 	n := 0
+
 	for _, r := range spans {
 		for _, s := range r.GetScopeSpans() {
 			n += len(s.GetSpans())

@@ -32,6 +32,7 @@ func drawTrace(t *rapid.T) (spans []*tracev1.ResourceSpans) {
 		case 3:
 			WithError(s, "failed")
 		}
+
 		service := rapid.SampledFrom([]string{"front", "cart", "mail"}).Draw(t, "service")
 		spans = append(spans, ServiceSpans(service, s))
 		if rapid.IntRange(0, 5).Draw(t, "unfinished") == 5 {
@@ -52,6 +53,7 @@ func drawTelemetry(t *rapid.T) (all []*tracev1.ResourceSpans) {
 		} else {
 			spans = drawTrace(t)
 		}
+
 		shift := rapid.Uint64Range(0, 60_000).Draw(t, "shift") * 1_000_003
 		state := rapid.SampledFrom([]string{"", "ot=th:4", "ot=th:e666"}).Draw(t, "tracestate")
 		for _, r := range spans {
@@ -64,6 +66,7 @@ func drawTelemetry(t *rapid.T) (all []*tracev1.ResourceSpans) {
 				s.EndTimeUnixNano += shift
 			}
 		}
+
 		all = append(all, spans...)
 	}
 	return all
@@ -105,12 +108,14 @@ func (d *unreliableDelivery) disturb(t *rapid.T) {
 		d.publishOnce(ctx)
 	case "crash":
 		d.crash(rapid.SampledFrom([]int{0, 100}).Draw(t, "unsynced"))
+
 		for i, batch := range d.batches {
 			if !*d.acked[i] {
 				d.acked[i] = d.push(uint64(i+1), batch...)
 			}
 		}
 	}
+
 	d.anomaly.down, d.anomaly.loseResponses = false, false
 }
 
@@ -124,11 +129,13 @@ func TestSeriesDoNotDependOnDelivery(t *testing.T) {
 
 		d := unreliableDelivery{harness: newHarness(t)}
 		defer d.close()
+
 		d.sampler.drop = func(trace id.Trace) bool { return trace[1]%2 == 1 }
 		for rest := rapid.Permutation(spans).Draw(t, "order"); len(rest) > 0; {
 			n := rapid.IntRange(1, min(len(rest), 6)).Draw(t, "batch size")
 			d.send(rest[:n])
 			rest = rest[n:]
+
 			for range rapid.IntRange(0, 3).Draw(t, "events") {
 				d.disturb(t)
 			}

@@ -30,6 +30,7 @@ func TestPolicyChangeKeepsLiveTraces(t *testing.T) {
 	defer h.close()
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
+
 	parts := ShopTrace(7)
 	h.push(2, parts[0])
 	h.wait(time.Second)
@@ -38,6 +39,7 @@ func TestPolicyChangeKeepsLiveTraces(t *testing.T) {
 	h.wait(3 * time.Second)
 	h.push(4, ShopTrace(8)...)
 	h.wait(3 * time.Second)
+
 	for trace, policy := range map[uint64]string{7: "all", 8: "some"} {
 		got, err := h.trace(trace)
 		require.NoError(t, err)
@@ -54,6 +56,7 @@ func TestSplitTraceFollowsOneDecision(t *testing.T) {
 		first, second := newHarness(t), newHarness(t)
 		second.sampler = first.sampler
 		second.crash()
+
 		first.sampler.policies = probabilistic(1, 0.001)
 		parts := ShopTrace(7)
 		WithError(parts[failed].GetScopeSpans()[0].GetSpans()[0], "deadlock")
@@ -61,6 +64,7 @@ func TestSplitTraceFollowsOneDecision(t *testing.T) {
 		first.wait(31 * time.Second)
 		second.push(1, parts[1])
 		second.wait(31 * time.Second)
+
 		kept := uint64(0)
 		if failed == 0 {
 			kept = 2
@@ -92,10 +96,12 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 	const pairs = 600
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = probabilistic(1, 0.4)
 	random := rand.New(rand.NewPCG(23, 1))
 	first, second := make([]uint64, pairs), make([]uint64, pairs)
 	var together, later []*tracev1.ResourceSpans
+
 	for i := range pairs {
 		first[i], second[i] = random.Uint64(), random.Uint64()
 		send, take := NewSpan(first[i], 1, 0, "orders send", KindProducer, 0, 10), NewSpan(second[i], 1, 0, "orders process", KindConsumer, 50, 90)
@@ -104,6 +110,7 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 		if i%10 == 0 {
 			WithError(send, "full")
 		}
+
 		together = append(together, ServiceSpans("shop", send))
 		if i%2 == 0 {
 			together = append(together, ServiceSpans("mail", take))
@@ -115,6 +122,7 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 	h.wait(3 * time.Second)
 	h.push(2, later...)
 	h.wait(3 * time.Second)
+
 	kept, estimate := 0, 0.0
 	for i := range pairs {
 		one, err := h.trace(first[i])
@@ -139,6 +147,7 @@ func TestFlushReleasesMemory(t *testing.T) {
 	testenv.SkipIfShort(t)
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = &samplingv1.PolicySet{Epoch: 1}
 	for n := range uint64(200) {
 		var parts []*tracev1.ResourceSpans
@@ -171,12 +180,14 @@ func TestMetricsMatchKnownLoad(t *testing.T) {
 		"ledger.spans received": 16, "ledger.spans kept": 4, "ledger.spans dropped": 4, "ledger.spans duplicate": 4, "ledger.spans pending": 4,
 		"ledger.traces kept": 1, "ledger.traces dropped": 1, "ledger.traces open": 1, "decision.lag": 0,
 	}, collectMetrics(t, reader))
+
 	h.sampler.down = true
 	h.clock.advance(2 * time.Second)
 	require.Error(t, h.flusher.Flush(t.Context()))
 	h.clock.advance(20 * time.Second)
 	h.sampler.down = false
 	h.wait(time.Second)
+
 	after := collectMetrics(t, reader)
 	require.Equal(t, 21.0, after["decision.lag"])
 	require.Zero(t, after["ledger.traces open"])
@@ -187,6 +198,7 @@ func TestMetricsMatchKnownLoad(t *testing.T) {
 func collectMetrics(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
+
 	values := make(map[string]float64)
 	for _, m := range all.ScopeMetrics[0].Metrics {
 		name := m.Name[len("triflow.assembly."):]
@@ -228,6 +240,7 @@ func TestEarlyDecisionStatesReason(t *testing.T) {
 func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	parts := []*tracev1.ResourceSpans{
 		ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 1000, 1100), NewSpan(1, 2, 1, "call", KindClient, 1010, 1090)),
 		ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 400, 470)), // clock is behind
@@ -237,6 +250,7 @@ func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
 	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_STARTS_BEFORE_PARENT, got.GetFindings()[0].GetKind())
+
 	times := map[string]uint64{}
 	for _, resources := range [][]*tracev1.ResourceSpans{parts, got.GetResourceSpans()} {
 		for _, r := range resources {
@@ -244,6 +258,7 @@ func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
 				if prev, seen := times[s.GetName()]; seen {
 					require.Equal(t, prev, s.GetStartTimeUnixNano()+s.GetEndTimeUnixNano(), s.GetName())
 				}
+
 				times[s.GetName()] = s.GetStartTimeUnixNano() + s.GetEndTimeUnixNano()
 			}
 		}

@@ -28,6 +28,7 @@ import (
 func TestConcurrentPushReadAndFlush(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer h.close()
+
 	h.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
 	var work, flushing sync.WaitGroup
 	end := make(chan struct{})
@@ -44,6 +45,7 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 			assert.NoError(t, h.spanMetrics.Publish(context.Background()))
 		}
 	})
+
 	for sender := range 3 {
 		work.Go(func() {
 			for i := range uint64(60) {
@@ -70,6 +72,7 @@ func TestRunFlushesAndStops(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- h.Run(ctx) }()
+
 	done := make(chan struct{})
 	require.NoError(t, h.Push(ctx, handoff.Batch{
 		Sender: "a", Position: 1, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ShopTrace(1)...), Done: func() { close(done) },
@@ -96,6 +99,7 @@ func TestRestartOnRealDisk(t *testing.T) {
 		require.NoError(t, err)
 		s.Register(grpc.NewServer())
 		require.Error(t, s.Ready())
+
 		ctx, cancel := context.WithCancel(context.Background())
 		ended, done := make(chan error), make(chan struct{})
 		go func() { ended <- s.Run(ctx) }()

@@ -52,6 +52,7 @@ func observeLedger(m metric.Meter, s *Service) error {
 		put(spans, b.Kept, "kept")
 		put(spans, b.Duplicates, "duplicate")
 		put(spans, b.Pending, "pending")
+
 		for reason, n := range b.Dropped {
 			put(spans, n, "dropped", attribute.String("reason", reason))
 		}

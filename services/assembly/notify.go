@@ -44,6 +44,7 @@ func (s *notifyingStore) Commit(ctx context.Context, c *tracestore.Commit) error
 	if err := s.Store.Commit(ctx, c); err != nil || s.client == nil {
 		return err
 	}
+
 	byTenant := map[string]updates.Windows{}
 	for _, f := range c.Fragments {
 		if byTenant[f.Summary.Tenant] == nil {
@@ -70,6 +71,7 @@ func (s *notifyingStore) Report(ctx context.Context) error {
 	s.mu.Lock()
 	pending, revision := maps.Clone(s.pending), s.revision
 	s.mu.Unlock()
+
 	for name, log := range pending {
 		req := new(evidencev1.ReportStoredTracesRequest)
 		for _, e := range log {
@@ -98,5 +100,6 @@ func (s *notifyingStore) acknowledge(name string, revision uint64) {
 		delete(s.pending, name)
 		return
 	}
+
 	s.pending[name] = remaining
 }

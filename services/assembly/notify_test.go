@@ -34,6 +34,7 @@ func TestReportIsRepeatedUntilItSucceeds(t *testing.T) {
 	fragment := spantest.NewFragment(t, 1, spantest.EncodeRequest(t, spantest.ShopTraceAt(1, 7000)...))
 	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: spantest.BaseTime(), Fragments: []tracestore.Fragment{fragment}}))
 	require.Error(t, s.Report(t.Context()))
+
 	f.err = nil
 	require.NoError(t, s.Report(t.Context()))
 	require.NoError(t, s.Report(t.Context()))

@@ -35,6 +35,7 @@ func (emptyStore) Load(context.Context) (*handoffv1.Assignment, string, error) {
 func newFencedReplica(t *testing.T, h *harness) *fencedReplica {
 	server, err := handoff.NewServer(h, handoffv1.Signal_SIGNAL_TRACES, noop.Meter{})
 	require.NoError(t, err)
+
 	r := &fencedReplica{harness: h, revoked: make(chan struct{})}
 	r.fence = partition.NewFence(partition.FenceConfig{
 		Server: server, Store: emptyStore{}, Now: h.clock.read, Logger: h.log,
@@ -87,10 +88,12 @@ func (s *partitionSender) deliver(t *testing.T, replicas [2]*fencedReplica) {
 	for range 12 {
 		a.Owners = append(a.Owners, &handoffv1.Owner{SinceEpoch: epoch})
 	}
+
 	for _, r := range replicas {
 		if r.paused {
 			continue
 		}
+
 		_, err := r.fence.Heartbeat(t.Context(), &handoffv1.HeartbeatRequest{Sender: s.name, Assignment: a})
 		require.NoError(t, err)
 		if epoch > r.epoch {
@@ -98,6 +101,7 @@ func (s *partitionSender) deliver(t *testing.T, replicas [2]*fencedReplica) {
 			r.epoch = epoch
 		}
 	}
+
 	for owner := replicas[(epoch-1)%2]; !owner.paused && owner.epoch == epoch && s.sent < len(s.batches); s.sent++ {
 		i, b := s.sent, s.batches[s.sent]
 		b.Done = func() { s.done[i] = s.done[i] || s.epoch == epoch }
@@ -147,6 +151,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 			for now := 0; now <= seconds || senders[0].acknowledged() < seconds || senders[1].acknowledged() < seconds; now++ {
 				require.Less(t, now, 3*seconds, "all batches must be acknowledged")
 				first.clock.advance(time.Second)
+
 				for _, r := range replicas {
 					if !r.paused {
 						require.NoError(t, r.flusher.Flush(t.Context()))
@@ -155,6 +160,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 				if e := events[now]; e != nil {
 					e(senders, replicas)
 				}
+
 				roots, children := []*tracev1.Span{NewSpan(uint64(1000+now), 2, 1, "get", KindInternal, 0, 1)}, []*tracev1.Span(nil)
 				for i := range perSecond {
 					n := uint64(now*perSecond + i)
@@ -171,9 +177,11 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 					senders[1].write(t, first.clock.read(), children...)
 					sent += uint64(len(children))
 				}
+
 				for _, s := range senders {
 					s.deliver(t, replicas)
 				}
+
 				for _, r := range replicas {
 					if !r.paused {
 						r.publish()
@@ -190,6 +198,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 						stored[i] = len(spansOf(trace))
 					}
 				}
+
 				switch {
 				case stored[0]+stored[1] == 0:
 					got.Lost++
@@ -199,6 +208,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 					got.Doubled++
 				}
 			}
+
 			for _, r := range replicas {
 				l := r.checkLedger()
 				got.Received, got.Pending = got.Received+l.GetReceived(), got.Pending+l.GetPending()+uint64(r.live.SizeBytes())
@@ -206,6 +216,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 					var n uint64
 					_, err := fmt.Sscan(line, &n)
 					require.NoError(t, err)
+
 					got.Counted += n
 				}
 			}
@@ -217,6 +228,7 @@ func TestPartitionMovesWithoutSplittingTraces(t *testing.T) {
 func TestRevokeKeepsOtherPartitionsAndTheRoundBeingCommitted(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	done := map[string]bool{}
 	push := func(sender string, spans ...*tracev1.Span) {
 		require.NoError(t, h.Push(t.Context(), handoff.Batch{
@@ -227,6 +239,7 @@ func TestRevokeKeepsOtherPartitionsAndTheRoundBeingCommitted(t *testing.T) {
 	moved := []*tracev1.Span{NewSpan(1, 1, 0, "decided", KindServer, 0, 10), NewSpan(2, 2, 1, "open", KindServer, 0, 10)}
 	push("moved", moved...)
 	push("other", NewSpan(3, 2, 1, "open", KindServer, 0, 10))
+
 	h.faulty.down = true
 	h.clock.advance(3 * time.Second)
 	require.Error(t, h.flusher.Flush(t.Context()))
@@ -239,6 +252,7 @@ func TestRevokeKeepsOtherPartitionsAndTheRoundBeingCommitted(t *testing.T) {
 	push("moved", moved...) // the partition returns, and the sender has missed the reports
 	h.wait(time.Minute)
 	require.True(t, done["moved"])
+
 	l := h.checkLedger()
 	require.Equal(t, []uint64{3, 3, 0}, []uint64{l.GetReceived(), l.GetKept(), l.GetDuplicates()})
 	require.Zero(t, h.live.SizeBytes())
@@ -260,6 +274,7 @@ func TestTracesWithStrandedSpansAreKept(t *testing.T) {
 				s.deliver(t, replicas)
 			}
 			first.clock.advance(time.Second)
+
 			for _, r := range replicas {
 				if !r.paused {
 					require.NoError(t, r.flusher.Flush(t.Context()))

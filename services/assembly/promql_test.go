@@ -18,6 +18,7 @@ func (h *harness) promQL(query string) []string {
 	q, err := h.anomaly.store.InstantQuery(context.Background(), query, h.clock.read(), 0)
 	require.NoError(h.t, err)
 	defer q.Close()
+
 	result := q.Exec(context.Background())
 	require.NoError(h.t, result.Err)
 	vector, err := result.Vector()
@@ -61,6 +62,7 @@ func TestGrafanaServiceGraphQueries(t *testing.T) {
 		h.promQL(`round(sum by (client) (histogram_avg(rate(traces_service_graph_request_client_seconds{client="front"}[20s]))), 0.001)`))
 	require.Equal(t, []string{`{span_name="GET /"} => 4`, `{span_name="cart.get"} => 4`},
 		h.promQL(`topk(5, sum by (span_name) (increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[20s])))`))
+
 	for _, query := range []string{
 		`histogram_quantile(.9, sum(rate(traces_spanmetrics_latency{span_name=~"GET /"}[20s])))`,
 		`histogram_quantile(.9, sum(rate(traces_span_metrics_duration_seconds{span_name=~"GET /"}[20s])))`,
@@ -83,6 +85,7 @@ func TestFirstErrorCountsInRate(t *testing.T) {
 	h := newPromQLHarness(t)
 	h.push(1, ShopTraceAt(1, 10_000)...)
 	h.wait(15 * time.Second)
+
 	parts := ShopTraceAt(2, 25_000)
 	WithError(parts[0].ScopeSpans[0].Spans[0], "late")
 	h.push(2, parts...)
@@ -102,16 +105,19 @@ func TestExemplarsReferToKeptTraces(t *testing.T) {
 	found, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, found, 4, "one per span")
+
 	expr, err = h.anomaly.store.Parse(`{__name__=~"traces_service_graph_request_(client|server)_seconds"}`)
 	require.NoError(t, err)
 	calls, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, calls, 4, "client and server side of two edges")
+
 	expr, err = h.anomaly.store.Parse(`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket[1m])))`)
 	require.NoError(t, err)
 	classic, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, classic, 2, "one per server span")
+
 	for _, s := range slices.Concat(found, calls, classic) {
 		require.Equal(t, TraceID(2).String(), s.Exemplars[0].Labels.Get("trace_id"))
 	}

@@ -40,6 +40,7 @@ func TestIdleTimeDoesNotCountAsOutage(t *testing.T) {
 func TestLateSpansFollowStoreDuringOutage(t *testing.T) {
 	h := newHarness(t, shortProvisionalAfter)
 	defer h.close()
+
 	h.sampler.policies = probabilistic(1, 0.001)
 	failed := func(n uint64) { // kept by the error policy
 		parts := ShopTrace(n)
@@ -65,6 +66,7 @@ func TestLateSpansFollowStoreDuringOutage(t *testing.T) {
 	h.waitIgnoringErrors(29 * time.Second)
 	h.sampler.down = false
 	h.wait(5 * time.Second)
+
 	for n, spans := range map[uint64]int{1: 5, 3: 6} {
 		got, err := h.trace(n)
 		require.NoError(t, err)
@@ -72,6 +74,7 @@ func TestLateSpansFollowStoreDuringOutage(t *testing.T) {
 		require.False(t, got.GetSummary().GetProvisional())
 		require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, h.sampler.decisions[TraceID(n)].GetVerdict())
 	}
+
 	_, err = h.trace(2)
 	require.ErrorContains(t, err, "was dropped")
 	require.Zero(t, h.checkLedger().GetPending())
@@ -94,6 +97,7 @@ func TestReconcileBatchesAcrossEpochChange(t *testing.T) {
 	h.sampler.proposals, h.sampler.down = nil, false
 	h.push(9, ShopTrace(9)...)
 	h.wait(5 * time.Second)
+
 	for n := uint64(3); n < 10; n++ {
 		require.Contains(t, h.sampler.decisions, TraceID(n))
 	}
@@ -140,11 +144,13 @@ func TestReconcileAfterRecoveryWithinRound(t *testing.T) {
 func TestReconcileAdoptsWinningThreshold(t *testing.T) {
 	h := newHarness(t, shortProvisionalAfter)
 	defer func() { h.close() }()
+
 	h.sampler.policies = probabilistic(1, 0.25)
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
 	h.sampler.down = true
 	kept := ShopTrace(7)
+
 	for _, r := range kept {
 		for _, s := range r.GetScopeSpans()[0].GetSpans() {
 			s.TraceState = "ot=rv:f0000000000000"
@@ -168,9 +174,11 @@ func TestReconcileAdoptsWinningThreshold(t *testing.T) {
 	require.Equal(t, "errors", got.GetSummary().GetPolicy())
 	require.Equal(t, 1.0, got.GetSummary().GetAdjustedCount())
 	require.False(t, got.GetSummary().GetProvisional())
+
 	for _, state := range traceStates(got) {
 		require.Contains(t, state, "th:0")
 	}
+
 	found, err := h.store.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, found.Traces, 1)

@@ -17,6 +17,7 @@ import (
 func TestRepeatedBatchWaitsForCommit(t *testing.T) {
 	h := newHarness(t)
 	defer func() { h.close() }()
+
 	h.faulty.down = true
 	first := h.push(1, ShopTrace(7)...)
 	h.clock.advance(3 * time.Second)
@@ -35,6 +36,7 @@ func TestRepeatedBatchWaitsForCommit(t *testing.T) {
 func TestSpansArePendingUntilCommitted(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	counts := func() []uint64 {
 		l := h.checkLedger()
 		return []uint64{l.GetPending(), l.GetKept(), l.GetTracesOpen(), l.GetTracesKept()}

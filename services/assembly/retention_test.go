@@ -22,6 +22,7 @@ func fillStore(h *harness, n uint64) *embedded.Store {
 	h.close()
 	h.disk, h.segment, h.block = vfs.NewMem(), 0, 0
 	h.start()
+
 	c := &tracestore.Commit{Time: BaseTime()}
 	for trace := range n {
 		one := WithAttrs(NewSpan(trace+1, 1, 0, "GET", KindServer, int(trace), int(trace)+1), StringAttr("user", fmt.Sprint(trace*0x9e3779b97f4a7c15)))
@@ -43,6 +44,7 @@ func spanFileBytes(h *harness) (total uint64) {
 	for _, name := range names {
 		info, err := h.disk.Stat(filepath.Join(dir, name))
 		require.NoError(h.t, err)
+
 		total += uint64(info.Size())
 	}
 	return total
@@ -50,6 +52,7 @@ func spanFileBytes(h *harness) (total uint64) {
 
 func TestRetentionKeepsUpWithWrites(t *testing.T) {
 	testenv.SkipIfShort(t)
+
 	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
@@ -57,6 +60,7 @@ func TestRetentionKeepsUpWithWrites(t *testing.T) {
 			fillStore(h, 30_000)
 			require.Greater(t, spanFileBytes(h), uint64(1<<20))
 			h.clock.advance(after)
+
 			for range retentionInterval / livetraces.Tick {
 				h.flushOnce(context.Background())
 				h.clock.advance(livetraces.Tick)
@@ -73,6 +77,7 @@ func TestRetainBoundsWorkPerCall(t *testing.T) {
 	const traces = 20_000
 	s := fillStore(h, traces)
 	gone, sweeps := 0, 0
+
 	for err := tracestore.ErrMoreWork; err != nil; {
 		var n int
 		if n, err = s.Retain(context.Background(), BaseTime().Add(24*time.Hour), 1<<40); err != nil {

@@ -28,13 +28,16 @@ func (h *harness) traceByID(t id.Trace) *assemblyv1.GetTraceResponse {
 func TestReusedIDIsStoredSeparately(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	first := TraceID(1)
 	second, third := model.SuccessorID(first), model.SuccessorID(model.SuccessorID(first))
+
 	for n, at := range []int{0, 2, 4} { // span IDs repeat too
 		h.push(uint64(n+1), ShopTraceAt(1, at*hour)...)
 		h.wait(3 * time.Second)
 		h.clock.advance(2 * time.Hour)
 	}
+
 	for n, late := range []*tracev1.Span{NewSpan(1, 9, 3, "of the first", KindInternal, 50, 60), NewSpan(1, 9, 3, "of the second", KindInternal, 2*hour+30, 2*hour+40)} {
 		h.push(uint64(n+9), ServiceSpans("cart", late))
 		h.wait(31 * time.Second)
@@ -70,6 +73,7 @@ func TestConnectedTraceSurvivesLongGap(t *testing.T) {
 		h.push(1, ServiceSpans("job", NewSpan(1, 1, 0, "begin", KindInternal, 0, 10), NewSpan(1, 2, 77, "step", KindInternal, 20, 30)))
 		h.wait(3 * time.Second)
 		h.clock.advance(3 * time.Hour)
+
 		next := NewSpan(1, 50, 0, "go on", KindInternal, 3*hour, 3*hour+10)
 		change(next)
 		h.push(2, ServiceSpans("job", next))
@@ -83,10 +87,12 @@ func TestConnectedTraceSurvivesLongGap(t *testing.T) {
 func TestReuseDetectionIsLinear(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	spans := []*tracev1.Span{NewSpan(1, 1, 0, "first", KindInternal, 0, 1)}
 	for n := range uint64(20_000) { // a quadratic algorithm would take minutes
 		spans = append(spans, NewSpan(1, n+2, 1, "again", KindInternal, 2*hour*int(n+1), 2*hour*int(n+1)+1))
 	}
+
 	spans = append(spans, NewSpan(1, 1<<20, 0, "last", KindInternal, 2*hour*20_001, 2*hour*20_001+1))
 	h.push(1, ServiceSpans("job", spans...))
 	h.wait(3 * time.Second)
@@ -108,6 +114,7 @@ func TestConflictingCopiesResolveDeterministically(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		defer h.close()
+
 		one, two := NewSpan(1, 1, 0, "GET", KindServer, 0, 80), NewSpan(1, 1, 0, "GET", KindServer, 0, 80)
 		two.Name = "PUT"
 		begun := proto.CloneOf(one)
@@ -119,6 +126,7 @@ func TestConflictingCopiesResolveDeterministically(t *testing.T) {
 		got, err := h.trace(1)
 		require.NoError(t, err)
 		require.Equal(t, "PUT", got.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetName())
+
 		l := h.checkLedger()
 		require.Equal(t, uint64(3), l.GetDuplicates())
 		require.GreaterOrEqual(t, l.GetConflictingCopies(), uint64(1))

@@ -24,6 +24,7 @@ func (h *harness) paginate(q *assemblyv1.SearchTracesRequest, between func()) (p
 	for {
 		page, err := h.server.SearchTraces(context.Background(), q)
 		require.NoError(h.t, err)
+
 		pages = append(pages, page)
 		if q.PageToken = page.GetNextPageToken(); q.PageToken == "" {
 			return pages
@@ -55,6 +56,7 @@ func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []uint64{4, 2, 3, 1}, listed(found))
 	require.False(t, found.GetMoreOpen())
+
 	full, err := h.trace(4)
 	require.NoError(t, err)
 	require.Equal(t, full.GetSummary().String(), found.GetTraces()[0].String(), "search and GetTrace must agree")
@@ -96,6 +98,7 @@ func TestPaginationDuringFlushes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		defer h.close()
+
 		position := uint64(0)
 		push := func(parts ...*tracev1.ResourceSpans) {
 			position++
@@ -103,20 +106,24 @@ func TestPaginationDuringFlushes(t *testing.T) {
 		}
 		draw := func(name string, to int) int { return rapid.IntRange(0, to).Draw(t, name) }
 		var want, open []uint64
+
 		for n := range uint64(draw("traces", 12)) {
 			push(ShopTraceAt(n+1, draw("start", 5)*1000)...)
 			want, open = append(want, n+1), append(open, n+1)
 			if draw("settle", 3) == 0 {
 				h.wait(3 * time.Second)
+
 				open = nil
 			}
 		}
+
 		late, moved := uint64(100), make(map[uint64]bool)
 		pages := h.paginate(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
 			for range draw("changes", 2) {
 				switch change := draw("change", 2); {
 				case change == 0:
 					h.wait(3 * time.Second)
+
 					open = nil // later spans would amend stored traces
 				case change == 1 && len(open) > 0: // move the start of a live trace back
 					late++
@@ -167,6 +174,7 @@ func TestSearchScansNewestLiveTraces(t *testing.T) {
 		spans = append(spans, NewSpan(n+2, 1, 0, "GET /", KindServer, int(n), int(n)+1))
 	}
 	h.push(2, ServiceSpans("front", spans...))
+
 	for operation, want := range map[string]int{"first": 0, "GET /": 20} {
 		page, err := h.server.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Operation: operation})
 		require.NoError(t, err)

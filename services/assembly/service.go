@@ -122,10 +122,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	store, err := openStore(&cfg, &deps)
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := newWithStore(cfg, deps, vfs.Default, store)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
@@ -150,6 +152,7 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 func (s *Service) Run(ctx context.Context) error {
 	s.running.Store(true)
 	defer s.running.Store(false)
+
 	stopForwarder := s.startForwarder(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.flushLoop(run) })
@@ -157,6 +160,7 @@ func (s *Service) Run(ctx context.Context) error {
 	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
 	err := g.Wait()
 	s.stopped.Store(true)
+
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	s.flushOnce(drain)
@@ -169,6 +173,7 @@ func (s *Service) startForwarder(ctx context.Context) (end func() error) {
 	if s.forwarder == nil {
 		return func() error { return nil }
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- s.forwarder.Run(ctx) }()
@@ -198,6 +203,7 @@ func (s *Service) flushLoop(ctx context.Context) error {
 		if ticks--; ticks > 0 && !s.live.UnderPressure() {
 			continue
 		}
+
 		ticks = ticksPerFlush
 		s.flushOnce(ctx)
 		if err := s.connectErr.Load(); err != nil && errors.Is(*err, clickhouse.ErrLayout) {
@@ -212,6 +218,7 @@ func (s *Service) flushLoop(ctx context.Context) error {
 func (s *Service) flushOnce(ctx context.Context) {
 	s.flushing <- struct{}{}
 	defer func() { <-s.flushing }()
+
 	err := s.flusher.Flush(ctx)
 	s.flushTask.Report(ctx, s.deps.Log, err)
 	if !s.flusher.Stalled() {
@@ -219,6 +226,7 @@ func (s *Service) flushOnce(ctx context.Context) {
 	} else if err != nil {
 		s.commitErr.Store(new(err))
 	}
+
 	now := s.deps.Now()
 	if s.decider.Err() == nil {
 		s.reportTask.Report(ctx, s.deps.Log, s.decider.ReportTraffic(ctx))
@@ -226,6 +234,7 @@ func (s *Service) flushOnce(ctx context.Context) {
 	if now.Before(s.lastRetention.Add(retentionInterval)) {
 		return
 	}
+
 	n, err := s.store.Retain(ctx, now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
 	if errors.Is(err, tracestore.ErrMoreWork) {
 		err = nil // continue on the next tick
@@ -246,6 +255,7 @@ func (s *Service) countOnce(ctx context.Context) {
 	if s.lastInterruption().IsZero() || s.deps.Now().Sub(s.lastCount) < 3*countInterval {
 		s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.CommitDue())
 	}
+
 	s.lastCount = s.deps.Now()
 }
 

@@ -73,6 +73,7 @@ func (h *harness) checkLedger() *assemblyv1.GetLedgerResponse {
 func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	done := h.push(1, ShopTrace(7)...)
 	got, err := h.trace(7)
 	require.NoError(t, err)
@@ -82,6 +83,7 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 
 	h.wait(3 * time.Second)
 	require.True(t, *done)
+
 	got, err = h.trace(7)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 4)
@@ -92,6 +94,7 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, s.GetDuration().AsDuration())
 	require.Equal(t, []string{"cart", "front"}, s.GetServices())
 	require.Equal(t, "all", s.GetPolicy())
+
 	l := h.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(1), l.GetTracesKept())
@@ -116,6 +119,7 @@ func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
 func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.drop = func(id.Trace) bool { return true }
 	h.push(1, ShopTrace(7)...)
 	h.wait(3 * time.Second)
@@ -136,6 +140,7 @@ func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
 func TestLateSpansJoinStoredTrace(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	parts := ShopTrace(7)
 	h.push(1, parts[0])
 	h.wait(3 * time.Second)
@@ -146,10 +151,12 @@ func TestLateSpansJoinStoredTrace(t *testing.T) {
 	require.Len(t, spansOf(got), 4)
 	require.Equal(t, uint32(4), got.GetSummary().GetSpanCount())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
+
 	l := h.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(2), l.GetDuplicates())
 	require.Equal(t, uint64(1), l.GetTracesKept())
+
 	found, err := h.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{Service: "cart"})
 	require.NoError(t, err)
 	require.Len(t, found.GetTraces(), 1)
@@ -158,6 +165,7 @@ func TestLateSpansJoinStoredTrace(t *testing.T) {
 func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	request := []*tracev1.ResourceSpans{
 		ServiceSpans("front", NewSpan(1, 1, 0, "call", KindClient, 0, 100)),
 		ServiceSpans("back", NewSpan(1, 1, 0, "handle", KindServer, 20, 80), NewSpan(1, 2, 1, "query", KindClient, 30, 60)),
@@ -178,6 +186,7 @@ func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
 func TestSamplingOutageLosesNothing(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.down = true
 	h.push(1, ShopTrace(7)...)
 	h.clock.advance(3 * time.Second)
@@ -186,6 +195,7 @@ func TestSamplingOutageLosesNothing(t *testing.T) {
 	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, got.GetSummary().GetState())
+
 	h.sampler.down = false
 	h.wait(5 * time.Second)
 	require.Equal(t, uint64(4), h.checkLedger().GetKept())
@@ -194,6 +204,7 @@ func TestSamplingOutageLosesNothing(t *testing.T) {
 func TestMemoryLimitBlocksPush(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer h.close()
+
 	big := func(n uint64) handoff.Batch {
 		s := WithAttrs(NewSpan(n, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))
 		return handoff.Batch{
@@ -208,10 +219,12 @@ func TestMemoryLimitBlocksPush(t *testing.T) {
 
 	accepted := make(chan error)
 	go func() { accepted <- h.Push(context.Background(), big(2)) }()
+
 	for {
 		if err := h.flusher.Flush(context.Background()); err != nil {
 			t.Fatal(err)
 		}
+
 		select {
 		case err := <-accepted:
 			require.NoError(t, err)
@@ -233,10 +246,12 @@ func TestOversizedTraceIsDecidedEarly(t *testing.T) {
 func TestStoredTraceGrowthIsBounded(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.tuning.maxTraceSpans = 2 })
 	defer h.close()
+
 	for i := range uint64(10) {
 		h.push(i+1, ServiceSpans("front", NewSpan(1, 2*i+1, 0, "a", KindServer, 0, 1), NewSpan(1, 2*i+2, 1, "b", KindInternal, 0, 1)))
 		h.wait(time.Second)
 	}
+
 	l := h.checkLedger()
 	require.Equal(t, uint64(10), l.GetKept())
 	require.Equal(t, uint64(10), droppedFor(l, checkpoint.ReasonTooLarge))
@@ -245,6 +260,7 @@ func TestStoredTraceGrowthIsBounded(t *testing.T) {
 func TestActivePoliciesAreApplied(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
 		{Name: "gold", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "tenant", Values: []string{"gold"}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
@@ -280,12 +296,14 @@ func TestActivePoliciesAreApplied(t *testing.T) {
 func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	h.sampler.drop = func(id.Trace) bool { return true }
 	h.push(1, ShopTrace(1)...)
 	h.push(2, ServiceSpans("cart", NewSpan(1, 5, 3, "send", KindProducer, 30, 31)), ServiceSpans("mail", NewSpan(1, 6, 5, "take", KindConsumer, 40, 45)))
 	h.wait(3 * time.Second)
 	g, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
 	require.NoError(t, err)
+
 	names := make(map[string]assemblyv1.NodeKind)
 	for _, s := range g.GetServices() {
 		names[s.GetName()] = s.GetKind()
@@ -293,6 +311,7 @@ func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 	const service, database = assemblyv1.NodeKind_NODE_KIND_SERVICE, assemblyv1.NodeKind_NODE_KIND_DATABASE
 	require.Equal(t, map[string]assemblyv1.NodeKind{"front": service, "cart": service, "mail": service, "postgresql@orders": database}, names)
 	require.Len(t, g.GetEdges(), 3)
+
 	for _, e := range g.GetEdges() {
 		require.Equal(t, uint64(1), e.GetRed().GetRequests())
 		require.Equal(t, e.GetServer() == "mail", e.GetAsynchronous())
@@ -303,6 +322,7 @@ func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	call := func(trace uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, 2, 1, "call", KindClient, 10, 80), StringAttr("server.address", "10.0.0.7"))
 	}
@@ -319,6 +339,7 @@ func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
 func TestProxyAddressIsNotResolved(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	call := func(trace, n uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, n, 1, "call", KindClient, 10, 80), StringAttr("server.address", "proxy"), StringAttr("server.port", "80"))
 	}
@@ -344,6 +365,7 @@ func TestCriticalPath(t *testing.T) {
 	require.Len(t, p.GetSegments(), 7)
 	require.Equal(t, "SELECT", p.GetSegments()[3].GetOperation())
 	require.Equal(t, 0.3, p.GetShares()[0].GetShare())
+
 	_, err = h.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: "xyz"})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
@@ -351,6 +373,7 @@ func TestCriticalPath(t *testing.T) {
 func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	endless, timeless := NewSpan(1, 3, 1, "endless", KindInternal, 20, 0), NewSpan(1, 4, 1, "timeless", KindServer, 0, 0)
 	endless.EndTimeUnixNano, timeless.StartTimeUnixNano, timeless.EndTimeUnixNano = 0, 0, 0
 	reversed := NewSpan(1, 2, 1, "reversed", KindInternal, 50, 50)
@@ -361,6 +384,7 @@ func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 100*time.Millisecond, got.GetSummary().GetDuration().AsDuration())
 	require.Len(t, got.GetFindings(), 3)
+
 	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "pay"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
@@ -369,6 +393,7 @@ func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
 func TestMalformedBatchIsCounted(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	done := false
 	require.NoError(t, h.Push(context.Background(), handoff.Batch{
 		Sender: "a", Position: 1, Items: 3, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: []byte{0x0a, 0xff}, Done: func() { done = true },
@@ -384,6 +409,7 @@ func TestMalformedBatchIsCounted(t *testing.T) {
 func TestServiceStats(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	_, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(-time.Hour)})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	_, err = h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "none"})
@@ -394,6 +420,7 @@ func TestServiceStats(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, list.GetServices(), 3)
 	require.InEpsilon(t, 1.0/60, list.GetServices()[0].GetRed().GetRate(), 1e-9)
+
 	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
 	require.NoError(t, err)
 	require.Equal(t, "GET /", svc.GetOperations()[0].GetName())
@@ -403,6 +430,7 @@ func TestServiceStats(t *testing.T) {
 func TestStaleTimerIsIgnored(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for n := range uint64(20) {
 		h.push(2*n+1, ServiceSpans("a", NewSpan(n+1, 2, 1, "child", KindServer, 1, 2)))
 		h.push(2*n+2, ServiceSpans("a", NewSpan(n+1, 1, 0, "root", KindServer, 0, 3)))

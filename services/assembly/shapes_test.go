@@ -42,6 +42,7 @@ func TestReplicasThatShareSpanIDAreDistinct(t *testing.T) {
 				require.NoError(t, err)
 				require.Len(t, got.GetSpanNotes(), 5)
 				require.EqualValues(t, 2, h.checkLedger().GetDuplicates())
+
 				for _, digit := range []string{"2", "3"} {
 					child := noteOf(t, got, digit)
 					require.Equal(t, child.GetEventTime().AsTime(), got.GetSpanNotes()[child.GetParent()].GetEventTime().AsTime())
@@ -57,6 +58,7 @@ func TestErrorTextComesFromNestedMiddleware(t *testing.T) {
 	for parent := uint64(1); parent <= depth; parent++ {
 		spans = append(spans, NewSpan(1, parent+1, parent, "middleware - patched", tracev1.Span_SPAN_KIND_INTERNAL, 0, 100))
 	}
+
 	spans[depth].Events = []*tracev1.Span_Event{{Name: "exception", Attributes: []*commonv1.KeyValue{StringAttr("exception.message", "no such user")}}}
 	notFound := WithAttrs(NewSpan(1, 99, depth, "GET", tracev1.Span_SPAN_KIND_CLIENT, 1, 9), StringAttr("http.response.status_code", "404"))
 	h := newHarness(t)

@@ -18,6 +18,7 @@ import (
 func TestSelfTimeExcludesCalls(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	parts := ShopTrace(1)
 	WithError(parts[0].ScopeSpans[0].Spans[0], "failed")
 	h.push(1, parts...)
@@ -32,9 +33,11 @@ func TestSpansAreWeightedByUpstreamSampling(t *testing.T) {
 	} {
 		h := newHarness(t)
 		var parts []*tracev1.ResourceSpans
+
 		for i := range uint64(300) {
 			parts = append(parts, splitSpans(ShopTrace(i+1))...)
 		}
+
 		for _, r := range parts {
 			r.ScopeSpans[0].Spans[0].TraceState = state
 		}
@@ -49,6 +52,7 @@ func TestSpansAreWeightedByUpstreamSampling(t *testing.T) {
 func TestSpansAreCountedInEventTime(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	endingAt := func(trace, end uint64) *tracev1.Span {
 		s := NewSpan(trace, 1, 0, "GET", KindServer, 0, 0)
 		s.StartTimeUnixNano, s.EndTimeUnixNano = 1, end
@@ -62,6 +66,7 @@ func TestSpansAreCountedInEventTime(t *testing.T) {
 	h.crash()
 	h.push(2, spans)
 	require.Equal(t, []string{"2 1s"}, h.totals(spanseries.Spans), "a start in 1970 does not add decades")
+
 	for _, window := range []int64{5000, ahead.UnixMilli()} {
 		require.Contains(t, h.anomaly.values(), fmt.Sprintf(`default %s{service_id="cart"} @%d count`, spanseries.InstanceRequests, window))
 	}
@@ -72,6 +77,7 @@ func TestSpansAreCountedInEventTime(t *testing.T) {
 func TestProgressWaitsOnlyForDelivery(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.down, h.anomaly.down = true, true
 	h.push(1, ShopTrace(1)[1]) // no root
 	h.countOnce(t.Context())
@@ -100,6 +106,7 @@ func (h *harness) expireJournal() {
 func TestAddressesAndPositionsOutliveTheJournal(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	parts := ShopTrace(1)
 	httpCall(parts[0].ScopeSpans[0].Spans[1], "10.0.0.1", "200")
 	h.push(1, parts...)
@@ -114,6 +121,7 @@ func TestAddressesAndPositionsOutliveTheJournal(t *testing.T) {
 func TestFullOutboxIsCounted(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.MaxJournalBytes = 1 << 20 })
 	defer h.close()
+
 	h.anomaly.down = true
 	const traces = 200
 	for i := range uint64(traces) {
@@ -131,6 +139,7 @@ func TestFullOutboxIsCounted(t *testing.T) {
 func TestInstanceSlotsExpireInEventTime(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	request := func(n uint64, at int) {
 		r := ServiceSpans("cart", NewSpan(n, 1, 0, "GET", KindServer, at, at+1))
 		r.Resource.Attributes = append(r.Resource.Attributes, StringAttr("service.instance.id", fmt.Sprint("pod-", n)), StringAttr("service.version", "v1"))
@@ -140,6 +149,7 @@ func TestInstanceSlotsExpireInEventTime(t *testing.T) {
 		request(n+1, -3_600_000)
 	}
 	request(131, 0)
+
 	totals := h.totals(spanseries.InstanceRequests, spanseries.Instance, spanseries.Version)
 	require.Len(t, totals, 102)
 	require.Subset(t, totals, []string{"other v1 30 30ms", "pod-131 v1 1 1ms"})
@@ -150,12 +160,14 @@ func TestLimitsAreFairAndKeepTotals(t *testing.T) {
 		c.tuning.spanMetrics = spancount.Limits{Services: 2, Operations: 500, Series: 2, Edges: 2}
 	})
 	defer h.close()
+
 	position := uint64(0)
 	for _, h.tenant = range []string{"first", "second"} {
 		for i, service := range []string{"noisy", "noisy", "noisy", "noisy", "quiet", "third"} {
 			position++
 			h.push(position, ServiceSpans(service, httpCall(NewSpan(position, 1, 0, fmt.Sprint("x", i), KindClient, 0, 1), fmt.Sprint("x", i), "200")))
 		}
+
 		want := []string{"noisy other 2 2ms", "noisy x0 1 1ms", "noisy x1 1 1ms", "quiet x4 1 1ms"}
 		require.ElementsMatch(t, append(want, "other other 1 1ms"), h.totals(spanseries.Spans, spanseries.Service, spanseries.SpanName))
 		require.ElementsMatch(t, append(want, "other x5 1 1ms"), h.totals(spanseries.EdgeClient, spanseries.Client, spanseries.Server))

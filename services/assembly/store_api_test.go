@@ -39,6 +39,7 @@ func TestAggregateTraces(t *testing.T) {
 func TestAggregateValidatesRequest(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	_, err := h.server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Attribute: []string{"odd"}}, Unit: assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES,
 		GroupBy: []string{"kind", "services", "span.", "time", "time"}, Step: durationpb.New(time.Millisecond), MaxGroups: 10_001,

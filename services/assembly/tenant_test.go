@@ -21,6 +21,7 @@ import (
 func (h *harness) listTraces(name, service string) (all []string) {
 	resp, err := h.server.SearchTraces(tenant.NewContext(context.Background(), name), &assemblyv1.SearchTracesRequest{Service: service})
 	require.NoError(h.t, err)
+
 	for _, s := range resp.GetTraces() {
 		all = append(all, fmt.Sprint(s.GetRootServiceId(), " ", s.GetSpanCount()))
 	}
@@ -30,6 +31,7 @@ func (h *harness) listTraces(name, service string) (all []string) {
 func TestSameTraceIDInTwoTenants(t *testing.T) {
 	cl := newCluster(t, 2)
 	defer cl.close()
+
 	h := cl.nodes[0]
 	push := func(position uint64, name string, span, parent uint64) {
 		h.tenant = name
@@ -37,10 +39,12 @@ func TestSameTraceIDInTwoTenants(t *testing.T) {
 	}
 	check := func(acmeSpans uint64) {
 		t.Helper()
+
 		for _, replica := range cl.nodes {
 			require.Empty(t, replica.listTraces(tenant.Default, ""))
 			_, err := replica.trace(1)
 			require.Equal(t, codes.NotFound, status.Code(err))
+
 			for name, spans := range map[string]uint64{"acme": acmeSpans, "globex": 1} {
 				require.Equal(t, []string{fmt.Sprint(name, " ", spans)}, replica.listTraces(name, ""))
 				ledger, err := replica.server.GetLedger(tenant.NewContext(t.Context(), name), nil)
@@ -67,6 +71,7 @@ func TestSameTraceIDInTwoTenants(t *testing.T) {
 func TestDeleteRemovesTracesAndFaultsOfOneTenant(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	for i, name := range []string{"globex", "acme"} {
 		h.tenant = name
 		h.push(uint64(i+1), ServiceSpans(name, NewSpan(1, 1, 1, "own parent", KindServer, 0, 10)))
@@ -79,6 +84,7 @@ func TestDeleteRemovesTracesAndFaultsOfOneTenant(t *testing.T) {
 	resp, err := h.server.DeleteTraces(tenant.NewContext(t.Context(), "acme"), request)
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), resp.GetTraces())
+
 	for range 2 {
 		for name, want := range map[string]int{"acme": 0, "globex": 1} {
 			require.Len(t, h.listTraces(name, ""), want)
@@ -94,6 +100,7 @@ func TestDeleteRemovesTracesAndFaultsOfOneTenant(t *testing.T) {
 func TestSameServiceNameInTwoNamespaces(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	api := func(namespace string, s *tracev1.Span) *tracev1.ResourceSpans {
 		r := ServiceSpans("api", s)
 		r.Resource.Attributes = append(r.Resource.Attributes, StringAttr("service.namespace", namespace))
@@ -102,16 +109,19 @@ func TestSameServiceNameInTwoNamespaces(t *testing.T) {
 	const shop, bank = "api,namespace=shop", "api,namespace=bank"
 	h.push(1, api("shop", NewSpan(1, 1, 0, "get", KindServer, 0, 100)), api("bank", NewSpan(1, 2, 1, "get", KindServer, 10, 30)),
 		api("bank", NewSpan(2, 1, 0, "get", KindServer, 5, 10)))
+
 	for range 2 { // live, then stored
 		require.Equal(t, []string{bank + " 1", shop + " 2"}, h.listTraces("", "api"))
 		require.Equal(t, []string{shop + " 2"}, h.listTraces("", shop))
 		require.Empty(t, h.listTraces("", "api,namespace="))
 		h.wait(3 * time.Second)
 	}
+
 	for _, second := range []string{"kind", "span.absent"} { // read from summaries, then from spans
 		for key, want := range map[string]map[string]uint64{"service": {"api": 3}, "service_id": {shop: 1, bank: 2}} {
 			resp, err := h.server.AggregateTraces(t.Context(), &assemblyv1.AggregateTracesRequest{GroupBy: []string{key, second}})
 			require.NoError(t, err)
+
 			got := make(map[string]uint64)
 			for _, g := range resp.GetGroups() {
 				got[g.GetValues()[0]] = g.GetKept()
@@ -119,14 +129,17 @@ func TestSameServiceNameInTwoNamespaces(t *testing.T) {
 			require.Equal(t, want, got)
 		}
 	}
+
 	path, err := h.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(1).String()})
 	require.NoError(t, err)
+
 	shares := make(map[string]float64)
 	for _, s := range path.GetShares() {
 		require.Equal(t, "api", s.GetService())
 		shares[s.GetServiceId()] = s.GetShare()
 	}
 	require.InDeltaMapValues(t, map[string]float64{shop: 0.8, bank: 0.2}, shares, 1e-9)
+
 	for trace, prefix := range map[uint64]string{1: shop + " get", 2: "api get"} {
 		graph, err := h.server.GetFlameGraph(t.Context(), &assemblyv1.GetFlameGraphRequest{
 			TraceId: TraceID(trace).String(), Format: assemblyv1.FlameFormat_FLAME_FORMAT_FOLDED,
@@ -142,6 +155,7 @@ func TestOldRecordingGetsFullRetention(t *testing.T) {
 	h.clock.advance(3 * 365 * 24 * time.Hour)
 	h.push(1, ShopTrace(1)...)
 	h.wait(3 * time.Second)
+
 	for _, want := range []int{1, 0} {
 		h.clock.advance(h.cfg.Retention - time.Minute)
 		h.flushOnce(t.Context())

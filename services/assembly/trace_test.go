@@ -40,8 +40,10 @@ func invalidTimesTrace() *tracev1.ResourceSpans {
 func TestInvalidTimestampsAreFlagged(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	received := h.clock.read()
 	h.push(1, invalidTimesTrace())
+
 	check := func(got *assemblyv1.GetTraceResponse) {
 		require.Empty(t, noteOf(t, got, "1").GetQualityFlags())
 		require.Equal(t, []string{"end_before_start"}, noteOf(t, got, "2").GetQualityFlags())
@@ -51,6 +53,7 @@ func TestInvalidTimestampsAreFlagged(t *testing.T) {
 		require.Equal(t, []string{"missing_start", "missing_end"}, noteOf(t, got, "4").GetQualityFlags())
 		require.Equal(t, received, noteOf(t, got, "4").GetEventTime().AsTime())
 		require.Equal(t, []string{otlp.QualityInvalidUTF8}, noteOf(t, got, "5").GetQualityFlags())
+
 		for _, n := range got.GetSpanNotes() {
 			require.Equal(t, received, n.GetReceiveTime().AsTime())
 		}
@@ -68,6 +71,7 @@ func TestInvalidTimestampsAreFlagged(t *testing.T) {
 func TestUntimedTraceStartsAtReceiveTime(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	s := NewSpan(1, 1, 0, "timeless", KindServer, 0, 0)
 	s.StartTimeUnixNano, s.EndTimeUnixNano = 0, 0
 	received := h.clock.read()
@@ -81,6 +85,7 @@ func TestUntimedTraceStartsAtReceiveTime(t *testing.T) {
 func TestFinishedCopyReplacesUnfinished(t *testing.T) {
 	h := newHarness(t).withMetricStore(t)
 	defer h.close()
+
 	begun, ended := NewSpan(1, 1, 0, "GET", KindServer, 0, 0), NewSpan(1, 1, 0, "GET", KindServer, 0, 80)
 	begun.EndTimeUnixNano = 0
 	h.push(1, ServiceSpans("front", begun))
@@ -111,10 +116,12 @@ func TestSpanIdentityIncludesService(t *testing.T) {
 func TestLateSpansCompleteTrace(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	parts := ShopTrace(1)
 	check := func(phase assemblyv1.TracePhase, state assemblyv1.TraceState, missing uint32, completeness float64) {
 		got, err := h.trace(1)
 		require.NoError(t, err)
+
 		s := got.GetSummary()
 		require.Equal(t, phase, s.GetPhase())
 		require.Equal(t, state, s.GetState())
@@ -140,6 +147,7 @@ func TestCyclicTraceLacksRoot(t *testing.T) {
 	require.Equal(t, uint32(1), got.GetSummary().GetMissingSpanCount())
 	require.Equal(t, 0.75, got.GetSummary().GetCompleteness())
 	require.Len(t, got.GetCycles(), 1)
+
 	want := []string{"0000000000000002", "0000000000000003", "0000000000000001"}
 	require.Equal(t, want, got.GetCycles()[0].GetSpanIds())
 	require.Equal(t, assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT, noteOf(t, got, "2").GetPlace())
@@ -151,6 +159,7 @@ func TestCyclicTraceLacksRoot(t *testing.T) {
 func TestLiveReadDeduplicatesFragments(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.down = true
 	h.push(1, ShopTrace(1)...)
 	h.clock.advance(3 * time.Second)
@@ -159,6 +168,7 @@ func TestLiveReadDeduplicatesFragments(t *testing.T) {
 	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSpanNotes(), 4)
+
 	for name, n := range spansOf(got) {
 		require.Equal(t, 1, n, name)
 	}
@@ -183,6 +193,7 @@ func drawSent(t *rapid.T) []sentSpan {
 		if rapid.IntRange(0, 4).Draw(t, "no end") == 0 {
 			s.EndTimeUnixNano = 0
 		}
+
 		one := sentSpan{rapid.SampledFrom([]string{"a", "b"}).Draw(t, "service"), s}
 		all = append(all, slices.Repeat([]sentSpan{one}, rapid.SampledFrom([]int{1, 1, 2}).Draw(t, "copies"))...)
 	}
@@ -194,6 +205,7 @@ func drawSent(t *rapid.T) []sentSpan {
 func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 	h := newHarness(t)
 	defer h.close()
+
 	distinct := map[string]bool{}
 	for position := uint64(1); len(all) > 0; position++ {
 		n := rapid.IntRange(1, len(all)).Draw(t, "batch")
@@ -203,8 +215,10 @@ func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 			distinct[spanIdentity(s.service, s.span)] = true
 		}
 		h.push(position, batch...)
+
 		all = all[n:]
 	}
+
 	open, err := h.trace(1)
 	require.NoError(t, err)
 	h.wait(35 * time.Second)
@@ -226,19 +240,23 @@ func canonicalForm(got *assemblyv1.GetTraceResponse) []string {
 			spans = append(spans, scope.GetSpans()...)
 		}
 	}
+
 	names := make([]string, len(spans))
 	for i, s := range spans {
 		names[i] = spanIdentity(got.GetSpanNotes()[i].GetService(), s)
 	}
+
 	descriptions := make(map[string]string)
 	for i, n := range got.GetSpanNotes() {
 		if n.Parent != nil {
 			descriptions[names[i]] = "under " + names[n.GetParent()]
 		}
+
 		n.Parent, n.ReceiveTime = nil, nil
 		if spans[i].GetStartTimeUnixNano() == 0 && spans[i].GetEndTimeUnixNano() == 0 {
 			n.EventTime = nil
 		}
+
 		spans[i].TraceState = "" // flushing adds the threshold
 		descriptions[names[i]] += fmt.Sprint(" ", n, spans[i])
 	}
@@ -246,6 +264,7 @@ func canonicalForm(got *assemblyv1.GetTraceResponse) []string {
 	for _, name := range slices.Sorted(maps.Keys(descriptions)) {
 		lines = append(lines, name+descriptions[name])
 	}
+
 	s := got.GetSummary()
 	s.Phase, s.State, s.IncompleteReason, s.Policy, s.AdjustedCount, s.SettleTime, s.ConflictingCopies = 0, 0, "", "", 0, nil, 0
 	if s.GetStartTime().AsTime().After(BaseTime().Add(time.Second)) {
@@ -286,6 +305,7 @@ func TestMalformedTreeIsServedWithFindings(t *testing.T) {
 		kinds = append(kinds, f.GetSpanId()[12:]+" "+f.GetKind().String()[len("FINDING_KIND_"):])
 	}
 	require.Equal(t, []string{"0004 CYCLE", "0002 SEVERAL_ROOTS", "0005 CYCLE", "0006 CYCLE", "0008 ORPHAN"}, kinds)
+
 	p := h.criticalPath(1)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, p.GetStatus())
 	require.Equal(t, "1 span has a missing parent; 2 root spans are not linked; 3 spans form parent cycles", p.GetReason())
@@ -298,6 +318,7 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 		h := newHarness(t)
 		h.anomaly.store = shared.anomaly.store
 		defer h.close()
+
 		instant := rapid.OneOf(rapid.Uint64(), rapid.Just(uint64(0)), rapid.Map(rapid.Uint64Range(0, 100), func(ms uint64) uint64 {
 			return uint64(BaseTime().UnixNano()) + ms*1e6
 		}))
@@ -307,6 +328,7 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 			s.StartTimeUnixNano, s.EndTimeUnixNano = instant.Draw(t, "start"), instant.Draw(t, "end")
 			spans = append(spans, s)
 		}
+
 		cut := rapid.IntRange(0, len(spans)).Draw(t, "cut")
 		h.push(1, ServiceSpans("a", spans[:cut]...), ServiceSpans("b", spans[cut:]...))
 		open, err := h.trace(1)
@@ -316,12 +338,15 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, spansOf(got), len(spans))
 		require.Equal(t, open.GetFindings(), got.GetFindings())
+
 		graph, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 		require.NoError(t, err)
+
 		p := h.criticalPath(1)
 		for _, s := range p.GetSegments() {
 			require.Positive(t, s.GetDuration().AsDuration())
 		}
+
 		for _, s := range graph.GetServices() {
 			// A service without a span in the range is listed, without a time, if it is an end of a call.
 			isEnd := func(e *assemblyv1.Edge) bool { return e.GetClientId() == s.GetId() || e.GetServerId() == s.GetId() }
@@ -329,6 +354,7 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 				require.NoError(t, s.GetLastSeenTime().CheckValid())
 			}
 		}
+
 		_, err = protojson.Marshal(p)
 		require.NoError(t, err)
 		_, err = protojson.Marshal(got)

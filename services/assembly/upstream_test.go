@@ -17,6 +17,7 @@ import (
 
 func parsePolicies(t *testing.T, text string) *samplingv1.PolicySet {
 	t.Helper()
+
 	set, err := policy.Read([]byte(text))
 	require.NoError(t, err)
 	require.Empty(t, policy.Validate(set))
@@ -27,8 +28,10 @@ func parsePolicies(t *testing.T, text string) *samplingv1.PolicySet {
 func TestLateSpansGetTheRandomnessOfTheirTrace(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
+
 	h.sampler.policies = parsePolicies(t, `policies: [{name: half, probabilistic: {ratio: 0.5}}]`)
 	var roots, late []*tracev1.Span
+
 	for n := uint64(1); n <= 90; n++ {
 		root := NewSpan(n, 1, 0, "root", KindServer, 0, 50)
 		root.TraceState = []string{"", "ot=th:4", "ot=th:4;rv:f0000000000000"}[n%3]
@@ -38,6 +41,7 @@ func TestLateSpansGetTheRandomnessOfTheirTrace(t *testing.T) {
 	h.wait(3 * time.Second)
 	h.push(2, ServiceSpans("cart", late...))
 	h.wait(35 * time.Second)
+
 	kept := 0
 	for n := uint64(1); n <= 90; n++ {
 		got, err := h.trace(n)
@@ -60,13 +64,16 @@ policies: [{name: all, always: {}, budget: b, key_fields: [operation]}]
 budgets: [{name: b, traces_per_second: 5}]`)
 	const seconds, perSecond = 200, 50
 	var spans []*tracev1.Span
+
 	for n := range uint64(seconds * perSecond) {
 		s := NewSpan(n+1, 1, 0, fmt.Sprint("rare=", n%perSecond == 0), KindServer, 0, 1)
 		s.EndTimeUnixNano += n * uint64(time.Second/perSecond)
 		spans = append(spans, s)
 	}
+
 	traces, err := SimulatePolicies(set, [][]byte{EncodeRequest(t, ServiceSpans("cart", spans...))}, BaseTime())
 	require.NoError(t, err)
+
 	kept := map[bool]int{}
 	for n, tr := range traces {
 		if tr.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {

@@ -44,6 +44,7 @@ func openStore(cfg *Config, deps *Deps) (tracestore.Store, error) {
 	if deps.ClickHouse == nil {
 		return local, nil
 	}
+
 	random := func() uint64 { return uint64(deps.Rand() * (1 << 63)) }
 	shared, err := chstore.Open(context.Background(), deps.ClickHouse, local, deps.Now(), chstore.Options{Retention: cfg.Retention, Rand: random})
 	if err != nil {
@@ -62,6 +63,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if cfg.tuning == nil {
 		cfg.tuning = defaultTuning()
 	}
+
 	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
 	for name, saved := range rec.Faults {
 		if err := faults.Get(name).Restore(saved); err != nil {
@@ -94,6 +96,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if err != nil {
 		return nil, fmt.Errorf("load replica name: %w", err)
 	}
+
 	s.forwarder, err = forwarder.New(
 		forwarder.Config{URLs: cfg.Forward, ConfigFile: cfg.ForwardConfigFile, MaxBytes: maxForwardBytes},
 		export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv},
@@ -151,6 +154,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	if deps.ClickHouse != nil {
 		limits = flush.RemoteLimits()
 	}
+
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		OrphanTimeout: cfg.tuning.orphanTimeout, MaxTraceSpans: cfg.tuning.maxTraceSpans, Limits: limits,

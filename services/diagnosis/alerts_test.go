@@ -36,6 +36,7 @@ func (h *harness) receive(entries ...*alertEntry) {
 func (h *harness) alertsByName() map[string]*diagnosisv1.Alert {
 	out, err := h.server.ListAlerts(h.t.Context(), &diagnosisv1.ListAlertsRequest{})
 	require.NoError(h.t, err)
+
 	byName := map[string]*diagnosisv1.Alert{}
 	for _, a := range out.GetAlerts() {
 		require.NotContains(h.t, byName, a.GetName())
@@ -93,6 +94,7 @@ func TestRepeatedAndResolvedAlertsKeepTheirDiagnosis(t *testing.T) {
 	h, alert := newAlertHarness(t), firing("Slow", "cart", 7)
 	h.receive(alert)
 	h.diagnoser.Step(t.Context())
+
 	for _, alert.Status = range []string{"firing", "resolved", "resolved"} {
 		alert.EndsAt = timestamppb.New(at(8).UTC())
 		h.receive(alert, alert)
@@ -107,11 +109,13 @@ func TestRepeatedAndResolvedAlertsKeepTheirDiagnosis(t *testing.T) {
 func TestAlertStormIsAnalyzedTwice(t *testing.T) {
 	h := newAlertHarness(t)
 	var storm []*alertEntry
+
 	for i := range 500 {
 		storm = append(storm, firing(fmt.Sprint("New", i), "cart", 7-float64(i)/500))
 	}
 	h.receive(storm...)
 	require.Zero(t, h.collected)
+
 	for _, want := range []int{1, 2, 2} {
 		for range 3 {
 			h.diagnoser.Step(t.Context())
@@ -120,6 +124,7 @@ func TestAlertStormIsAnalyzedTwice(t *testing.T) {
 		h.now = h.now.Add(time.Hour)
 		h.crash()
 	}
+
 	pending, _, err := h.store.ListAlerts(tenant.Default, "", 1, func(a *diagnosisv1.Alert) bool { return a.GetDiagnosis() == nil })
 	require.NoError(t, err)
 	require.Empty(t, pending)
@@ -132,6 +137,7 @@ func TestAlertThatPredatesTheFaultHasNoDiagnosis(t *testing.T) {
 	h.receive(firing("Chronic", "cart", -3*24*60), other)
 	h.diagnoser.Step(t.Context())
 	h.diagnoser.Step(t.Context())
+
 	for name, a := range h.alertsByName() {
 		require.Nil(t, a.GetDiagnosis(), name)
 		require.NotContains(t, a.GetReason(), "pending", name)

@@ -22,6 +22,7 @@ func DiagnoseBundle(cfg Config, bundle []byte, req *diagnosisv1.DiagnoseRequest)
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := api.DiagnosisRange(req, in.Snapshot.Range.End)
 	if err != nil {
 		return nil, err
@@ -34,15 +35,18 @@ func openBundle(cfg Config, bundle []byte) (analysis.Input, error) {
 	if err != nil {
 		return analysis.Input{}, err
 	}
+
 	in, err := analysis.Decode(bundle)
 	if err != nil {
 		return in, err
 	}
+
 	in.Knowledge = append(in.Knowledge, files...)
 	model, err := in.Model()
 	if err != nil {
 		return in, err
 	}
+
 	for i := range in.Snapshot.Series {
 		if s := &in.Snapshot.Series[i]; s.Signal == "" {
 			s.Meaning = s.Resolve(model.Knowledge.Metrics)

@@ -26,8 +26,10 @@ func (c Config) readKnowledge() ([]knowledge.File, *knowledge.Base, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("diagnosis.knowledge-files: %w", err)
 		}
+
 		files = append(files, knowledge.File{Name: filepath.Base(path), Text: string(text)})
 	}
+
 	base, err := knowledge.Load(files...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("diagnosis.knowledge-files: %w", err)

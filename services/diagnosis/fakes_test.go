@@ -77,6 +77,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 		extent, err := f.Extent(ctx)
 		return f.generated.snapshot(req, extent.Contains), err
 	}
+
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
 	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
 	for n, service := range []string{"cart", "mail"} {
@@ -87,16 +88,20 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 			if !slices.ContainsFunc(requested, contains) || !slices.ContainsFunc(f.written, contains) {
 				continue
 			}
+
 			seconds := 0.02 + 0.001*rand.New(rand.NewPCG(uint64(n), uint64(t))).Float64()
 			if contains(f.slow[service]) {
 				seconds += 0.5
 			}
+
 			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
 		}
+
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
 			s.Series = append(s.Series, series)
 		}
 	}
+
 	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
 	f.collected++
 	return s, cmp.Or(f.err, f.collectErr)
@@ -106,6 +111,7 @@ func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesR
 	if f.anomalies != nil {
 		return &anomalyv1.ListAnomaliesResponse{Anomalies: f.anomalies}, f.err
 	}
+
 	series := &anomalyv1.Series{Name: "service.self_time.p90"}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: []*anomalyv1.Anomaly{
 		{Id: "a1", ServiceId: "cart", Series: series}, {Id: "a2", ServiceId: "other", Series: series},
@@ -192,6 +198,7 @@ func (h *harness) expectStates(cart, mail string) {
 	for _, s := range out.GetStates() {
 		p := s.GetPosterior()
 		require.InDelta(h.t, 1, p.GetHealthy()+p.GetDegraded()+p.GetFailing()+p.GetUnknown(), 1e-9)
+
 		got = append(got, strings.TrimPrefix(s.GetState().String(), "HEALTH_STATE_"))
 	}
 	require.Equal(h.t, []string{cart, mail}, got)

@@ -81,6 +81,7 @@ func TestUserActionsSurviveAnalysisAndRestart(t *testing.T) {
 		require.NoError(t, err)
 	}
 	h.stream(4, 5, 0)
+
 	for _, actor := range []string{"bob", "ann"} {
 		_, err := h.server.ResolveIncident(auth.WithActor(t.Context(), actor), &diagnosisv1.ResolveIncidentRequest{Id: ack.GetId()})
 		require.NoError(t, err)
@@ -106,10 +107,12 @@ func TestImpactChartContinuesThroughRecovery(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, faults{"cart": minutes(5, fixed)})
 			h.send(0, 6)
+
 			for minute := 6.0; minute < fixed+5; minute++ {
 				h.send(minute, minute+1)
 				h.run(time.Minute)
 			}
+
 			chart := h.latest().GetImpact().GetChart()
 			require.Equal(t, "cart: latency", chart.GetTitle())
 			require.InDelta(t, 0.02, chart.GetBaseline(), 0.001)
@@ -138,6 +141,7 @@ func TestCheckRecovery(t *testing.T) {
 			require.InDelta(t, 0.52, out.GetSignals()[0].GetDuring(), 0.001)
 		}
 		expect(diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED)
+
 		req.StartTime = timestamppb.New(at(fixed).UTC())
 		expect(diagnosisv1.Recovery_RECOVERY_UNKNOWN)
 		h.send(fixed, fixed+1)
@@ -145,6 +149,7 @@ func TestCheckRecovery(t *testing.T) {
 		expect(diagnosisv1.Recovery_RECOVERY_RECOVERED)
 		h.run(time.Minute)
 		expect(diagnosisv1.Recovery_RECOVERY_UNKNOWN)
+
 		_, err := h.server.CheckRecovery(tenant.NewContext(t.Context(), "other"), req)
 		require.Equal(t, codes.NotFound, status.Code(err))
 	}
@@ -156,6 +161,7 @@ func TestRemediationKeepsTheCauseAndIsLearned(t *testing.T) {
 	incidentID := h.latest().GetId()
 	_, err := h.server.ReportAction(t.Context(), &diagnosisv1.ReportActionRequest{IncidentId: incidentID, RemediationId: "r1"})
 	require.NoError(t, err)
+
 	h.slow = faults{"mail": minutes(5, 7)}
 	h.send(0, 9)
 	h.expect("cart 5-7 RESOLVED")

@@ -88,6 +88,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
+
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
 	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
 	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser}, nil

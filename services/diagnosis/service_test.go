@@ -44,6 +44,7 @@ func TestLiveIncidentLifecycle(t *testing.T) {
 	require.NotEmpty(t, first.GetCauses()[0].GetEvidence()[0].GetChart().GetPoints())
 
 	h.crash()
+
 	for minute := 6.0; minute < 9; minute += 0.25 {
 		h.send(minute, minute+0.25)
 	}
@@ -78,11 +79,13 @@ func TestReplayDoesNotDependOnOrder(t *testing.T) {
 func TestListsSelectTimeRange(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(28, 38), "mail": minutes(60, 63)})
 	h.send(0, 80)
+
 	stamp := func(minute float64) *timestamppb.Timestamp { return timestamppb.New(at(minute).UTC()) }
 	for _, minute := range []float64{30, 60} {
 		_, err := h.server.ReportChange(t.Context(), &diagnosisv1.ReportChangeRequest{Service: "other", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_CONFIG, Time: stamp(minute)})
 		require.NoError(t, err)
 	}
+
 	for _, c := range []struct {
 		start, end         float64
 		incidents, changes int
@@ -115,12 +118,14 @@ func TestIncidentContinuesAcrossOutageOfAllTelemetry(t *testing.T) {
 	} {
 		h := newHarness(t, faults{"cart": minutes(5, 99)})
 		h.send(0, 10)
+
 		for m := resume; m < resume+3; m += 0.125 {
 			h.send(m, m+0.125)
 		}
 		h.expect(want...)
 		require.NotContains(t, h.log.String(), "incident resolved")
 	}
+
 	h := newHarness(t, faults{"cart": minutes(5, 12)})
 	h.send(0, 10)
 	h.send(16, 18)
@@ -158,6 +163,7 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 		_, err := h.server.SubmitFeedback(t.Context(), invalid)
 		require.Equal(t, codes.InvalidArgument, status.Code(err), invalid)
 	}
+
 	out, err := h.server.SubmitFeedback(auth.WithActor(t.Context(), "ann"), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID})
 	require.NoError(t, err)
 	require.Equal(t, "ann", out.GetIncident().GetFeedback().GetActor())
@@ -171,6 +177,7 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	h.slow = nil
 	h.send(0, 10)
 	h.expect("cart 5-7 RESOLVED")
+
 	examples := func(name string) []rank.Example {
 		exported, err := h.server.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
 		require.NoError(t, err)
@@ -256,11 +263,13 @@ func TestBundleReproducesIncident(t *testing.T) {
 func TestDiagnoseOnDemand(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 8), "mail": minutes(10, 15)})
 	h.send(0, 15)
+
 	for service, end := range map[string]*timestamppb.Timestamp{"cart": timestamppb.New(at(8).UTC()), "mail": nil} {
 		out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: service, EndTime: end})
 		require.NoError(t, err)
 		require.Equal(t, service, report.FirstCause(out.GetDiagnosis()).GetService())
 	}
+
 	_, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: "typo"})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	_, err = h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{StartTime: timestamppb.New(at(16).UTC())})
@@ -270,17 +279,21 @@ func TestDiagnoseOnDemand(t *testing.T) {
 func TestListIncidentsPagesAndEvicts(t *testing.T) {
 	h := newHarness(t, nil)
 	var updates []reconcile.Update
+
 	for _, name := range "abcdefghijkl" {
 		updates = append(updates, reconcile.Update{New: &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Id: string(name), ServiceIds: []string{"cart"}}}})
 	}
 	require.NoError(t, h.store.Commit(tenant.Default, store.View{}, updates))
+
 	req, got := &diagnosisv1.ListIncidentsRequest{PageSize: 4, Service: "cart"}, ""
 	for range 3 {
 		page, err := h.server.ListIncidents(t.Context(), req)
 		require.NoError(t, err)
+
 		for _, i := range page.GetIncidents() {
 			got += i.GetId()
 		}
+
 		req.PageToken = page.GetNextPageToken()
 	}
 	require.Equal(t, "lkjihgfedc", got)

@@ -65,18 +65,22 @@ func (w week) own(service int, t evidence.Time, requests float64) (seconds, fail
 	if age := t.Sub(rollout(service, t)); age > 0 && age < 40*time.Second {
 		seconds *= 2.5
 	}
+
 	failure := 0.002
 	for _, d := range w.disturbances {
 		if d.service != service || !d.during.Contains(t) {
 			continue
 		}
+
 		share := 1.0
 		if d.ramp {
 			share = float64(t.Sub(d.during.Start)) / float64(d.during.Duration())
 		}
+
 		seconds += share * d.delay
 		failure += share * d.failure
 	}
+
 	seconds *= math.Exp(random.NormFloat64() * math.Hypot(0.08, 1/math.Sqrt(requests)))
 	return seconds, min(1, distuv.Poisson{Lambda: failure * requests, Src: random}.Rand()/requests)
 }
@@ -97,6 +101,7 @@ func (w week) snapshot(req collect.Request, available func(evidence.Time) bool) 
 			rates = append(rates, counts[len(counts)-1]/eventtime.Step.Seconds())
 		}
 	}
+
 	add := func(service int, signal evidence.Signal, peer string, values []float64) {
 		if !req.OnlySeries || slices.Contains(req.Services, serviceName(service)) {
 			s.Series = append(s.Series, evidence.Series{
@@ -110,6 +115,7 @@ func (w week) snapshot(req collect.Request, available func(evidence.Time) bool) 
 		for i, t := range times {
 			self[i], failed[i] = w.own(n, t, counts[i])
 		}
+
 		latency[n], errors[n] = slices.Clone(self), slices.Clone(failed)
 		for callee := 3*n + 1; callee <= 3*n+3 && callee < w.services; callee++ {
 			for i := range times {
@@ -162,6 +168,7 @@ func TestJobsAreUsualAtTheirTime(t *testing.T) {
 	outages := slices.Clone(nightly)
 	outages[0].failure = 0.3
 	outages[1].failure = 0.3
+
 	for name, tt := range map[string]struct {
 		earlier []disturbance
 		today   disturbance
@@ -184,6 +191,7 @@ func TestJobsAreUsualAtTheirTime(t *testing.T) {
 			h.generated = &week{6, append(slices.Clone(tt.earlier), tt.today)}
 			start := tt.today.during.Start.Sub(at(0)).Minutes()
 			h.addHistory(minutes(0, start))
+
 			for minute := start; minute < start+50; minute += 2.5 {
 				h.send(minute, minute+2.5)
 			}
@@ -198,6 +206,7 @@ func TestGeneratedWeek(t *testing.T) {
 	if os.Getenv("TRIFLOW_TEST_WEEK") == "" {
 		t.Skip("set TRIFLOW_TEST_WEEK to run this test, which takes minutes")
 	}
+
 	during := func(day int, hour, length float64) evidence.Range { return job(day, hour, length).during }
 	w := &week{50, []disturbance{
 		{service: 20, during: during(3, 15, 5), failure: 0.2},
@@ -211,6 +220,7 @@ func TestGeneratedWeek(t *testing.T) {
 		w.disturbances = append(w.disturbances, job(day, 2+0.02*float64(day%3), 20),
 			disturbance{service: 30, during: during(day, 23.5, 45), delay: 0.1, failure: 0.01})
 	}
+
 	h := newHarness(t, nil)
 	h.cfg.maxIncidents = 100
 	h.crash()
@@ -225,6 +235,7 @@ func TestGeneratedWeek(t *testing.T) {
 		got = append(got, i.GetCauses()[0].GetService()+i.GetStartTime().AsTime().Format(" Mon 15h"))
 		t.Log(i.GetStartTime().AsTime(), i.GetEndTime().AsTime(), i.GetSeverity(), i.GetTitle())
 	}
+
 	for _, f := range faults {
 		want = append(want, serviceName(f.service)+f.during.Start.UTC().Format(" Mon 15h"))
 	}

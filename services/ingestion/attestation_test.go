@@ -54,14 +54,18 @@ func startInstances(t *testing.T, names ...string) map[string]*testInstance {
 		dir[name] = t.TempDir()
 		public, err := AttestationPublicKey(filepath.Join(dir[name], "attestation.key"))
 		require.NoError(t, err)
+
 		all[name] = &testInstance{rpc: l, publicKey: public}
 		file += fmt.Sprintf("  - {name: %s, address: %q, public_key: %q}\n", name, l.Addr(), public)
 	}
+
 	path := filepath.Join(t.TempDir(), "peers.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
+
 	for _, name := range names {
 		all[name].start(t, name, path, dir[name])
 	}
+
 	for _, name := range names {
 		all[name].serve()
 	}
@@ -73,6 +77,7 @@ func (i *testInstance) start(t *testing.T, name, peers, dir string) {
 	cfg.Name, cfg.AttestationPeers = name, peers
 	to := ingesttest.NewSink()
 	close(to.Open)
+
 	i.reader = metric.NewManualReader()
 	meters := metric.NewMeterProvider(metric.WithReader(i.reader))
 	i.testService = startWith(t, cfg, dir, to, meters.Meter("ingestion"))
@@ -80,6 +85,7 @@ func (i *testInstance) start(t *testing.T, name, peers, dir string) {
 	i.Register(g)
 	conn, err := grpc.NewClient("passthrough:///"+i.rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
+
 	i.client = ingestionv1.NewAttestationServiceClient(conn)
 	ended := make(chan struct{})
 	served := false
@@ -100,6 +106,7 @@ func (i *testInstance) start(t *testing.T, name, peers, dir string) {
 func (i *testInstance) receiptCount(t *testing.T, from, to string) uint64 {
 	flow, err := i.api.GetDataFlow(t.Context(), nil)
 	require.NoError(t, err)
+
 	for _, e := range flow.GetEdges() {
 		if e.GetFrom() == from && e.GetTo() == to {
 			require.Equal(t, ingestionv1.FlowDirection_FLOW_DIRECTION_LATERAL, e.GetDirection())
@@ -127,6 +134,7 @@ func (i *testInstance) consistency(t *testing.T) float64 {
 func (i *testInstance) counterSum(t *testing.T, name string) (sum int64) {
 	var all metricdata.ResourceMetrics
 	require.NoError(t, i.reader.Collect(t.Context(), &all))
+
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if m.Name == name {
@@ -164,6 +172,7 @@ func TestFailoverIsNotAContradiction(t *testing.T) {
 		require.Equal(t, 200, resp.StatusCode, body)
 	}
 	waitForExchange(t, all, 3)
+
 	for name, s := range all {
 		require.Empty(t, s.faults(t, byzantine), name)
 		require.EqualValues(t, 1, s.consistency(t), name)
@@ -192,10 +201,13 @@ func (p *tamperingProxy) Export(ctx context.Context, r *collectorv1.ExportTraceS
 func (i *testInstance) startProxy(t *testing.T) collectorv1.TraceServiceClient {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	g := grpc.NewServer()
 	collectorv1.RegisterTraceServiceServer(g, &tamperingProxy{to: collectorv1.NewTraceServiceClient(i.Conn)})
+
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = g.Serve(l) }()
+
 	conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -216,26 +228,31 @@ func TestTamperingIsDetectedByBothInstances(t *testing.T) {
 		ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: ingesttest.SequencedSpans(1, ingesttest.Span(1), ingesttest.Span(2))}}}},
 	})
 	require.NoError(t, err)
+
 	arrived := <-all["b"].Sink.Got
 	require.NotEqual(t, b, arrived.Payload, "the proxy modified the request")
+
 	for name, s := range all {
 		require.Eventually(t, func() bool { return len(s.faults(t, byzantine)) > 0 }, 20*time.Second, 5*time.Millisecond, name)
 	}
 	waitForExchange(t, all, 1)
 	ring, err := receipt.NewKeyring(map[string]string{"a": all["a"].publicKey, "b": all["b"].publicKey})
 	require.NoError(t, err)
+
 	for name, s := range all {
 		found := s.faults(t, byzantine)
 		require.Len(t, found, 1, name)
 		require.Equal(t, "contradiction", found[0].GetKind())
 		require.Equal(t, "a, b", found[0].GetSubject(), "two instances can only tie")
 		require.EqualValues(t, 1, found[0].GetCount(), "reported once")
+
 		for _, part := range []string{
 			"batch 1 of default/unknown_service/" + ingesttest.SDKStream, "no majority",
 			fmt.Sprintf("sha256 %x, signed", sha256.Sum256(b)), fmt.Sprintf("sha256 %x, signed", sha256.Sum256(arrived.Payload)),
 		} {
 			require.Contains(t, found[0].GetText(), part)
 		}
+
 		for _, r := range parseEvidence(t, found[0].GetText()) {
 			require.NoError(t, ring.Verify(r), "the evidence is verifiable")
 		}
@@ -248,9 +265,11 @@ func TestTamperingIsDetectedByBothInstances(t *testing.T) {
 func parseEvidence(t *testing.T, text string) (out []receipt.Receipt) {
 	found := regexp.MustCompile(`([ab]) at (\S+): sha256 (\w+), signed ([^;]+)`).FindAllStringSubmatch(text, -1)
 	require.Len(t, found, 2)
+
 	for _, f := range found {
 		at, err := time.Parse(time.RFC3339Nano, f[2])
 		require.NoError(t, err)
+
 		r := receipt.Receipt{Instance: f[1], Time: at.UnixNano(), Batch: receipt.Batch{
 			Stream: "default/unknown_service/" + ingesttest.SDKStream, Sequence: 1, Signal: handoffv1.Signal_SIGNAL_TRACES,
 		}}
@@ -258,6 +277,7 @@ func parseEvidence(t *testing.T, text string) (out []receipt.Receipt) {
 		require.NoError(t, err)
 		_, err = base64.StdEncoding.Decode(r.Signature[:], []byte(f[4]))
 		require.NoError(t, err)
+
 		out = append(out, r)
 	}
 	return out
@@ -271,10 +291,12 @@ func TestMajorityIdentifiesTamperedInstance(t *testing.T) {
 		_, err := all[name].Export(t, b)
 		require.NoError(t, err)
 	}
+
 	_, err := all["b"].startProxy(t).Export(t.Context(), &collectorv1.ExportTraceServiceRequest{
 		ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: ingesttest.SequencedSpans(1, ingesttest.Span(1), ingesttest.Span(2))}}}},
 	})
 	require.NoError(t, err)
+
 	for name, s := range all {
 		require.Eventually(t, func() bool {
 			for _, f := range s.faults(t, byzantine) {
@@ -305,8 +327,10 @@ func TestModifiedResendIsClientFault(t *testing.T) {
 
 func TestReceiptsAreDeliveredAfterPeerOutage(t *testing.T) {
 	t.Parallel()
+
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	address := "127.0.0.1:" + ports[0]
 	keyA, keyB, dirB := t.TempDir(), filepath.Join(t.TempDir(), "b.key"), t.TempDir()
 	publicA, err := AttestationPublicKey(filepath.Join(keyA, "attestation.key"))
@@ -334,6 +358,7 @@ func TestReceiptsAreDeliveredAfterPeerOutage(t *testing.T) {
 	listenerB, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	require.NoError(t, os.Rename(keyB, filepath.Join(dirB, "attestation.key")))
+
 	b := &testInstance{rpc: listenerB}
 	b.start(t, "b", peers, dirB)
 	b.serve()
@@ -362,6 +387,7 @@ func TestInvalidReceiptsAreRejected(t *testing.T) {
 			require.ErrorContains(t, err, test.text)
 		})
 	}
+
 	found := all["a"].faults(t, byzantine)
 	require.Len(t, found, 1, "unknown instances are not reported as faults")
 	require.Equal(t, []string{"rejected", "b"}, []string{found[0].GetKind(), found[0].GetSubject()})
@@ -377,6 +403,7 @@ func TestContradictionReachesBothInstances(t *testing.T) {
 	all := startInstances(t, "a", "b")
 	_, err := all["a"].Export(t, ingesttest.Request(t, ingesttest.SequencedSpans(7, ingesttest.Span(1))...))
 	require.NoError(t, err)
+
 	exchanged := func() bool { return all["a"].receiptCount(t, "collector/a", "collector/b") == 1 }
 	require.Eventually(t, exchanged, 20*time.Second, 5*time.Millisecond)
 	_, err = all["b"].Export(t, ingesttest.Request(t, ingesttest.SequencedSpans(7, ingesttest.Span(2))...))
@@ -387,6 +414,7 @@ func TestContradictionReachesBothInstances(t *testing.T) {
 
 func TestInvalidAttestationConfig(t *testing.T) {
 	t.Parallel()
+
 	cfg := smallConfig()
 	cfg.AttestationPeers = filepath.Join(t.TempDir(), "peers.yaml")
 	to := ingesttest.NewSink()

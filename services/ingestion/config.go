@@ -55,6 +55,7 @@ func (c Config) Validate() error {
 	var durability wal.SyncPolicy
 	err := durability.UnmarshalText([]byte(c.Durability))
 	check(err == nil, "durability must be always, interval or none, got %q", c.Durability)
+
 	for i, o := range c.CORSOrigins {
 		check(strings.Count(o, "*") <= 1 && o != "", "cors-origins[%d] must be an origin with at most one *, got %q", i, o)
 	}

@@ -17,6 +17,7 @@ import (
 
 func TestWALCorruptionLosesOnlyAffectedRecords(t *testing.T) {
 	t.Parallel()
+
 	for _, c := range []struct {
 		hit        []int
 		lost, torn int64
@@ -33,23 +34,30 @@ func TestWALCorruptionLosesOnlyAffectedRecords(t *testing.T) {
 			require.NoError(t, err)
 		}
 		r.stop()
+
 		files, err := filepath.Glob(filepath.Join(dir, "traces", "*.wal"))
 		require.NoError(t, err)
+
 		for _, name := range files {
 			b, err := os.ReadFile(name)
 			require.NoError(t, err)
+
 			for _, n := range c.hit {
 				b = bytes.ReplaceAll(b, []byte(recordSpan(n).GetName()), []byte("damaged"))
 			}
 			require.NoError(t, os.WriteFile(name, b, 0o600))
 		}
+
 		to := ingesttest.NewSink()
 		close(to.Open)
+
 		reader := sdkmetric.NewManualReader()
 		r = startWith(t, smallConfig(), dir, to, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
+
 		for range 3 - len(c.hit) {
 			<-to.Got
 		}
+
 		_, err = r.Export(t, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2)))
 		require.NoError(t, err)
 		<-to.Got

@@ -24,6 +24,7 @@ func (f *fakeSampling) ListAgents(context.Context, *samplingv1.ListAgentsRequest
 
 func TestDataFlowIncludesPeerServices(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, noop.Meter{}, func(d *Deps) {
@@ -51,6 +52,7 @@ func TestDataFlowIncludesPeerServices(t *testing.T) {
 		require.NotContains(t, roles, n.GetId())
 		roles[n.GetId()] = n.GetRole()
 	}
+
 	for _, e := range flow.GetEdges() {
 		require.Contains(t, roles, e.GetFrom())
 		require.Contains(t, roles, e.GetTo())

@@ -33,16 +33,21 @@ func (b *metadataBackend) Export(ctx context.Context, r *collectorv1.ExportTrace
 
 func TestDestinationHeadersAndMerging(t *testing.T) {
 	t.Parallel()
+
 	g := &metadataBackend{traceBackend: traceBackend{got: make(chan *tracev1.Span, 100)}, headers: make(chan metadata.MD, 100)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	server := grpc.NewServer()
 	collectorv1.RegisterTraceServiceServer(server, g)
+
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = server.Serve(listener) }()
 	defer func() { server.Stop(); <-ended }()
+
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("hunter2\n"), 0o600))
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, routesConfig(t, fmt.Sprintf(`
@@ -61,9 +66,11 @@ pipelines:
 		var out []byte
 		require.NoError(t, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, namedSpan("GET /cart", i+1)), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 	}
+
 	for range 3 {
 		require.Equal(t, "GET /cart", (<-g.got).GetName())
 	}
+
 	md := <-g.headers
 	require.Empty(t, g.headers, "the requests were merged")
 	require.Equal(t, []string{"Bearer hunter2"}, md.Get("authorization"))

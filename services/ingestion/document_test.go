@@ -38,6 +38,7 @@ func newDocumentServer() *documentServer {
 func (srv *documentServer) put(name, content string) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
+
 	srv.all[name] = &samplingv1.Document{Name: name, Content: content, Version: srv.all[name].GetVersion() + 1, Deleted: content == "deleted"}
 	close(srv.updated)
 	srv.updated = make(chan struct{})
@@ -49,6 +50,7 @@ func (srv *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, 
 		return status.Error(codes.Unavailable, "outage")
 	default:
 	}
+
 	for sent := uint64(0); ; {
 		srv.mu.Lock()
 		d, updated := srv.all[in.GetPrefix()], srv.updated
@@ -61,6 +63,7 @@ func (srv *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, 
 				}
 			}
 		}
+
 		select {
 		case <-updated:
 		case <-srv.down:
@@ -75,6 +78,7 @@ func (srv *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, 
 func (srv *documentServer) connect(t *testing.T) func(*Deps) {
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
+
 	local := rpc.NewLocal(i, time.Minute)
 	samplingv1.RegisterDocumentServiceServer(local, srv)
 	return func(d *Deps) { d.Documents = samplingv1.NewDocumentServiceClient(local.Conn()) }
@@ -82,11 +86,13 @@ func (srv *documentServer) connect(t *testing.T) func(*Deps) {
 
 func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	t.Parallel()
+
 	ok := func(version string) func(*ingestionv1.RuntimeConfig) bool {
 		return func(s *ingestionv1.RuntimeConfig) bool { return s.GetVersion() == version && s.GetError() == "" }
 	}
 	l, sink, dir := newDocumentServer(), ingesttest.NewSink(), t.TempDir()
 	close(sink.Open)
+
 	cfg := smallConfig()
 	cfg.Routes, cfg.Limits = "document:routes", "document:tenants"
 	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
@@ -99,6 +105,7 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	require.Equal(t, 1, (<-sink.Got).Items)
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
 	l.put("routes", "pipelines: 3")
+
 	invalid := r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" })
 	require.Equal(t, "1", invalid.GetVersion())
 	l.put("routes", "deleted")
@@ -127,6 +134,7 @@ func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ingestion.routes.document"), kept, 0o600))
 	close(sink.Open)
+
 	cfg, l := smallConfig(), newDocumentServer()
 	cfg.Routes = "document:routes"
 	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
@@ -138,6 +146,7 @@ func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
 
 func TestDocumentRequiresSamplingService(t *testing.T) {
 	t.Parallel()
+
 	cfg := smallConfig()
 	cfg.Limits = "document:tenants"
 	_, err := New(cfg, Deps{Rand: rand.Float64})

@@ -40,9 +40,11 @@ func newMeter() (*sdkmetric.ManualReader, *sdkmetric.MeterProvider) {
 
 func TestUnreachableConsumerIsReported(t *testing.T) {
 	t.Parallel()
+
 	conn, closeConn, err := dial("127.0.0.1:1")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, closeConn()) }()
+
 	client := handoff.NewClient(conn, handoff.ClientOptions{Signal: handoffv1.Signal_SIGNAL_TRACES})
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), client, ingesttest.NewSink(), meters.Meter("test"))
@@ -67,6 +69,7 @@ func (f *fakeRemote) OnFault(report func(handoff.Fault)) { f.report = report }
 
 func TestRemoteFaultsAreReported(t *testing.T) {
 	t.Parallel()
+
 	owner := &fakeRemote{Sink: ingesttest.NewSink()}
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))
@@ -75,8 +78,10 @@ func TestRemoteFaultsAreReported(t *testing.T) {
 		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Rejected: {"response", "rejected"},
 	} {
 		owner.report(handoff.Fault{Kind: kind, Message: "batch 7"})
+
 		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1})
 		require.NoError(t, err)
+
 		f := list.GetFaults()[0]
 		require.Equal(t, want, [2]string{classLabel(f.GetClass()), f.GetKind()})
 		require.Equal(t, []string{"assembly", "batch 7"}, []string{f.GetSubject(), f.GetText()})
@@ -90,6 +95,7 @@ func (f *fakeRemote) Members() []partition.Member {
 
 func TestConsumerInstancesAreListed(t *testing.T) {
 	t.Parallel()
+
 	owner := &fakeRemote{Sink: ingesttest.NewSink()}
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))

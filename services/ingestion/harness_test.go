@@ -63,12 +63,15 @@ func startWithConsumer(t testing.TB, cfg Config, dir string, traces handoff.Cons
 	for _, c := range change {
 		c(&deps)
 	}
+
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
+
 	s.buffers.OnFree = ingesttest.Poison
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
+
 	g, h := s.Addrs()
 	client := ingesttest.NewClient(t, g, h, to)
 	stop := sync.OnceFunc(func() {

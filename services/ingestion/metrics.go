@@ -56,14 +56,17 @@ func registerMetrics(m metric.Meter, s *Service) error {
 	}
 	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
 		o.ObserveInt64(i.inFlight, s.admission.InFlightBytes())
+
 		for _, st := range s.router.Streams() {
 			i.observeStream(o, s, st)
 		}
+
 		_, unrouted := s.receiver.Unrouted().Total()
 		i.observeRejections(o, "unspecified", unrouted)
 		i.observeFaults(o, s)
 		i.observeQuality(o, s)
 		i.observeLimits(o, s)
+
 		for _, set := range s.settings {
 			state, changes := set.Status()
 			attrs := metric.WithAttributes(attribute.String("setting", state.GetName()))
@@ -84,6 +87,7 @@ func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.St
 	o.ObserveInt64(i.quarantined, disk.QuarantineBytes, attrs)
 	o.ObserveInt64(i.accepted, int64(l.GetAccepted()), attrs)
 	o.ObserveInt64(i.done, int64(l.GetDone()), attrs)
+
 	requests, rejected := s.receiver.Counts(st.Signal).Total()
 	o.ObserveInt64(i.requests, int64(requests), attrs)
 	i.observeRejections(o, st.Signal.String(), rejected)
@@ -104,6 +108,7 @@ func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.St
 				n["unhealthy"]++
 			}
 		}
+
 		for state, n := range n {
 			o.ObserveInt64(i.instances, n, metric.WithAttributes(signal, attribute.String("state", state)))
 		}
@@ -123,6 +128,7 @@ func (i *instruments) observeFaults(o metric.Observer, s *Service) {
 		o.ObserveInt64(i.faults, int64(n.Findings), attrs)
 		o.ObserveInt64(i.faultItems, int64(n.Items), attrs)
 	}
+
 	numbers := s.senders.Streams()
 	for state, n := range map[string]uint64{
 		"received": numbers.Received, "duplicate": numbers.Duplicate, "lost": numbers.Gap, "recovered": numbers.Recovered,

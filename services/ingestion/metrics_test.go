@@ -30,14 +30,17 @@ func metricValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...stri
 	for i := 0; i < len(attrs); i += 2 {
 		want = append(want, attribute.String(attrs[i], attrs[i+1]))
 	}
+
 	set := attribute.NewSet(want...)
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
+
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if m.Name != "triflow.ingestion."+name {
 				continue
 			}
+
 			switch data := m.Data.(type) {
 			case metricdata.Sum[int64]:
 				for _, p := range data.DataPoints {
@@ -65,8 +68,10 @@ func metricValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...stri
 
 func TestMetricsMatchLedger(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
+
 	reader := sdkmetric.NewManualReader()
 	meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
 	r := startWith(t, smallConfig(), t.TempDir(), to, meter)
@@ -75,13 +80,16 @@ func TestMetricsMatchLedger(t *testing.T) {
 	_, err := r.Export(t, invalid)
 	require.NoError(t, err)
 	<-to.Got
+
 	_, err = r.Export(t, []byte{0xff})
 	require.Error(t, err)
 	_, err = r.Export(t, make([]byte, r.cfg.MaxBytes+1))
 	require.Error(t, err)
+
 	for _, method := range []string{http.MethodGet, http.MethodPut} {
 		r.Do(t, method, "/v1/traces", typeJSON, "", nil)
 	}
+
 	release := ingesttest.ExhaustMemory(t, r.admission)
 	_, err = r.Export(t, invalid)
 	require.Error(t, err)
@@ -106,6 +114,7 @@ func TestMetricsMatchLedger(t *testing.T) {
 	require.EqualValues(t, l.GetWalBytes(), traceMetric(t, reader, "wal.size"))
 	require.Zero(t, traceMetric(t, reader, "wal.corrupt"))
 	require.Zero(t, traceMetric(t, reader, "wal.quarantine.size"))
+
 	for _, c := range []struct {
 		transport, code string
 		count           int64

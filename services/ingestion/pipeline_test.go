@@ -34,6 +34,7 @@ func (b *logBackend) Export(_ context.Context, r *collectorv1.ExportLogsServiceR
 					text += fmt.Sprint(" x", kv.GetValue().GetIntValue())
 				}
 			}
+
 			all = append(all, text)
 		}
 	}
@@ -47,8 +48,10 @@ func serveLogBackend(t *testing.T) (*logBackend, string) {
 	a := &logBackend{got: make(chan []string, 100)}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	g := grpc.NewServer()
 	collectorv1.RegisterLogsServiceServer(g, a)
+
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = g.Serve(l) }()
 	t.Cleanup(func() { g.Stop(); <-ended })
@@ -64,6 +67,7 @@ func (ts *testService) exportLogs(t testing.TB, bodies ...string) {
 func (ts *testService) destinations(t require.TestingT) (all []*ingestionv1.Destination) {
 	list, err := ts.api.ListDestinations(context.Background(), nil)
 	require.NoError(t, err)
+
 	for _, d := range list.GetDestinations() {
 		ingesttest.RequireConserved(t, d, ts.queues[d.GetSignal()-1].WAL().Stats().Total)
 	}
@@ -104,11 +108,13 @@ pipelines:
 func (ts *testService) edgeItems(t require.TestingT) map[string]uint64 {
 	flow, err := ts.api.GetDataFlow(context.Background(), nil)
 	require.NoError(t, err)
+
 	known, items := map[string]bool{}, map[string]uint64{}
 	for _, n := range flow.GetNodes() {
 		require.False(t, known[n.GetId()], n.GetId())
 		known[n.GetId()] = true
 	}
+
 	for _, e := range flow.GetEdges() {
 		require.True(t, known[e.GetFrom()] && known[e.GetTo()], e)
 		if e.GetItems() > 0 {
@@ -161,6 +167,7 @@ pipelines:
 	}
 	require.Equal(t, []uint64{5, 3, 1, 1, 0, 0}, snapshot(all[1]))
 	require.Equal(t, []uint64{5, 2, 1, 1, 1, 0}, snapshot(all[3]))
+
 	want := map[string]uint64{
 		"producer/unknown_service received/logs": 5,
 		"received/logs pipeline/tidy/0":          5,

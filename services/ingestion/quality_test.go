@@ -34,11 +34,13 @@ func gaugeValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...attri
 	set := attribute.NewSet(attrs...)
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
+
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if m.Name != "triflow.ingestion."+name {
 				continue
 			}
+
 			for _, p := range m.Data.(metricdata.Gauge[float64]).DataPoints {
 				if p.Attributes.Equals(&set) {
 					return p.Value, true
@@ -51,8 +53,10 @@ func gaugeValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...attri
 
 func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
+
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, meters.Meter("test"), func(d *Deps) {
 		d.Assembly = &fakeAssembly{quality: []*assemblyv1.TraceQuality{{ServiceId: "unknown_service", Traces: 8, Incomplete: 2, Inconsistent: 1}}}
@@ -93,8 +97,10 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 
 func TestUnknownQualityIsOmitted(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
+
 	reader, meters := newMeter()
 	r := startWith(t, smallConfig(), t.TempDir(), to, meters.Meter("test"))
 	r.RequireServing(t)

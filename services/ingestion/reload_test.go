@@ -48,6 +48,7 @@ func (ts *testService) waitForSetting(t *testing.T, name string, cond func(*inge
 	require.Eventually(t, func() bool {
 		list, err := ts.api.ListRuntimeConfigs(t.Context(), nil)
 		require.NoError(t, err)
+
 		for _, s := range list.GetSettings() {
 			if s.GetName() == name && cond(s) {
 				found = s
@@ -74,6 +75,7 @@ func serveMirror(t *testing.T) (*traceBackend, string) {
 	b := &traceBackend{got: make(chan *tracev1.Span, 1<<14)}
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	at := "127.0.0.1:" + ports[0]
 	t.Cleanup(b.serve(t, at))
 	return b, at
@@ -87,6 +89,7 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 	}
 	sink := ingesttest.NewSink()
 	close(sink.Open)
+
 	cfg := mountedRoutes(t, text("mirror"))
 	r := start(t, cfg, t.TempDir(), sink)
 	sent := 0
@@ -107,6 +110,7 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 		}
 		return true
 	}, 20*time.Second, time.Millisecond)
+
 	mirrored := map[string]bool{}
 	for range len(mirror.got) {
 		name := (<-mirror.got).GetName()
@@ -128,6 +132,7 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 	other, otherAt := serveMirror(t)
 	sink := ingesttest.NewSink()
 	close(sink.Open)
+
 	to := func(name, at string) string {
 		return fmt.Sprintf("{name: %s, endpoints: [{url: 'grpc://%s'}]}", name, at)
 	}
@@ -139,6 +144,7 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 		require.Equal(t, 1, (<-sink.Got).Items)
 	}
 	send("during outage")
+
 	text := fmt.Sprintf(format, to("mirror", at), "service, mirror")
 	mount(t, cfg.Routes, text)
 	require.Equal(t, "during outage", (<-mirror.got).GetName())
@@ -175,9 +181,11 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	const good = "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: ['span.name == \"bad\"']}}]}]"
 	sink := ingesttest.NewSink()
 	close(sink.Open)
+
 	cfg := mountedRoutes(t, good)
 	cfg.Limits = filepath.Join(t.TempDir(), "limits.yaml")
 	mount(t, cfg.Limits, "tenants: {acme: {items_per_second: 7}}")
+
 	reader := sdkmetric.NewManualReader()
 	r := startWith(t, cfg, t.TempDir(), sink, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
 	first := r.waitForActive(t, "ingestion.routes", good)
@@ -185,6 +193,7 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 
 	mount(t, cfg.Routes, strings.ReplaceAll(good, "span.name", "span.nam")+"\ndestinations: [{name: a, max_backlog_bytes: -1, endpoints: [{url: 'grpc://a:1'}]}]")
 	mount(t, cfg.Limits, "tenants: {acme: {items_per_second: -7}}")
+
 	invalid := func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" }
 	now := r.waitForSetting(t, "ingestion.routes", invalid)
 	require.Contains(t, now.GetError(), "pipelines[0].stages[0].filter.drop")
@@ -209,6 +218,7 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	r.waitForActive(t, "ingestion.limits", limits)
 	tenants, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
+
 	for _, one := range tenants.GetTenants() {
 		require.Equal(t, one.GetName() == "acme", one.GetItemsPerSecond() == 9)
 	}
@@ -221,14 +231,17 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 // it.
 func TestBacklogKeepsItsRoutesAcrossRestart(t *testing.T) {
 	t.Parallel()
+
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	at := "127.0.0.1:" + ports[0]
 	text := func(to string) string {
 		return fmt.Sprintf("destinations: [{name: mirror, endpoints: [{url: 'grpc://%s'}]}]\npipelines: [{name: p, signal: traces, stages: [{route: {to: [%s]}}]}]", at, to)
 	}
 	sink, dir := ingesttest.NewSink(), t.TempDir()
 	close(sink.Open)
+
 	cfg := mountedRoutes(t, text("mirror"))
 	r := start(t, cfg, dir, sink)
 	_, err = r.Export(t, ingesttest.Request(t, namedSpan("before", 1)))
@@ -237,6 +250,7 @@ func TestBacklogKeepsItsRoutesAcrossRestart(t *testing.T) {
 	r.stop()
 
 	mount(t, cfg.Routes, text("service"))
+
 	mirror := &traceBackend{got: make(chan *tracev1.Span, 10)}
 	t.Cleanup(mirror.serve(t, at))
 	r = start(t, cfg, dir, sink)
@@ -253,9 +267,11 @@ func TestBacklogOfCELPipelinesIsNotForwardedUnmasked(t *testing.T) {
 	const old = `pipelines: [{name: p, signal: traces, match: 'item.name != ""', stages: [{mask: {patterns: [secret]}}]}]`
 	dir, sink, documents := t.TempDir(), ingesttest.NewSink(), newDocumentServer()
 	close(sink.Open)
+
 	cfg := largeWALConfig()
 	cfg.Routes = "document:routes"
 	documents.put("routes", old)
+
 	hasError := func(text string) func(*ingestionv1.RuntimeConfig) bool {
 		return func(s *ingestionv1.RuntimeConfig) bool { return strings.Contains(s.GetError(), text) }
 	}
@@ -263,6 +279,7 @@ func TestBacklogOfCELPipelinesIsNotForwardedUnmasked(t *testing.T) {
 	r.waitForSetting(t, "ingestion.routes", hasError("pipelines[0].match: CEL is no longer supported"))
 	_, err := r.Export(t, ingesttest.Request(t, namedSpan("a secret", 1)))
 	require.NoError(t, err)
+
 	history := fmt.Sprintf(`{"wal_id": %d, "versions": [{"from": 0}, {"from": 1, "enabled": true, "pipelines": %q}]}`, r.queues[0].WAL().ID(), old)
 	r.stop()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "traces.pipelines.json"), []byte(history), 0o600))
@@ -279,6 +296,7 @@ func TestSpansThatWaitForRoutesAreMaskedAfterRestarts(t *testing.T) {
 	t.Parallel()
 	dir, sink, documents := t.TempDir(), ingesttest.NewSink(), newDocumentServer()
 	close(sink.Open)
+
 	cfg := largeWALConfig()
 	start(t, cfg, dir, sink).stop() // the history begins with a version without pipelines
 
@@ -291,6 +309,7 @@ func TestSpansThatWaitForRoutesAreMaskedAfterRestarts(t *testing.T) {
 	}
 	documents.put("routes", `pipelines: [{name: p, signal: traces, stages: [{mask: {patterns: [secret]}}]}]`)
 	startWith(t, cfg, dir, sink, noop.Meter{}, documents.connect(t))
+
 	for range 2 {
 		require.Contains(t, string((<-sink.Got).Payload), "a ***")
 	}

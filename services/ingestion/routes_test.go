@@ -43,8 +43,10 @@ func (b *traceBackend) Export(_ context.Context, r *collectorv1.ExportTraceServi
 func (b *traceBackend) serve(t *testing.T, address string) (stop func()) {
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
+
 	g := grpc.NewServer()
 	collectorv1.RegisterTraceServiceServer(g, b)
+
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = g.Serve(l) }()
 	return func() { g.Stop(); <-ended }
@@ -77,12 +79,15 @@ func namedSpan(name string, n byte) *tracev1.Span {
 
 func TestRoutingResumesAfterRestart(t *testing.T) {
 	t.Parallel()
+
 	mirror := &traceBackend{got: make(chan *tracev1.Span, 100)}
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	at := "127.0.0.1:" + ports[0]
 	stop := mirror.serve(t, at)
 	defer func() { stop() }()
+
 	cfg, dir := routesConfig(t, fmt.Sprintf(routesText, at)), t.TempDir()
 	to := ingesttest.NewSink()
 	close(to.Open)
@@ -98,6 +103,7 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 	send(r, "acme", namedSpan("GET /pay", 5))
 	require.ElementsMatch(t, []string{"GET /cart", "GET /pay"}, []string{(<-mirror.got).GetName(), (<-mirror.got).GetName()},
 		"only acme is mirrored")
+
 	for range 3 {
 		require.Equal(t, 1, (<-to.Got).Items)
 	}
@@ -129,6 +135,7 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 
 func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
 	t.Parallel()
+
 	text := strings.Replace(fmt.Sprintf(routesText, "127.0.0.1:1"), "    endpoints", "    max_backlog_bytes: 1000\n    endpoints", 1)
 	to := ingesttest.NewSink()
 	close(to.Open)
@@ -143,6 +150,7 @@ func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
 	require.Eventually(t, func() bool {
 		list, err := r.api.ListDestinations(t.Context(), nil)
 		require.NoError(t, err)
+
 		last = list.GetDestinations()[3]
 		return last.GetDropped() > 100
 	}, 20*time.Second, 10*time.Millisecond)
@@ -151,6 +159,7 @@ func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
 
 func TestInvalidRoutesListAllErrors(t *testing.T) {
 	t.Parallel()
+
 	for text, wants := range map[string][]string{
 		"destinations: [{name: service, endpoints: [{url: x}], max_backlog_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: ['span.nam == 1']}}]}]": {
 			"destinations[0].name", "destinations[0].max_backlog_bytes must not be negative, got -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",

@@ -18,6 +18,7 @@ import (
 
 func TestUnparsedRequestsAreAttributed(t *testing.T) {
 	t.Parallel()
+
 	reader, meters := newMeter()
 	r := startWith(t, smallConfig(), t.TempDir(), ingesttest.NewSink(), meters.Meter("test"))
 	const traces, none = handoffv1.Signal_SIGNAL_TRACES, handoffv1.Signal_SIGNAL_UNSPECIFIED
@@ -46,6 +47,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			before := signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason)
 			req, err := http.NewRequestWithContext(t.Context(), c.method, c.via.URL+c.path, bytes.NewReader(c.body))
 			require.NoError(t, err)
+
 			for header, value := range map[string]string{
 				"Content-Type": c.kind, "Content-Encoding": c.encoding, "Grpc-Encoding": c.encoding,
 				"X-Scope-OrgID": name, "Authorization": "Bearer hunter2", "User-Agent": "shipper/1.2",
@@ -54,6 +56,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 					req.Header.Set(header, value)
 				}
 			}
+
 			resp, err := c.via.Do(req)
 			require.NoError(t, err)
 			require.NoError(t, resp.Body.Close())
@@ -71,11 +74,13 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			require.Equal(t, c.signal, from.GetSignal())
 			require.Equal(t, c.reason, from.GetSample().GetReason())
 			require.NotEmpty(t, from.GetSample().GetText())
+
 			rejected := []*ingestionv1.RejectedCount{{Reason: c.reason, Items: 1}}
 			require.EqualExportedValues(t, rejected, from.GetRejected())
 
 			tenants, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 			require.NoError(t, err)
+
 			for _, one := range tenants.GetTenants() {
 				if one.GetName() == name {
 					require.EqualExportedValues(t, rejected, one.GetRejected())
@@ -84,6 +89,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			require.EqualValues(t, before+1, signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason))
 		})
 	}
+
 	all, err := r.api.GetLedger(tenant.NewContext(t.Context(), "path"), nil)
 	require.NoError(t, err)
 	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "unsupported", Items: 1}}, all.GetRejected())

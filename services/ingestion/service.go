@@ -102,6 +102,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &Service{
 		cfg:     cfg,
 		deps:    deps,
@@ -260,6 +261,7 @@ func (s *Service) Ready() error {
 func (s *Service) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopBackground()
 	var inputs, background errgroup.Group
@@ -271,6 +273,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 
 	start(ctx, &inputs, func(ctx context.Context) error { return s.receiver.Serve(ctx, s.grpcListener, s.httpListener) })
+
 	for _, setting := range s.settings {
 		start(ctx, &inputs, setting.Run)
 	}
@@ -300,6 +303,7 @@ func (s *Service) maintain(ctx context.Context) error {
 		s.router.TrimBacklogs()
 		now := s.deps.Now()
 		s.api.SampleRates(now)
+
 		for _, f := range s.senders.Expire(now) {
 			s.faults.Report(now, f)
 		}
@@ -313,6 +317,7 @@ func (s *Service) close() error {
 			_ = l.Close() // already closed if it was served
 		}
 	}
+
 	err := s.attestor.Close()
 	for _, q := range s.queues {
 		if q != nil {

@@ -31,15 +31,18 @@ func traceLedger(t *testing.T, s *Service) *ingestionv1.SignalLedger {
 
 func TestSDKExportOverGRPC(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, smallConfig(), t.TempDir(), to)
 	exporter, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithGRPCConn(r.Conn), otlptracegrpc.WithCompressor("gzip"))
 	require.NoError(t, err)
+
 	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter))
 	_, sp := p.Tracer("test").Start(t.Context(), "GET /cart")
 	sp.End()
 	require.NoError(t, p.Shutdown(t.Context()))
+
 	b := <-to.Got
 	require.Equal(t, 1, b.Items)
 	require.Regexp(t, "^ingestion/traces/[0-9a-f]{16}$", b.Sender)
@@ -49,6 +52,7 @@ func TestSDKExportOverGRPC(t *testing.T) {
 // A new WAL restarts at position 1, which consumers would discard as duplicates of the same sender.
 func TestNewWALChangesSenderID(t *testing.T) {
 	t.Parallel()
+
 	cfg := smallConfig()
 	cfg.Name = strings.Repeat("n", 90)
 	sender := func(dir string) string {
@@ -56,6 +60,7 @@ func TestNewWALChangesSenderID(t *testing.T) {
 		close(to.Open)
 		r := start(t, cfg, dir, to)
 		defer r.stop()
+
 		_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1)))
 		require.NoError(t, err)
 		return (<-to.Got).Sender
@@ -74,6 +79,7 @@ func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
 		_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2)))
 		require.NoError(t, err)
 	}
+
 	l := traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 	r.stop()
@@ -83,6 +89,7 @@ func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
 	l = traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 	close(to.Open)
+
 	for i := range 3 {
 		require.EqualValues(t, 2*i+2, (<-to.Got).TotalItems)
 	}
@@ -95,6 +102,7 @@ func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
 
 func TestFullWALIsRetryable(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	// Disable load shedding, whose retry delay has jitter.
 	r := startWith(t, smallConfig(), t.TempDir(), to, noop.Meter{}, func(d *Deps) { d.Rand = func() float64 { return 0.999 } })
@@ -114,6 +122,7 @@ func TestFullWALIsRetryable(t *testing.T) {
 
 func TestRejectsWhenOverloadedOrDraining(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, smallConfig(), t.TempDir(), to)
@@ -132,6 +141,7 @@ func TestRejectsWhenOverloadedOrDraining(t *testing.T) {
 
 func TestRunWithCanceledContext(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	s, err := New(smallConfig(), Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to})
 	require.NoError(t, err)
@@ -152,6 +162,7 @@ func TestAddressInUse(t *testing.T) {
 
 func TestValidateListsAllErrors(t *testing.T) {
 	t.Parallel()
+
 	err := Config{}.Validate()
 	for _, name := range []string{"name", "grpc", "http", "max-bytes", "wal-bytes"} {
 		require.ErrorContains(t, err, "ingestion."+name)
@@ -165,12 +176,15 @@ func BenchmarkExport512Spans(b *testing.B) {
 	close(to.Open)
 	r := start(b, cfg, b.TempDir(), to)
 	spans := make([]*tracev1.Span, 512)
+
 	for i := range spans {
 		spans[i] = ingesttest.Span(byte(i%255 + 1))
 		spans[i].Name = string(bytes.Repeat([]byte("x"), 430))
 	}
+
 	body := ingesttest.Request(b, spans...)
 	b.SetBytes(int64(len(body)))
+
 	for b.Loop() {
 		_, err := r.Export(b, body)
 		require.NoError(b, err)

@@ -33,6 +33,7 @@ func limitsConfig(t *testing.T, text string) Config {
 
 func TestRateLimitAffectsOnlyItsTenant(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, limitsConfig(t, "tenants: {acme: {requests_per_second: 0.001}}"), t.TempDir(), to)
@@ -71,6 +72,7 @@ func TestRateLimitAffectsOnlyItsTenant(t *testing.T) {
 
 func TestListTenants(t *testing.T) {
 	t.Parallel()
+
 	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, limitsConfig(t, "default: {items_per_second: 1}\ntenants: {acme: {items_per_second: 1e6, weight: 3}}"), t.TempDir(), to)
@@ -86,6 +88,7 @@ func TestListTenants(t *testing.T) {
 
 	list, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
+
 	found := map[string]*ingestionv1.Tenant{}
 	for _, t := range list.GetTenants() {
 		found[t.GetName()] = t
@@ -104,6 +107,7 @@ func TestInvalidLimitsListAllErrors(t *testing.T) {
 	require.ErrorContains(t, err, "tenants.acme.weight must not be negative, got -2")
 	_, err = New(limitsConfig(t, "default: {colour: 3}"), Deps{Rand: rand.Float64})
 	require.ErrorContains(t, err, "default.colour")
+
 	cfg := smallConfig()
 	cfg.Limits = filepath.Join(t.TempDir(), "none.yaml")
 	_, err = New(cfg, Deps{Rand: rand.Float64})

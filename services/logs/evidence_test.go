@@ -24,6 +24,7 @@ func evidenceOf(t *testing.T, fill func(add func(at int, resource map[string]any
 		record.SetTimestamp(pcommon.NewTimestampFromTime(received.Add(time.Duration(at) * time.Millisecond)))
 		return record
 	})
+
 	encoded, err := new(plog.ProtoMarshaler).MarshalLogs(logs)
 	require.NoError(t, err)
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
@@ -49,6 +50,7 @@ func TestReadTraceLogsAddsTracesThatStartInRange(t *testing.T) {
 		Range: millisAfterReceived(0, 100), TraceIds: [][]byte{{1, 15: 0}}, MaxOthers: 5, OthersRange: millisAfterReceived(10, 20),
 	})
 	require.NoError(t, err)
+
 	got := map[byte][]int64{}
 	for _, trace := range out.GetTraces() {
 		for _, l := range trace.GetLogs() {
@@ -69,6 +71,7 @@ func TestKubernetesEventsOfBothReceivers(t *testing.T) {
 			r.Attributes().PutStr("k8s.resource.name", "events")
 			require.NoError(t, r.Body().FromRaw(body))
 		}
+
 		r := add(1000, object{"k8s.object.kind": "Pod", "k8s.object.name": "cart-0"})
 		require.NoError(t, r.Attributes().FromRaw(object{"k8s.event.reason": "Evicted", "k8s.namespace.name": "shop"}))
 		r.SetSeverityNumber(plog.SeverityNumberWarn)
@@ -76,6 +79,7 @@ func TestKubernetesEventsOfBothReceivers(t *testing.T) {
 	})
 	out, err := server.ListKubernetesEvents(t.Context(), &evidencev1.ListKubernetesEventsRequest{Range: millisAfterReceived(0, 5000)})
 	require.NoError(t, err)
+
 	want := &evidencev1.KubernetesEvent{Time: received.UnixMilli() + 1000, Kind: "Pod", Namespace: "shop", Name: "cart-0", Reason: "Evicted", Message: "low memory", Warning: true}
 	require.Equal(t, slices.Repeat([]*evidencev1.KubernetesEvent{want}, 3), out.GetEvents())
 }

@@ -15,6 +15,7 @@ func TestFiltersAndArrayAttributes(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
+
 	record := func(body, severity string, size float64, roles ...*commonv1.AnyValue) *otlplogsv1.LogRecord {
 		return &otlplogsv1.LogRecord{Body: text(body), SeverityText: severity, Attributes: []*commonv1.KeyValue{
 			{Key: "exception.message", Value: text(body + " failed")},
@@ -23,6 +24,7 @@ func TestFiltersAndArrayAttributes(t *testing.T) {
 		}}
 	}
 	push(t, s, "a", 1, request(t, "cart", record("small", "info", 2, text("user")), record("large", "error", 1e6, text("user"), text("admin"))))
+
 	check := func(in *logsv1.SearchLogsRequest, want ...string) {
 		var bodies []string
 		for _, r := range search(t, s, in) {

@@ -19,6 +19,7 @@ import (
 
 func violation(t *testing.T, err error) string {
 	t.Helper()
+
 	s := status.Convert(err)
 	require.Equal(t, codes.InvalidArgument, s.Code())
 	violations := s.Details()[0].(*errdetails.BadRequest).GetFieldViolations()
@@ -42,6 +43,7 @@ func TestListTemplatesPagination(t *testing.T) {
 	for {
 		out, err := s.server.ListTemplates(t.Context(), in)
 		require.NoError(t, err)
+
 		for _, row := range out.GetTemplates() {
 			got = append(got, row.GetCount())
 			require.NotEmpty(t, row.GetExample())
@@ -60,6 +62,7 @@ func TestSearchByMergedTemplateID(t *testing.T) {
 	push(t, s, "a", 1, payload(t, "mail", "session opened for user ann by root"))
 	first := search(t, s, &logsv1.SearchLogsRequest{})[0].GetTemplateId()
 	var lines []string
+
 	for _, user := range []string{"bob", "carol", "dave", "eve", "fred"} {
 		lines = append(lines, "session opened for user "+user+" by root")
 	}
@@ -118,6 +121,7 @@ func TestSeverityFilterIgnoresOutOfRangeNumber(t *testing.T) {
 	require.NoError(t, err)
 	start(t, s)
 	push(t, s, "a", 1, request(t, "zoo", &otlplogsv1.LogRecord{SeverityNumber: 99}, &otlplogsv1.LogRecord{SeverityNumber: 17}))
+
 	for _, service := range []string{"", "zoo"} {
 		got := search(t, s, &logsv1.SearchLogsRequest{Service: service, MinSeverityNumber: 9})
 		require.Len(t, got, 1)

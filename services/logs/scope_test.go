@@ -24,6 +24,7 @@ import (
 
 func pushAs(t *testing.T, s *Service, name string, position uint64, p []byte) context.Context {
 	t.Helper()
+
 	done := make(chan struct{})
 	b := batch("a", position, p, func() { close(done) })
 	b.Tenant = name
@@ -50,15 +51,19 @@ func TestTenantsAreIsolated(t *testing.T) {
 		found, err := s.server.SearchLogs(ctx, &logsv1.SearchLogsRequest{})
 		require.NoError(t, err)
 		require.Len(t, found.GetLogs(), want)
+
 		templates, err := s.server.ListTemplates(ctx, &logsv1.ListTemplatesRequest{})
 		require.NoError(t, err)
 		require.Len(t, templates.GetTemplates(), want)
+
 		ledger, err := s.server.GetLedger(ctx, &logsv1.GetLedgerRequest{})
 		require.NoError(t, err)
 		require.EqualValues(t, want, ledger.GetStored())
+
 		groups, err := s.server.AggregateLogs(ctx, &logsv1.AggregateLogsRequest{Logs: &logsv1.SearchLogsRequest{Tenant: tenant.Default}})
 		require.NoError(t, err)
 		require.Empty(t, groups.GetGroups())
+
 		_, err = s.server.GetLog(ctx, private)
 		require.Equal(t, codes.NotFound, status.Code(err))
 		_, err = s.server.DeleteLogs(ctx, &logsv1.DeleteLogsRequest{Tenant: tenant.Default})
@@ -114,6 +119,7 @@ func attributes(pairs ...string) (out []*commonv1.KeyValue) {
 func TestServicesAreIdentifiedByEntity(t *testing.T) {
 	s, _ := running(t, t.TempDir())
 	var data otlplogsv1.LogsData
+
 	for _, resource := range [][]string{
 		{"service.name", "api"},
 		{"service.name", "api", "service.namespace", "a", "deployment.environment.name", "prod"},
@@ -125,15 +131,18 @@ func TestServicesAreIdentifiedByEntity(t *testing.T) {
 			ScopeLogs: []*otlplogsv1.ScopeLogs{{LogRecords: []*otlplogsv1.LogRecord{{Body: text("started")}}}},
 		})
 	}
+
 	p, err := proto.Marshal(&data)
 	require.NoError(t, err)
 	push(t, s, "a", 1, p)
+
 	for filter, want := range map[string]int{"api": 3, "api,namespace=": 1, "api,namespace=a,environment=prod": 1, "api,namespace=c": 0, "api,v2": 1} {
 		require.Len(t, search(t, s, &logsv1.SearchLogsRequest{Service: filter}), want, filter)
 		out, err := s.server.ListTemplates(t.Context(), &logsv1.ListTemplatesRequest{Service: filter})
 		require.NoError(t, err)
 		require.Len(t, out.GetTemplates(), want, filter)
 	}
+
 	pod, want := &logsv1.SearchLogsRequest{Service: "api,namespace=b"}, []string{"api", "api,namespace=b", "api-0", "n1"}
 	r := search(t, s, pod)[0]
 	require.Equal(t, want, []string{r.GetService(), r.GetServiceId(), r.GetInstance(), r.GetHost()})
@@ -148,6 +157,7 @@ func TestServicesAreIdentifiedByEntity(t *testing.T) {
 func TestExceptionTypeSeparatesTemplates(t *testing.T) {
 	s, _ := running(t, t.TempDir())
 	var records []*otlplogsv1.LogRecord
+
 	for _, kind := range []string{"Type", "Range", "Database", "Timeout", "Syntax", "Abort", "Type"} {
 		records = append(records, &otlplogsv1.LogRecord{Body: text("the request has failed"), Attributes: attributes("exception.type", kind+"Error")})
 	}

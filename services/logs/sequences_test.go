@@ -37,6 +37,7 @@ func TestListSequences(t *testing.T) {
 	start(t, s)
 	push(t, s, "a", 1, checkouts(t, 0, 7, 3))
 	push(t, s, "a", 2, checkouts(t, 7, 100, 2))
+
 	list := func(in *logsv1.ListSequencesRequest) *logsv1.ListSequencesResponse {
 		out, err := s.server.ListSequences(t.Context(), in)
 		require.NoError(t, err)

@@ -55,6 +55,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	stores, err := newProvider(cfg, deps)
 	if err != nil {
 		return nil, err
@@ -84,6 +85,7 @@ func newProvider(cfg Config, deps Deps) (logstore.Provider, error) {
 	if deps.ClickHouse == nil {
 		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
 	}
+
 	local, err := embedded.NewProvider(vfs.Default, filepath.Join(deps.Dir, "clickhouse"), embedded.Options{Log: deps.Log})
 	if err != nil {
 		return nil, err

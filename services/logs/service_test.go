@@ -78,6 +78,7 @@ func start(t *testing.T, s *Service) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
+
 	stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-ended)
@@ -88,6 +89,7 @@ func start(t *testing.T, s *Service) (stop func()) {
 
 func push(t *testing.T, s *Service, sender string, position uint64, p []byte) {
 	t.Helper()
+
 	done := make(chan struct{})
 	require.NoError(t, s.Push(t.Context(), batch(sender, position, p, func() { close(done) })))
 	<-done
@@ -103,6 +105,7 @@ func search(t *testing.T, s *Service, in *logsv1.SearchLogsRequest) []*logsv1.Lo
 func counts(t require.TestingT, s *Service) map[string]uint64 {
 	out, err := s.server.ListTemplates(context.Background(), &logsv1.ListTemplatesRequest{PageSize: 1000})
 	require.NoError(t, err)
+
 	n := map[string]uint64{}
 	for _, tmpl := range out.GetTemplates() {
 		n[tmpl.GetService()] += tmpl.GetCount()
@@ -149,6 +152,7 @@ func TestUndecodableBatchIsAcknowledged(t *testing.T) {
 	push(t, s, "a", 1, []byte{0xff, 0xff, 0xff})
 	push(t, s, "a", 2, payload(t, "cart", "fine"))
 	require.Len(t, search(t, s, &logsv1.SearchLogsRequest{}), 1)
+
 	b := batch("a", 3, nil, nil)
 	b.Signal = handoffv1.Signal_SIGNAL_TRACES
 	require.ErrorContains(t, s.Push(t.Context(), b), "must be logs")
@@ -159,6 +163,7 @@ func TestPushBlocksOnFullQueueUntilCanceled(t *testing.T) {
 	cfg.queueSize = 1
 	s, err := New(cfg, deps(t.TempDir()))
 	require.NoError(t, err)
+
 	done := make(chan struct{})
 	require.NoError(t, s.Push(t.Context(), batch("a", 1, nil, func() { close(done) })))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -174,9 +179,11 @@ func TestShutdownDrainsQueue(t *testing.T) {
 	require.NoError(t, err)
 	var done sync.WaitGroup
 	done.Add(3)
+
 	for p := range uint64(3) {
 		require.NoError(t, s.Push(t.Context(), batch("a", p+1, payload(t, "cart", "x"), done.Done)))
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, s.Run(ctx))

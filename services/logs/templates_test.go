@@ -20,6 +20,7 @@ func TestCountsAgreeAfterMergeAndRestart(t *testing.T) {
 		for i, user := range users {
 			push(t, s, "a", uint64(i+1), payload(t, "pay", "transfer of 10 for "+user+" accepted"))
 		}
+
 		list, err := s.server.ListTemplates(t.Context(), &logsv1.ListTemplatesRequest{})
 		require.NoError(t, err)
 		require.Len(t, list.GetTemplates(), 1)
@@ -36,6 +37,7 @@ func TestCountsAgreeAfterMergeAndRestart(t *testing.T) {
 		for _, templateID := range append(template.GetMergedIds(), template.GetId()) {
 			records := search(t, s, &logsv1.SearchLogsRequest{TemplateId: templateID})
 			require.Len(t, records, len(users))
+
 			for _, r := range records {
 				require.Equal(t, template.GetId(), r.GetTemplateId())
 				require.Equal(t, template.GetTemplate(), r.GetTemplate())

@@ -37,6 +37,7 @@ func (c Config) CheckExposure(addresses map[string]string) error {
 	if c.AllowUnauthenticated || len(c.Kube.Namespaces)+len(c.Webhook.Allow) == 0 {
 		return nil
 	}
+
 	for _, flag := range slices.Sorted(maps.Keys(addresses)) {
 		host, _, _ := net.SplitHostPort(addresses[flag])
 		if addresses[flag] != "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {

@@ -55,6 +55,7 @@ type fakePeers struct {
 func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.CallOption) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	incident, owner := proto.CloneOf(f.incident), tenant.FromContext(ctx) == "acme"
 	incident.LastTime = timestamppb.New(time.Now().Add(-f.symptomAge))
 	switch out := out.(type) {
@@ -70,6 +71,7 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 		if id := in.(*diagnosisv1.GetIncidentRequest).GetId(); !owner || id != incident.GetId() {
 			return rpc.NotFound("incident", id)
 		}
+
 		out.Incident = incident
 	case *diagnosisv1.CheckRecoveryResponse:
 		out.Recovery, out.Signals = diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, []*diagnosisv1.RecoverySignal{{Title: "latency"}}

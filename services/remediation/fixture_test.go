@@ -55,6 +55,7 @@ func withService(t *testing.T, mode string, test func(*testing.T, *fixture)) {
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, testPlaybooks, mode), 0o600))
 		_, err := kong.Must(&f.cfg).Parse([]string{"--playbooks", path, "--cooldown=2m"})
 		require.NoError(t, err)
+
 		f.cfg.Planner.ApprovalTimeout = 3 * time.Minute
 		f.openIncident("a", "cart")
 		f.start()
@@ -78,6 +79,7 @@ func (f *fixture) start() {
 	})
 	require.NoError(f.t, err)
 	require.Len(f.t, s.actions, len(remediationv1.ActionKind_name)-1)
+
 	for kind := range s.actions {
 		s.actions[kind] = fakeAction{f.world, kind}
 	}
@@ -85,6 +87,7 @@ func (f *fixture) start() {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
+
 	f.stop = func() {
 		cancel()
 		require.NoError(f.t, <-done)
@@ -118,6 +121,7 @@ func advance(d time.Duration) {
 func (f *fixture) expect(d time.Duration, want ...string) *remediationv1.Remediation {
 	f.t.Helper()
 	advance(d)
+
 	out := f.list()
 	var got []string
 	for _, p := range out.GetRemediations() {

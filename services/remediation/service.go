@@ -76,6 +76,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s = &Service{cfg: cfg, deps: deps}
 	inst := instrument.NewSet(deps.Meter, "triflow.remediation.")
 	s.events = inst.Counter("events", "{event}", "Audit entries, such as state changes of plans and steps, by tenant and event.")
@@ -92,6 +93,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if s.store, err = store.Open(deps.Shared, deps.Dir, deps.Now, s.handleChange); err != nil {
 		return nil, err
 	}
+
 	diagnosis := diagnosisv1.NewDiagnosisServiceClient(deps.Diagnosis)
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
@@ -101,6 +103,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err != nil {
 		return nil, errors.Join(err, s.store.Close())
 	}
+
 	s.planner = planner.New(cfg.Planner, planner.Deps{
 		Now: deps.Now, Rand: deps.Rand, Store: s.store, Playbooks: s.playbooks.Set, Actions: s.actions,
 		AllowsNamespace: cfg.Kube.AllowsNamespace, Diagnosis: diagnosis, Graph: assemblyv1.NewAssemblyServiceClient(deps.Assembly),
@@ -131,6 +134,7 @@ func (s *Service) createActions() (err error) {
 	if s.webhook, err = webhook.New(s.cfg.Webhook, s.deps.Now); err != nil {
 		return err
 	}
+
 	s.actions[remediationv1.ActionKind_ACTION_KIND_WEBHOOK] = s.webhook
 	s.actions[remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST] = boost.New(
 		samplingv1.NewSamplingServiceClient(s.deps.Sampling), samplingv1.NewDocumentServiceClient(s.deps.Sampling), s.deps.Now)
@@ -171,6 +175,7 @@ func (s *Service) damage() (d notify.Damage) {
 	if s.deps.CountDamagedStores != nil {
 		d.Stores = s.deps.CountDamagedStores()
 	}
+
 	stop := s.store.StopSwitch()
 	d.StoppedRemediation = stop.GetStopped() && stop.GetActor() == store.SystemActor
 	return d

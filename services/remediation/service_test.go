@@ -63,6 +63,7 @@ func TestOverrideAppliesToNamedGuardsOfOnePlan(t *testing.T) {
 		require.Equal(t, []string{"cooldown"}, f.expect(time.Minute, "first recovered").GetOverriddenGuards())
 		out, err := f.api.GetRemediation(f.ctx, &remediationv1.GetRemediationRequest{Id: p.GetId()})
 		require.NoError(t, err)
+
 		approval := out.GetAudit()[1]
 		require.Equal(t, "ann (unverified)", approval.GetActor())
 		require.Regexp(t, `^overrode cooldown \(.*\), with the reason: outage;`, approval.GetDetail())
@@ -249,10 +250,12 @@ func TestSlowRolloutIsUndoneOnlyIfStuck(t *testing.T) {
 	withService(t, "approval", func(t *testing.T, f *fixture) {
 		f.do(func() { f.cure, f.rollingOut = rollback, true })
 		require.NoError(t, f.approve(f.expect(time.Second, "first planned")))
+
 		for range 5 {
 			f.do(func() { f.updated++ })
 			f.expect(25*time.Second, "first verifying")
 		}
+
 		for i := range 4 { // a replica that crashes repeatedly is not progress
 			f.do(func() { f.updated = 4 + i%2 })
 			advance(5 * time.Second)
@@ -307,6 +310,7 @@ func TestDelayedUndoUsesCurrentState(t *testing.T) {
 func TestEditedPlaybookVoidsPlan(t *testing.T) {
 	withService(t, "approval", func(t *testing.T, f *fixture) {
 		f.expect(time.Second, "first planned")
+
 		edit := func(from, to string) {
 			text, err := os.ReadFile(f.cfg.Playbooks)
 			require.NoError(t, err)

@@ -34,6 +34,7 @@ func (c *collector) onMessage(ctx context.Context, m *types.MessageData) {
 	if m.RemoteConfig == nil {
 		return
 	}
+
 	body := m.RemoteConfig.GetConfig().GetConfigMap()["collector"].GetBody()
 	status := &protobufs.RemoteConfigStatus{
 		LastRemoteConfigHash: m.RemoteConfig.GetConfigHash(), Status: protobufs.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED,
@@ -71,10 +72,12 @@ func startTenantCollector(t *testing.T, v *voter, owner, scheme string, id byte)
 
 func startCollectorWithHeader(t *testing.T, v *voter, header http.Header, scheme string, id byte) *collector {
 	t.Helper()
+
 	c := &collector{client: client.NewWebSocket(nil)}
 	if scheme == "http" {
 		c.client = client.NewHTTP(nil)
 	}
+
 	capabilities := protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig | protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig |
 		protobufs.AgentCapabilities_AgentCapabilities_ReportsEffectiveConfig | protobufs.AgentCapabilities_AgentCapabilities_ReportsHealth |
 		protobufs.AgentCapabilities_AgentCapabilities_ReportsHeartbeat
@@ -83,6 +86,7 @@ func startCollectorWithHeader(t *testing.T, v *voter, header http.Header, scheme
 		{Key: "service.name", Value: &protobufs.AnyValue{Value: &protobufs.AnyValue_StringValue{StringValue: "collector"}}},
 	}}))
 	require.NoError(t, c.client.SetHealth(&protobufs.ComponentHealth{Healthy: true}))
+
 	beat := 20 * time.Millisecond
 	require.NoError(t, c.client.Start(t.Context(), types.StartSettings{
 		OpAMPServerURL: scheme + "://" + v.agents.Addr().String() + opamp.Path, InstanceUid: types.InstanceUid{id},
@@ -102,6 +106,7 @@ func awaitAgents(t *testing.T, v *voter, wanted func([]*samplingv1.Agent) bool) 
 	require.Eventually(t, func() bool {
 		got, err := v.fleet.ListAgents(t.Context(), &samplingv1.ListAgentsRequest{})
 		require.NoError(t, err)
+
 		list = got.GetAgents()
 		return wanted(list)
 	}, testTimeout, testTick)
@@ -118,6 +123,7 @@ func TestAgentAppliesAndReportsConfig(t *testing.T) {
 			// state waits until the agent reports the given state and effective configuration.
 			state := func(want samplingv1.ConfigState, runs string) *samplingv1.Agent {
 				t.Helper()
+
 				hash := fmt.Sprintf("%x", sha256.Sum256([]byte(runs)))
 				return awaitAgents(t, v, func(l []*samplingv1.Agent) bool {
 					return l[0].GetConfigState() == want && l[0].GetEffectiveConfigHash() == hash
@@ -127,6 +133,7 @@ func TestAgentAppliesAndReportsConfig(t *testing.T) {
 			require.Equal(t, []string{"agent.collector"}, state(samplingv1.ConfigState_CONFIG_STATE_APPLIED, "level: 1").GetDocuments())
 			second := update(t, v.documents, "agent.collector", first.GetEtag(), "level: 2")
 			state(samplingv1.ConfigState_CONFIG_STATE_APPLIED, "level: 2")
+
 			third := update(t, v.documents, "agent.collector", second.GetEtag(), "level: broken")
 			require.Equal(t, "it is broken", state(samplingv1.ConfigState_CONFIG_STATE_FAILED, "level: 2").GetConfigError())
 			require.NoError(t, c.client.SetHealth(&protobufs.ComponentHealth{LastError: "password: hunter2"}))
@@ -152,6 +159,7 @@ func TestListAgentsMergesAllVoters(t *testing.T) {
 		startCollector(t, v, "ws", byte(i+1))
 	}
 	update(t, c.voters[0].documents, "agent.all", "", "# agents: *")
+
 	for _, v := range c.voters {
 		list := awaitAgents(t, v, func(l []*samplingv1.Agent) bool {
 			return len(l) == 3 && l[0].GetConfigState() == samplingv1.ConfigState_CONFIG_STATE_APPLIED &&
@@ -163,6 +171,7 @@ func TestListAgentsMergesAllVoters(t *testing.T) {
 	for token := ""; ; {
 		got, err := c.voters[1].fleet.ListAgents(t.Context(), &samplingv1.ListAgentsRequest{PageSize: 2, PageToken: token})
 		require.NoError(t, err)
+
 		for _, a := range got.GetAgents() {
 			seen = append(seen, a.GetNodeId())
 		}

@@ -29,6 +29,7 @@ import (
 func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	dir, ca := t.TempDir(), testca.New(t, "any")
 	ca.Issue(dir, "localhost")
+
 	in := func(name string) string { return filepath.Join(dir, name) }
 	testca.WriteFile(t, in("token"), []byte("a-long-random-text-of-a-collector"))
 	testca.WriteFile(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
@@ -36,6 +37,7 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
 		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
+
 	cfg := defaults()
 	addrs := addresses(t, 2)
 	cfg.RemoteGRPC, cfg.RemoteHTTP = addrs[0], addrs[1]
@@ -49,6 +51,7 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	known := &tls.Config{RootCAs: roots}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: known, ForceAttemptHTTP2: true}}
 	t.Cleanup(client.CloseIdleConnections)
+
 	request := func(method, address, path, token string) int {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), method, "https://"+address+path, http.NoBody)
@@ -57,9 +60,11 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 		if token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
+
 		response, err := client.Do(r)
 		require.NoError(t, err)
 		defer response.Body.Close()
+
 		_, err = io.Copy(io.Discard, response.Body)
 		require.NoError(t, err)
 		return response.StatusCode
@@ -76,6 +81,7 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	conn, err := grpc.NewClient(cfg.RemoteGRPC, grpc.WithTransportCredentials(credentials.NewTLS(known)))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "shop"})
 	require.Equal(t, codes.OK, status.Code(err), "%v", err)
 	claimed := metadata.AppendToOutgoingContext(t.Context(), tenant.Header, "any")
@@ -99,6 +105,7 @@ func TestAgentReceivesOnlyDocumentsOfItsToken(t *testing.T) {
 	startCollectorWithHeader(t, v, http.Header{"Authorization": {"Bearer otelcol" + suffix}}, "ws", 1)
 	sdk := startCollectorWithHeader(t, v, http.Header{"Authorization": {"Bearer sdk" + suffix}}, "ws", 2) // claims the same service.name
 	update(t, v.documents, "agent.collector", "", "key: secret")
+
 	applied := func(a *samplingv1.Agent) bool {
 		return a.GetConfigState() == samplingv1.ConfigState_CONFIG_STATE_APPLIED
 	}

@@ -40,11 +40,13 @@ func benchmarkDecide(b *testing.B, client samplingv1.SamplingServiceClient, trac
 				for at := range traces { // use new trace IDs for every call
 					binary.BigEndian.PutUint64(in.Proposals.TraceIds[at*16:], uint64(i+1))
 				}
+
 				begin := time.Now()
 				if _, err := client.Decide(b.Context(), in); err != nil {
 					b.Error(err)
 					return
 				}
+
 				elapsed[i] = time.Since(begin)
 			}
 		})

@@ -60,12 +60,14 @@ func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.Bat
 				rest = append(rest, in.GetTraceIds()[i])
 				continue
 			}
+
 			out.Decisions = append(out.Decisions, d)
 		}
 		if len(rest) == 0 {
 			return out, nil
 		}
 	}
+
 	live, err := c.SamplingServiceClient.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: rest}, opts...)
 	if err != nil {
 		return nil, err
@@ -82,21 +84,26 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 	if len(traceIDs) == 0 || len(traceIDs) > api.MaxTraces || !c.usable() {
 		return nil
 	}
+
 	keys := make([]string, len(traceIDs))
 	for i, text := range traceIDs {
 		trace, err := id.ParseTrace(text)
 		if err != nil {
 			return nil
 		}
+
 		keys[i] = cacheKey(ctx, trace.String())
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
+
 	values, err := c.rdb.MGet(ctx, keys...).Result()
 	if err != nil {
 		c.pause(ctx, err)
 		return nil
 	}
+
 	found := make([]*samplingv1.Decision, len(keys))
 	for i, v := range values {
 		text, ok := v.(string)
@@ -118,8 +125,10 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 	if len(final) == 0 || !c.usable() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
+
 	_, err := c.rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, d := range final {
 			b, err := proto.Marshal(d)

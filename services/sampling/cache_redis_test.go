@@ -21,10 +21,12 @@ import (
 // startRedis runs a Redis server until stop is called or the test ends.
 func startRedis(t *testing.T, address string) (stop func()) {
 	t.Helper()
+
 	host, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
 	server := exec.Command(testenv.Program(t, "redis-server"), "--bind", host, "--port", port, "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	require.NoError(t, server.Start())
+
 	stop = func() {
 		if server.ProcessState == nil {
 			_ = server.Process.Kill()
@@ -38,6 +40,7 @@ func startRedis(t *testing.T, address string) (stop func()) {
 			return false
 		}
 		defer conn.Close()
+
 		_, err = conn.Write([]byte("PING\r\n"))
 		response := make([]byte, 5)
 		n, _ := conn.Read(response)
@@ -66,6 +69,7 @@ type cacheFixture struct {
 
 func newCacheFixture(t *testing.T, address string) *cacheFixture {
 	t.Helper()
+
 	rdb := redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
 	t.Cleanup(func() { require.NoError(t, rdb.Close()) })
 	c := &cacheFixture{live: &countingClient{SamplingServiceClient: startSingle(t, t.TempDir(), nil).client}}
@@ -79,10 +83,12 @@ func newCacheFixture(t *testing.T, address string) *cacheFixture {
 // lookup requests traces 0 to n-1 and also returns the number of cache misses.
 func (c *cacheFixture) lookup(t *testing.T, n int) (*samplingv1.BatchGetDecisionsResponse, int) {
 	t.Helper()
+
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	for i := range n {
 		in.TraceIds = append(in.TraceIds, traceID(i))
 	}
+
 	before := c.live.lookups.Load()
 	out, err := c.BatchGetDecisions(t.Context(), in)
 	require.NoError(t, err)
@@ -103,9 +109,11 @@ func TestIntegrationLookupFillsCache(t *testing.T) {
 	require.Equal(t, 2, misses)
 	require.Equal(t, []string{traceID(10), traceID(11)}, out.GetUnknownTraceIds())
 	require.Len(t, out.GetDecisions(), 10)
+
 	for i, d := range out.GetDecisions() {
 		require.True(t, proto.Equal(decided.GetDecisions()[i], d))
 	}
+
 	ttl, err := c.rdb.TTL(t.Context(), cacheKey(t.Context(), traceID(4))).Result()
 	require.NoError(t, err)
 	require.Positive(t, ttl)
@@ -143,6 +151,7 @@ func TestIntegrationCacheSurvivesRedisOutage(t *testing.T) {
 	startRedis(t, address)
 	_, misses = c.lookup(t, 5)
 	require.Equal(t, 5, misses, "Redis must be bypassed during the pause")
+
 	c.elapsed += cachePause
 	require.Eventually(t, func() bool { // the pool may still hold broken connections
 		c.elapsed += cachePause
@@ -155,10 +164,12 @@ func TestUnresponsiveRedisPausesCache(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // completes the handshake but never responds
 	require.NoError(t, err)
 	defer listener.Close()
+
 	c := newCacheFixture(t, listener.Addr().String())
 	c.cachedClient = NewCachedClient(c.live, c.rdb, c.log).(*cachedClient) // use the production timeout
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
+
 	_, err = c.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
 	require.NoError(t, err)
 	require.False(t, c.usable())

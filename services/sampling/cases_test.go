@@ -59,6 +59,7 @@ func TestIntegrationRaftCases(t *testing.T) {
 	if dir := os.Getenv("TRIFLOW_CASES"); dir != "" {
 		external, err := filepath.Glob(filepath.Join(dir, "*.json"))
 		require.NoError(t, err)
+
 		paths = append(paths, external...)
 	}
 
@@ -90,15 +91,18 @@ type caseRunner struct {
 func (r *caseRunner) run(c *raftCase) {
 	for i, s := range c.Input.Steps {
 		r.step(s)
+
 		for _, check := range c.Expect.Checks {
 			if check["after"] == float64(i+1) {
 				delete(check, "after")
+
 				for invariant, want := range check {
 					r.check(invariant, want)
 				}
 			}
 		}
 	}
+
 	for _, invariant := range append(c.Expect.Invariants, c.Expect.Forbidden...) {
 		r.check(invariant, nil)
 	}
@@ -127,6 +131,7 @@ func (r *caseRunner) step(s caseStep) {
 	case "random_faults":
 		length, err := time.ParseDuration(s.Simulated)
 		require.NoError(r.t, err)
+
 		for _, seed := range s.Seeds { // the duration is divided among the seeds
 			r.injectFaults(rand.New(rand.NewPCG(seed, 1)), s, length/time.Duration(len(s.Seeds)))
 			r.t.Logf("seed %d: %d decisions so far", seed, r.ledger.len())
@@ -141,10 +146,12 @@ func (r *caseRunner) step(s caseStep) {
 func (r *caseRunner) applySettings() {
 	interval, err := time.ParseDuration(cmp.Or(r.raft.Interval, "30s"))
 	require.NoError(r.t, err)
+
 	for _, m := range r.machines {
 		if m.service == nil || m.service.node.Primary().Raft() == nil {
 			continue
 		}
+
 		node := m.service.node.Primary().Raft()
 		config := node.ReloadableConfig()
 		config.SnapshotThreshold, config.TrailingLogs, config.SnapshotInterval = r.raft.Threshold, r.raft.Trailing, interval
@@ -196,14 +203,17 @@ func (r *caseRunner) partition(groups [][]string) {
 				rest = i
 				continue
 			}
+
 			group[r.machine(name)] = i + 1
 		}
 	}
+
 	for _, m := range r.machines {
 		if group[m] == 0 {
 			group[m] = rest + 1
 		}
 	}
+
 	for _, a := range r.machines {
 		for _, b := range r.machines {
 			r.setBlocked(a, b, group[a] != group[b])
@@ -216,8 +226,10 @@ func (r *caseRunner) injectFaults(rng *rand.Rand, s caseStep, length time.Durati
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var client sync.WaitGroup
 	client.Go(func() { r.client(ctx, 1+r.traces, r.ledger) })
+
 	for began := time.Now(); time.Since(began) < length; {
 		time.Sleep(time.Duration(1+rng.IntN(s.StepMax)) * time.Millisecond)
+
 		switch roll := rng.Float64(); {
 		case roll < s.Cut:
 			r.isolate(r.machines[rng.IntN(len(r.machines))], true)

@@ -30,10 +30,12 @@ type ledger struct {
 func (l *ledger) record(decisions []*samplingv1.Decision) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, d := range decisions {
 		if old := l.acks[d.GetTraceId()]; old != nil && !proto.Equal(old, d) {
 			l.conflicts = append(l.conflicts, d.GetTraceId())
 		}
+
 		l.acks[d.GetTraceId()] = d
 	}
 }
@@ -72,9 +74,11 @@ func (l *ledger) check(t *testing.T, v *voter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	require.Empty(t, l.conflicts)
+
 	for text, want := range l.acks {
 		trace, err := id.ParseTrace(text)
 		require.NoError(t, err)
+
 		got, _ := v.node.Primary().FSM.Lookup(tenant.Default, []id.Trace{trace})
 		require.NotNil(t, got[0].Cause, "trace %s is lost on %s", text, v.cfg.Node)
 		require.True(t, proto.Equal(want, api.DecisionToProto(got[0])), "trace %s differs on %s", text, v.cfg.Node)
@@ -105,14 +109,17 @@ func TestDecisionsSurviveLeaderCrash(t *testing.T) {
 	c := newCluster(t)
 	first := c.leader(t)
 	setPolicies(t, c.voters[first].client, halfPolicySet())
+
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	voters := append([]*voter(nil), c.voters...)
 	var group sync.WaitGroup
 	for w := range 4 {
 		group.Go(func() { l.write(ctx, t, w, voters) })
 	}
+
 	awaitProgress := func() {
 		from := l.len()
 		require.Eventually(t, func() bool { return l.len() > from+500 }, testTimeout, testTick)
@@ -125,6 +132,7 @@ func TestDecisionsSurviveLeaderCrash(t *testing.T) {
 	cancel()
 	group.Wait()
 	c.awaitConvergence(t)
+
 	for _, v := range c.voters {
 		if v != nil {
 			l.check(t, v)
@@ -150,6 +158,7 @@ func TestLaggingVoterCatchesUpFromSnapshot(t *testing.T) {
 		require.NoError(t, err)
 		l.record(out.GetDecisions())
 	}
+
 	node := c.voters[leader].node.Primary().Raft()
 	config := node.ReloadableConfig()
 	config.TrailingLogs = 1
@@ -193,11 +202,13 @@ func TestUndecidedLookupRequiresQuorum(t *testing.T) {
 	last := c.voters[leader]
 	out, err := last.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
+
 	for i, v := range c.voters {
 		if i != leader {
 			v.kill()
 		}
 	}
+
 	get := func(n int) (*samplingv1.BatchGetDecisionsResponse, error) {
 		return last.client.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(n)}})
 	}
@@ -240,12 +251,14 @@ func TestReportToFollowerUpdatesAllVoters(t *testing.T) {
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
 	set := budgetPolicySet()
+
 	for _, p := range set.Policies {
 		p.Rule = &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}
 	}
 	setPolicies(t, follower.client, set)
 	_, err := follower.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: halfPolicySet()})
 	require.NoError(t, err)
+
 	report := &samplingv1.ReportTrafficRequest{
 		Node: "n", Sequence: 1, Period: durationpb.New(10 * time.Second), Epoch: math.MaxUint64,
 		Keys:   []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}},
@@ -256,15 +269,18 @@ func TestReportToFollowerUpdatesAllVoters(t *testing.T) {
 		require.NoError(t, err)
 		require.NotZero(t, out.GetEpoch())
 	}
+
 	shadow, err := follower.client.GetShadow(t.Context(), &samplingv1.GetShadowRequest{})
 	require.NoError(t, err)
 	require.Equal(t, uint64(7), shadow.GetCounts()[0].GetTraces())
+
 	for _, v := range c.voters {
 		require.Eventually(t, func() bool {
 			got, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 			return err == nil && len(got.GetPolicySet().GetThresholds()) == 1 && got.GetPolicySet().GetThresholds()[0].GetThreshold() != "0"
 		}, testTimeout, testTick)
 	}
+
 	_, err = follower.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{})
 	require.NoError(t, err)
 	_, err = follower.client.GetShadow(t.Context(), &samplingv1.GetShadowRequest{})

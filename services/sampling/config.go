@@ -47,6 +47,7 @@ func (c Config) Validate() error {
 	if _, _, err := net.SplitHostPort(c.RemoteHTTP); c.RemoteHTTP != "" && err != nil {
 		add("sampling.remote-http must be host:port or empty, got %q", c.RemoteHTTP)
 	}
+
 	errs = append(errs,
 		settings.CheckRange("sampling.max-decisions", c.MaxDecisions, 1, decide.MaxLimit),
 		settings.CheckRange("sampling.retention", c.Retention, time.Second, decide.MaxRetention),
@@ -57,16 +58,19 @@ func (c Config) Validate() error {
 	if _, in := c.Voters[c.Node]; !in && len(c.Voters) > 0 {
 		add("sampling.voters must include this node (%q)", c.Node)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.Voters)) {
 		if _, port, err := net.SplitHostPort(c.Voters[name]); err != nil || port == "0" {
 			add("sampling.voters[%s] must be host:port, got %q", name, c.Voters[name])
 		}
 	}
+
 	for i, address := range c.Join {
 		if _, port, err := net.SplitHostPort(address); err != nil || port == "0" {
 			add("sampling.join[%d] must be host:port, got %q", i, address)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.VoterRPC)) {
 		if _, in := c.Voters[name]; !in && name != c.Node {
 			add("sampling.voter-rpc[%s] must name a configured voter", name)

@@ -26,6 +26,7 @@ func voteUntilKilled(dir string) error {
 		return err
 	}
 	go func() { _ = s.Run(context.Background()) }()
+
 	v := s.api
 	for n := 0; ; {
 		if _, err := v.Decide(context.Background(), facts(n, 1)); err == nil {
@@ -44,6 +45,7 @@ func TestDecisionsSurviveSIGKILL(t *testing.T) {
 	out, err := child.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, child.Start())
+
 	last := -1
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		last, err = strconv.Atoi(lines.Text())
@@ -57,9 +59,11 @@ func TestDecisionsSurviveSIGKILL(t *testing.T) {
 
 	v := startSingle(t, dir, nil)
 	in := &samplingv1.BatchGetDecisionsRequest{}
+
 	for n := range last + 1 {
 		in.TraceIds = append(in.TraceIds, traceID(n))
 	}
+
 	got, err := v.client.BatchGetDecisions(t.Context(), in)
 	require.NoError(t, err)
 	require.Empty(t, got.GetUnknownTraceIds())

@@ -68,11 +68,13 @@ func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
 	require.NoError(t, err)
 	_, err = v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: fsm.DefaultPolicies(), Author: "you", Comment: "is it?"})
 	require.NoError(t, err)
+
 	for name, want := range map[string][2]string{"policies": {"me", "half is enough"}, "shadow": {"you", "is it?"}} {
 		got, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: name})
 		require.NoError(t, err)
 		require.Equal(t, want, [2]string{got.GetDocument().GetAuthor(), got.GetDocument().GetComment()})
 	}
+
 	_, err = v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{
 		PolicySet: halfPolicySet(), Etag: "x", Author: strings.Repeat("x", 257),
 	})
@@ -95,6 +97,7 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 	require.NoError(t, err)
 	thresholds, err := v.node.Primary().Tenant(tenant.Default).PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
 	require.NoError(t, err)
+
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
 	require.Equal(t, set.GetEtag(), now.GetEtag(), "shadow and threshold updates must not change the etag")
@@ -125,6 +128,7 @@ func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	require.Equal(t, "all", got.GetDecisions()[0].GetPolicy())
+
 	_, err = v.node.Primary().Tenant(tenant.Default).PutDocument("policies", d.GetEtag(), "policies: none of ours")
 	require.NoError(t, err)
 	got, err = v.client.Decide(t.Context(), facts(1, 1))
@@ -160,8 +164,10 @@ func TestWatchDocumentsOnFollower(t *testing.T) {
 	require.Eventually(t, func() bool { return follower.node.Primary().Tenant(tenant.Default).Document("agent.one") != nil }, testTimeout, testTick)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
+
 	watch, err := follower.documents.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: "agent."})
 	require.NoError(t, err)
+
 	next := func() *samplingv1.Document {
 		got, err := watch.Recv()
 		require.NoError(t, err)
@@ -173,18 +179,22 @@ func TestWatchDocumentsOnFollower(t *testing.T) {
 	for n := range 20 {
 		last = update(t, follower.documents, "agent.two", last.GetEtag(), fmt.Sprint(n))
 	}
+
 	for before := uint64(0); before < last.GetVersion(); {
 		d := next()
 		require.Equal(t, "agent.two", d.GetName())
 		require.Greater(t, d.GetVersion(), before)
 		before = d.GetVersion()
 	}
+
 	_, err = follower.documents.DeleteDocument(ctx, &samplingv1.DeleteDocumentRequest{Name: "agent.one", Etag: one.GetEtag()})
 	require.NoError(t, err)
+
 	gone := next()
 	require.Equal(t, "agent.one", gone.GetName())
 	require.True(t, gone.GetDeleted())
 	follower.stop()
+
 	_, err = watch.Recv()
 	require.Error(t, err)
 }
@@ -218,6 +228,7 @@ func TestLeaseSurvivesLeaderChange(t *testing.T) {
 		require.NoError(t, err)
 		return len(list.GetLeases()) == 0
 	}, testTimeout, testTick)
+
 	next, err := acquire(other, "y", time.Hour)
 	require.NoError(t, err)
 	require.Greater(t, next.GetToken(), first.GetToken())
@@ -248,18 +259,22 @@ func TestBoostIsIndependentOfPolicyChanges(t *testing.T) {
 		return resp.GetDecisions()[0].GetPolicy()
 	}
 	put(halfPolicySet())
+
 	boosts := update(t, v.documents, "boosts", "", "policies: [{name: boost/a, service: cart, always: {}, ratio: 1, expire_time: '2999-01-01T00:00:00Z'}]")
 	require.Equal(t, "boost/a", decidingPolicy())
+
 	boosted := get()
 
 	put(halfPolicySet())
 	require.Equal(t, "boost/a", decidingPolicy())
+
 	full := []string{"policies:"}
 	for i := range 100 {
 		full = append(full, fmt.Sprintf("- {name: p%d, always: {}, ratio: 0.1}", i))
 	}
 	update(t, v.documents, "policies", get().GetEtag(), strings.Join(full, "\n"))
 	require.Equal(t, "boost/a", decidingPolicy(), "boosts do not count toward the limit")
+
 	_, err := v.documents.RollbackDocument(ctx, &samplingv1.RollbackDocumentRequest{Name: "policies", Version: 2, Etag: get().GetEtag()})
 	require.NoError(t, err)
 	require.Equal(t, "boost/a", decidingPolicy())
@@ -312,6 +327,7 @@ func TestStoredCELPolicyLosesNothing(t *testing.T) {
 	require.Contains(t, decided.GetDecisions()[0].GetReason(), "contains CEL")
 	current, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
+
 	set := current.GetPolicySet()
 	require.Regexp(t, `policies\[0\].expression.cel: CEL is no longer supported`, set.GetErrors())
 	versions, err := v.documents.ListDocumentVersions(t.Context(), &samplingv1.ListDocumentVersionsRequest{Name: document.Policies})

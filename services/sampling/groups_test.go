@@ -35,16 +35,19 @@ func TestDecisionsArePartitionedAcrossGroups(t *testing.T) {
 	for _, v := range c.voters {
 		require.Eventually(t, func() bool { return v.node.Primary().FSM.Rules(tenant.Default).Epoch == set.GetEpoch() }, testTimeout, testTick)
 	}
+
 	first := retry(t, func() (*samplingv1.DecideResponse, error) {
 		return c.voters[0].client.Decide(t.Context(), facts(0, 1000))
 	})
 	for _, d := range first.GetDecisions() {
 		require.Equal(t, set.GetEpoch(), d.GetEpoch(), "all groups must use the policies of group 0")
 	}
+
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	for i := range 1001 {
 		in.TraceIds = append(in.TraceIds, traceID(1000-i))
 	}
+
 	for _, v := range c.voters {
 		again := retry(t, func() (*samplingv1.DecideResponse, error) { return v.client.Decide(t.Context(), facts(0, 1000)) })
 		require.True(t, proto.Equal(first, again))
@@ -53,10 +56,12 @@ func TestDecisionsArePartitionedAcrossGroups(t *testing.T) {
 		})
 		require.Equal(t, in.GetTraceIds()[:1], found.GetUnknownTraceIds())
 		require.Len(t, found.GetDecisions(), 1000)
+
 		for i, d := range found.GetDecisions() {
 			require.True(t, proto.Equal(first.GetDecisions()[999-i], d))
 		}
 	}
+
 	for _, r := range c.voters[leader].node.Replicas() {
 		require.Eventually(t, func() bool { // followers apply entries after the leader
 			n, _ := r.FSM.Size()

@@ -58,8 +58,10 @@ type voter struct {
 
 func addresses(t testing.TB, n int) []string {
 	t.Helper()
+
 	at, err := loopback.Ports(n)
 	require.NoError(t, err)
+
 	for i, port := range at {
 		at[i] = "127.0.0.1:" + port
 	}
@@ -93,18 +95,22 @@ func start(t testing.TB, cfg Config, dir, rpcAddress string) *voter {
 
 func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 	t.Helper()
+
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	listener, err := net.Listen("tcp", rpcAddress)
 	require.NoError(t, err)
+
 	srv := grpc.NewServer()
 	s.Register(srv)
+
 	conn, closeConn, err := dial(listener.Addr().String())
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
 	group.Go(func() { _ = srv.Serve(listener) })
 	group.Go(func() { require.NoError(t, s.Run(ctx)) })
+
 	v := &voter{
 		Service: s, cfg: cfg, client: samplingv1.NewSamplingServiceClient(conn),
 		documents: samplingv1.NewDocumentServiceClient(conn), leases: samplingv1.NewLeaseServiceClient(conn),
@@ -117,6 +123,7 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 	})
 	v.kill = func() {
 		srv.Stop()
+
 		for _, r := range s.node.Replicas() {
 			if node := r.Raft(); node != nil {
 				_ = node.Shutdown().Error()
@@ -134,10 +141,12 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 // startSingle starts a single-voter cluster and waits until it is ready.
 func startSingle(t testing.TB, dir string, change func(*Config)) *voter {
 	t.Helper()
+
 	cfg := defaults()
 	if change != nil {
 		change(&cfg)
 	}
+
 	v := start(t, cfg, dir, "127.0.0.1:0")
 	v.awaitReady(t)
 	return v
@@ -150,10 +159,12 @@ func (v *voter) awaitReady(t testing.TB) {
 		if v.Ready() != nil {
 			return false
 		}
+
 		for _, r := range v.node.Replicas() {
 			if r.Raft() == nil {
 				return false
 			}
+
 			isInitializing := r.Raft().State() == raft.Leader && !r.IsLeader()
 			if isInitializing {
 				return false
@@ -180,6 +191,7 @@ func newCluster(t testing.TB, change ...func(*Config)) *testCluster {
 	for i, n := range names {
 		raftAddrs[n], rpcAddrs[n] = at[i], at[size+i]
 	}
+
 	c := &testCluster{rpc: at[size:], voters: make([]*voter, size)}
 	for i, n := range names {
 		cfg := defaults()
@@ -187,11 +199,14 @@ func newCluster(t testing.TB, change ...func(*Config)) *testCluster {
 		for _, f := range change {
 			f(&cfg)
 		}
+
 		c.configs, c.dirs = append(c.configs, cfg), append(c.dirs, t.TempDir())
 	}
+
 	for i := range names {
 		c.start(t, i)
 	}
+
 	for _, v := range c.voters {
 		v.awaitReady(t)
 	}
@@ -206,6 +221,7 @@ func (c *testCluster) start(t testing.TB, i int) {
 // leader waits for an initialized leader of group 0 and returns its index.
 func (c *testCluster) leader(t testing.TB) int {
 	t.Helper()
+
 	at := -1
 	require.Eventually(t, func() bool {
 		for i, v := range c.voters {

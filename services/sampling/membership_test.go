@@ -34,6 +34,7 @@ func startJoining(t *testing.T, name, at string) (*voter, *samplingv1.Voter) {
 
 func votersOf(t *testing.T, v *voter) map[string]bool {
 	t.Helper()
+
 	votes := map[string]bool{}
 	for _, r := range v.node.Replicas() {
 		if node := r.Raft(); node != nil {
@@ -64,6 +65,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	for w := range 2 {
 		group.Go(func() { l.write(ctx, t, w, []*voter{first}) })
 	}
+
 	awaitProgress := func() {
 		from := l.len()
 		require.Eventually(t, func() bool { return l.len() > from+200 }, testTimeout, testTick)
@@ -75,6 +77,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 		awaitProgress()
 	}
 	require.Len(t, votersOf(t, first), 5)
+
 	three := []*samplingv1.Voter{members[0], members[2], members[4]}
 	_, err := all[1].client.UpdateVoters(ctx, &samplingv1.UpdateVotersRequest{Voters: three}) // removes the voter that serves the request
 	require.NoError(t, err)
@@ -85,12 +88,14 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	require.Eventually(t, func() bool {
 		return fmt.Sprint(all[1].Ready()) == "sampling: Raft group 0: "+raftgroup.ErrRemoved.Error()
 	}, testTimeout, testTick)
+
 	for _, i := range []int{0, 2, 4} {
 		require.Eventually(t, func() bool { return len(votersOf(t, all[i])) == 3 }, testTimeout, testTick)
 		state, err := all[i].client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 		require.NoError(t, err)
 		require.Len(t, state.GetVoters(), 3)
 		require.Len(t, state.GetRaftGroups(), 2)
+
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		l.mu.Lock()
 		for trace := range l.acks {
@@ -99,6 +104,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 			}
 		}
 		l.mu.Unlock()
+
 		got := retry(t, func() (*samplingv1.BatchGetDecisionsResponse, error) {
 			return all[i].client.BatchGetDecisions(t.Context(), in)
 		})
@@ -116,6 +122,7 @@ func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
 	out, err := c.voters[leader].client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
 	l.record(out.GetDecisions())
+
 	before := c.voters[leader].member(c.configs[lost].Node)
 	c.voters[lost].kill()
 	c.dirs[lost] = t.TempDir()
@@ -134,6 +141,7 @@ func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 	for _, v := range c.voters {
 		v.kill()
 	}
+
 	c.dirs[0], c.voters[2] = t.TempDir(), nil
 	c.start(t, 0)
 	c.start(t, 1)
@@ -143,6 +151,7 @@ func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 	require.Error(t, c.voters[0].Ready())
 	require.Error(t, c.voters[1].Ready())
 	c.start(t, 2)
+
 	for _, v := range c.voters {
 		v.awaitReady(t)
 	}
@@ -181,11 +190,13 @@ func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 		require.ErrorContains(t, err, want)
 	}
+
 	other := startSingle(t, t.TempDir(), func(c *Config) { c.Node = "b" })
 	self, err := v.client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 	require.NoError(t, err)
 	foreign, err := other.client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 	require.NoError(t, err)
+
 	both := []*samplingv1.Voter{self.GetVoters()[0], foreign.GetVoters()[0]}
 	both[0].RpcAddress, both[1].RpcAddress = "127.0.0.1:1", "127.0.0.1:2"
 	_, err = v.client.UpdateVoters(t.Context(), &samplingv1.UpdateVotersRequest{Voters: both})
@@ -202,11 +213,13 @@ func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 	require.Eventually(t, func() bool { return v.node.Primary().FSM.AppliedIndex() > 0 }, testTimeout, testTick)
 	require.NoError(t, v.node.Primary().Raft().Snapshot().Error())
 	v.kill()
+
 	states, err := filepath.Glob(filepath.Join(c.dirs[corrupt], "group-00", "snapshots", "*", "state.bin"))
 	require.NoError(t, err)
 	require.Len(t, states, 1)
 	b, err := os.ReadFile(states[0])
 	require.NoError(t, err)
+
 	b[len(b)/2] ^= 1
 	require.NoError(t, os.WriteFile(states[0], b, 0o600))
 	c.start(t, corrupt)
@@ -218,6 +231,7 @@ func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 
 func TestNewVoterIsPromotedInEmptyGroups(t *testing.T) {
 	t.Parallel()
+
 	join := func(name string, at ...string) *voter {
 		own := addresses(t, 2)
 		cfg := defaults()

@@ -27,6 +27,7 @@ func proposals(from, n int, verdict samplingv1.Verdict) *samplingv1.Proposals {
 		if err != nil {
 			panic(err)
 		}
+
 		p.TraceIds = append(p.TraceIds, trace[:]...)
 		p.OutcomeIndexes, p.StartSeconds = append(p.OutcomeIndexes, 0), append(p.StartSeconds, start)
 	}
@@ -50,6 +51,7 @@ func TestEarlierDecisionOverridesProposal(t *testing.T) {
 		require.Empty(t, propose(t, v.client, proposals(0, 100, drop)))
 		earlier := propose(t, v.client, proposals(90, 100, keep))
 		require.Len(t, earlier, 10)
+
 		for i, e := range earlier {
 			require.Equal(t, uint32(i), e.GetIndex())
 			require.Equal(t, traceID(90+i), e.GetDecision().GetTraceId())
@@ -88,14 +90,17 @@ func TestBatchLookupOnEveryVoter(t *testing.T) {
 	propose(t, c.voters[(c.leader(t)+1)%len(c.voters)].client, proposals(0, 2000, drop))
 	propose(t, c.voters[c.leader(t)].client, proposals(2000, 2000, keep))
 	c.awaitConvergence(t)
+
 	for _, v := range c.voters {
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		for n := range 4000 {
 			in.TraceIds = append(in.TraceIds, traceID(n))
 		}
+
 		out, err := v.client.BatchGetDecisions(t.Context(), in)
 		require.NoError(t, err)
 		require.Empty(t, out.GetUnknownTraceIds())
+
 		for n, d := range out.GetDecisions() {
 			require.Equal(t, []samplingv1.Verdict{drop, keep}[n/2000], d.GetVerdict())
 		}
@@ -109,6 +114,7 @@ func TestUpgradeReplacesDropAndThreshold(t *testing.T) {
 	late := proposals(0, 3, keep)
 	late.Kind, late.Outcomes[0].Threshold = samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE, "c"
 	require.Empty(t, propose(t, v.client, late))
+
 	for n, upgraded := range []bool{true, true, false} {
 		got, err := v.client.GetDecision(t.Context(), &samplingv1.GetDecisionRequest{TraceId: traceID(n)})
 		require.NoError(t, err)
@@ -116,6 +122,7 @@ func TestUpgradeReplacesDropAndThreshold(t *testing.T) {
 		require.Equal(t, 4.0, got.GetDecision().GetAdjustedCount())
 		require.Equal(t, upgraded, got.GetDecision().GetUpgraded())
 	}
+
 	late.Outcomes[0].Reason = "again"
 	require.Len(t, propose(t, v.client, late), 3, "an upgrade happens once")
 }
@@ -150,6 +157,7 @@ func TestRejectsInvalidProposals(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err), "%s: %v", field, err)
 		require.Equal(t, field, status.Convert(err).Details()[0].(*errdetails.BadRequest).GetFieldViolations()[0].GetField())
 	}
+
 	both := facts(0, 1)
 	both.Proposals = proposals(0, 1, keep)
 	_, err := v.client.Decide(t.Context(), both)
@@ -165,22 +173,27 @@ func TestWatchDecisionsInOrder(t *testing.T) {
 	require.NoError(t, err)
 	_, err = stream.Header() // wait until the watch is established
 	require.NoError(t, err)
+
 	for from := 0; from < 300; from += 50 {
 		propose(t, v.client, proposals(from, 50, drop))
+
 		for n := from; n < from+50; {
 			got, err := stream.Recv()
 			require.NoError(t, err)
+
 			for _, d := range got.GetDecisions() {
 				require.Equal(t, traceID(n), d.GetTraceId())
 				n++
 			}
 		}
 	}
+
 	c := v.node.Primary().FSM.Watch(make(chan struct{}, 1))
 	propose(t, v.client, proposals(1000, 200, drop))
 	_, err = v.node.Primary().FSM.ReadDecisions(&c)
 	require.ErrorIs(t, err, fsm.ErrWatcherBehind)
 	v.stop()
+
 	for err == nil || status.Code(err) == codes.Unknown {
 		_, err = stream.Recv()
 	}

@@ -17,6 +17,7 @@ func (m *simMachine) leaderCount() (n int) {
 	if m.service == nil {
 		return 0
 	}
+
 	for _, r := range m.service.node.Replicas() {
 		if r.IsLeader() {
 			n++
@@ -28,6 +29,7 @@ func (m *simMachine) leaderCount() (n int) {
 // awaitLeaders waits until every group has a leader and returns the count per machine.
 func (c *simCluster) awaitLeaders(t *testing.T) []int {
 	t.Helper()
+
 	for range 2000 {
 		all, led := 0, make([]int, len(c.machines))
 		for i, m := range c.machines {
@@ -56,6 +58,7 @@ func TestLeadershipRebalancesAfterRestart(t *testing.T) {
 		require.Equal(t, []int{0, 2, 2}, w.awaitLeaders(t), "the restarted voter is still in cooldown")
 		time.Sleep(minCooldown)
 		require.Equal(t, []int{1, 1, 2}, w.awaitLeaders(t))
+
 		terms := func() (all []uint64) {
 			for _, r := range w.machines[0].service.node.Replicas() {
 				all = append(all, r.Raft().CurrentTerm())
@@ -112,6 +115,7 @@ func TestIntegrationLeadershipTransferUnderLoad(t *testing.T) {
 	}
 	balanced := func() bool { n := led(); return n[0]+n[1]+n[2] == 8 && max(n[0], n[1], n[2]) == 3 }
 	require.Eventually(t, balanced, testTimeout, testTick)
+
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -119,6 +123,7 @@ func TestIntegrationLeadershipTransferUnderLoad(t *testing.T) {
 	for n := range 2 {
 		group.Go(func() { l.write(ctx, t, n, c.voters) })
 	}
+
 	for _, v := range c.voters {
 		for _, r := range v.node.Replicas() {
 			if to := c.configs[0].Node; v != c.voters[0] && r.IsLeader() && led()[0] < 5 {
@@ -131,6 +136,7 @@ func TestIntegrationLeadershipTransferUnderLoad(t *testing.T) {
 	cancel()
 	group.Wait()
 	require.Empty(t, l.conflicts)
+
 	for _, v := range c.voters {
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		for trace := range l.acks {
@@ -138,6 +144,7 @@ func TestIntegrationLeadershipTransferUnderLoad(t *testing.T) {
 				break
 			}
 		}
+
 		got := retry(t, func() (*samplingv1.BatchGetDecisionsResponse, error) {
 			return v.client.BatchGetDecisions(t.Context(), in)
 		})

@@ -67,10 +67,12 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	m, err := newMetrics(deps.Meter)
 	if err != nil {
 		return nil, err
 	}
+
 	node, err := cluster.Open(deps.Dir, cfg.Raft, raftgroup.Config{
 		Node: cfg.Node, Voters: cfg.Voters, VoterRPC: cfg.VoterRPC, Join: cfg.Join,
 		RaftGroups: cfg.RaftGroups, Retention: cfg.Retention, MaxDecisions: cfg.MaxDecisions,
@@ -81,11 +83,13 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if err := observeDecisions(deps.Meter, node); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
+
 	s := &Service{log: deps.Log, node: node}
 	store := func(tenant string) adaptive.Store { return node.Primary().Tenant(tenant) }
 	if s.adaptive, err = adaptive.NewTenants(store, deps.Meter, deps.Log, deps.Now); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
+
 	listeners := remote.Config{GRPC: cfg.RemoteGRPC, HTTP: cfg.RemoteHTTP, Access: deps.Access, Guard: deps.Guard}
 	if s.remote, err = remote.NewServer(listeners, s.adaptive.Strategies, deps.Log); err != nil {
 		return nil, errors.Join(err, node.Close())
@@ -94,6 +98,7 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 		s.remote.Close()
 		return nil, errors.Join(err, node.Close())
 	}
+
 	s.api = api.NewServer(api.Deps{
 		Node: node, Agents: s.agents, Remote: s.remote, Adaptive: s.adaptive,
 		VoterRPC: cfg.VoterRPC, Dial: deps.Dial, Forwarded: m.forwarded,
@@ -121,6 +126,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.remote.Run(ctx) })
 	wg.Go(func() { s.logPolicyErrors(ctx) })
 	wg.Go(func() { agentsErr = s.agents.Run(ctx) })
+
 	err := s.node.Run(ctx)
 	wg.Wait()
 	return errors.Join(err, agentsErr, s.api.Close())
@@ -137,8 +143,10 @@ func (s *Service) logPolicyErrors(ctx context.Context) {
 			if text != "" && text != logged[tenant] {
 				s.log.Error("stored sampling policies are invalid", "tenant", tenant, "error", text)
 			}
+
 			logged[tenant] = text
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

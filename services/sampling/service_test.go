@@ -41,6 +41,7 @@ func TestDefaultPolicyKeepsEverything(t *testing.T) {
 	v := startSingle(t, t.TempDir(), nil)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
+
 	d := got.GetDecisions()[0]
 	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, d.GetVerdict())
 	require.Equal(t, "0", d.GetThreshold())
@@ -55,10 +56,12 @@ func TestFirstDecisionWins(t *testing.T) {
 	setPolicies(t, v.client, halfPolicySet())
 	first, err := v.client.Decide(t.Context(), facts(0, 200))
 	require.NoError(t, err)
+
 	again := facts(0, 201)
 	for _, f := range again.Traces {
 		f.Status = samplingv1.StatusCode_STATUS_CODE_ERROR
 	}
+
 	second, err := v.client.Decide(t.Context(), again)
 	require.NoError(t, err)
 	var kept int
@@ -107,6 +110,7 @@ func TestRestoreFromSnapshotAndLog(t *testing.T) {
 	v = startSingle(t, dir, nil)
 	after, err := v.client.Decide(t.Context(), facts(0, 501))
 	require.NoError(t, err)
+
 	before.Decisions = append(before.Decisions, last.GetDecisions()...)
 	require.True(t, proto.Equal(before, after))
 }
@@ -122,6 +126,7 @@ func TestConcurrentPolicyUpdatesHaveOneWinner(t *testing.T) {
 			set := halfPolicySet()
 			set.Policies[0].Name = fmt.Sprintf("errors-%d", i)
 			_, err := v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: old.GetPolicySet().GetEtag()})
+
 			switch status.Code(err) {
 			case codes.OK:
 				won.Add(1)
@@ -141,6 +146,7 @@ func TestOldestDecisionIsEvictedFirst(t *testing.T) {
 		_, err := v.client.Decide(t.Context(), facts(i, 1))
 		require.NoError(t, err)
 	}
+
 	_, err := v.client.GetDecision(t.Context(), &samplingv1.GetDecisionRequest{TraceId: traceID(0)})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	got, err := v.client.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0), traceID(1), traceID(3), traceID(9)}})
@@ -166,6 +172,7 @@ func TestInvalidRequestListsFields(t *testing.T) {
 	_, err5 := v.client.GetDecision(ctx, &samplingv1.GetDecisionRequest{})
 	_, err6 := v.client.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: &samplingv1.PolicySet{Policies: []*samplingv1.Policy{{Name: "x"}}}})
 	_, err7 := v.client.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{Etag: "x"})
+
 	for _, c := range []struct {
 		err    error
 		fields []string
@@ -190,6 +197,7 @@ func TestInvalidRequestListsFields(t *testing.T) {
 func TestUnavailableWithoutLeader(t *testing.T) {
 	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, RaftGroups: 1}, testDeps(t.TempDir()))
 	require.NoError(t, err)
+
 	v := s.api
 	check := func() {
 		require.Error(t, s.Ready())
@@ -203,6 +211,7 @@ func TestUnavailableWithoutLeader(t *testing.T) {
 		}
 	}
 	check()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -222,6 +231,7 @@ func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
+
 	_, err = follower.client.Decide(ctx, facts(0, 1))
 	require.NoError(t, err)
 }
@@ -248,6 +258,7 @@ func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
 	}
 	cancel()
 	wg.Wait()
+
 	for _, epoch := range epochs {
 		_, found := shadowEpochs.Load(epoch)
 		require.False(t, found, "the response has epoch %d of a later shadow update", epoch)

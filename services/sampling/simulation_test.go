@@ -19,6 +19,7 @@ import (
 // leaderAmong waits until one of the machines is the initialized leader of group 0.
 func leaderAmong(t *testing.T, machines []*simMachine) *simMachine {
 	t.Helper()
+
 	for range 2000 {
 		for _, m := range machines {
 			if m.service != nil && m.service.node.Primary().IsLeader() {
@@ -34,8 +35,10 @@ func leaderAmong(t *testing.T, machines []*simMachine) *simMachine {
 // content returns a snapshot of the machine's applied state.
 func (m *simMachine) content(t *testing.T) string {
 	t.Helper()
+
 	s, err := m.service.node.Primary().FSM.Snapshot()
 	require.NoError(t, err)
+
 	sink := &memSnapshot{store: &memSnapshotStore{}}
 	require.NoError(t, s.Persist(sink))
 	s.Release()
@@ -45,8 +48,10 @@ func (m *simMachine) content(t *testing.T) string {
 // awaitConvergence waits until all machines have identical state.
 func (c *simCluster) awaitConvergence(t *testing.T) {
 	t.Helper()
+
 	for range 60 {
 		time.Sleep(time.Second)
+
 		same := true
 		for _, m := range c.machines {
 			same = same && m.service.Ready() == nil && m.content(t) == c.machines[0].content(t)
@@ -55,6 +60,7 @@ func (c *simCluster) awaitConvergence(t *testing.T) {
 			return
 		}
 	}
+
 	for _, m := range c.machines {
 		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.node.Primary().FSM.AppliedIndex())
 	}
@@ -70,6 +76,7 @@ func (c *simCluster) client(ctx context.Context, number int, l *ledger) {
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}
+
 		in := facts(n, 2) // shared with the other clients
 		in.Traces = append(in.Traces, facts((number+1)*1_000_000+n, 2).Traces...)
 		limited, cancel := context.WithTimeout(ctx, time.Second)
@@ -117,6 +124,7 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	w := newSimCluster(t, seed, 3)
 	defer w.stop()
 	leaderAmong(t, w.machines)
+
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -124,11 +132,13 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	for n := range 3 {
 		clients.Go(func() { w.client(ctx, n, l) })
 	}
+
 	for begin := time.Now(); time.Since(begin) < length; {
 		time.Sleep(time.Duration(w.intN(4000)) * time.Millisecond)
 		w.injectFault()
 	}
 	w.heal()
+
 	before := l.len()
 	time.Sleep(30 * time.Second)
 	require.Greater(t, l.len(), before+100, "no progress after healing")
@@ -143,16 +153,19 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 func (c *simCluster) requireDecisions(t *testing.T, l *ledger) {
 	t.Helper()
 	require.Empty(t, l.conflicts, "traces with conflicting decisions")
+
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	check := func() {
 		for _, m := range c.machines {
 			out, err := m.service.api.BatchGetDecisions(t.Context(), in)
 			require.NoError(t, err)
 			require.Empty(t, out.GetUnknownTraceIds(), "lost on %s", m)
+
 			for _, d := range out.GetDecisions() {
 				require.True(t, proto.Equal(l.acks[d.GetTraceId()], d), "%s differs on %s", d.GetTraceId(), m)
 			}
 		}
+
 		in.TraceIds = nil
 	}
 	for trace := range l.acks {
@@ -170,12 +183,15 @@ func TestFastFailoverWhenLeaderExits(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newSimCluster(t, seed, 3)
 			defer w.stop()
+
 			old := leaderAmong(t, w.machines)
 			_, err := old.service.api.Decide(t.Context(), facts(0, 1))
 			require.NoError(t, err)
 			time.Sleep(3 * time.Second) // let the followers discover the leader
+
 			start := time.Now()
 			old.kill()
+
 			next := leaderAmong(t, slices.DeleteFunc(slices.Clone(w.machines), func(m *simMachine) bool { return m == old }))
 			require.Less(t, time.Since(start), electionTimeout)
 			found, err := next.service.api.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
@@ -194,13 +210,17 @@ func TestLeaderWithFailedDiskIsReplaced(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newSimCluster(t, 1, 3)
 				defer w.stop()
+
 				old := leaderAmong(t, w.machines)
 				fault(old, true)
+
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
+
 				_, err := old.service.api.Decide(ctx, facts(0, 1))
 				require.Error(t, err)
 				time.Sleep(time.Second)
+
 				next := leaderAmong(t, w.machines)
 				require.NotEqual(t, old, next)
 				_, err = next.service.api.Decide(t.Context(), facts(0, 1))
@@ -220,9 +240,11 @@ func TestSoleVoterWaitsForStalledDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSimCluster(t, 1, 1)
 		defer w.stop()
+
 		lone := leaderAmong(t, w.machines)
 		term := lone.service.node.Primary().Raft().CurrentTerm()
 		lone.hangs.Store(true)
+
 		decided := make(chan error, 1)
 		go func() {
 			_, err := lone.service.api.Decide(t.Context(), facts(0, 1))

@@ -62,9 +62,11 @@ type simMachine struct {
 func newSimCluster(t *testing.T, seed uint64, size int, change ...func(*Config)) *simCluster {
 	w := &simCluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), blocked: map[[2]*simMachine]bool{}}
 	voters := map[string]string{}
+
 	for i := range size {
 		voters[fmt.Sprint("v", i)] = fmt.Sprintf("v%d:1", i)
 	}
+
 	for i := range size {
 		cfg := defaults()
 		cfg.OpAMP = "" // synctest cannot wait on real sockets
@@ -77,8 +79,10 @@ func newSimCluster(t *testing.T, seed uint64, size int, change ...func(*Config))
 		root, err := m.disk.OpenDir("")
 		require.NoError(t, err)
 		require.NoError(t, errors.Join(root.Sync(), root.Close()))
+
 		w.machines = append(w.machines, m)
 	}
+
 	for _, m := range w.machines {
 		m.start()
 	}
@@ -94,6 +98,7 @@ func (c *simCluster) intN(n int) int {
 func (c *simCluster) setBlocked(from, to *simMachine, blocked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.blocked[[2]*simMachine{from, to}] = blocked
 }
 
@@ -119,6 +124,7 @@ func (c *simCluster) heal() {
 	c.mu.Lock()
 	clear(c.blocked)
 	c.mu.Unlock()
+
 	for _, m := range c.machines {
 		m.hangs.Store(false)
 		m.fails.Store(false)
@@ -144,6 +150,7 @@ func (m *simMachine) MaybeError(op errorfs.Op) error {
 	if op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
 		return nil
 	}
+
 	for m.hangs.Load() {
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -179,18 +186,22 @@ func (m *simMachine) start() {
 	if err != nil { // injected disk failure
 		return
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+
 		_ = s.Run(ctx) // may report an injected disk failure
 	}()
+
 	m.service = s
 	m.running.Store(s)
 	m.halt = func() {
 		m.running.Store(nil)
 		cancel()
 		<-done
+
 		m.service = nil
 	}
 }
@@ -233,17 +244,21 @@ func (m *simMachine) dial(ctx context.Context, address string) (net.Conn, error)
 		if to.cfg.Raft != address {
 			continue
 		}
+
 		select {
 		case <-to.killed:
 			return nil, syscall.ECONNREFUSED
 		default:
 		}
+
 		l := to.listener.Load()
 		if l == nil || m.cluster.isBlocked(m, to) {
 			break
 		}
+
 		near, far := net.Pipe()
 		clientConn, serverConn := newSimConn(near, m, to), newSimConn(far, to, m)
+
 		select {
 		case l.incoming <- serverConn:
 			return clientConn, nil
@@ -273,10 +288,12 @@ func newSimConn(c net.Conn, from, to *simMachine) *simConn {
 
 func (c *simConn) deliver() {
 	defer c.Close()
+
 	for {
 		select {
 		case b := <-c.out:
 			time.Sleep(time.Duration(c.from.cluster.intN(2000)) * time.Microsecond)
+
 			for wait := 0; c.from.cluster.isBlocked(c.from, c.to); wait++ {
 				if wait == 150 {
 					return
@@ -368,6 +385,7 @@ func (s *memSnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 func (s *memSnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i := slices.IndexFunc(s.list, func(one *memSnapshot) bool { return one.SnapshotMeta.ID == id })
 	if i < 0 {
 		return nil, nil, errors.New("no such snapshot")
@@ -381,6 +399,7 @@ func (s *memSnapshot) Cancel() error { return nil }
 func (s *memSnapshot) Close() error {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
+
 	s.Size = int64(s.Len())
 	if position := [2]uint64{s.Index, s.Term}; position != s.store.last {
 		s.store.last, s.store.installs = position, 0

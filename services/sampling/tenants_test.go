@@ -30,20 +30,24 @@ func TestTenantsAreIsolated(t *testing.T) {
 
 	initial, err := follower.client.GetPolicySet(red, &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
+
 	dropAll := &samplingv1.UpdatePolicySetRequest{PolicySet: &samplingv1.PolicySet{}, Etag: initial.GetPolicySet().GetEtag()}
 	_, err = follower.client.UpdatePolicySet(red, dropAll)
 	require.NoError(t, err)
 	_, err = follower.client.UpdateShadow(red, &samplingv1.UpdateShadowRequest{PolicySet: halfPolicySet()})
 	require.NoError(t, err)
+
 	for _, ctx := range []context.Context{red, blue} {
 		_, err = follower.client.Decide(ctx, facts(0, 1))
 		require.NoError(t, err)
 		_, err = follower.leases.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: "job", Holder: tenant.FromContext(ctx), Ttl: durationpb.New(time.Hour)})
 		require.NoError(t, err)
 	}
+
 	first, err := watch.Recv()
 	require.NoError(t, err)
 	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, first.GetDecisions()[0].GetVerdict(), "the earlier drop belongs to red")
+
 	_, err = follower.client.GetShadow(red, &samplingv1.GetShadowRequest{})
 	require.NoError(t, err)
 	_, err = follower.client.GetShadow(blue, &samplingv1.GetShadowRequest{})
@@ -78,6 +82,7 @@ func TestTenantsAreIsolated(t *testing.T) {
 func TestAgentsAndSDKsReceiveOwnTenantConfiguration(t *testing.T) {
 	v := startSingle(t, t.TempDir(), func(c *Config) { c.RemoteHTTP = addresses(t, 1)[0] })
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+
 	rates := map[string]string{"red": "0.25", "blue": "0.75"}
 	collectors := map[string]*collector{}
 	for owner, rate := range rates {
@@ -90,6 +95,7 @@ func TestAgentsAndSDKsReceiveOwnTenantConfiguration(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
+
 	for owner, c := range collectors {
 		require.Eventually(t, func() bool {
 			c.mu.Lock()
@@ -106,6 +112,7 @@ func TestAgentsAndSDKsReceiveOwnTenantConfiguration(t *testing.T) {
 		require.NoError(t, errors.Join(err, response.Body.Close()))
 		require.Contains(t, string(body), rates[owner])
 	}
+
 	for owner, want := range map[string]int{"red": 1, "blue": 1, tenant.Default: 0} {
 		got, err := v.fleet.ListAgents(tenant.NewContext(t.Context(), owner), &samplingv1.ListAgentsRequest{})
 		require.NoError(t, err)

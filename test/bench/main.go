@@ -79,6 +79,7 @@ func parse(args []string) (o options, err error) {
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
+
 	o.decisions, o.incidents = 10_000_000, 10
 	o.fleet.Baseline = o.baseline
 	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
@@ -131,6 +132,7 @@ func run(ctx context.Context, args []string) error {
 		}
 		return err
 	}
+
 	env := report.NewEnvironment(ctx, args, o.data)
 	if o.only == "insert" || o.only == "search" || o.only == "cluster" {
 		return runStorage(ctx, o, env)
@@ -143,6 +145,7 @@ func run(ctx context.Context, args []string) error {
 		if err := m.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
 		}
+
 		sections = append(sections, m.Section(env))
 	}
 	if o.selected("sampling") {
@@ -150,6 +153,7 @@ func run(ctx context.Context, args []string) error {
 		if err := e.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return fmt.Errorf("sampling: %w", err)
 		}
+
 		sections = append(sections, e.Section(env))
 	}
 	if o.selected("assembly") {
@@ -157,6 +161,7 @@ func run(ctx context.Context, args []string) error {
 		if err := s.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return fmt.Errorf("assembly: %w", err)
 		}
+
 		sections = append(sections, s.Section(env))
 	}
 	if o.selected("sdk") || o.only == "sdk" {
@@ -165,6 +170,7 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
+
 		sections = append(sections, section)
 	}
 	if o.selected("fleet") || o.only == "fleet" {
@@ -172,6 +178,7 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return fmt.Errorf("fleet: %w", err)
 		}
+
 		sections = append(sections, section)
 	}
 	if o.collector != "" && o.only != "sdk" {
@@ -181,6 +188,7 @@ func run(ctx context.Context, args []string) error {
 				return err
 			}
 		}
+
 		sections = append(sections, system.CollectorSection(env, all))
 	}
 	if o.only == "metrics" {
@@ -188,12 +196,14 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
+
 		sections = append(sections, section)
 	} else if o.baseline != "" && o.only != "sdk" && o.only != "fleet" {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
 		}
+
 		sections = append(sections, system.BaselineSection(env, c))
 	}
 	if o.selected("system") {
@@ -201,6 +211,7 @@ func run(ctx context.Context, args []string) error {
 		if err := r.Measure(ctx, o.binary, o.data); err != nil {
 			return err
 		}
+
 		sections, ledgerErr = append(sections, r.Section()), r.LedgerError()
 	}
 	if o.selected("notification") {
@@ -208,6 +219,7 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
+
 		sections = append(sections, section)
 	}
 	if o.rows == nil { // with -rows, the tables would be incomplete

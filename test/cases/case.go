@@ -64,6 +64,7 @@ func load(path string, shift time.Duration) (*scenario, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read case: %w", err)
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(shiftJSON(text, shift)))
 	decoder.DisallowUnknownFields()
 	decoder.UseNumber()
@@ -81,6 +82,7 @@ func load(path string, shift time.Duration) (*scenario, error) {
 	if name := strings.TrimSuffix(filepath.Base(path), ".json"); c.ID != name {
 		return nil, fmt.Errorf("case %s: id must match the file name, got %q", name, c.ID)
 	}
+
 	c.Input.Raw = shiftProto(c.Input.Raw, shift)
 	for i := range c.Input.Steps {
 		c.Input.Steps[i].Body = shiftProto(c.Input.Steps[i].Body, shift)
@@ -101,6 +103,7 @@ func (s *scenario) steps() []step {
 	if s.Input.Steps != nil {
 		return s.Input.Steps
 	}
+
 	entry := step{Do: "send_http", Method: s.Input.Method, Path: s.Input.Path, Headers: s.Input.Headers, JSON: s.Input.OTLPJSON, Body: s.Input.Raw}
 	if s.Transport == "grpc" {
 		entry.Do = "send_grpc"

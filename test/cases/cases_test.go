@@ -39,9 +39,11 @@ func runDir(t *testing.T, dir string) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	require.NoError(t, err)
 	require.NotEmpty(t, paths, "cases in %s", dir)
+
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".json"), func(t *testing.T) {
 			t.Parallel()
+
 			c, err := load(path, 0)
 			require.NoError(t, err)
 			if c.Signal == "sampling" {
@@ -51,11 +53,13 @@ func runDir(t *testing.T, dir string) {
 			if !c.isOTLP() {
 				t.Skipf("this harness does not run cases of type %q", c.Signal)
 			}
+
 			modes := []transport{asWritten}
 			isSpecValid := c.SpecValid != nil && *c.SpecValid
 			if isSpecValid && c.Signal == "traces" && c.Transport == "http/json" {
 				modes = append(modes, httpProtobuf, overGRPC)
 			}
+
 			for _, mode := range modes {
 				t.Run(string(mode), func(t *testing.T) { runCase(t, path, mode) })
 			}
@@ -69,6 +73,7 @@ func runCase(t *testing.T, path string, mode transport) {
 	require.NoError(t, err)
 	c, err := load(path, shiftTo(time.Now()))
 	require.NoError(t, err)
+
 	r := &run{scenario: c, server: p, transport: mode}
 	v, err := r.execute(t.Context())
 	require.NoError(t, err)
@@ -86,6 +91,7 @@ func runClusterCase(t *testing.T, path string) {
 	d.binary, d.dir, d.clickhouse = binaryPath, t.TempDir(), clickhousetest.New(t).URL
 	v, err := d.execute(t.Context())
 	report(t, v)
+
 	for i, n := range d.nodes {
 		if err != nil || t.Failed() {
 			t.Logf("output of node %d:\n%s", i+1, n.output())
@@ -98,6 +104,7 @@ func runClusterCase(t *testing.T, path string) {
 func report(t *testing.T, v verdict) {
 	t.Helper()
 	t.Logf("outcome: %s", v.Outcome)
+
 	for _, failure := range v.Failures {
 		t.Error(failure)
 	}

@@ -32,6 +32,7 @@ var responseChecks = map[string]func(r *run, want any) error{
 		if want != "unset" {
 			return unknown("partial_success " + toJSON(want))
 		}
+
 		p, err := a.partial()
 		return errors.Join(err, errorUnless(!p.set, "partial_success is %+v, want none", p))
 	}),
@@ -66,8 +67,10 @@ var responseChecks = map[string]func(r *run, want any) error{
 			if err != nil {
 				return err
 			}
+
 			reported += p.rejected
 		}
+
 		d := r.last()
 		counted := d.after.rejected - d.before.rejected
 		return errorUnless(same(reported, want) && same(counted, want), "%d in responses, %d in the ledger, want %v", reported, counted, want)
@@ -107,6 +110,7 @@ func (r response) code(want any, list []any) error {
 	if r.grpc == nil {
 		return fmt.Errorf("got an HTTP response, want gRPC code %v", want)
 	}
+
 	normalize := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
 	matches := slices.ContainsFunc(list, func(w any) bool { return normalize(fmt.Sprint(w)) == normalize(r.grpc.Code().String()) })
 	return errorUnless(matches, "%s: %s, want %v", r.grpc.Code(), r.grpc.Message(), want)
@@ -167,6 +171,7 @@ func (r *run) checkRecord(spec map[string]any) error {
 	if len(found) == 0 {
 		return fail(errors.New("not stored"))
 	}
+
 	value, present := found[0].field(field)
 	if !present {
 		return fail(notExposed("field " + field))
@@ -185,6 +190,7 @@ func checkRED(r *run, want any) []error {
 	if err != nil {
 		return nonNil(err)
 	}
+
 	failures := nonNil(errorUnless(w["request_count"] == nil || same(requests, w["request_count"]), "%d requests, want %v", requests, w["request_count"]))
 	if maximum := w["max_duration_ns"]; maximum != nil {
 		duration, err := time.ParseDuration(p99)

@@ -64,6 +64,7 @@ func newNodes(binary, dir, clickhouse string, size int, c config) ([]*node, erro
 	if err != nil {
 		return nil, err
 	}
+
 	address := func(i, port int) string { return "127.0.0.1:" + ports[portsPerNode*i+port] }
 	var members, rpcAddrs []string
 	for i := range size {
@@ -81,6 +82,7 @@ func newNodes(binary, dir, clickhouse string, size int, c config) ([]*node, erro
 		if c.Wait != "" {
 			assemblyFlags = append(assemblyFlags, "--assembly-trace-idle-timeout", c.Wait, "--assembly-trace-max-wait", c.Wait)
 		}
+
 		n := &node{commands: [][]string{
 			slices.Concat([]string{
 				binary, "sampling", "--listen", address(i, 1), "--sampling-node", name, "--sampling-raft", address(i, 0),
@@ -99,8 +101,10 @@ func newNodes(binary, dir, clickhouse string, size int, c config) ([]*node, erro
 			if err != nil {
 				return nil, err
 			}
+
 			n.conns = append(n.conns, conn)
 		}
+
 		n.SamplingServiceClient = samplingv1.NewSamplingServiceClient(n.conns[0])
 		n.AssemblyServiceClient = assemblyv1.NewAssemblyServiceClient(n.conns[1])
 		n.TraceServiceClient = collectorpb.NewTraceServiceClient(n.conns[2])
@@ -115,6 +119,7 @@ func (n *node) start() error {
 		if err != nil {
 			return err
 		}
+
 		n.processes = append(n.processes, p)
 	}
 	return nil
@@ -130,6 +135,7 @@ func (n *node) kill(graceful bool) error {
 			errs = append(errs, p.Kill())
 		}
 	}
+
 	n.processes = nil
 	return errors.Join(errs...)
 }
@@ -167,8 +173,10 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 		if nested, ok := p[kind].(map[string]any); ok {
 			settings = nested
 		}
+
 		list = append(list, map[string]any{"name": p["name"], "type": kind, kind: settings})
 	}
+
 	set := &samplingv1.PolicySet{}
 	if len(list) > 0 {
 		var err error
@@ -176,6 +184,7 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 			return nil, unknown("policies: " + err.Error())
 		}
 	}
+
 	switch c.Default {
 	case "", "drop":
 	case "keep":
@@ -195,6 +204,7 @@ func (n *node) applyPolicies(ctx context.Context, set *samplingv1.PolicySet) err
 		if err != nil {
 			return err
 		}
+
 		_, err = n.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: current.GetPolicySet().GetEtag()})
 		return err
 	})

@@ -55,6 +55,7 @@ func loadClusterCase(path string) (*clusterCase, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read case: %w", err)
 	}
+
 	d := &clusterCase{sent: map[int]map[int]bool{}, observed: map[string]string{}, padded: map[*node]map[int]struct{}{}}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -77,12 +78,14 @@ func (cc *clusterCase) execute(ctx context.Context) (v verdict, err error) {
 		if err := cc.step(ctx, s); err != nil {
 			return v, fmt.Errorf("step %d, %s: %w", i+1, s.Do, err)
 		}
+
 		for _, c := range cc.Expect.Checks {
 			if same(c["after"], i+1) {
 				v.add(fmt.Sprintf("after %d: ", i+1), cc.checkOutcome(ctx, c))
 			}
 		}
 	}
+
 	for _, key := range slices.Concat(cc.Expect.Forbidden, cc.Expect.Invariants) {
 		if err := cc.invariant(key)(ctx); err != nil {
 			v.add(key+": ", []error{err})
@@ -121,10 +124,12 @@ func (cc *clusterCase) step(ctx context.Context, s clusterStep) error {
 	case "parallel_decide":
 		return cc.decideConcurrently(ctx, s)
 	}
+
 	n, err := cc.findNode(ctx, s.Node)
 	if err != nil {
 		return err
 	}
+
 	switch s.Do {
 	case "send":
 		return cc.send(ctx, n, s.Spans)
@@ -143,14 +148,17 @@ func (cc *clusterCase) startCluster(ctx context.Context, s clusterStep) error {
 			return err
 		}
 	}
+
 	set, err := s.Config.policySet()
 	if err != nil {
 		return err
 	}
+
 	cc.config = s.Config
 	if cc.nodes, err = newNodes(cc.binary, cc.dir, cc.clickhouse, size, s.Config); err != nil {
 		return err
 	}
+
 	for _, n := range cc.nodes {
 		if err := n.start(); err != nil {
 			return err
@@ -196,8 +204,10 @@ func (cc *clusterCase) decideConcurrently(ctx context.Context, s clusterStep) er
 		if err != nil {
 			return err
 		}
+
 		nodes = append(nodes, n)
 	}
+
 	started, failed := time.Now(), make(chan error, s.Clients)
 	for c := range s.Clients {
 		go func() {
@@ -219,6 +229,7 @@ func (cc *clusterCase) decideAll(ctx context.Context, n *node, client, traces in
 	if client%2 == 0 {
 		status = samplingv1.StatusCode_STATUS_CODE_ERROR
 	}
+
 	for i := range traces {
 		trace := hex.EncodeToString(traceOf(firstConcurrentTrace + (i+client)%traces))
 		call := int64(time.Since(started))
@@ -243,10 +254,12 @@ func fingerprint(x *samplingv1.Decision) string {
 func (cc *clusterCase) observe(x *samplingv1.Decision) {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
+
 	current := fingerprint(x)
 	if previous, known := cc.observed[x.GetTraceId()]; known && previous != current {
 		cc.violations = append(cc.violations, fmt.Errorf("decision for trace %s changed from %s to %s", x.GetTraceId(), previous, current))
 	}
+
 	cc.observed[x.GetTraceId()] = current
 }
 
@@ -255,9 +268,11 @@ func numbers(want any) []int {
 	list, _ := want.([]any)
 	specs, _ := want.(map[string]any)
 	var all []int
+
 	for _, v := range list {
 		all = append(all, number(fmt.Sprint(v)))
 	}
+
 	for key := range maps.Keys(specs) {
 		all = append(all, number(key))
 	}

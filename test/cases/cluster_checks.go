@@ -26,6 +26,7 @@ func (cc *clusterCase) checkOutcome(ctx context.Context, o outcome) []error {
 		if key == "after" || key == "notes" {
 			continue
 		}
+
 		check, known := clusterChecks[key]
 		if !known {
 			failures = append(failures, unknown("check "+key))
@@ -68,11 +69,13 @@ var clusterChecks = map[string]func(ctx context.Context, d *clusterCase, want an
 		if !known {
 			return unknown("conflict " + toJSON(want))
 		}
+
 		for _, n := range d.runningNodes() {
 			got, err := n.ListControlFaults(ctx, &assemblyv1.ListControlFaultsRequest{})
 			if err != nil {
 				return err
 			}
+
 			for _, f := range got.GetFaults() {
 				if f.GetCause() == cause && slices.Contains(f.GetTraceIds(), hex.EncodeToString(traceOf(trace))) {
 					return nil
@@ -103,8 +106,10 @@ var clusterChecks = map[string]func(ctx context.Context, d *clusterCase, want an
 			if distinct[o.Input] == nil {
 				distinct[o.Input] = map[any]bool{}
 			}
+
 			distinct[o.Input][o.Output] = true
 		}
+
 		for trace, all := range distinct {
 			if !same(len(all), want) {
 				return fmt.Errorf("%d on trace %v, want %v", len(all), trace, want)
@@ -173,6 +178,7 @@ func (cc *clusterCase) stored(ctx context.Context, trace int) (spans []int, err 
 	if len(nodes) == 0 {
 		return nil, nil
 	}
+
 	for _, n := range nodes {
 		ledger, err := n.GetLedger(ctx, &assemblyv1.GetLedgerRequest{})
 		if err != nil {
@@ -182,10 +188,12 @@ func (cc *clusterCase) stored(ctx context.Context, trace int) (spans []int, err 
 			return nil, fmt.Errorf("%d spans are pending", ledger.GetPending())
 		}
 	}
+
 	got, err := nodes[0].GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: hex.EncodeToString(traceOf(trace))})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
+
 	for _, r := range got.GetResourceSpans() {
 		for _, scope := range r.GetScopeSpans() {
 			for _, s := range scope.GetSpans() {
@@ -232,6 +240,7 @@ func (cc *clusterCase) checkDecisionsUnchanged(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
+
 				for _, x := range got.GetDecisions() {
 					cc.observe(x)
 				}

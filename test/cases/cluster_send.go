@@ -38,6 +38,7 @@ func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) err
 		if !known && s.Status != "" {
 			return unknown("status " + s.Status)
 		}
+
 		now := time.Now()
 		span := &tracepb.Span{
 			TraceId: traceOf(s.Trace), SpanId: binary.BigEndian.AppendUint64(nil, uint64(s.Span)), Name: s.Name, Kind: tracepb.Span_SPAN_KIND_SERVER,
@@ -47,6 +48,7 @@ func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) err
 		if s.Parent != 0 {
 			span.ParentSpanId = binary.BigEndian.AppendUint64(nil, uint64(s.Parent))
 		}
+
 		for key, value := range s.Attributes {
 			span.Attributes = append(span.Attributes, attribute(key, value))
 		}
@@ -54,24 +56,30 @@ func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) err
 			if cc.padded[n] == nil {
 				cc.padded[n] = map[int]struct{}{}
 			}
+
 			cc.padded[n][s.Trace] = struct{}{}
 			span.Attributes = append(span.Attributes, attribute("padding", string(bytes.Repeat([]byte{'x'}, cc.config.paddingBytes()))))
 		}
+
 		service := attribute("service.name", "case")
 		if s.Service != "" {
 			service = attribute("service.name", s.Service)
 		}
+
 		request.ResourceSpans = append(request.ResourceSpans, &tracepb.ResourceSpans{
 			Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{service}}, ScopeSpans: []*tracepb.ScopeSpans{{Spans: []*tracepb.Span{span}}},
 		})
 		if cc.sent[s.Trace] == nil {
 			cc.sent[s.Trace] = map[int]bool{}
 		}
+
 		cc.sent[s.Trace][s.Span] = true
 	}
+
 	err := eventually(ctx, time.Minute, func() error {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
+
 		_, err := n.Export(limited, request)
 		return err
 	})

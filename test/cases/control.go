@@ -23,13 +23,16 @@ func checkControlAnomalies(r *run, want any) []error {
 		if pattern == "" {
 			return []error{notExposed("anomalies " + fmt.Sprint(w["pattern"]))}
 		}
+
 		for key := range w {
 			if key != "pattern" && key != "spans" {
 				return []error{unknown("anomalies " + key)}
 			}
 		}
+
 		wanted = append(wanted, pattern+" "+sorted(toStrings(w["spans"])))
 	}
+
 	failures := r.checkTraces(func(t *trace) error {
 		for _, a := range t.Anomalies {
 			got = append(got, a.Pattern+" "+sorted(a.SpanIDs))
@@ -49,6 +52,7 @@ func (r *run) checkTraces(check func(*trace) error) (failures []error) {
 		if err == nil {
 			err = check(t)
 		}
+
 		failures = append(failures, nonNil(err)...)
 	}
 	return failures
@@ -61,6 +65,7 @@ func (r *run) assembledWithin(maximum string) error {
 	if err != nil {
 		return unknown("assembly_ms " + maximum)
 	}
+
 	for _, id := range r.traceIDs() {
 		fastest := time.Hour
 		for range 10 {
@@ -68,6 +73,7 @@ func (r *run) assembledWithin(maximum string) error {
 			if _, _, err := r.server.getRaw("/api/v1/traces/" + id); err != nil {
 				return err
 			}
+
 			fastest = min(fastest, time.Since(started))
 		}
 		if ms := float64(fastest) / float64(time.Millisecond); ms > limit {

@@ -54,6 +54,7 @@ func (t *trace) durations() []time.Duration {
 		if err != nil {
 			duration = math.MinInt64
 		}
+
 		out = append(out, duration)
 	}
 	return out
@@ -75,6 +76,7 @@ func (r *run) sentSpans() []record {
 		if json.Unmarshal(s.JSON, &t) != nil {
 			continue // not valid OTLP/JSON
 		}
+
 		for _, entry := range t.spans() {
 			if key := toJSON([]any{entry.fields["traceId"], entry.fields["spanId"], entry.service}); !seen[key] {
 				seen[key] = true
@@ -91,10 +93,12 @@ func (r *run) checkTimesUnchanged() error {
 	if err != nil {
 		return err
 	}
+
 	sent := map[string]map[string]json.RawMessage{}
 	for _, s := range r.scenario.steps() {
 		indexSpans(s.JSON, sent)
 	}
+
 	for _, s := range stored {
 		for _, field := range []string{"startTimeUnixNano", "endTimeUnixNano"} {
 			want, ok := sent[fmt.Sprint(s.fields["spanId"])][field]
@@ -116,6 +120,7 @@ func indexSpans(request json.RawMessage, dst map[string]map[string]json.RawMessa
 	if json.Unmarshal(request, &m) != nil {
 		return
 	}
+
 	for _, r := range m.ResourceSpans {
 		for _, scope := range r.ScopeSpans {
 			for _, s := range scope.Spans {
@@ -147,6 +152,7 @@ func (r *run) checkNoSilentLoss() error {
 		if s.JSON == nil || json.Unmarshal(s.JSON, &m) != nil {
 			continue
 		}
+
 		isEmpty := len(m) == 0 || string(m["resourceSpans"]) == "[]"
 		if isEmpty {
 			continue

@@ -16,12 +16,14 @@ func checkCriticalPath(r *run, want any) []error {
 	if err := r.getTraceResource(w, "critical-path", &p); err != nil {
 		return nonNil(err)
 	}
+
 	segments := [][]string{}
 	for _, s := range p.Segments {
 		duration, err := time.ParseDuration(s.Duration)
 		if err != nil {
 			return nonNil(fmt.Errorf("segment of span %s: %w", s.SpanID, err))
 		}
+
 		segments = append(segments, []string{s.SpanID, duration.String()})
 	}
 	return nonNil(equal(segments, w["segments"]), equal(strings.TrimPrefix(p.Status, "CRITICAL_PATH_STATUS_"), w["status"]))
@@ -40,10 +42,12 @@ func checkExecutionOrder(r *run, want any) []error {
 	if err := r.getTraceResource(w, "order", &decoded); err != nil {
 		return nonNil(err)
 	}
+
 	sections := [][]string{}
 	for _, s := range decoded.Sections {
 		sections = append(sections, append([]string{s.ParentSpanID, strings.TrimPrefix(s.Shape, "SECTION_SHAPE_")}, s.SpanIDs...))
 	}
+
 	failures := nonNil(equal(sections, w["sections"]), equal(decoded.Violations, w["violations"]))
 	relations, _ := w["relations"].([]any)
 	for _, entry := range relations {
@@ -56,6 +60,7 @@ func checkExecutionOrder(r *run, want any) []error {
 		if err == nil {
 			err = equal([]string{spec[0], strings.TrimPrefix(pair.Relation, "SPAN_RELATION_"), spec[2]}, entry)
 		}
+
 		failures = append(failures, nonNil(err)...)
 	}
 	return failures

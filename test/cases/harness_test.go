@@ -13,6 +13,7 @@ func TestShiftPreservesNanoseconds(t *testing.T) {
 	text := `{"a": 1767225600000000123, "b": "1767225610000000000", "c": 1767225600000, "d": "7258118400000000000", "e": "0"}`
 	want := `{"a": 1767225660000000123, "b": "1767225670000000000", "c": 1767225600000, "d": "7258118400000000000", "e": "0"}`
 	require.Equal(t, want, string(shiftJSON([]byte(text), time.Minute)))
+
 	b := append([]byte{0x39}, binary.LittleEndian.AppendUint64(nil, t0+5)...)
 	require.Equal(t, uint64(t0+5)+uint64(time.Minute), binary.LittleEndian.Uint64(shiftProto(b, time.Minute)[1:]))
 }

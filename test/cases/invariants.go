@@ -35,6 +35,7 @@ var invariants = map[string]assertion{
 			if _, err := r.server.getJSON("/api/v1/logs?pageSize=1000&startTime="+from, &list); err != nil {
 				return err
 			}
+
 			accepted := r.last().after.accepted - r.results[0].before.accepted
 			return errorUnless(len(list.Logs) == accepted, "%d found, want the %d accepted", len(list.Logs), accepted)
 		})
@@ -71,11 +72,13 @@ func (r *run) queriesAreJSON() error {
 	for _, id := range r.traceIDs() {
 		paths = append(paths, "/api/v1/traces/"+id)
 	}
+
 	for _, path := range paths {
 		code, body, err := r.server.getRaw(path)
 		if err != nil {
 			return err
 		}
+
 		isExpectedStatus := code == http.StatusOK || code == http.StatusNotFound
 		if !isExpectedStatus || !json.Valid(body) {
 			return fmt.Errorf("GET %s: %d, JSON valid: %v", path, code, json.Valid(body))
@@ -123,6 +126,7 @@ var forbidden = map[string]assertion{
 			if err = errors.Join(err, err2); err != nil {
 				return err
 			}
+
 			differs := lower != nil && upper != nil && len(upper.spans()) != len(lower.spans())
 			if lower == nil || differs {
 				return fmt.Errorf("trace %s is not the same in upper case", id)

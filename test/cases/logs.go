@@ -27,6 +27,7 @@ func logRecord(fields map[string]any) record {
 	if value, ok := fields["bodyValue"]; ok && value != nil {
 		fields["body"] = decodeValue(value)
 	}
+
 	flags, _ := fields["qualityFlags"].([]any)
 	for _, flag := range flags {
 		entry.flags = append(entry.flags, fmt.Sprint(flag))
@@ -40,6 +41,7 @@ func checkTemplates(r *run, want any) (failures []error) {
 	if err != nil {
 		return []error{err}
 	}
+
 	modes := map[string]string{"not_mined_as_text": "MINING_NONE", "mined_from_map_field": "MINING_FIELD"}
 	w, _ := want.(map[string]any)
 	for key, list := range w {
@@ -48,6 +50,7 @@ func checkTemplates(r *run, want any) (failures []error) {
 			failures = append(failures, unknown("templates "+key))
 			continue
 		}
+
 		indexes, _ := list.([]any)
 		for _, i := range indexes {
 			at := number(fmt.Sprint(i))
@@ -55,6 +58,7 @@ func checkTemplates(r *run, want any) (failures []error) {
 				failures = append(failures, fmt.Errorf("%s: record %d is not stored", key, at))
 				continue
 			}
+
 			got := logs[at].fields["mining"]
 			failures = append(failures, nonNil(errorUnless(got == mode, "%s: record %d is %v, want %s", key, at, got, mode))...)
 		}
@@ -68,10 +72,12 @@ func (r *run) checkBytesNotMined() error {
 	if err != nil {
 		return err
 	}
+
 	texts, err := r.templateTexts()
 	if err != nil {
 		return err
 	}
+
 	for i, l := range logs {
 		for _, encoded := range bytesIn(l.fields["bodyValue"]) {
 			if text := texts[fmt.Sprint(l.fields["templateId"])]; encoded != "" && strings.Contains(text, encoded) {
@@ -90,6 +96,7 @@ func (r *run) templateTexts() (map[string]string, error) {
 	if _, err := r.server.getJSON("/api/v1/log-templates?pageSize=1000", &list); err != nil {
 		return nil, err
 	}
+
 	texts := map[string]string{}
 	for _, t := range list.Templates {
 		texts[t.ID] = t.Template
@@ -104,6 +111,7 @@ func bytesIn(value any) (out []string) {
 		if encoded, ok := v["bytesValue"].(string); ok {
 			return []string{encoded}
 		}
+
 		for _, inner := range v {
 			out = append(out, bytesIn(inner)...)
 		}

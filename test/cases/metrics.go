@@ -32,6 +32,7 @@ func (p metricPoint) checkMarks() error {
 	if value == nil && count == nil {
 		return errorUnless(p.marked("GAP"), "missing value is not marked as a gap")
 	}
+
 	for _, v := range []any{value, p["sum"]} {
 		nonFinite := slices.Contains([]any{"NaN", "Infinity", "-Infinity"}, v)
 		if nonFinite && !p.marked("NON_FINITE") {
@@ -69,6 +70,7 @@ func (r *run) eachPoint(check func(metricPoint) error) error {
 	if err != nil {
 		return err
 	}
+
 	for _, s := range streams {
 		for _, p := range s.Points {
 			if err := check(p); err != nil {
@@ -94,6 +96,7 @@ func (r *run) seriesFinite() error {
 	if _, err := r.server.getJSON("/api/v1/anomalies", &found); err != nil {
 		return err
 	}
+
 	for _, s := range watched.Series {
 		for _, v := range s.Values {
 			if _, ok := v.(float64); !ok {
@@ -101,6 +104,7 @@ func (r *run) seriesFinite() error {
 			}
 		}
 	}
+
 	for _, a := range found.Anomalies {
 		for _, key := range []string{"value", "expected", "scale", "score"} {
 			if _, ok := a[key].(float64); !ok {
@@ -141,6 +145,7 @@ func checkSeries(r *run, want any) (failures []error) {
 			failures = append(failures, fmt.Errorf("%s: %d streams, want 1", name, len(streams)))
 			continue
 		}
+
 		for key, value := range w {
 			check, known := seriesChecks[key]
 			switch {
@@ -170,6 +175,7 @@ func (s metricStream) gapAt(want any) error {
 			if err != nil {
 				return err
 			}
+
 			times = append(times, strconv.FormatInt(at.UnixNano(), 10))
 		}
 	}
@@ -180,6 +186,7 @@ func (s metricStream) gapAt(want any) error {
 func (s metricStream) deltas(field string, want any) error {
 	specs, _ := want.([]any)
 	got := []any{}
+
 	for _, p := range s.Points {
 		if !p.marked("GAP") {
 			got = append(got, p[field])
@@ -194,6 +201,7 @@ func (s metricStream) quantile(name string, want any) error {
 	if want == "no_data" {
 		return errorUnless(!present, "%v, want none", got)
 	}
+
 	spec, err := strconv.ParseFloat(fmt.Sprint(want), 64)
 	if err != nil {
 		return unknown("quantile " + toJSON(want))

@@ -24,12 +24,14 @@ func (r *run) checkOrderIndependence(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+
 			requests = append(requests, split...)
 		}
 	}
 	if len(requests) < 2 {
 		return unknown("arrival order check with fewer than two spans")
 	}
+
 	shuffle := rand.New(rand.NewPCG(1, 2)) // fixed seed for reproducibility
 	for n := range permutations {
 		if n == 0 {
@@ -40,6 +42,7 @@ func (r *run) checkOrderIndependence(ctx context.Context) error {
 		if err := r.sendAs(ctx, requests, n+1); err != nil {
 			return err
 		}
+
 		for _, id := range r.traceIDs() {
 			if err := eventually(ctx, queryTimeout, func() error { return r.compareTraces(id, derivedTraceID(id, n+1)) }); err != nil {
 				return fmt.Errorf("order %d: %w", n+1, err)
@@ -91,6 +94,7 @@ func (r *run) sendAs(ctx context.Context, requests []string, run int) error {
 		for _, id := range r.traceIDs() {
 			text = strings.ReplaceAll(text, id, derivedTraceID(id, run))
 		}
+
 		responses, err := r.send(ctx, step{
 			Do: "send_http", Path: "/v1/traces", JSON: json.RawMessage(text), Headers: map[string]string{"Content-Type": "application/json"},
 		})
@@ -127,6 +131,7 @@ func (t *trace) canonical() any {
 		if number(fmt.Sprint(s.fields["startTimeUnixNano"]))+number(fmt.Sprint(s.fields["endTimeUnixNano"])) == 0 {
 			at = "receive time"
 		}
+
 		spans[unique(s)] = []any{parent, n.Place, n.Duration, n.QualityFlags, at}
 	}
 	return []any{t.Summary, spans, t.Findings, t.Cycles, t.MissingParentIDs, t.Anomalies}

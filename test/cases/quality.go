@@ -24,6 +24,7 @@ func checkQuality(r *run, want any) (failures []error) {
 			if err == nil {
 				err = equal(got, value)
 			}
+
 			failures = append(failures, nonNil(err)...)
 		case "completeness_below_1":
 			failures = append(failures, r.checkTraces(func(t *trace) error { return equal(t.Summary.Completeness < 1, value) })...)
@@ -47,6 +48,7 @@ func (r *run) violations(service string) (int, error) {
 	if err != nil || !found {
 		return 0, notExposed("quality accuracy_violations")
 	}
+
 	hasAccuracy := len(list.Senders) > 0 && list.Senders[0].Quality.Accuracy != nil
 	if !hasAccuracy {
 		return 0, notExposed("quality accuracy_violations")
@@ -70,12 +72,14 @@ func checkAnomaly(r *run, want any) (failures []error) {
 	if _, err := r.server.getJSON("/api/v1/anomalies", &list); err != nil {
 		return []error{err}
 	}
+
 	alerts := 0
 	for _, a := range list.Anomalies {
 		if a.Series.Name == w["metric"] {
 			alerts++
 		}
 	}
+
 	for key, value := range w {
 		switch {
 		case key == "metric":
@@ -98,10 +102,12 @@ func (r *run) reexport(ctx context.Context) error {
 		if err != nil || code != 200 {
 			return fmt.Errorf("trace %s: %d %w", id, code, err)
 		}
+
 		body, err := encodeRequest(text)
 		if err != nil {
 			return fmt.Errorf("trace %s: %w", id, err)
 		}
+
 		a, err := r.server.sendGRPC(ctx, step{Path: "/v1/traces", Body: body})
 		if err != nil || !a.ok() || len(a.body) > 0 {
 			return fmt.Errorf("trace %s: %v %q %w", id, a.grpc, a.body, err)

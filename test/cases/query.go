@@ -64,6 +64,7 @@ func (t trace) spans() []record {
 					entry.note = &t.SpanNotes[len(out)]
 					entry.flags = entry.note.QualityFlags
 				}
+
 				out = append(out, entry)
 			}
 		}
@@ -153,6 +154,7 @@ func (r *run) selectRecords(selector map[string]any) ([]record, error) {
 		}
 		return nil, nil // a rejected query counts as no match
 	}
+
 	all, err := r.stored()
 	if err != nil {
 		return nil, err

@@ -86,19 +86,23 @@ func (r record) field(name string) (value any, present bool) {
 		if r.note != nil {
 			text, found = r.note.EventTime, true
 		}
+
 		at, err := time.Parse(time.RFC3339Nano, text)
 		return strconv.FormatInt(at.UnixNano(), 10), found && err == nil
 	}
+
 	value, present = r.fields[camel(head)]
 	for part := range strings.SplitSeq(rest, ".") {
 		if rest == "" {
 			break
 		}
+
 		inner, _ := value.(map[string]any)
 		if exact, found := inner[part]; found { // body keys are not camel-cased
 			value = exact
 			continue
 		}
+
 		value = inner[camel(part)]
 	}
 	if n, found := enums[fmt.Sprint(value)]; found {
@@ -118,6 +122,7 @@ func camel(name string) string {
 func compare(value any, op string, want any, received time.Time) error {
 	fail := func() error { return fmt.Errorf("%s, want %s %s", toJSON(value), op, toJSON(want)) }
 	ok := false
+
 	switch op {
 	case "exists":
 		ok = value != nil

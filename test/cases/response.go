@@ -46,6 +46,7 @@ func (r response) partial() (partialSuccess, error) {
 		if err := json.Unmarshal(r.body, &m); err != nil || m.PartialSuccess == nil {
 			return partialSuccess{}, err
 		}
+
 		s := m.PartialSuccess
 		rejected := number(string(s.RejectedSpans)) + number(string(s.RejectedLogRecords)) + number(string(s.RejectedDataPoints))
 		return partialSuccess{true, rejected, s.ErrorMessage}, nil
@@ -79,10 +80,12 @@ func (r response) message() string {
 		p, _ := r.partial() // an undecodable body has no message
 		return p.message
 	}
+
 	s, err := r.status()
 	if err != nil {
 		return ""
 	}
+
 	text := s.Message()
 	for _, d := range s.Details() {
 		if bad, ok := d.(*errdetails.BadRequest); ok {
@@ -99,6 +102,7 @@ func (r response) hasRetryDelay() bool {
 	if r.grpc == nil {
 		return r.header.Get("Retry-After") != ""
 	}
+
 	for _, d := range r.grpc.Details() {
 		if _, ok := d.(*errdetails.RetryInfo); ok {
 			return true
@@ -116,6 +120,7 @@ func (r response) retryable() bool {
 		}
 		return false
 	}
+
 	switch r.grpc.Code() {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return true
@@ -131,6 +136,7 @@ func (r response) mentions(words any) error {
 	if !ok {
 		list = []any{words}
 	}
+
 	message := r.message()
 	for _, key := range list {
 		if !strings.Contains(strings.ToLower(message), strings.ToLower(fmt.Sprint(key))) {
@@ -149,6 +155,7 @@ func (r response) checkBodyFormat(want string) error {
 	if isJSON != r.isJSON() {
 		return fmt.Errorf("content-type %q, want %s", r.header.Get("Content-Type"), want)
 	}
+
 	s, err := r.status()
 	if err == nil && s.Message() == "" {
 		err = fmt.Errorf("body %q: empty message, want %s", r.body, want)

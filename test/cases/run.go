@@ -49,6 +49,7 @@ func (r *run) execute(ctx context.Context) (verdict, error) {
 		if err := r.step(ctx, s); err != nil {
 			return v, fmt.Errorf("step %d: %w", i+1, err)
 		}
+
 		for _, c := range r.scenario.Expect.Checks {
 			if same(c["after"], i+1) {
 				v.add(fmt.Sprintf("after %d: ", i+1), r.checkOutcome(ctx, c))
@@ -58,9 +59,11 @@ func (r *run) execute(ctx context.Context) (verdict, error) {
 	if r.scenario.Expect.Preferred != nil {
 		r.choosePreferred(ctx, &v)
 	}
+
 	for _, key := range r.scenario.Expect.Forbidden {
 		v.add("forbidden "+key+": ", r.assert(ctx, forbidden, key))
 	}
+
 	for _, key := range r.scenario.Expect.Invariants {
 		v.add("invariant "+key+": ", r.assert(ctx, invariants, key))
 	}
@@ -75,6 +78,7 @@ func (r *run) execute(ctx context.Context) (verdict, error) {
 func (r *run) choosePreferred(ctx context.Context, v *verdict) {
 	var best verdict
 	best.add("", r.checkOutcome(ctx, r.scenario.Expect.Preferred))
+
 	for _, other := range r.scenario.Expect.Tolerated {
 		if len(best.Failures) == 0 {
 			break
@@ -85,6 +89,7 @@ func (r *run) choosePreferred(ctx context.Context, v *verdict) {
 			best = t
 		}
 	}
+
 	v.Failures = append(v.Failures, best.Failures...)
 }
 
@@ -101,6 +106,7 @@ func (r *run) step(ctx context.Context, s step) (err error) {
 	if d.before, err = r.server.ledger(); err != nil {
 		return err
 	}
+
 	switch s.Do {
 	case "send_http", "send_grpc", "send_tcp":
 		d.responses, err = r.send(ctx, s)
@@ -114,6 +120,7 @@ func (r *run) step(ctx context.Context, s step) (err error) {
 	if err := r.server.drain(ctx); err != nil {
 		return err
 	}
+
 	d.after, err = r.server.ledger()
 	r.results = append(r.results, d)
 	return err
@@ -151,6 +158,7 @@ func (r *run) checkOutcome(ctx context.Context, o outcome) []error {
 			}
 			continue
 		}
+
 		check, known := responseChecks[key]
 		if known {
 			if err := check(r, want); err != nil {
@@ -158,11 +166,13 @@ func (r *run) checkOutcome(ctx context.Context, o outcome) []error {
 			}
 			continue
 		}
+
 		finding, known := queryChecks[key]
 		if !known {
 			failures = append(failures, unknown("check "+key))
 			continue
 		}
+
 		failures = append(failures, r.await(ctx, key, want, finding)...)
 	}
 	slices.SortFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
@@ -181,6 +191,7 @@ func (r *run) await(ctx context.Context, key string, want any, check func(*run, 
 			if !isPermanent {
 				retry = true
 			}
+
 			failures = append(failures, fmt.Errorf("%s: %w", key, err))
 		}
 		if retry {
@@ -200,6 +211,7 @@ func (r *run) anyOf(ctx context.Context, want any) []error {
 		if len(failures) == 0 {
 			return nil
 		}
+
 		for _, err := range failures {
 			all = append(all, fmt.Errorf("any_of %d: %w", i+1, err))
 		}

@@ -54,16 +54,19 @@ func (r *run) send(ctx context.Context, s step) ([]response, error) {
 	if s.Path == "" {
 		s.Path = "/v1/" + r.scenario.Signal
 	}
+
 	s, err := r.transport.convert(s)
 	if err != nil {
 		return nil, err
 	}
+
 	once := map[string]func(context.Context, step) (response, error){
 		"send_http": r.server.sendHTTP, "send_grpc": r.server.sendGRPC, "send_tcp": r.server.sendTCP,
 	}[s.Do]
 	responses := make([]response, max(s.Times, 1))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(max(s.Parallel, 1))
+
 	for i := range responses {
 		group.Go(func() (err error) {
 			responses[i], err = once(ctx, s)
@@ -88,6 +91,7 @@ func (t transport) convert(s step) (step, error) {
 	if len(marks) > 0 {
 		return s, fmt.Errorf("transcode: %s: %s", marks[0].Path, marks[0].Text)
 	}
+
 	s.JSON, s.Body, s.Headers = nil, b, map[string]string{"Content-Type": "application/x-protobuf"}
 	if t == overGRPC {
 		s.Do, s.Headers = "send_grpc", nil
@@ -107,23 +111,28 @@ func (s step) body() []byte {
 func (srv *server) sendHTTP(ctx context.Context, s step) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
+
 	method := s.Method
 	if method == "" {
 		method = http.MethodPost
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, srv.http+s.Path, bytes.NewReader(s.body()))
 	if err != nil {
 		return response{}, err
 	}
+
 	for name, value := range s.Headers {
 		req.Header.Set(name, value)
 	}
+
 	client := http.Client{Transport: &http.Transport{DisableCompression: true, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return response{}, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	return response{http: resp.StatusCode, header: resp.Header, body: body}, err
 }
@@ -131,6 +140,7 @@ func (srv *server) sendHTTP(ctx context.Context, s step) (response, error) {
 func (srv *server) sendGRPC(ctx context.Context, s step) (response, error) {
 	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(ctx, metadata.New(s.Headers)), sendTimeout)
 	defer cancel()
+
 	_, method := signalOf(s.Path)
 	if method == "" {
 		method = s.Path
@@ -158,6 +168,7 @@ func (srv *server) sendTCP(ctx context.Context, s step) (response, error) {
 	if _, err := conn.Write(s.body()); err != nil {
 		return response{}, err
 	}
+
 	text, err := io.ReadAll(conn)
 	a := response{body: text, header: http.Header{}}
 	if _, scanned := fmt.Sscanf(string(text), "HTTP/1.1 %d", &a.http); scanned != nil {

@@ -39,18 +39,22 @@ func start(ctx context.Context, binary, dir string) (_ *server, err error) {
 			_ = p.Kill() // keep the original error
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	match, err := p.Match(ctx, regexp.MustCompile(`Home page +(http://\S+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP[\s\S]*Data `))
 	if err != nil {
 		return nil, err
 	}
+
 	p.rest, p.http = match[0], match[2]
 	p.conn, err = grpc.NewClient(match[1], grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(export.Codec{})))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", match[1], err)
 	}
+
 	p.rss, err = p.RSS()
 	return p, err
 }
@@ -76,15 +80,18 @@ func (srv *server) alive() bool {
 func (srv *server) getRaw(path string) (code int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, srv.rest+path, nil)
 	if err != nil {
 		return 0, nil, err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err = io.ReadAll(resp.Body)
 	return resp.StatusCode, body, err
 }
@@ -126,6 +133,7 @@ func (srv *server) ledger() (ledger, error) {
 	if _, err := srv.getJSON("/api/v1/ledger", &out); err != nil {
 		return ledger{}, err
 	}
+
 	a := ledger{received: number(out.Received), duplicates: number(out.Duplicates)}
 	for _, s := range in.Signals {
 		a.accepted += number(s.Accepted)
@@ -158,13 +166,16 @@ func (srv *server) drain(ctx context.Context) error {
 func eventually(ctx context.Context, limit time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		err := try()
 		if err == nil {
 			return nil
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -95,6 +95,7 @@ func sameSets(got [][]string, want any) error {
 	for _, list := range got {
 		a = append(a, sorted(list))
 	}
+
 	lists, _ := want.([]any)
 	for _, list := range lists {
 		b = append(b, sorted(toStrings(list)))
@@ -116,6 +117,7 @@ func toStrings(list any) []string {
 		}
 		return out
 	}
+
 	elements, _ := list.([]any)
 	out := make([]string, len(elements))
 	for i, entry := range elements {
@@ -184,6 +186,7 @@ func cycleCut(t *trace, want any) error {
 	for _, c := range t.cycles(isLoop) {
 		at = append(at, c[0])
 	}
+
 	cut := t.spansAt("SPAN_PLACE_CYCLE_CUT", nil)
 	return errorUnless(slices.Contains(at, fmt.Sprint(w["at"])) && slices.Contains(cut, fmt.Sprint(w["at"])), "cut at %v, want %v", at, w["at"])
 }
@@ -196,6 +199,7 @@ func (t *trace) hasMisparentedSpan() bool {
 		if s.note.Parent == nil {
 			return false
 		}
+
 		parent := all[*s.note.Parent]
 		return parent.fields["kind"] == "SPAN_KIND_CLIENT" && parent.fields["spanId"] != s.fields["spanId"] && slices.ContainsFunc(all, func(o record) bool {
 			return o.fields["spanId"] == parent.fields["spanId"] && o.fields["kind"] == "SPAN_KIND_SERVER" && o.service == s.service

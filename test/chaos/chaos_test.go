@@ -45,6 +45,7 @@ func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 		printTable(tableHeader, runFaults(newCluster(t, nil, first.replicas), []fault{first, second}))
 		return
 	}
+
 	selected, err := regexp.Compile(pattern)
 	require.NoError(t, err)
 
@@ -56,6 +57,7 @@ func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 			faults = append(faults, f)
 		}
 	}
+
 	measuresDetection := selected.MatchString("detection")
 	if len(faults) == 0 && !measuresDetection {
 		t.Fatalf("FAULTS=%q matches none of:\n%s\ndetection", pattern, strings.Join(names, "\n"))
@@ -81,6 +83,7 @@ func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 func newNetwork(t *testing.T, number int) *netns.Network {
 	testenv.Program(t, "ip")
 	testenv.Program(t, "nft")
+
 	network, err := netns.New(number, maxHosts)
 	require.NoError(t, err, "network namespaces require root")
 	t.Cleanup(func() { require.NoError(t, network.Close()) })
@@ -92,6 +95,7 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 	t := c.t
 	var readers errgroup.Group
 	t.Cleanup(func() { _ = readers.Wait() })
+
 	sizes := make([]map[string]traceSize, len(faults))
 	next := c.startTenant(faults[0].name, failingFor)
 	for i, f := range faults {
@@ -101,6 +105,7 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 			c.awaitRecovery()
 		}
 		c.awaitDecisions(r.workload)
+
 		begin := time.Now()
 		t.Logf("%s: %s", begin.Format(time.TimeOnly), f.name)
 		f.inject(c)
@@ -122,6 +127,7 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 		results = append(results, r)
 	}
 	require.NoError(t, readers.Wait())
+
 	deadline := time.Now().Add(awaitTimeout)
 	// Later faults must not have lost or repeated anything either.
 	for i, r := range results {
@@ -176,6 +182,7 @@ func (c *cluster) readDerived(r *result, deadline time.Time) {
 		if r.plans, err = r.countPlans(ctx); err != nil {
 			return err
 		}
+
 		err = errors.Join(r.readIncidents(ctx), r.readSpanMetrics(ctx))
 		return errors.Join(err, expect("diagnosed and planned", r.incidents > 0 && r.plans >= r.wantPlans, true),
 			expect("all requests are counted", r.requestError >= 0 || r.fault.counts == anyCount, true))
@@ -193,6 +200,7 @@ func (r *result) check(t *testing.T) {
 	if r.retries.Load() > 0 {
 		ledger = min(ledger, 0)
 	}
+
 	switch r.fault.counts {
 	case atLeast:
 		ledger, requests = min(ledger, 0), min(requests, 0)
@@ -201,6 +209,7 @@ func (r *result) check(t *testing.T) {
 	case anyCount:
 		ledger, requests = 0, 0
 	}
+
 	errs = append(errs, expect("error of the ledger", ledger, 0), expect("error of span metrics", requests, 0),
 		expect("error of the log aggregate", logs, 0), expect("error of template counts", templates, 0))
 	assert.NoError(t, errors.Join(errs...), r.fault.name)
@@ -209,9 +218,11 @@ func (r *result) check(t *testing.T) {
 // printTable prints rows in Markdown, followed by the load of the machine.
 func printTable[Row any](header string, rows []Row) {
 	fmt.Printf("\n%s\n", header)
+
 	for _, row := range rows {
 		fmt.Println(row)
 	}
+
 	load, _ := os.ReadFile("/proc/loadavg")
 	fmt.Printf("\nLoad average: %s\n", load)
 }

@@ -38,6 +38,7 @@ type client struct {
 func (c *client) setEndpoints(ingestion, gateways []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.ingestion, c.gateways = ingestion, gateways
 }
 
@@ -68,11 +69,13 @@ func (c *client) do(ctx context.Context, method, url, tenant, contentType string
 	if contentType != "" {
 		request.Header.Set("Content-Type", contentType)
 	}
+
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	body, err = io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %w", url, &statusError{response.StatusCode, string(body)})
@@ -104,6 +107,7 @@ func (c *client) export(ctx context.Context, instance int, tenant, path string, 
 	if err != nil {
 		return 0, err
 	}
+
 	for backoff := minBackoff; ; retries, backoff = retries+1, min(backoff*3/2, maxBackoff) {
 		c.mu.Lock()
 		url := c.ingestion[(instance+retries)%len(c.ingestion)]

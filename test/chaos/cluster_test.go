@@ -55,8 +55,10 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	for _, name := range []string{"consul", "redis-server", "chserver"} {
 		testenv.Program(t, name)
 	}
+
 	dir, err := os.MkdirTemp("", "triflow-chaos-")
 	require.NoError(t, err)
+
 	playbooks := filepath.Join(dir, "playbooks.yaml")
 	require.NoError(t, os.WriteFile(playbooks, []byte(playbook), 0o600))
 	c := &cluster{t: t, network: network, hosts: map[string]netns.Namespace{}, wanted: map[*localcluster.Process]bool{}}
@@ -68,8 +70,10 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	if network != nil {
 		hub, o.Host = network.Hub, c.nextHost
 	}
+
 	c.Cluster, err = localcluster.New(o)
 	require.NoError(t, err)
+
 	transport := &http.Transport{
 		MaxIdleConnsPerHost: 16,
 		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return hub.Dial(ctx, address) },
@@ -77,6 +81,7 @@ func newCluster(t *testing.T, network *netns.Network, replicas int) *cluster {
 	c.client = &client{http: &http.Client{Transport: transport, Timeout: requestTimeout}}
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
+
 		for _, p := range slices.Concat(c.Services, c.Stores) {
 			p.Kill()
 		}
@@ -115,6 +120,7 @@ func (c *cluster) enableAttestation(file string) {
 		require.NoError(c.t, os.MkdirAll(dir, 0o700))
 		key, err := exec.Command(binaryPath, "attestation-key", filepath.Join(dir, "attestation.key")).Output()
 		require.NoError(c.t, err)
+
 		peers += fmt.Sprintf("- {name: %s, address: '%s', public_key: '%s'}\n", p.Name, p.RPCAddress, strings.TrimSpace(string(key)))
 		p.Args = append(p.Args, "--ingestion-attestation-peers="+file)
 	}
@@ -179,6 +185,7 @@ func (c *cluster) target(service string) (target *localcluster.Process) {
 			if err := c.client.get(c.t.Context(), "", "/api/v1/sampling/cluster", &status); err != nil {
 				return err
 			}
+
 			isTarget = func(p *localcluster.Process) bool { return p.Name == status.GetLeaderId() }
 		case "anomaly", "diagnosis", "remediation":
 			isTarget = func(p *localcluster.Process) bool {
@@ -220,6 +227,7 @@ func (c *cluster) poll(timeout time.Duration, check func() error) (err error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
+
 	logged := time.Now()
 	for range ctxtime.TicksFromNow(ctx, pollInterval) {
 		for p := range c.wanted {
@@ -246,6 +254,7 @@ func (c *cluster) awaitReady() {
 func (c *cluster) awaitRecovery() {
 	c.t.Helper()
 	c.awaitReady()
+
 	for _, service := range []string{"sampling", "ingestion", "assembly", "logs", "anomaly", "diagnosis", "remediation"} {
 		c.await("Consul to list "+service, func() error {
 			body, err := c.client.do(c.t.Context(), http.MethodGet, c.urls("consul")[0]+"/v1/health/service/triflow-"+service+"?passing", "", "", nil)
@@ -267,12 +276,14 @@ func (c *cluster) checkOwners() error {
 	if err := c.client.get(c.t.Context(), "", "/api/v1/ingestion/destinations", &list); err != nil {
 		return err
 	}
+
 	owners := map[string]bool{}
 	for _, d := range list.GetDestinations() {
 		for _, e := range d.GetEndpoints() {
 			owners[e.GetAddress()] = owners[e.GetAddress()] || e.GetPartitions() > 0
 		}
 	}
+
 	for _, p := range slices.Concat(c.Instances("assembly"), c.Instances("logs")) {
 		if err := expect("ownership of "+p.Name, owners[p.RPCAddress], c.wanted[p]); err != nil {
 			return err

@@ -69,6 +69,7 @@ func detectors() []detector {
 func measureDetection(c *cluster) {
 	var rows []string
 	defer func() { printTable("| Class | Fault | Minimum | Median | Maximum |\n|---|---|--:|--:|--:|", rows) }()
+
 	addRow := func(class, fault string, times []time.Duration) {
 		slices.Sort(times)
 		rows = append(rows, fmt.Sprintf("| %s | %s | %.2f s | %.2f s | %.2f s |", class, fault, times[0].Seconds(), times[len(times)/2].Seconds(), times[len(times)-1].Seconds()))
@@ -92,6 +93,7 @@ func measureDetection(c *cluster) {
 		}
 		addRow(d.class.String(), d.fault, times)
 	}
+
 	incidents, plans := c.measureIncidents()
 	addRow("Incident", "A third of an application's requests fail", incidents)
 	addRow("Plan", "The same", plans)

@@ -54,6 +54,7 @@ func allFaults() []fault {
 	for _, service := range []string{"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway", "consul", "redis", "clickhouse"} {
 		faults = append(faults, kill(service), pause(service), partition(service))
 	}
+
 	for _, service := range []string{"sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation"} { // the gateway has no data
 		faults = append(faults, wipe(service))
 	}
@@ -67,6 +68,7 @@ func killMachine(c *cluster) {
 		p.Kill()
 	}
 	require.NoError(c.t, ctxtime.Sleep(c.t.Context(), time.Minute))
+
 	for _, p := range targets {
 		c.start(p)
 	}

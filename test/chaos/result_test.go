@@ -54,6 +54,7 @@ func (w *workload) checkDrained(ctx context.Context, instances int) error {
 	if err := w.client.get(ctx, w.tenant, "/api/v1/ingestion/ledger", &ledger); err != nil {
 		return err
 	}
+
 	errs := []error{expect("ingestion instances", int(ledger.GetCoverage().GetInstances())-len(ledger.GetCoverage().GetUnreachable()), instances)}
 	for _, s := range ledger.GetSignals() {
 		errs = append(errs, expect(s.GetSignal().String()+" done", s.GetDone(), s.GetAccepted()), expect("pending", s.GetOutcomes().GetPending(), 0))
@@ -75,12 +76,14 @@ func (w *workload) readTraces(ctx context.Context, from time.Time) (map[string]t
 		if at.Before(from) {
 			continue
 		}
+
 		size, err := w.readTrace(ctx, id)
 		for deadline := time.Now().Add(awaitTimeout); err != nil; size, err = w.readTrace(ctx, id) {
 			if time.Now().After(deadline) || ctxtime.Sleep(ctx, pollInterval) != nil {
 				return nil, err
 			}
 		}
+
 		sizes[id] = size
 	}
 	return sizes, nil
@@ -97,17 +100,21 @@ func (r *result) findDefects(ctx context.Context, sizes map[string]traceSize) er
 		if err := r.client.get(ctx, r.tenant, "/api/v1/traces?page_size=200&page_token="+url.QueryEscape(token), &page); err != nil {
 			return err
 		}
+
 		for _, s := range page.GetTraces() {
 			spans[s.GetTraceId()] = int(s.GetSpanCount())
 			listed[s.GetTraceId()]++
 		}
+
 		token = page.GetNextPageToken()
 	}
+
 	for id, at := range r.mustKeep {
 		got, read := sizes[id]
 		if !read {
 			got = traceSize{spans[id], spans[id]}
 		}
+
 		detail := fmt.Sprintf("sent at %s, listed %d times with %d spans, read with %d spans, %d distinct", at.Format(time.StampMilli), listed[id], spans[id], got.spans, got.distinct)
 		switch {
 		case listed[id] == 0 || got.spans == 0:
@@ -119,6 +126,7 @@ func (r *result) findDefects(ctx context.Context, sizes map[string]traceSize) er
 		}
 		delete(listed, id)
 	}
+
 	r.extraSpans = 0
 	for id := range listed {
 		if r.fault.keepsMore {
@@ -135,6 +143,7 @@ func (w *workload) readTrace(ctx context.Context, id string) (size traceSize, er
 	if err := w.client.get(ctx, w.tenant, "/api/v1/traces/"+id, &trace); err != nil && statusOf(err) != http.StatusNotFound {
 		return size, err
 	}
+
 	ids := map[string]bool{}
 	for _, resource := range trace.GetResourceSpans() {
 		for _, scope := range resource.GetScopeSpans() {
@@ -144,6 +153,7 @@ func (w *workload) readTrace(ctx context.Context, id string) (size traceSize, er
 			}
 		}
 	}
+
 	size.distinct = len(ids)
 	return size, nil
 }
@@ -164,9 +174,11 @@ func (r *result) readAggregates(ctx context.Context) error {
 	for _, g := range spans.GetGroups() {
 		r.aggregateError += int(g.GetKept())
 	}
+
 	for _, g := range records.GetGroups() {
 		r.logError += int(g.GetCount())
 	}
+
 	for _, t := range templates.GetTemplates() {
 		r.templateError += int(t.GetCount())
 	}

@@ -65,6 +65,7 @@ func startWorkload(ctx context.Context, c *client, tenant string, failingFor tim
 		exports.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 			defer cancel()
+
 			_ = ctxtime.Sleep(ctx, delay) // the export reports a cancellation
 			retries, err := c.export(ctx, instance, tenant, path, m)
 			w.retries.Add(int64(retries))
@@ -91,6 +92,7 @@ func startWorkload(ctx context.Context, c *client, tenant string, failingFor tim
 		}
 		return nil
 	})
+
 	w.stop = sync.OnceValue(func() error {
 		cancel()
 		return exports.Wait()
@@ -107,6 +109,7 @@ func (w *workload) newTraces(from, to time.Time) (callers, callees []*tracepb.Sp
 		for !hasOutcome(id, sampled) {
 			_, _ = rand.Read(id)
 		}
+
 		duration := 20*time.Millisecond + time.Duration(id[0])*20*time.Microsecond
 		span := func(depth byte, kind tracepb.Span_SpanKind, name string) *tracepb.Span {
 			margin := time.Duration(depth) * time.Millisecond
@@ -123,6 +126,7 @@ func (w *workload) newTraces(from, to time.Time) (callers, callees []*tracepb.Sp
 		if failed {
 			callee.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: "card processor is unavailable"}
 		}
+
 		callers = append(callers, span(0, tracepb.Span_SPAN_KIND_SERVER, "POST /checkout"), span(1, tracepb.Span_SPAN_KIND_CLIENT, "POST"))
 		callees = append(callees, callee)
 		if w.traces++; failed || sampled {
@@ -152,6 +156,7 @@ func (w *workload) newRecords(step int, at time.Time) *logspb.LogsData {
 			Resource: resourceOf(fmt.Sprint("worker-", i)), ScopeLogs: []*logspb.ScopeLogs{{LogRecords: []*logspb.LogRecord{record}}},
 		})
 	}
+
 	w.records += logServices
 	return data
 }

@@ -66,13 +66,16 @@ func (s *supervisor) run() (err error) {
 	if s.dir, err = os.MkdirTemp("", "triflow-cluster-"); err != nil {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	err = s.start(ctx)
 	if err == nil {
 		fmt.Printf(instructions, gatewayAddress, s.dir, s.restartDelay)
 		<-ctx.Done()
 	}
+
 	interrupted := ctx.Err() != nil
 	stop()
 	s.running.Wait()
@@ -87,6 +90,7 @@ func checkPrerequisites() (err error) {
 		_, missing := exec.LookPath(name)
 		err = errors.Join(err, missing)
 	}
+
 	for _, address := range []string{gatewayAddress, "127.0.0.1:4317", "127.0.0.1:4318", "127.0.0.1:7070"} {
 		l, inUse := net.Listen("tcp", address)
 		if err = errors.Join(err, inUse); inUse == nil {
@@ -108,11 +112,13 @@ func (s *supervisor) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	shop := c.NewProcess("shop", "triflow", "shop", "--fault=bad-deploy", "--webhook-secret="+secret)
 	for _, stage := range [][]*localcluster.Process{c.Stores, c.Services, {shop}} {
 		for _, p := range stage {
 			s.running.Go(func() { s.supervise(ctx, p) })
 		}
+
 		for _, p := range stage {
 			if err := p.WaitReady(ctx, http.DefaultClient); err != nil {
 				return err

@@ -104,6 +104,7 @@ func (c *client) work(ctx context.Context) {
 		if c.latest.Store(&err); err == nil {
 			c.done.Add(1)
 		}
+
 		_ = program.Sleep(ctx, c.backoff(err))
 	}
 }
@@ -147,6 +148,7 @@ func (c *client) decide(ctx context.Context) error {
 	for _, t := range traces {
 		request.Traces = append(request.Traces, &samplingv1.TraceFacts{TraceId: t, SpanCount: 1, Services: []string{c.name()}})
 	}
+
 	in, began := proposal{writer: c.name(), drop: drops(c.number)}, c.history.now()
 	active := c.ledger.activeEpoch()
 	got, err := c.voter.Decide(ctx, request)
@@ -161,6 +163,7 @@ func (c *client) decide(ctx context.Context) error {
 		c.ledger.recordViolation(fmt.Errorf("got %d decisions for %d traces", len(got.GetDecisions()), len(traces)))
 		return nil
 	}
+
 	for i, t := range traces {
 		in.epoch = c.minEpoch(t, active)
 		c.recordDecision(t, began, in, got.GetDecisions()[i])
@@ -174,9 +177,11 @@ func (c *client) lookup(ctx context.Context, traces []string) error {
 	if err != nil {
 		return err // a failed read has no effect on the history
 	}
+
 	for _, d := range got.GetDecisions() {
 		c.recordDecision(d.GetTraceId(), began, proposal{}, d)
 	}
+
 	for _, t := range got.GetUnknownTraceIds() {
 		c.ledger.recordUndecided(t, began)
 		c.history.add(t, c.number, began, proposal{}, decision{})
@@ -196,6 +201,7 @@ func (c *client) recordDecision(trace string, began int64, in proposal, response
 	c.history.add(trace, c.number, began, proposal{}, d)
 	c.ledger.recordObserved(trace, c.history.now())
 	c.ledger.recordDecision(trace, d)
+
 	set, _, _ := strings.Cut(response.GetPolicy(), "/")
 	c.ledger.recordPolicySet(d.epoch, set)
 }

@@ -54,12 +54,14 @@ func newCluster(home, binary string, number, size int, caps capabilities) (c *cl
 			err = errors.Join(err, c.close())
 		}
 	}()
+
 	c.home, c.binary, c.subnet = home, binary, fmt.Sprintf("127.99.%d", number)
 	port := raftPort
 	if caps.links {
 		if c.links, err = newLinks(number, size); err != nil {
 			return c, err
 		}
+
 		c.subnet, port = c.links.network.Subnet, relayPort
 	}
 	var members, rpc []string
@@ -67,6 +69,7 @@ func newCluster(home, binary string, number, size int, caps capabilities) (c *cl
 		members = append(members, fmt.Sprintf("v%d=%s", i, address(c.subnet, i, port)))
 		rpc = append(rpc, fmt.Sprintf("v%d=%s", i, address(c.subnet, i, rpcPort)))
 	}
+
 	for range size {
 		if err := c.add("--sampling-voters", strings.Join(members, ";"), "--sampling-voter-rpc", strings.Join(rpc, ";")); err != nil {
 			return c, err
@@ -90,8 +93,10 @@ func (c *cluster) add(args ...string) (err error) {
 		if v.disk, err = disk.New(dir, diskBytes); err != nil {
 			return err
 		}
+
 		dir = v.disk.Dir
 	}
+
 	v.args = append([]string{
 		"sampling", "--data", filepath.Join(dir, "data"), "--listen", address(c.subnet, i, rpcPort), "--admin", "127.0.0.1:0",
 		"--sampling-node", v.name, "--sampling-raft", address(c.subnet, i, raftPort), "--sampling-raft-groups", strconv.Itoa(c.groups),
@@ -99,6 +104,7 @@ func (c *cluster) add(args ...string) (err error) {
 	if err := v.connect(address(c.subnet, i, rpcPort)); err != nil {
 		return err
 	}
+
 	c.voters = append(c.voters, v)
 	return v.start()
 }
@@ -137,6 +143,7 @@ func (c *cluster) resolve(ctx context.Context, v target) []int {
 		}
 		return all
 	}
+
 	at := c.leader(ctx)
 	if v == follower {
 		at = (at + 1) % len(c.voters)
@@ -152,6 +159,7 @@ func (c *cluster) writeLogs(dir string) error {
 		for i, process := range v.processes {
 			fmt.Fprintf(&output, "start %d, process %d\n%s", i+1, process.PID(), process.Output())
 		}
+
 		errs = append(errs, os.WriteFile(filepath.Join(dir, v.name+".log"), []byte(output.String()), 0o600))
 	}
 	return errors.Join(errs...)

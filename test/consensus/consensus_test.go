@@ -35,6 +35,7 @@ func binary(t *testing.T) string {
 	if path := os.Getenv(binaryEnv); path != "" {
 		return path
 	}
+
 	path := filepath.Join(t.TempDir(), "triflow")
 	require.NoError(t, program.Build(t.Context(), "../..", path))
 	return path
@@ -46,12 +47,14 @@ func detectCapabilities(t *testing.T) capabilities {
 	var caps capabilities
 	t.Run("disk fault prerequisites", func(t *testing.T) {
 		requireRoot(t)
+
 		caps.disks = true
 	})
 	t.Run("network fault prerequisites", func(t *testing.T) {
 		requireRoot(t)
 		testenv.Program(t, "ip")
 		testenv.Program(t, "nft")
+
 		caps.links = true
 	})
 	return caps
@@ -69,6 +72,7 @@ func envUint(t *testing.T, name string, fallback uint64) uint64 {
 	if text == "" {
 		return fallback
 	}
+
 	n, err := strconv.ParseUint(text, 10, 64)
 	require.NoError(t, err, name)
 	return n
@@ -89,9 +93,11 @@ func (s *summary) add(seed uint64, r result, elapsed time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.t.Logf("seed %d in %v: %v; %v", seed, elapsed.Round(time.Millisecond), r.fired, r)
+
 	for _, f := range r.fired {
 		s.fired[f.kind]++
 	}
+
 	s.total.completed += r.completed
 	s.total.indeterminate += r.indeterminate
 	s.total.traces += r.traces
@@ -111,6 +117,7 @@ func TestIntegrationLinearizableUnderFaults(t *testing.T) {
 	}
 	require.NoError(t, clusters.Wait())
 	t.Logf("total: %v; effective faults: %v", s.total, s.fired)
+
 	for k := range numKinds {
 		require.True(t, s.fired[k] > 0 || !s.caps.supports(k) || cap(seeds) < voterFaults, "fault %v never took effect", k)
 	}
@@ -137,6 +144,7 @@ func withCluster(triflow string, number, size int, caps capabilities, f func(c *
 	if err != nil {
 		return err
 	}
+
 	c, err := newCluster(home, triflow, number, size, caps)
 	if err != nil {
 		return err

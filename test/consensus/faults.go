@@ -20,6 +20,7 @@ func (c *cluster) inject(ctx context.Context, faults []fault, fired func(fault))
 		if program.Sleep(ctx, f.delay) != nil {
 			return nil
 		}
+
 		hosts := c.resolve(ctx, f.target)
 		var err error
 		affected := true

@@ -42,6 +42,7 @@ func (h *history) now() int64 { return int64(time.Since(h.began)) }
 func (h *history) define(name string, model porcupine.Model) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.registers[name] = &register{model: model}
 }
 
@@ -50,11 +51,13 @@ func (h *history) define(name string, model porcupine.Model) {
 func (h *history) add(name string, client int, call int64, input, output any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	r := h.registers[name]
 	if r == nil {
 		r = &register{model: traceModel()}
 		h.registers[name] = r
 	}
+
 	end := h.now()
 	if _, open := output.(indeterminate); open {
 		end = math.MaxInt64
@@ -62,6 +65,7 @@ func (h *history) add(name string, client int, call int64, input, output any) {
 	} else {
 		h.counts.completed++
 	}
+
 	r.operations = append(r.operations, porcupine.Operation{ClientId: client, Input: input, Call: call, Output: output, Return: end})
 }
 
@@ -103,6 +107,7 @@ func effective(operations []porcupine.Operation) []porcupine.Operation {
 		if _, open := o.Output.(indeterminate); !open {
 			return false
 		}
+
 		switch in := o.Input.(type) {
 		case change:
 			return !from[in.to]

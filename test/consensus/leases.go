@@ -49,6 +49,7 @@ func (c *client) useLease(ctx context.Context) error {
 		_, err := c.voter.ReleaseLease(ctx, &samplingv1.ReleaseLeaseRequest{Name: name, Holder: c.name()})
 		return err
 	}
+
 	minToken := c.ledger.token()
 	got, err := c.voter.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: name, Holder: c.name(), Ttl: durationpb.New(leaseTTL)})
 	if status.Code(err) == codes.Aborted {
@@ -87,6 +88,7 @@ func (l *ledger) recordRelease(holder string) {
 func (l *ledger) recordGrant(t leaseGrant, minToken uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	before := l.lease
 	switch {
 	case t.token < minToken:
@@ -96,5 +98,6 @@ func (l *ledger) recordGrant(t leaseGrant, minToken uint64, now time.Time) {
 	case t.token == before.token && t.holder != before.holder, t.token > before.token && now.Before(before.until):
 		l.violationf("two holders of the lease at %v: %+v and %+v", now, before, t)
 	}
+
 	l.lease = t
 }

@@ -29,6 +29,7 @@ func newLedger() *ledger {
 func (l *ledger) recordRequest(traces []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, t := range traces {
 		l.requested[t] = true
 	}
@@ -47,6 +48,7 @@ func (l *ledger) recordObserved(trace string, now int64) {
 func (l *ledger) recordDecision(trace string, d decision) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	decisions := l.decisions
 	if d.upgraded {
 		decisions = l.upgrades
@@ -54,6 +56,7 @@ func (l *ledger) recordDecision(trace string, d decision) {
 	if before, known := decisions[trace]; known && before != d {
 		l.violationf("trace %s is decided twice: %s; and %s", trace, describe(before), describe(d))
 	}
+
 	decisions[trace] = d
 	if first, up := l.decisions[trace], l.upgrades[trace]; first != (decision{}) && up != (decision{}) && !first.drop {
 		l.violationf("trace %s was kept and then upgraded: %s; and %s", trace, describe(first), describe(up))
@@ -76,12 +79,14 @@ func (l *ledger) recordPolicySet(epoch uint64, set string) {
 	if before, known := l.epochs[epoch]; known && before != set {
 		l.violationf("epoch %d has two policy sets: %s and %s", epoch, before, set)
 	}
+
 	l.epochs[epoch] = set
 }
 
 func (l *ledger) recordEpoch(epoch uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.newest = max(l.newest, epoch)
 }
 

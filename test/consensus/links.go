@@ -30,6 +30,7 @@ func newLinks(number, hosts int) (*links, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &links{network: n, lags: make([][]atomic.Int64, hosts)}
 	for i, host := range n.Hosts {
 		l.lags[i] = make([]atomic.Int64, hosts)
@@ -37,6 +38,7 @@ func newLinks(number, hosts int) (*links, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w, %w", err, l.close())
 		}
+
 		l.relays = append(l.relays, newRelay(listener,
 			func(ctx context.Context) (net.Conn, error) { return host.Dial(ctx, address(n.Subnet, i, raftPort)) },
 			func(from net.Addr) time.Duration {
@@ -97,11 +99,13 @@ func (l *links) heal() (affected int64, err error) {
 		for j := range l.lags[i] {
 			l.lags[i][j].Store(0)
 		}
+
 		affected += l.relays[i].delayed.Swap(0)
 		output, err := host.Command("list chain inet t in\nflush chain inet t in\n", "nft", "-f", "-")
 		if err != nil {
 			return 0, err
 		}
+
 		for _, found := range dropped.FindAllStringSubmatch(output, -1) {
 			n, _ := strconv.ParseInt(found[1], 10, 64)
 			affected += n

@@ -21,6 +21,7 @@ func (c *cluster) resize(ctx context.Context, seed uint64, artifactDir string) (
 	if err != nil {
 		return result{}, err
 	}
+
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	var group errgroup.Group
@@ -31,6 +32,7 @@ func (c *cluster) resize(ctx context.Context, seed uint64, artifactDir string) (
 		for len(c.voters) < size && err == nil {
 			err = c.join(ctx)
 		}
+
 		clients = append(clients, r.startClients(working, &group, c.voters[from:])...)
 		if err == nil {
 			out.recovery, err = awaitRecovery(ctx, clients)
@@ -48,6 +50,7 @@ func (c *cluster) resize(ctx context.Context, seed uint64, artifactDir string) (
 	if err = errors.Join(err, group.Wait()); err == nil {
 		err = c.finalReads(ctx, r)
 	}
+
 	out.counts, out.traces = r.history.counts, len(r.ledger.observed)
 	return out, c.verify(r, err, artifactDir)
 }
@@ -71,16 +74,19 @@ func (c *cluster) shrink(ctx context.Context, keep ...int) error {
 			c.removed = append(c.removed, v)
 			continue
 		}
+
 		staying = append(staying, v)
 		members.Voters = append(members.Voters, &samplingv1.Voter{
 			NodeId: v.name, RaftAddress: address(c.subnet, i, raftPort), RpcAddress: address(c.subnet, i, rpcPort),
 		})
 	}
+
 	call, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if _, err := c.voters[0].UpdateVoters(call, members); err != nil {
 		return fmt.Errorf("remove voters: %w", err)
 	}
+
 	c.voters = staying
 	return c.awaitVoters(ctx, len(keep))
 }
@@ -89,6 +95,7 @@ func (c *cluster) shrink(ctx context.Context, keep ...int) error {
 func (c *cluster) awaitVoters(ctx context.Context, want int) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+
 	for {
 		call, done := context.WithTimeout(ctx, callTimeout)
 		got, err := c.voters[0].GetCluster(call, &samplingv1.GetClusterRequest{})

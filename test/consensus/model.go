@@ -136,6 +136,7 @@ func versionModel(first version) porcupine.Model {
 				_, applied := output.(version)
 				return !applied, current
 			}
+
 			_, rejected := output.(stale)
 			observed, applied := output.(version)
 			return !rejected && (!applied || observed == next), next

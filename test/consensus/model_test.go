@@ -65,6 +65,7 @@ func TestVersionModel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHistory()
 			h.define("value", versionModel(version{"a", 1}))
+
 			for _, e := range c.events {
 				h.add("value", 0, h.now(), e.input, e.output)
 			}

@@ -29,6 +29,7 @@ func policies(name string) *samplingv1.PolicySet {
 		if drops(i) {
 			p.Rule = &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: math.Exp2(-56)}}
 		}
+
 		set.Policies = append(set.Policies, p)
 	}
 	return set
@@ -42,6 +43,7 @@ func nameOf(set *samplingv1.PolicySet) string {
 	if len(set.GetPolicies()) == 0 {
 		return ""
 	}
+
 	name, _, _ := strings.Cut(set.GetPolicies()[0].GetName(), "/")
 	return name
 }
@@ -55,6 +57,7 @@ func (c *client) updatePolicies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	set := current.GetPolicySet()
 	c.ledger.recordPolicySet(set.GetEpoch(), nameOf(set))
 	c.changes++
@@ -69,6 +72,7 @@ func (c *client) updatePolicies(ctx context.Context) error {
 		c.history.add(policySet, c.number, began, in, indeterminate{})
 		return err
 	}
+
 	v := version{nameOf(got.GetPolicySet()), got.GetPolicySet().GetEpoch()}
 	c.history.add(policySet, c.number, began, in, v)
 	c.ledger.recordPolicySet(v.epoch, v.name)

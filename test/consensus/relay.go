@@ -51,14 +51,17 @@ func (r *relay) close() error {
 // proxy forwards a connection until either side closes it.
 func (r *relay) proxy(ctx context.Context, from net.Conn) {
 	defer from.Close()
+
 	to, err := r.dial(ctx)
 	if err != nil {
 		return // the voter is down
 	}
 	defer to.Close()
+
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	context.AfterFunc(ctx, func() { _, _ = from.Close(), to.Close() })
+
 	back := make(chan struct{})
 	go func() {
 		defer close(back)

@@ -46,6 +46,7 @@ func (c *cluster) runSeed(ctx context.Context, seed uint64, artifactDir string) 
 	if err != nil {
 		return result{}, err
 	}
+
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	var group errgroup.Group
@@ -56,10 +57,12 @@ func (c *cluster) runSeed(ctx context.Context, seed uint64, artifactDir string) 
 		out.recovery, err = awaitRecovery(ctx, clients)
 	}
 	stop()
+
 	err = errors.Join(err, group.Wait())
 	if err == nil {
 		err = c.finalReads(ctx, r)
 	}
+
 	out.counts, out.traces = r.history.counts, len(r.ledger.observed)
 	return out, c.verify(r, err, artifactDir)
 }
@@ -90,6 +93,7 @@ func (r *run) startClients(ctx context.Context, group *errgroup.Group, voters []
 func (c *cluster) newRun(ctx context.Context, seed uint64) (*run, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+
 	for {
 		first, err := replacePolicies(ctx, c.voters[0], fmt.Sprintf("%d.start", seed))
 		if err == nil {
@@ -109,10 +113,12 @@ func (c *cluster) newRun(ctx context.Context, seed uint64) (*run, error) {
 func replacePolicies(ctx context.Context, v *voter, name string) (version, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	current, err := v.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
 	if err != nil {
 		return version{}, err
 	}
+
 	got, err := v.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: policies(name), Etag: current.GetPolicySet().GetEtag()})
 	return version{name, got.GetPolicySet().GetEpoch()}, err
 }
@@ -124,8 +130,10 @@ func (c *cluster) runSchedule(ctx context.Context, s schedule, out *result) erro
 	for _, faults := range [][]fault{s.voters, s.links} {
 		both.Go(func() error { return c.inject(ctx, faults, func(f fault) { fired <- f }) })
 	}
+
 	err := both.Wait()
 	close(fired)
+
 	for f := range fired {
 		out.fired = append(out.fired, f)
 	}
@@ -136,12 +144,14 @@ func (c *cluster) runSchedule(ctx context.Context, s schedule, out *result) erro
 func awaitRecovery(ctx context.Context, clients []*client) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+
 	began := time.Now()
 	// Fix all targets first, so that the waits overlap instead of adding up.
 	want := make([]int64, len(clients))
 	for i, c := range clients {
 		want[i] = c.done.Load() + recoveryCalls
 	}
+
 	for i, c := range clients {
 		for c.done.Load() < want[i] {
 			if program.Sleep(ctx, pollInterval) != nil {
@@ -156,6 +166,7 @@ func awaitRecovery(ctx context.Context, clients []*client) (time.Duration, error
 func (c *cluster) finalReads(ctx context.Context, r *run) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+
 	reader := newClient(r, r.clients, c.voters[0])
 	for _, last := range []func(context.Context) error{reader.updatePolicies, reader.updateDocument} { // reveals the final values to history.check
 		if err := retry(ctx, last); err != nil {
@@ -165,6 +176,7 @@ func (c *cluster) finalReads(ctx context.Context, r *run) error {
 	if err := reader.readAll(ctx, slices.Sorted(maps.Keys(r.ledger.requested))); err != nil {
 		return fmt.Errorf("look up all traces: %w", err)
 	}
+
 	localCtx, known := metadata.AppendToOutgoingContext(ctx, forwardedKey, "test"), slices.Sorted(maps.Keys(r.ledger.observed))
 	for _, v := range c.voters {
 		reader.voter = v

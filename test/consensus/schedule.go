@@ -80,6 +80,7 @@ func newSchedule(seed uint64) schedule {
 			if i > 0 {
 				n = random.IntN(size)
 			}
+
 			faults[i] = fault{
 				kind: base + faultKind(n/int(numTargets)), target: target(n % int(numTargets)),
 				delay: between(random, 50, 300), duration: between(random, 200, 1200),

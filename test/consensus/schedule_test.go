@@ -14,6 +14,7 @@ func TestScheduleIsDeterministic(t *testing.T) {
 		s := newSchedule(seed)
 		require.Equal(t, s, newSchedule(seed))
 		require.NotEqual(t, s, newSchedule(seed+1))
+
 		for i, f := range append(s.voters, s.links...) {
 			require.Equal(t, i >= len(s.voters), f.kind.onLinks())
 			require.Less(t, f.kind, numKinds)

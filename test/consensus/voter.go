@@ -91,11 +91,13 @@ func (v *voter) halt() error {
 	if err := syscall.Kill(v.PID(), syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("halt %s: %w", v.name, err)
 	}
+
 	for end := time.Now().Add(stopTimeout); ; {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", v.PID()))
 		if err != nil {
 			return err
 		}
+
 		running := 0
 		for _, thread := range threads {
 			stat, err := os.ReadFile(thread)
@@ -103,6 +105,7 @@ func (v *voter) halt() error {
 				running++
 			}
 		}
+
 		switch {
 		case running == 0 && len(threads) > 0:
 			return nil

@@ -31,6 +31,7 @@ func (b *binary) help(command string) string {
 	if text, known := b.texts[command]; known {
 		return text
 	}
+
 	out, err := exec.CommandContext(b.t.Context(), b.path, append(strings.Fields(command), "--help-all")...).CombinedOutput()
 	if err == nil {
 		b.texts[command] = string(out)
@@ -47,10 +48,12 @@ func (b *binary) checkArgs(words []string) string {
 	if end < 0 {
 		end = len(words)
 	}
+
 	help := b.help(strings.Join(words[:end], " "))
 	if help == "" {
 		return "no such command"
 	}
+
 	for _, word := range words[end:] {
 		flag, _, _ := strings.Cut(word, "=")
 		isDocumented := strings.Contains(help, flag+"=") || strings.Contains(help, flag+" ") || strings.Contains(help, flag+"\n")

@@ -38,6 +38,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 	t.Run("chart", func(t *testing.T) { testChart(t, cluster.AdminConfig) })
 	files := filepath.Join(t.TempDir(), "k8s")
 	require.NoError(t, os.CopyFS(files, os.DirFS(filepath.Join(root, "deploy", "k8s"))))
+
 	for _, tc := range []struct{ base, component string }{
 		{"microservices", ""},
 		{"microservices", "secured"},
@@ -50,6 +51,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 			c := &controlPlane{t, cluster.AdminConfig}
 			overlay := filepath.Join(files, "my-"+name)
 			require.NoError(t, os.MkdirAll(overlay, 0o750))
+
 			text := fmt.Sprintf("namespace: %s\nresources: [../base/%s]\n", name, tc.base)
 			if tc.component != "" {
 				text += fmt.Sprintf("components: [../%s]\n", tc.component)
@@ -62,6 +64,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 			c.run("apply", "--warnings-as-errors", "-k", overlay)
 			c.run("diff", "-k", overlay) // fails if applying again would change anything
 			require.Eventually(t, func() bool { return c.podsAdmitted(name) }, time.Minute, 200*time.Millisecond, "pods were not admitted")
+
 			withToken := c.run("get", "pods", "-n", name, "-o", "jsonpath={.items[?(@.spec.automountServiceAccountToken==true)].spec.serviceAccountName}")
 			require.Equal(t, map[string]string{"remediation": "triflow-remediation"}[tc.component], withToken)
 		})
@@ -79,6 +82,7 @@ func (c *controlPlane) podsAdmitted(namespace string) bool {
 		} `json:"items"`
 	}
 	require.NoError(c.t, json.Unmarshal([]byte(c.run("get", "statefulsets,deployments", "-n", namespace, "-o", "json")), &sets))
+
 	for _, s := range sets.Items {
 		if s.Status.Replicas == 0 {
 			return false

@@ -18,6 +18,7 @@ import (
 // documents returns the paths of the Markdown documentation.
 func documents(t *testing.T) []string {
 	t.Helper()
+
 	found := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "sdk/README.md"}
 	require.NoError(t, fs.WalkDir(os.DirFS(root), "docs", func(p string, d fs.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(p, ".md") {
@@ -30,6 +31,7 @@ func documents(t *testing.T) []string {
 
 func read(t *testing.T, path string) string {
 	t.Helper()
+
 	text, err := os.ReadFile(filepath.Join(root, path))
 	require.NoError(t, err)
 	return string(text)
@@ -42,6 +44,7 @@ func TestDocumentationLinks(t *testing.T) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
+
 			file, anchor, _ := strings.Cut(m[1], "#")
 			target := filepath.Join(filepath.Dir(doc), cmp.Or(file, filepath.Base(doc)))
 			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
@@ -69,6 +72,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 		if dir := filepath.Dir(doc); dir == "docs/decisions" && filepath.Base(doc) != "README.md" {
 			index = filepath.Join(dir, "README.md")
 		}
+
 		link, err := filepath.Rel(filepath.Dir(index), doc)
 		require.NoError(t, err)
 		if doc != index && doc != "README.md" && !strings.Contains(read(t, index), "]("+link+")") {
@@ -86,6 +90,7 @@ func TestDocumentationCommands(t *testing.T) {
 		if strings.HasPrefix(doc, "docs/tutorials/") {
 			continue // test/system runs them
 		}
+
 		for _, m := range block.FindAllStringSubmatch(read(t, doc), -1) {
 			for line := range strings.Lines(strings.ReplaceAll(m[1], "\\\n", " ")) {
 				c.command(doc, strings.TrimSpace(line))
@@ -108,6 +113,7 @@ func (c *checker) command(doc, line string) {
 	if len(words) == 0 || strings.HasPrefix(line, "#") {
 		return
 	}
+
 	check := func(ok bool, problem string) {
 		if !ok {
 			c.t.Errorf("%s: %s: %s", doc, line, problem)
@@ -146,6 +152,7 @@ func (c *checker) served(address string) bool {
 	if err != nil {
 		return false
 	}
+
 	switch {
 	case u.Port() == "7070":
 		return strings.HasPrefix(u.Path, "/faults") || strings.HasPrefix(u.Path, "/services")

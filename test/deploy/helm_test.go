@@ -111,6 +111,7 @@ func testChart(t *testing.T, kubeconfig string) {
 	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "TRIFLOW_REMEDIATION_NOTIFY_EXTERNAL_URL", Value: "https://triflow.example.com"})
 	service := get[corev1.Service](r, "service/triflow").Spec
 	require.Subset(t, pod.Labels, service.Selector)
+
 	for _, port := range service.Ports {
 		require.Contains(t, pod.Spec.Containers[0].Ports, corev1.ContainerPort{Name: port.TargetPort.StrVal, ContainerPort: port.Port, Protocol: "TCP"})
 	}
@@ -119,6 +120,7 @@ func testChart(t *testing.T, kubeconfig string) {
 	roles := strings.Split(read(t, "deploy/k8s/remediation/rbac.yaml"), "\n---\n")
 	require.Equal(t, decodeStrict[rbacv1.ClusterRole](t, []byte(roles[1])).Rules, get[rbacv1.Role](r, "-n", "shop", "role/triflow-remediation-ops").Rules)
 	require.Equal(t, decodeStrict[rbacv1.ClusterRole](t, []byte(roles[2])).Rules, get[rbacv1.ClusterRole](r, "clusterrole/triflow-remediation-ops").Rules)
+
 	account := "--as=system:serviceaccount:ops:" + pod.Spec.ServiceAccountName
 	r.await("deployments", "-n", "shop", "auth", "can-i", "--list", account)
 	r.await("nodes", "auth", "can-i", "--list", account)
@@ -162,17 +164,20 @@ func (r release) startPod(pod corev1.PodSpec) map[string]string {
 		replacements = append(replacements, fmt.Sprint("0.0.0.0:", port.ContainerPort), "127.0.0.1:"+ports[i])
 		urls[port.Name] = "http://127.0.0.1:" + ports[i]
 	}
+
 	mounts := make(map[string]string)
 	for _, m := range container.VolumeMounts {
 		mounts[m.Name] = filepath.Join(dir, m.Name)
 		replacements = append(replacements, m.MountPath, mounts[m.Name])
 		require.NoError(t, os.Mkdir(mounts[m.Name], 0o700))
 	}
+
 	local := strings.NewReplacer(replacements...)
 	for _, v := range pod.Volumes {
 		if v.Secret == nil {
 			continue
 		}
+
 		for name, content := range get[corev1.Secret](r, "secret", v.Secret.SecretName).Data {
 			require.NoError(t, os.WriteFile(filepath.Join(mounts[v.Name], name), []byte(local.Replace(string(content))), 0o600))
 		}
@@ -183,9 +188,11 @@ func (r release) startPod(pod corev1.PodSpec) map[string]string {
 	for _, v := range container.Env {
 		cmd.Env = append(cmd.Env, v.Name+"="+local.Replace(v.Value))
 	}
+
 	p, err := program.StartCommand(cmd)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, p.Kill()) })
+
 	for _, probe := range []*corev1.Probe{container.StartupProbe, container.ReadinessProbe, container.LivenessProbe} {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			code, body := request(t.Context(), http.MethodGet, urls[probe.HTTPGet.Port.StrVal]+probe.HTTPGet.Path, "")
@@ -206,6 +213,7 @@ func (r release) checkMonitoring(pod corev1.Pod, urls map[string]string) {
 		}
 	}](r, "podmonitor/triflow").Spec
 	require.Subset(t, pod.Labels, monitor.Selector.MatchLabels)
+
 	rules := r.run("get", "-n", "ops", "prometheusrules", "-l", "release=prometheus", "-o", "jsonpath={.items[0].spec}")
 	names := regexp.MustCompile(`triflow_\w+`).FindAllString(rules, -1)
 	require.NotEmpty(t, names)
@@ -226,6 +234,7 @@ func (r release) checkMonitoring(pod corev1.Pod, urls map[string]string) {
 func request(ctx context.Context, method, url, token string) (status int, body string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader("{}"))
 	if err != nil {
 		return 0, err.Error()
@@ -234,11 +243,13 @@ func request(ctx context.Context, method, url, token string) (status int, body s
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return 0, err.Error()

@@ -43,6 +43,7 @@ func build(t *testing.T, base string) manifests {
 // buildWithComponent renders a base with a Kustomize component applied.
 func buildWithComponent(t *testing.T, base, component string) manifests {
 	t.Helper()
+
 	files := filesys.MakeFsInMemory()
 	require.NoError(t, fs.WalkDir(os.DirFS(filepath.Join(root, "deploy", "k8s")), ".", func(p string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -56,8 +57,10 @@ func buildWithComponent(t *testing.T, base, component string) manifests {
 
 func render(t *testing.T, files filesys.FileSystem, path string) manifests {
 	t.Helper()
+
 	out, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(files, path)
 	require.NoError(t, err)
+
 	c := manifests{
 		map[string]corev1.PodTemplateSpec{},
 		map[string]appsv1.StatefulSet{},
@@ -69,6 +72,7 @@ func render(t *testing.T, files filesys.FileSystem, path string) manifests {
 	for _, r := range out.Resources() {
 		text, err := r.AsYAML()
 		require.NoError(t, err)
+
 		switch kind, name := r.GetKind(), r.GetName(); kind {
 		case "StatefulSet":
 			s := decodeStrict[appsv1.StatefulSet](t, text)
@@ -111,6 +115,7 @@ func TestBaseWorkloads(t *testing.T) {
 		"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway",
 	}, keys(microservices.pods))
 	require.Equal(t, int32(3), *microservices.sets["sampling"].Spec.Replicas, "a quorum must survive the loss of one voter")
+
 	for name, pod := range microservices.pods {
 		require.Equal(t, name, pod.Spec.Containers[0].Args[0], "the command must match the workload name")
 	}
@@ -120,6 +125,7 @@ func TestProductionReplicatesServices(t *testing.T) {
 	b, c := compile(t), build(t, "../production")
 	require.Len(t, c.pods, 8)
 	require.Len(t, c.policies, 1)
+
 	for name, pod := range c.pods {
 		if set, ok := c.sets[name]; ok {
 			require.Greater(t, *set.Spec.Replicas, int32(1), name)
@@ -200,6 +206,7 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 		require.Empty(t, validation.IsValidPortName(p.Name), p.Name)
 		names[p.Name] = true
 	}
+
 	for _, probe := range []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe} {
 		require.NotNil(t, probe)
 		require.True(t, names[probe.HTTPGet.Port.StrVal], "the probe's port %s is not open", probe.HTTPGet.Port.StrVal)
@@ -217,18 +224,22 @@ func TestReferencesResolve(t *testing.T) {
 			})
 		}), "service %s has no pod with its ports", name)
 	}
+
 	for name, b := range c.budgets {
 		require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool { return selects(b.Spec.Selector, p.Labels) }), "budget %s", name)
 	}
+
 	for name, n := range c.policies {
 		for pod, p := range c.pods {
 			require.True(t, selects(&n.Spec.PodSelector, p.Labels), "policy %s does not cover %s", name, pod)
 		}
 	}
+
 	for name, set := range c.sets {
 		require.Contains(t, c.services, set.Spec.ServiceName, name)
 		require.Equal(t, set.Spec.VolumeClaimTemplates[0].Name, set.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name)
 	}
+
 	for name, p := range c.pods {
 		require.Contains(t, c.settings, p.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name, name)
 	}
@@ -242,10 +253,12 @@ func TestManifestFlagsAndVariablesExist(t *testing.T) {
 		args := p.Spec.Containers[0].Args
 		require.Empty(t, b.checkArgs(args), "%v", args)
 		help.WriteString(b.help(args[0]))
+
 		for _, v := range p.Spec.Containers[0].Env {
 			require.Contains(t, b.help(args[0]), "$"+v.Name, "%s does not read this variable", args[0])
 		}
 	}
+
 	for _, settings := range c.settings {
 		for key := range settings.Data {
 			require.Contains(t, help.String(), "$"+key, "no service reads this variable")
@@ -265,8 +278,10 @@ func TestPeersMatchServices(t *testing.T) {
 			return fmt.Sprint(p.Port) == port
 		}), "%s has no port %s", host, port)
 	}
+
 	voters := strings.Split(settings["TRIFLOW_SAMPLING_VOTERS"], ";")
 	require.Len(t, voters, int(*c.sets["sampling"].Spec.Replicas))
+
 	for i, voter := range voters {
 		pod := fmt.Sprintf("sampling-%d", i)
 		require.Equal(t, fmt.Sprintf("%s=%s.%s:7420", pod, pod, c.sets["sampling"].Spec.ServiceName), voter)

@@ -68,10 +68,12 @@ func TestTiltfileModes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := run(t, tc.flag)
 			require.ElementsMatch(t, tc.want, keys(w.resources))
+
 			for _, n := range w.deps {
 				require.True(t, w.resources[n[1]], "%s needs %s, which the Tiltfile does not define", n[0], n[1])
 			}
 			require.Equal(t, tc.flag == "kubernetes", w.calls["k8s_yaml"] == 1)
+
 			for _, command := range w.commands {
 				if _, args, found := strings.Cut(command, "triflow "); found {
 					require.Empty(t, b.checkArgs(strings.Fields(args)), command)
@@ -88,6 +90,7 @@ func TestIntegrationTiltMatchesFake(t *testing.T) {
 		if flag != "" {
 			args = append(args, "--", "--"+flag)
 		}
+
 		command := exec.CommandContext(t.Context(), tilt, args...)
 		command.Env = append(os.Environ(), "HOME="+t.TempDir(), "KUBECONFIG=/dev/null", "DO_NOT_TRACK=1")
 		out, err := command.Output()
@@ -114,6 +117,7 @@ func run(t *testing.T, flag string) *fakeTilt {
 	for name := range params {
 		env[name] = starlark.NewBuiltin(name, w.record)
 	}
+
 	_, err := starlark.ExecFileOptions(&syntax.FileOptions{TopLevelControl: true, GlobalReassign: true},
 		&starlark.Thread{Name: "Tiltfile"}, filepath.Join(w.dir, "Tiltfile"), nil, env)
 	require.NoError(t, err)
@@ -137,9 +141,11 @@ func (ft *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlar
 	for i, v := range args {
 		given[known[i]] = v
 	}
+
 	for _, kv := range named {
 		given[string(kv[0].(starlark.String))] = kv[1]
 	}
+
 	for name := range given {
 		require.Contains(ft.t, known, name, "argument of %s", b.Name())
 	}
@@ -148,6 +154,7 @@ func (ft *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlar
 	case "local_resource", "k8s_resource":
 		ft.resource(text(given["name"])+text(given["workload"]), given)
 	}
+
 	for _, param := range []string{"dir", "serve_dir", "pathToDir"} {
 		ft.exists(text(given[param]))
 	}
@@ -180,6 +187,7 @@ func (ft *fakeTilt) exists(path string) {
 	if path == "" {
 		return
 	}
+
 	_, err := os.Stat(filepath.Join(ft.dir, path))
 	require.NoError(ft.t, err, fmt.Sprintf("the Tiltfile refers to %s", path))
 }

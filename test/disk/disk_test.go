@@ -19,6 +19,7 @@ func newDisk(t *testing.T) *Disk {
 	if os.Getuid() != 0 {
 		testenv.Missing(t, "mounting a file system requires root")
 	}
+
 	d, err := New(t.TempDir(), 32<<20)
 	if err != nil {
 		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)
@@ -68,8 +69,10 @@ func TestIntegrationFullDiskRejectsWrites(t *testing.T) {
 func TestIntegrationFreezeBlocksWrites(t *testing.T) {
 	d := newDisk(t)
 	require.NoError(t, d.Freeze())
+
 	done := make(chan error, 1)
 	go func() { done <- os.WriteFile(filepath.Join(d.Dir, "late"), []byte("here"), 0o600) }()
+
 	select {
 	case err := <-done:
 		t.Error("write completed on a frozen disk:", err)

@@ -67,6 +67,7 @@ func main() {
 	var e evaluation
 	flag.StringVar(&e.dataDir, "data", "", "optional directory with the subdirectories logs, anomaly and rca")
 	flag.StringVar(&e.binary, "binary", "", "path of the triflow binary")
+
 	update := flag.Bool("update", false, "write "+reportFile+" and "+weightsFile)
 	flag.Parse()
 
@@ -113,6 +114,7 @@ func (e *evaluation) run(ctx context.Context) error {
 	}
 
 	fmt.Fprintln(os.Stderr, "Evaluating rca")
+
 	markdown, weights, err := rca.Run(ctx, e.dataDir, e.binary)
 	if err != nil {
 		return fmt.Errorf("rca: %w", err)
@@ -121,6 +123,7 @@ func (e *evaluation) run(ctx context.Context) error {
 	e.weights = weights
 
 	fmt.Fprintln(os.Stderr, "Evaluating reports")
+
 	markdown, err = reports.Run(ctx, e.binary)
 	if err != nil {
 		return fmt.Errorf("reports: %w", err)
@@ -163,6 +166,7 @@ func (e *evaluation) write(ctx context.Context) error {
 		fmt.Fprintln(os.Stderr, "Too few data sets to fit the ranking; the weights are unchanged")
 		return nil
 	}
+
 	text, err := json.MarshalIndent(e.weights, "", "  ")
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return fmt.Errorf("unmarshal %T: want bytes", v)
 	}
+
 	*b = data.Materialize()
 	return nil
 }

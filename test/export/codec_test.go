@@ -13,6 +13,7 @@ func TestCodecRoundTrip(t *testing.T) {
 	var got []byte
 	require.NoError(t, Codec{}.Unmarshal(data, &got))
 	require.Equal(t, sent, got)
+
 	_, err = Codec{}.Marshal("text")
 	require.ErrorContains(t, err, "want bytes")
 	require.Error(t, Codec{}.Unmarshal(data, new(string)))

@@ -31,6 +31,7 @@ func main() {
 func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	cluster, err := kubetest.Start(ctx, ".")
 	if err != nil {
 		return err

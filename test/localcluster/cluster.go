@@ -48,18 +48,22 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{opts: o, ports: ports}
 	c.addStores()
 	c.addVoters()
+
 	for i := range o.Replicas {
 		for _, service := range []string{"assembly", "logs", "anomaly", "diagnosis", "remediation"} {
 			c.addService(service, i)
 		}
+
 		ingestion, gateway := c.addService("ingestion", i), c.addService("gateway", i)
 		grpc, http, api := c.address(ingestion), c.address(ingestion), c.address(gateway)
 		if i == 0 && o.DefaultPorts {
 			grpc, http, api = ingestion.IP+":4317", ingestion.IP+":4318", gateway.IP+":8080"
 		}
+
 		ingestion.URL, gateway.URL = "http://"+http, "http://"+api
 		ingestion.Args = append(ingestion.Args, "--ingestion-name="+ingestion.Name, "--ingestion-grpc="+grpc, "--ingestion-http="+http)
 		gateway.Args = append(gateway.Args, "--gateway-listen="+api)
@@ -78,6 +82,7 @@ func (c *Cluster) NewProcess(name string, args ...string) *Process {
 	if c.opts.Host != nil {
 		p.IP, p.Args = c.opts.Host()
 	}
+
 	p.Args = slices.Concat(p.Args, args)
 	return p
 }
@@ -118,6 +123,7 @@ func (c *Cluster) addService(service string, i int) *Process {
 		p.RPCAddress = c.address(p)
 		p.Args = append(p.Args, "--listen="+p.RPCAddress)
 	}
+
 	c.Services = append(c.Services, p)
 	return p
 }
@@ -132,6 +138,7 @@ func (c *Cluster) addVoters() {
 		p.Args = append(p.Args, "--sampling-node="+p.Name, "--sampling-raft="+address,
 			"--sampling-opamp=127.0.0.1:0", "--sampling-remote-grpc=127.0.0.1:0", "--sampling-remote-http=127.0.0.1:0")
 	}
+
 	for _, p := range c.Instances("sampling") {
 		p.Args = append(p.Args, "--sampling-voters="+strings.Join(raft, ";"), "--sampling-voter-rpc="+strings.Join(rpc, ";"))
 	}

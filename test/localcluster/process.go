@@ -48,6 +48,7 @@ func (p *Process) Start() error {
 		return err
 	}
 	defer output.Close()
+
 	cmd := exec.CommandContext(context.Background(), p.Args[0], p.Args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, cmp.Or(testenv.ExitWithParent(), new(syscall.SysProcAttr))
 	// Linux can divide CPU time by session, so that a busy process does not delay the heartbeats of others.
@@ -57,6 +58,7 @@ func (p *Process) Start() error {
 		defer close(exited)
 		runtime.LockOSThread() // the process is killed if the thread that started it exits
 		defer runtime.UnlockOSThread()
+
 		err := cmd.Start()
 		if started <- err; err == nil {
 			p.err = cmd.Wait()
@@ -65,6 +67,7 @@ func (p *Process) Start() error {
 	if err := <-started; err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)
 	}
+
 	p.cmd, p.exited = cmd, exited
 	return os.WriteFile(p.Dir+".pid", fmt.Appendln(nil, cmd.Process.Pid), 0o600)
 }
@@ -119,17 +122,21 @@ func (p *Process) WaitReady(ctx context.Context, client *http.Client) error {
 	if p.readyURL == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.readyURL, nil)
 	if err != nil {
 		return err
 	}
+
 	for range ctxtime.TicksFromNow(ctx, 200*time.Millisecond) {
 		var response *http.Response
 		if response, err = client.Do(request); err != nil {
 			continue
 		}
+
 		_ = response.Body.Close()
 		if response.StatusCode == http.StatusOK {
 			return nil

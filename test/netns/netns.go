@@ -23,6 +23,7 @@ func (n Namespace) Do(f func() error) error {
 	if n == "" {
 		return f()
 	}
+
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
@@ -93,11 +94,13 @@ func New(number, hosts int) (*Network, error) {
 		script += fmt.Sprintf("netns add %[1]s\n-n %[1]s link set lo up\nlink add wire netns %[1]s type veth peer name port%[3]d netns %[2]s\n"+
 			"-n %[2]s link set port%[3]d master hub up\n-n %[1]s addr add %[4]s.%[5]d/24 dev wire\n-n %[1]s link set wire up\n", host, n.Hub, i, n.Subnet, i+1)
 	}
+
 	for line := range strings.Lines(script) {
 		if _, err := Namespace("").Command("", "ip", strings.Fields(line)...); err != nil {
 			return nil, errors.Join(err, n.Close())
 		}
 	}
+
 	for _, host := range n.Hosts {
 		if _, err := host.Command(chains, "nft", "-f", "-"); err != nil {
 			return nil, errors.Join(err, n.Close())

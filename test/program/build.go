@@ -20,6 +20,7 @@ func Build(ctx context.Context, root, out string) error {
 	if HasWebUI(root) {
 		args = append(args, "-tags", "web")
 	}
+
 	cmd := exec.CommandContext(ctx, "go", append(args, "./cmd/triflow")...)
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
 	if output, err := cmd.CombinedOutput(); err != nil {
@@ -40,6 +41,7 @@ func RunTests(m interface{ Run() int }, root string, path *string) int {
 	dir, err := os.MkdirTemp("", "triflow-test-")
 	if err == nil {
 		defer os.RemoveAll(dir)
+
 		*path = filepath.Join(dir, "triflow")
 		err = Build(context.Background(), root, *path)
 	}

@@ -36,6 +36,7 @@ func StartIngestion(path string, o IngestionOptions) (*Ingestion, error) {
 	for service, address := range o.Peers {
 		args = append(args, "--peer", service+"=static:///"+address)
 	}
+
 	p, err := Start(path, o.Env, append(args, o.Args...)...)
 	if err != nil {
 		return nil, err
@@ -49,6 +50,7 @@ func (i *Ingestion) WaitReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	i.GRPC, i.HTTP = match[0], match[1]
 	if i.rpc, err = grpc.NewClient(match[2], grpc.WithTransportCredentials(insecure.NewCredentials())); err != nil {
 		return fmt.Errorf("connect to %s: %w", match[2], err)

@@ -44,6 +44,7 @@ func StartCommand(cmd *exec.Cmd) (*Program, error) {
 	}
 	go func() {
 		defer close(p.exited)
+
 		p.err = p.cmd.Wait()
 	}()
 	return p, nil
@@ -69,6 +70,7 @@ func (p *Program) Match(ctx context.Context, want *regexp.Regexp) ([]string, err
 		if found := want.FindStringSubmatch(text); found != nil {
 			return found[1:], nil
 		}
+
 		select {
 		case <-changed:
 		case <-p.exited:
@@ -89,6 +91,7 @@ func (p *Program) Stop() error {
 	if err := p.cmd.Process.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stop: %w", err)
 	}
+
 	select {
 	case <-p.exited:
 	case <-time.After(StopTimeout):
@@ -140,8 +143,10 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
+
 	timer := time.NewTimer(d)
 	defer timer.Stop()
+
 	select {
 	case <-timer.C:
 		return nil

@@ -11,6 +11,7 @@ import (
 
 func shell(t *testing.T, script string) *Program {
 	t.Helper()
+
 	p, err := Start("/bin/sh", []string{"WORD=hello"}, "-c", script)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Kill()) })
@@ -59,6 +60,7 @@ func TestParseCPUTime(t *testing.T) {
 	cpu, err := parseCPUTime([]byte("7 (a (b) c) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0 20"))
 	require.NoError(t, err)
 	require.Equal(t, 2*time.Second, cpu)
+
 	_, err = parseCPUTime([]byte("7 (a) S 1"))
 	require.Error(t, err)
 }
@@ -67,6 +69,7 @@ func TestParseMemory(t *testing.T) {
 	size, err := parseMemory("Name:\tx\nVmHWM:\t     12 kB\nVmRSS:\t 8 kB\n", "VmRSS")
 	require.NoError(t, err)
 	require.Equal(t, int64(8<<10), size)
+
 	_, err = parseMemory("Name:\tx\n", "VmHWM")
 	require.Error(t, err)
 }

@@ -29,6 +29,7 @@ func parseCPUTime(stat []byte) (time.Duration, error) {
 	if len(fields) < 13 {
 		return 0, fmt.Errorf("read cpu time: %q has too few fields", stat)
 	}
+
 	user, err := strconv.ParseInt(string(fields[11]), 10, 64)
 	system, err2 := strconv.ParseInt(string(fields[12]), 10, 64)
 	return time.Duration(user+system) * 10 * time.Millisecond, errors.Join(err, err2)

@@ -87,6 +87,7 @@ func (c Check) Measure(ctx context.Context, baseURL string) (float64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("%s: %w", c.What, err)
 		}
+
 		sum += value
 		largest = max(largest, value)
 	}
@@ -117,6 +118,7 @@ func (c Check) items(ctx context.Context, baseURL string) ([]any, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.What, err)
 		}
+
 		items = matching(items, path, re)
 	}
 
@@ -146,6 +148,7 @@ func Get(ctx context.Context, target string, response any) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
@@ -168,6 +171,7 @@ func Select(value any, path string) []any {
 	if path == "" {
 		return []any{value}
 	}
+
 	key, rest, _ := strings.Cut(path, ".")
 
 	var found []any

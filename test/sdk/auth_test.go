@@ -40,6 +40,7 @@ func startSecureServer(t *testing.T) *secureServer {
 	dir := t.TempDir()
 	a := testca.New(t, "acme")
 	a.Issue(dir, "triflow")
+
 	sum := sha256.Sum256([]byte(sendToken))
 	testca.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, tenant: acme, env: ANN}]"))
 	p, err := program.Start(binaryPath, []string{"ANN=" + readToken}, "all", "--data", filepath.Join(dir, "data"), "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
@@ -49,8 +50,10 @@ func startSecureServer(t *testing.T) *secureServer {
 	t.Cleanup(func() { require.NoError(t, p.Stop()) })
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
+
 	match, err := p.Match(ctx, regexp.MustCompile(`(?s)Home page +https://(\S+).*OTLP +(\S+) over gRPC, https://(\S+) over HTTP`))
 	require.NoError(t, err)
+
 	tlsConfig := &tls.Config{RootCAs: x509.NewCertPool()}
 	tlsConfig.RootCAs.AddCert(a.Cert)
 	return &secureServer{tlsConfig, match[0], match[1], match[2]}
@@ -92,8 +95,10 @@ func (s *secureServer) get(t *testing.T, path, token string) (code int, body []b
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tlsConfig.Clone(), ForceAttemptHTTP2: true}}
 	defer client.CloseIdleConnections()
+
 	resp, err := client.Do(r)
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -108,12 +113,14 @@ func TestExportWithTLSAndToken(t *testing.T) {
 	s := startSecureServer(t)
 	for _, transport := range []string{"grpc", "http"} {
 		require.NoError(t, s.export(t, transport, "cart-"+transport, sendToken))
+
 		for _, token := range []string{readToken, "wrong-0123456789abcdef"} {
 			err := s.export(t, transport, "stranger", token)
 			require.Error(t, err)
 			require.NotContains(t, err.Error(), token)
 		}
 	}
+
 	code, _ := s.get(t, "/api/v1/ingestion/senders", "")
 	require.Equal(t, http.StatusUnauthorized, code)
 	code, _ = s.get(t, "/api/v1/ingestion/senders", sendToken)

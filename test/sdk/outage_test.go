@@ -11,6 +11,7 @@ import (
 
 func TestServerOutageLosesNoSpans(t *testing.T) {
 	t.Parallel()
+
 	for _, transport := range []string{"grpc", "http"} {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
@@ -22,6 +23,7 @@ func TestServerOutageLosesNoSpans(t *testing.T) {
 
 			s.kill()
 			a.emitConcurrently(4, 2000)
+
 			flushed := make(chan error, 1)
 			go func() { flushed <- a.ForceFlush(context.WithoutCancel(t.Context())) }()
 			s.start()
@@ -44,6 +46,7 @@ func TestCanceledShutdownCountsDroppedSpans(t *testing.T) {
 	a := newApplication(t, "shutdown", e, processor.WithQueueSize(1024), processor.WithBatchSize(64))
 	s.kill()
 	a.emit(100)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, a.spans.Shutdown(ctx), context.Canceled)

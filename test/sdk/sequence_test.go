@@ -38,9 +38,11 @@ func TestQueueOverflowIsReportedExactly(t *testing.T) {
 		<-exporter.entered
 		a.emitConcurrently(4, 500) // the queue holds 64 of these 1000 spans
 		close(exporter.release)
+
 		dropped := a.spans.Stats().Dropped
 		require.Equal(t, processor.Dropped{QueueFull: 1000 - 64}, dropped)
 		a.flush()
+
 		for range reorderWindow + 6 { // the margin covers queued batches that precede the gap
 			a.emit(1)
 			a.flush()

@@ -48,6 +48,7 @@ func (t *triflow) start() {
 	require.NoError(t.t, err)
 	ctx, cancel := context.WithTimeout(t.t.Context(), waitTimeout)
 	defer cancel()
+
 	match, err := t.process.Match(ctx, regexp.MustCompile(`Home page +(http://\S+)`))
 	require.NoError(t.t, err)
 	t.rest = match[0]
@@ -79,6 +80,7 @@ func (t *triflow) sender(service string) sender {
 	t.t.Helper()
 	var list struct{ Senders []sender }
 	t.get("/api/v1/ingestion/senders", &list)
+
 	for _, row := range list.Senders {
 		if row.Service == service {
 			return row
@@ -97,6 +99,7 @@ func (t *triflow) missing(service string) (items uint64) {
 		}
 	}
 	t.get("/api/v1/ingestion/faults?class=FAULT_CLASS_OMISSION", &list)
+
 	for _, f := range list.Faults {
 		if f.Kind == "gap" && f.Subject == "default/"+service {
 			require.Equal(t.t, "SIGNAL_TRACES", f.Signal)

@@ -59,10 +59,12 @@ func (p protocol) open(target *program.Ingestion) (client, error) {
 	if p.http {
 		return &httpClient{base: "http://" + target.HTTP, encoding: p.encoding, transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true}}, nil
 	}
+
 	options := []grpc.CallOption{grpc.ForceCodecV2(codec.Codec{})}
 	if p.encoding != "" {
 		options = append(options, grpc.UseCompressor(p.encoding))
 	}
+
 	conn, err := grpc.NewClient("passthrough:///"+target.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(options...))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", target.GRPC, err)
@@ -113,6 +115,7 @@ func (c *httpClient) send(ctx context.Context, e *export) error {
 	if err != nil {
 		return err
 	}
+
 	path := [numSignals]string{traces: "/v1/traces", logs: "/v1/logs", metrics: "/v1/metrics"}[e.signal]
 	reqBody := &trackedBody{Reader: bytes.NewReader(body), closed: make(chan struct{})}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+path, reqBody)
@@ -120,16 +123,19 @@ func (c *httpClient) send(ctx context.Context, e *export) error {
 		return err
 	}
 	defer func() { <-reqBody.closed }() // the response can arrive before the body has been sent
+
 	req.ContentLength = int64(len(body))
 	req.Header.Set("Content-Type", "application/x-protobuf")
 	if c.encoding != "" {
 		req.Header.Set("Content-Encoding", c.encoding)
 	}
+
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	respBody, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return fmt.Errorf("read response: %w", err)
@@ -168,6 +174,7 @@ func (c *httpClient) compress(body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = w.Write(body)
 	err = errors.Join(err, w.Close())
 	return c.compressed.Bytes(), err

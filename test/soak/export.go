@@ -47,12 +47,15 @@ func newExport(s signal, items, textBytes int) (*export, error) {
 		for j := range word {
 			word[j] = byte('a' + random.IntN(26))
 		}
+
 		words[i] = string(word)
 	}
+
 	body, err := proto.Marshal(messageOf(s, placeholders, words))
 	if err != nil {
 		return nil, fmt.Errorf("encode export: %w", err)
 	}
+
 	e := &export{signal: s, body: body}
 	for at := 0; len(placeholders) > 0; placeholders = placeholders[1:] {
 		at += bytes.Index(body[at:], placeholders[0])
@@ -85,6 +88,7 @@ func messageOf(s signal, placeholders [][]byte, words []string) proto.Message {
 				TimeUnixNano: 1, Attributes: attribute(words[i]), Value: &metricsv1.NumberDataPoint_AsInt{AsInt: int64(binary.LittleEndian.Uint64(id))},
 			})
 		}
+
 		scope := &metricsv1.ScopeMetrics{Metrics: []*metricsv1.Metric{{Name: "load", Data: &metricsv1.Metric_Gauge{Gauge: gauge}}}}
 		return &collectormetrics.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{scope}}}}
 	}
@@ -125,10 +129,12 @@ func appendFields(dst []uint64, path []protowire.Number, b []byte) ([]uint64, er
 		if n < 0 {
 			return nil, protowire.ParseError(n)
 		}
+
 		size := protowire.ConsumeFieldValue(field, kind, b[n:])
 		if size < 0 {
 			return nil, protowire.ParseError(size)
 		}
+
 		value := b[n : n+size]
 		b = b[n+size:]
 		if field != path[0] {
@@ -147,6 +153,7 @@ func appendFields(dst []uint64, path []protowire.Number, b []byte) ([]uint64, er
 		if len(value) != 8 {
 			return nil, fmt.Errorf("sequence number must be 8 bytes, got %d", len(value))
 		}
+
 		dst = append(dst, binary.BigEndian.Uint64(value))
 	}
 	return dst, nil

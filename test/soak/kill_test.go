@@ -26,6 +26,7 @@ func killCountFromEnv(t *testing.T) int {
 	if text == "" {
 		return 6
 	}
+
 	kills, err := strconv.Atoi(text)
 	require.NoError(t, err, killsEnv)
 	return kills
@@ -75,10 +76,12 @@ func (c *crashTest) run(kills int) {
 		}
 		c.power.restore()
 	}
+
 	p := c.start()
 	ctx, cancel := context.WithTimeout(c.t.Context(), drainTimeout)
 	defer cancel()
 	require.NoError(c.t, c.receivers.drain(ctx))
+
 	for _, tracker := range c.receivers.trackers {
 		c.t.Log(tracker)
 	}
@@ -134,11 +137,13 @@ func (c *crashTest) killUnderLoad() {
 	group, ctx := errgroup.WithContext(c.t.Context())
 	stopCtx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	for i, w := range append(allProtocols(), allProtocols()...) {
 		items := 50
 		if i%5 == 4 {
 			items = 2000
 		}
+
 		e, err := newExport(signal(i)%numSignals, items, 300)
 		require.NoError(c.t, err)
 		s, err := l.sender(w, e)

@@ -39,6 +39,7 @@ func (l *load) String() string {
 func (l *load) awaitRejection(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, drainTimeout, errors.New("no export was rejected"))
 	defer cancel()
+
 	for l.rejected.Load() == 0 {
 		if err := program.Sleep(ctx, pollInterval); err != nil {
 			return err
@@ -96,8 +97,10 @@ func (s *sender) send(ctx context.Context) (*rejection, error) {
 // finishes the current export before returning.
 func (s *sender) runWithRetry(ctx, stopCtx context.Context) error {
 	defer s.client.close()
+
 	for stopCtx.Err() == nil {
 		s.renew()
+
 		for {
 			rejected, err := s.send(ctx)
 			if err != nil {
@@ -118,6 +121,7 @@ func (s *sender) runWithRetry(ctx, stopCtx context.Context) error {
 // exports. A rate of 0 is unlimited.
 func (s *sender) runWithoutRetry(ctx, stopCtx context.Context, perSecond float64) error {
 	defer s.client.close()
+
 	due := time.Now()
 	for {
 		if perSecond > 0 {

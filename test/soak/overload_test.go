@@ -22,6 +22,7 @@ func TestIntegrationOverloadStaysWithinMemoryLimit(t *testing.T) {
 		duration, err = time.ParseDuration(text)
 		require.NoError(t, err, durationEnv)
 	}
+
 	r, err := newReceivers(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(r.close)
@@ -35,12 +36,15 @@ func TestIntegrationOverloadStaysWithinMemoryLimit(t *testing.T) {
 	o := &overloadTest{t: t, target: p, receivers: r}
 	capacity := o.capacity(duration / 8)
 	t.Logf("capacity: %.0f items/s", capacity)
+
 	for _, rate := range []rate{rate(capacity / 2 / float64(numSignals)), stopped} {
 		r.setRate(rate)
+
 		l := o.offer(capacity, duration/2)
 		t.Logf("receivers limited to %.0f items/s each: %v", rate, l)
 	}
 	o.drain()
+
 	peak, err := p.PeakRSS()
 	require.NoError(t, err)
 	t.Logf("peak RSS %d MiB, limit %d MiB", peak/mib, sizes.memory()/mib)
@@ -72,6 +76,7 @@ func (o *overloadTest) newSenders(l *load) (small, large []*sender) {
 		if i >= smallSenders {
 			items = largeItems
 		}
+
 		e, err := newExport(signal(i)%numSignals, items, itemTextBytes)
 		require.NoError(o.t, err)
 		s, err := l.sender(allProtocols()[i/int(numSignals)%len(allProtocols())], e)
@@ -92,6 +97,7 @@ func (o *overloadTest) capacity(duration time.Duration) float64 {
 	group, ctx := errgroup.WithContext(o.t.Context())
 	stopCtx, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
+
 	for _, s := range append(small, large...) {
 		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, 0) })
 	}
@@ -109,6 +115,7 @@ func (o *overloadTest) offer(perSecond float64, duration time.Duration) *load {
 	group.Go(func() error {
 		defer cancel()
 		defer o.receivers.setRate(unlimited)
+
 		for range restarts {
 			if err := program.Sleep(ctx, duration/restarts); err != nil {
 				return err
@@ -119,17 +126,22 @@ func (o *overloadTest) offer(perSecond float64, duration time.Duration) *load {
 		}
 		return l.awaitRejection(ctx)
 	})
+
 	for _, s := range small {
 		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, perSecond/2/smallSenders) })
 	}
+
 	for _, s := range large {
 		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, perSecond/2/largeSenders) })
 	}
+
 	for i := range 4 {
 		group.Go(func() error { return stall(stopCtx, o.target, i%2 == 0) })
 	}
+
 	retryCtx, cancelRetry := context.WithTimeout(ctx, duration+2*drainTimeout)
 	defer cancelRetry()
+
 	for i, w := range allProtocols() {
 		e, err := newExport(signal(i)%numSignals, smallItems, itemTextBytes)
 		require.NoError(o.t, err)
@@ -148,6 +160,7 @@ func (o *overloadTest) drain() {
 	require.NoError(o.t, o.receivers.drain(ctx))
 	ledger, err := o.target.Ledger(ctx)
 	require.NoError(o.t, err)
+
 	for s, tracker := range o.receivers.trackers {
 		o.t.Log(tracker)
 		require.EqualValues(o.t, tracker.acked.size, ledger[s].GetAccepted(), "ledger: %v", ledger)

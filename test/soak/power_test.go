@@ -16,6 +16,7 @@ func TestIntegrationPowerCutLosesNoAcknowledgedItem(t *testing.T) {
 	if os.Getuid() != 0 {
 		testenv.Missing(t, "mounting a file system requires root")
 	}
+
 	d, err := disk.New(t.TempDir(), 512*mib)
 	if err != nil {
 		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)

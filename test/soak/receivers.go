@@ -59,6 +59,7 @@ func newReceivers(ctx context.Context) (*receivers, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &receivers{peers: map[string]string{}, rate: unlimited, changed: make(chan struct{})}
 	for s, service := range [numSignals]string{traces: "assembly", logs: "logs", metrics: "anomaly"} {
 		r.trackers[s], r.endpoints[s].address = newTracker(), "127.0.0.1:"+ports[s]
@@ -66,6 +67,7 @@ func newReceivers(ctx context.Context) (*receivers, error) {
 			r.close()
 			return nil, err
 		}
+
 		r.peers[service] = r.endpoints[s].address
 	}
 	return r, nil
@@ -76,18 +78,22 @@ func (r *receivers) serve(ctx context.Context, s signal) error {
 	if err != nil {
 		return err
 	}
+
 	d := &r.endpoints[s]
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", d.address)
 	if err != nil {
 		return fmt.Errorf("listen for handoff: %w", err)
 	}
+
 	server, served := grpc.NewServer(grpc.MaxRecvMsgSize(maxBatchBytes),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{PermitWithoutStream: true})), make(chan struct{})
 	handoffv1.RegisterHandoffServiceServer(server, streams)
 	go func() {
 		defer close(served)
+
 		_ = server.Serve(listener) // a failure shows up as lost items
 	}()
+
 	d.server, d.served = server, served
 	return nil
 }
@@ -119,6 +125,7 @@ func (d *endpoint) close() {
 func (r *receivers) setRate(p rate) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.rate = p
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -131,6 +138,7 @@ func (r *receivers) drain(ctx context.Context) error {
 	for _, t := range r.trackers {
 		for t.lost() > 0 && program.Sleep(ctx, pollInterval) == nil {
 		}
+
 		errs = append(errs, t.check())
 	}
 	r.mu.Lock()
@@ -147,6 +155,7 @@ func (r *receivers) currentRate() (rate, <-chan struct{}) {
 func (r *receivers) recordError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.errs = append(r.errs, err)
 }
 
@@ -183,8 +192,10 @@ func (r *receiver) wait(ctx context.Context, items int) error {
 		if rate > stopped {
 			timer := time.NewTimer(time.Duration(float64(items) / float64(rate) * float64(time.Second)))
 			defer timer.Stop()
+
 			due = timer.C
 		}
+
 		select {
 		case <-due:
 			return nil

@@ -20,9 +20,11 @@ func stall(stopCtx context.Context, target *program.Ingestion, overHTTP bool) er
 	url, kind, half := "http://"+target.HTTP+"/v1/traces", "application/x-protobuf", make([]byte, stallAfterBytes)
 	if protocols.SetHTTP1(overHTTP); !overHTTP {
 		protocols.SetUnencryptedHTTP2(true)
+
 		url, kind = "http://"+target.GRPC+"/opentelemetry.proto.collector.trace.v1.TraceService/Export", "application/grpc"
 		half = append([]byte{0, 0, stallAfterBytes * 2 >> 16, stallAfterBytes * 2 >> 8 & 0xff, stallAfterBytes * 2 & 0xff}, half...) // gRPC prefix: uncompressed, length
 	}
+
 	for stopCtx.Err() == nil {
 		transport := &http.Transport{Protocols: &protocols}
 		req, err := http.NewRequestWithContext(stopCtx, http.MethodPost, url, io.MultiReader(bytes.NewReader(half), blockingReader{stopCtx.Done()}))
@@ -39,6 +41,7 @@ func stall(stopCtx context.Context, target *program.Ingestion, overHTTP bool) er
 			_ = resp.Body.Close()
 		}
 		transport.CloseIdleConnections()
+
 		_ = program.Sleep(stopCtx, 100*time.Millisecond)
 	}
 	return nil

@@ -26,6 +26,7 @@ func newTracker() *tracker { return &tracker{next: 1, batches: map[uint64]uint32
 func (t *tracker) allocate(n int) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	first := t.next
 	t.next += uint64(n)
 	return first
@@ -35,6 +36,7 @@ func (t *tracker) allocate(n int) uint64 {
 func (t *tracker) acknowledged(first uint64, n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for i := range uint64(n) {
 		t.acked.add(first + i)
 	}
@@ -52,6 +54,7 @@ func (t *tracker) received(position uint64, payload []byte, items []uint64) {
 		}
 		return
 	}
+
 	t.batches[position] = digest
 	for _, n := range items {
 		if !t.delivered.add(n) {
@@ -64,6 +67,7 @@ func (t *tracker) received(position uint64, payload []byte, items []uint64) {
 func (t *tracker) lost() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	n := 0
 	for i, word := range t.acked.words {
 		n += bits.OnesCount64(word &^ t.delivered.word(i))
@@ -105,6 +109,7 @@ func (b *bitset) add(n uint64) bool {
 	if b.words[i]&bit != 0 {
 		return false
 	}
+
 	b.words[i] |= bit
 	b.size++
 	return true

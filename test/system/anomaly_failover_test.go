@@ -21,6 +21,7 @@ func TestIntegrationAnomalyFailsOverAndLosesItsDisk(t *testing.T) {
 	s, startReplica := startWithReplicas(t, map[string][]string{"anomaly": {"--clickhouse", clickhousetest.New(t).URL}})
 	first := startReplica("anomaly", 0)
 	first.match("instance is active")
+
 	second := startReplica("anomaly", 1)
 	now := time.Now()
 	sendGauge := func(at time.Time) {
@@ -59,6 +60,7 @@ func TestIntegrationAnomalyFailsOverAndLosesItsDisk(t *testing.T) {
 	s.sendFailingService("cart", now)
 	await(requestsOf("cart"), "600")
 	await("count_over_time(depth[1h])", "1")
+
 	anomaly, incident := s.awaitAnomaly("service.error.ratio", time.Time{}), s.awaitIncidentOf("cart", now)
 	second.match("msg=serving")
 
@@ -99,6 +101,7 @@ func (s *system) awaitIncidentOf(service string, before time.Time) string {
 			}
 		}
 		s.get("/api/v1/incidents", &list)
+
 		for _, i := range list.Incidents {
 			if before.Sub(i.StartTime) >= 30*time.Second && slices.Index(i.Causes, cause{service}) == 0 {
 				ids = append(ids, i.ID)

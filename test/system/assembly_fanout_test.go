@@ -34,6 +34,7 @@ func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 		if i > 0 {
 			s.ParentSpanId = []byte("span id0")
 		}
+
 		name := &commonpb.KeyValue{Key: "service.name", Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: service}}}
 		c.retry("spans", func(ctx context.Context) error {
 			_, err := c.nodes[i].otlp.Export(ctx, &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
@@ -42,6 +43,7 @@ func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 			return err
 		})
 	}
+
 	for _, n := range c.nodes[:2] {
 		n.await(time.Minute, "both halves", func() bool {
 			found, err := n.assembly.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
@@ -60,6 +62,7 @@ func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 			args = append(args, "--peer", unreachablePeer(service))
 		}
 	}
+
 	s := &system{t: t, gateway: start(t, args...)}
 	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
 	list := func() (missing []string) {
@@ -71,6 +74,7 @@ func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 	}
 	require.Empty(t, list())
 	c.nodes[1].kill()
+
 	for range 5 {
 		require.Equal(t, []string{"127.0.0.1:" + ports[3]}, list())
 	}
@@ -82,6 +86,7 @@ func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 func storedSpans(t *testing.T, n *node) (spans uint32) {
 	found, err := n.assembly.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{SettledOnly: true})
 	require.NoError(t, err)
+
 	for _, summary := range found.GetTraces() {
 		spans += summary.GetSpanCount()
 	}

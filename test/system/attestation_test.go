@@ -31,8 +31,10 @@ func TestAttestationDetectsModifiedBatch(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Join(data[i], "ingestion"), 0o700))
 		public, err := exec.Command(binaryPath, "attestation-key", filepath.Join(data[i], "ingestion", "attestation.key")).Output()
 		require.NoError(t, err)
+
 		peers += fmt.Sprintf("- {name: %s, address: '127.0.0.1:%s', public_key: '%s'}\n", name, ports[i], strings.TrimSpace(string(public)))
 	}
+
 	file := filepath.Join(t.TempDir(), "peers.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(peers), 0o600))
 	var all []*system
@@ -41,12 +43,16 @@ func TestAttestationDetectsModifiedBatch(t *testing.T) {
 		s := startAll(t, data[i], "--ingestion-name", name, "--ingestion-attestation-peers", file, "--attestation-listen", "127.0.0.1:"+ports[i])
 		e, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.otlp), otlptracegrpc.WithInsecure())
 		require.NoError(t, err)
+
 		all, both.exporters = append(all, s), append(both.exporters, e)
 	}
+
 	p, err := processor.New(both)
 	require.NoError(t, err)
+
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p))
 	defer func() { require.NoError(t, provider.Shutdown(context.WithoutCancel(t.Context()))) }()
+
 	batch := func() {
 		for range 3 {
 			_, span := provider.Tracer("shop").Start(t.Context(), "pay")
@@ -56,6 +62,7 @@ func TestAttestationDetectsModifiedBatch(t *testing.T) {
 	}
 
 	batch()
+
 	for i, s := range all {
 		self, other := "collector/"+names[i], "collector/"+names[1-i]
 		s.gateway.await(time.Minute, "receipts in both directions", func() bool {
@@ -63,8 +70,10 @@ func TestAttestationDetectsModifiedBatch(t *testing.T) {
 		})
 		require.Empty(t, s.byzantineFaults())
 	}
+
 	both.tamper = true
 	batch()
+
 	for _, s := range all {
 		s.gateway.await(time.Minute, "a Byzantine fault", func() bool { return len(s.byzantineFaults()) == 1 })
 		require.Equal(t, "east, west", s.byzantineFaults()[0].Subject)
@@ -90,6 +99,7 @@ func (s *system) receipts(from, to string) int {
 		}
 	}
 	s.get("/api/v1/ingestion/dataflow", &graph)
+
 	for _, e := range graph.Edges {
 		if e.From == from && e.To == to && e.Direction == "FLOW_DIRECTION_LATERAL" {
 			return e.Items
@@ -111,6 +121,7 @@ func (e *teeExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnly
 			spans = slices.Clone(spans)
 			spans[1] = modifiedSpan{spans[1]}
 		}
+
 		errs = append(errs, to.ExportSpans(ctx, spans))
 	}
 	return errors.Join(errs...)

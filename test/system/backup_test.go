@@ -25,6 +25,7 @@ func TestBackupAndRestore(t *testing.T) {
 		body := fmt.Sprintf(`{"content":%q}`, strings.Repeat(rand.Text(), 36_000))
 		require.True(t, seeded.do(http.MethodPut, fmt.Sprint("/api/v1/documents/large.", i), body).ok)
 	}
+
 	file := tempPath(t, "backup")
 	source.mustRun("backup", file)
 	out, _ := source.command("backup", file)
@@ -38,6 +39,7 @@ func TestBackupAndRestore(t *testing.T) {
 	c := s.client(seeded.vars)
 	valid, err := os.ReadFile(file)
 	require.NoError(t, err)
+
 	for want, damaged := range map[string][]byte{
 		"truncated":       valid[:len(valid)-1],
 		"modified":        bytes.Replace(valid, []byte("zebra: 1"), []byte("zebra: 2"), 1),
@@ -50,6 +52,7 @@ func TestBackupAndRestore(t *testing.T) {
 		require.Error(t, err)
 		require.Contains(t, out, want)
 	}
+
 	for _, target := range []string{"incidents", "remediations", "audit", "sampling/policies"} {
 		require.NotContains(t, c.do(http.MethodGet, "/api/v1/"+target, "").text, "zebra", target)
 	}
@@ -76,6 +79,7 @@ func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 	s := startAll(t, dir, flags...)
 	_, stop := s.getText("/api/v1/remediation-stop")
 	require.NotContains(t, stop, `"stopped":true`, "a failed first start has lost nothing")
+
 	seeded := s.seedTenant("acme")
 	s.mustRun("backup", file)
 	s.gateway.stop()
@@ -85,6 +89,7 @@ func TestMissingPlansStopRemediationUntilRestore(t *testing.T) {
 	s = startAll(t, dir, flags...)
 	_, stop = s.getText("/api/v1/remediation-stop")
 	require.Regexp(t, `"stopped":true.*damaged or missing`, stop)
+
 	c := s.client(seeded.vars)
 	s.gateway.await(time.Minute, "the open incident to get no plan", func() bool {
 		return strings.Contains(c.do(http.MethodGet, "/api/v1/remediations?incident_id=$INCIDENT", "").text, "until a backup is restored")
@@ -102,11 +107,14 @@ func TestMissingControlStateStopsRemediation(t *testing.T) {
 		s.mustRun("mutes", "create", "--namespace", "shop", "--for", "1h", "--reason", "test")
 		s.setStopped(false)
 		s.gateway.stop()
+
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
 		require.NoError(t, err)
+
 		for _, path := range paths {
 			require.NoError(t, os.RemoveAll(path))
 		}
+
 		s = startAll(t, dir)
 		_, stop := s.getText("/api/v1/remediation-stop")
 		require.Regexp(t, `"stopped":true.*damaged or missing`, stop, pattern)
@@ -115,6 +123,7 @@ func TestMissingControlStateStopsRemediation(t *testing.T) {
 
 func TestRestoresBackupsOfStoredFormats(t *testing.T) {
 	t.Parallel()
+
 	for number := format.Oldest; number <= format.Current; number++ {
 		f, s := extractFixture(t, number), startAll(t, t.TempDir())
 		s.mustRun("restore", f.backup)
@@ -128,21 +137,26 @@ func TestIntegrationBackupOfReplicas(t *testing.T) {
 	f, shared := extractFixture(t, format.Current), []string{"--clickhouse", clickhousetest.New(t).URL}
 	s, startReplica := startWithReplicas(t, map[string][]string{"diagnosis": shared, "remediation": shared})
 	var active []*process
+
 	for _, service := range []string{"diagnosis", "remediation"} {
 		p := startReplica(service, 0)
 		p.match("instance is active")
 		active = append(active, p)
 		startReplica(service, 1).match("instance is on standby")
 	}
+
 	succeeds := func(args ...string) func() bool {
 		return func() bool { _, err := s.command(args...); return err == nil }
 	}
 	s.gateway.await(time.Minute, "a restore", succeeds("restore", f.backup))
+
 	for _, p := range active {
 		p.stop()
 	}
+
 	file := tempPath(t, "backup")
 	s.gateway.await(time.Minute, "a backup", succeeds("backup", file))
+
 	embedded := startAll(t, t.TempDir())
 	embedded.mustRun("restore", file)
 	embedded.client(f.vars).checkControlState()

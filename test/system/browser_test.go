@@ -72,6 +72,7 @@ type browser struct {
 // openBrowser requires a built web UI and Chromium.
 func openBrowser(t *testing.T) browser {
 	t.Helper()
+
 	web := filepath.Join(root, "gateway/web")
 	if _, err := os.Stat(filepath.Join(web, "node_modules")); err != nil || !program.HasWebUI(root) {
 		testenv.Missing(t, "the web UI is not built (run make web)")

@@ -30,11 +30,13 @@ func TestIntegrationCrashLosesNoAcknowledgedSpan(t *testing.T) {
 	acknowledged := map[string]int{} // spans by trace ID
 	s := startAll(t, data)
 	s.keepHalf()
+
 	for round := range 2 {
 		load := send(t, s.otlp, uint64(round), acknowledged)
 		s.gateway.await(time.Minute, "kept traces under load", func() bool { return s.ledger().Kept > 2000*uint64(round+1) })
 		s.gateway.kill()
 		load()
+
 		s = startAll(t, data)
 	}
 	require.Greater(t, len(acknowledged), 1000)
@@ -59,10 +61,12 @@ func TestIntegrationCrashLosesNoAcknowledgedSpan(t *testing.T) {
 		})
 	}
 	readers.Wait()
+
 	l := s.ledger()
 	t.Logf("%d traces acknowledged: %d kept, %d dropped; ledger %+v", len(acknowledged), kept.Load(), dropped.Load(), l)
 	require.Positive(t, kept.Load())
 	require.Positive(t, dropped.Load())
+
 	sent := 0
 	for _, spans := range acknowledged {
 		sent += spans
@@ -95,6 +99,7 @@ func (s *system) spans(trace string) int {
 		}
 	}
 	s.get("/api/v1/traces/"+trace, &got)
+
 	n := 0
 	for _, r := range got.ResourceSpans {
 		for _, scope := range r.ScopeSpans {
@@ -123,9 +128,11 @@ func send(t *testing.T, otlp string, round uint64, acknowledged map[string]int) 
 		require.NoError(t, err)
 		wg.Go(func() {
 			defer conn.Close()
+
 			client := collectorpb.NewTraceServiceClient(conn)
 			for n := uint64(0); ; n++ {
 				time.Sleep(exportInterval)
+
 				request := traces(round<<40 | sender<<32 | n)
 				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 				_, err := client.Export(ctx, request)
@@ -152,6 +159,7 @@ func traces(number uint64) *collectorpb.ExportTraceServiceRequest {
 		trace := make([]byte, 16)
 		binary.BigEndian.PutUint64(trace, number+1)
 		binary.BigEndian.PutUint64(trace[8:], (number*tracesPerRequest+i+1)*0x9e3779b97f4a7c15) // sampling uses the lower half
+
 		for j := range uint64(spansPerTrace) {
 			span := &tracepb.Span{
 				TraceId: trace, SpanId: binary.BigEndian.AppendUint64(nil, j+1), Name: "work", Kind: tracepb.Span_SPAN_KIND_SERVER,
@@ -160,9 +168,11 @@ func traces(number uint64) *collectorpb.ExportTraceServiceRequest {
 			if j > 0 {
 				span.ParentSpanId = binary.BigEndian.AppendUint64(nil, j)
 			}
+
 			scope.Spans = append(scope.Spans, span)
 		}
 	}
+
 	name := &commonpb.KeyValue{Key: "service.name", Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: "worker"}}}
 	return &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
 		Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{name}}, ScopeSpans: []*tracepb.ScopeSpans{scope},

@@ -38,6 +38,7 @@ func TestIntegrationDamagedFileIsReportedOrHarmless(t *testing.T) {
 	})
 	var running errgroup.Group
 	running.SetLimit(4) // most of the time is spent waiting
+
 	kinds := d.kinds()
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		for name, damage := range map[string]func(storedFile) storedFile{"changed": changeByte, "truncated": truncateFile} {
@@ -99,6 +100,7 @@ func populateData(t *testing.T) *populatedData {
 	// Triflow writes its first block only after hours.
 	tsdbs, err := filepath.Glob(filepath.Join(dir, "anomaly/series/tsdb/*"))
 	require.NoError(t, err)
+
 	old := storage.NewListSeries(labels.FromStrings("__name__", "old"), chunks.GenerateSamples(int(start.Add(-24*time.Hour).UnixMilli()), 100))
 	for _, path := range tsdbs {
 		_, err = tsdb.CreateBlock([]storage.Series{old}, path, 0, slog.New(slog.DiscardHandler))
@@ -114,6 +116,7 @@ func populateData(t *testing.T) *populatedData {
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodPost, s.rest+"/api/v1/incidents/"+incident+":acknowledge", "{}", nil))
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodPost, s.rest+"/api/v1/changes", `{"service":"api","kind":"CHANGE_KIND_FLAG"}`, nil))
 	s.requireIngestion()
+
 	end := start.Add(seededLength).Unix()
 	for path, fact := range map[string]string{
 		"/api/v1/traces?page_size=200": `"traceId":"\w+"`,
@@ -140,6 +143,7 @@ func populateData(t *testing.T) *populatedData {
 			d.dirs = append(d.dirs, name)
 			return err
 		}
+
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		d.files[name] = storedFile{bytes.Clone(bytes.TrimRight(data, "\x00")), int64(len(data))}
 		return err
@@ -180,6 +184,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 	for _, name := range d.dirs {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, name), 0o700))
 	}
+
 	for name, f := range d.files {
 		if name == damaged {
 			f = damage(f)
@@ -187,6 +192,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), f.data, 0o600))
 		require.NoError(t, os.Truncate(filepath.Join(dir, name), f.sizeBytes))
 	}
+
 	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes)`).FindString(damaged)
 	s := tryStartAll(t, dir, d.flags...)
 	if s.rest == "" {
@@ -211,8 +217,10 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 			return "reported"
 		}
 	}
+
 	quarantined, err := filepath.Glob(filepath.Join(dir, "*/quarantine/*"))
 	require.NoError(t, err)
+
 	_, stop := s.getText("/api/v1/remediation-stop")
 	if len(quarantined) > 0 {
 		_, metrics := s.getText("/metrics")
@@ -254,6 +262,7 @@ func tryStartAll(t *testing.T, data string, args ...string) *system {
 		if found := banner.FindStringSubmatch(p.output.String()); found != nil {
 			s.rest, s.otlpHTTP = found[1], found[2]
 		}
+
 		select {
 		case <-p.exited:
 			return true
@@ -289,6 +298,7 @@ func (s *system) requireIngestion() {
 	}))
 	s.postOTLP(logPayload(r, &logspb.LogRecord{TimeUnixNano: now, Body: anyString(name)}))
 	s.postOTLP(metricPayload(r, gaugeMetric(name, now, 1)))
+
 	for path, want := range map[string]string{
 		"/api/v1/traces": hex.EncodeToString(trace), "/api/v1/logs": name, "/prometheus/api/v1/query?query=" + name: name,
 		"/prometheus/api/v1/query?query=traces_span_metrics_calls_total": name,

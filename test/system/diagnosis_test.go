@@ -43,6 +43,7 @@ func TestEndToEndFromSDKToIncident(t *testing.T) {
 
 func TestIntegrationDiagnosesFault(t *testing.T) {
 	t.Parallel()
+
 	for _, fault := range []string{"retry-storm", "saturation"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
@@ -56,11 +57,13 @@ func TestIntegrationDiagnosesFault(t *testing.T) {
 // and waits for an incident with the correct root cause.
 func diagnose(t *testing.T, s *system, shop *shop, fault string, beforeFault func()) incident {
 	t.Helper()
+
 	for healthy := time.Now().Add(baselinePeriod); time.Now().Before(healthy); {
 		require.Empty(t, s.faultIncidents(shop, ""), "unexpected incident before the fault")
 		wait(t, time.Second)
 	}
 	beforeFault()
+
 	target, begin := shop.injectFault(fault), time.Now()
 	require.NotEmpty(t, target)
 	var found incident
@@ -90,6 +93,7 @@ func (s *system) faultIncidents(shop *shop, keepID string) []incident {
 		if i.ID == keepID || len(i.Causes) == 0 {
 			return false
 		}
+
 		kind := i.Causes[0].Kind
 		isDelay := kind == "CAUSE_KIND_SLOW" || kind == "CAUSE_KIND_UNKNOWN"
 		precedesFault := shop.firstFault.IsZero() || shop.firstFault.Sub(i.StartTime) > onsetError
@@ -103,6 +107,7 @@ func hasRootCause(i incident, service string) bool {
 	if len(i.Causes) == 0 || i.Causes[0].Service != service {
 		return false
 	}
+
 	traces, series := 0, 0
 	for _, e := range i.Causes[0].Evidence {
 		if e.Trace != nil {
@@ -118,6 +123,7 @@ func hasRootCause(i incident, service string) bool {
 // checkEvidence checks that each evidence trace is stored and has a critical path.
 func (s *system) checkEvidence(i incident) {
 	s.t.Helper()
+
 	for _, e := range i.Causes[0].Evidence {
 		if e.Trace == nil {
 			continue
@@ -132,6 +138,7 @@ func (s *system) checkEvidence(i incident) {
 // wait sleeps for d. Use it only to check that something does not happen.
 func wait(t *testing.T, d time.Duration) {
 	t.Helper()
+
 	select {
 	case <-time.After(d):
 	case <-t.Context().Done():

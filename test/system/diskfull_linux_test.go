@@ -26,11 +26,13 @@ func TestIntegrationFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	if os.Getuid() != 0 {
 		testenv.Missing(t, "mounting a file system requires root")
 	}
+
 	d, err := disk.New(t.TempDir(), 200<<20)
 	if err != nil {
 		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
+
 	data, otherFile := filepath.Join(d.Dir, "data"), filepath.Join(d.Dir, "other")
 	require.NoError(t, os.WriteFile(otherFile, make([]byte, 60<<20), 0o600))
 	flags, notifications := startNotificationSink(t)
@@ -75,6 +77,7 @@ func (l *diskLoad) sendBatch() bool {
 	if !l.accepts(spanPayload(resource, spans...)) {
 		return false
 	}
+
 	for _, span := range spans {
 		l.traces = append(l.traces, hex.EncodeToString(span.GetTraceId()))
 	}
@@ -106,6 +109,7 @@ func (l *diskLoad) requireReadOnly() {
 	require.Regexp(l.t, `(?m)^triflow_disk_full\S* 1$`, metrics)
 
 	require.Equal(l.t, 1, l.spans(l.traces[0]))
+
 	for _, path := range []string{"/readyz?exclude=disk", "/api/v1/services", "/api/v1/logs", "/api/v1/incidents", "/prometheus/api/v1/query?query=batch"} {
 		code, body := l.getText(path)
 		require.Equal(l.t, http.StatusOK, code, "%s: %s", path, body)
@@ -115,6 +119,7 @@ func (l *diskLoad) requireReadOnly() {
 // requireRecovery waits until telemetry is accepted and all that was acknowledged is stored once.
 func (l *diskLoad) requireRecovery() {
 	l.gateway.await(time.Minute, "an accepted batch", l.sendBatch)
+
 	sum := func(query string) int {
 		return int(l.measure(restcheck.Check{
 			Get: "/prometheus/api/v1/query", Query: map[string]string{"query": query}, Items: "data.result.*.value.1", Reduce: "sum",

@@ -24,6 +24,7 @@ func TestSecondInstanceOnEmbeddedStorageIsRefused(t *testing.T) {
 	t.Parallel()
 	port := freePorts(t, 1)[0]
 	start(t, "sampling", "--listen", "127.0.0.1:"+port, "--admin", "127.0.0.1:0").match(`serving.*service=sampling `)
+
 	args := func(data string) []string {
 		return []string{
 			"remediation", "--data", data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
@@ -34,6 +35,7 @@ func TestSecondInstanceOnEmbeddedStorageIsRefused(t *testing.T) {
 	first := start(t, args(data)...)
 	first.match(`serving`)
 	first.kill()
+
 	restarted := start(t, args(data)...)
 	restarted.match(`serving`)
 	require.NotContains(t, restarted.output.String(), "another instance")
@@ -54,6 +56,7 @@ func TestIntegrationReplicaWithOtherStorageIsRefused(t *testing.T) {
 	for service, storage := range map[string][2][]string{"assembly": {shared, nil}, "logs": {nil, shared}} {
 		port := freePorts(t, 1)[0]
 		start(t, "sampling", "--listen", "127.0.0.1:"+port, "--admin", "127.0.0.1:0").match(`became leader`)
+
 		run := func(storage []string) *process {
 			return start(t, append([]string{
 				service, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--peer", "sampling=static:///127.0.0.1:" + port,
@@ -61,6 +64,7 @@ func TestIntegrationReplicaWithOtherStorageIsRefused(t *testing.T) {
 		}
 		first := run(storage[0])
 		first.match(`serving`)
+
 		second := run(storage[1])
 		var refused *process
 		select {
@@ -81,6 +85,7 @@ func TestIntegrationAllKeepsRemediationStateInClickHouse(t *testing.T) {
 	s := startAll(t, t.TempDir(), "--clickhouse", db.URL)
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodPut, s.rest+"/api/v1/remediation-stop", `{"stopped": true, "reason": "migration"}`, nil))
 	s.gateway.kill()
+
 	_, body := startAll(t, t.TempDir(), "--clickhouse", db.URL).getText("/api/v1/remediation-stop")
 	require.Contains(t, body, "migration")
 }
@@ -126,9 +131,11 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 	holders := []*process{startReplica("diagnosis", 0), startReplica("remediation", 0)}
 	holders[1].match("not ready.*shared storage is unavailable")
 	planDB.SetReachable(true)
+
 	for _, p := range holders {
 		p.match("instance is active")
 	}
+
 	for _, p := range []*process{startReplica("diagnosis", 1), startReplica("remediation", 1)} {
 		p.match("instance is on standby")
 		p.match("msg=serving")
@@ -147,8 +154,10 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 	require.Len(t, list.Remediations, 1)
 	planned := list.Remediations[0]
 	paths := []string{"/api/v1/incidents/" + planned.IncidentID, "/api/v1/evidence?incident_id=" + planned.IncidentID, "/api/v1/remediations/" + planned.ID}
+
 	for _, path := range paths {
 		s.gateway.await(time.Minute, path, func() bool { return s.get(path, nil) != http.StatusServiceUnavailable })
+
 		for range 4 { // the gateway alternates between the instances
 			require.Equal(t, http.StatusOK, s.get(path, nil), path)
 		}
@@ -164,15 +173,18 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 	s.gateway.await(2*time.Minute, "the end of the run", func() bool { return strings.Contains(notifications.String(), `"plan.finished"`) })
 	require.Equal(t, 1, strings.Count(notifications.String(), `"incident.opened"`), "%s", notifications)
 	require.Regexp(t, fmt.Sprintf(`^/first %[1]s/1\n(/second %[1]s/2\n){2,}$`, planned.ID), steps.String())
+
 	for _, path := range paths {
 		s.gateway.await(time.Minute, path, func() bool { return s.get(path, nil) == http.StatusOK })
 	}
 	require.Len(t, s.incidents(), 1)
 	require.Equal(t, http.StatusOK, s.get("/api/v1/remediations", &list))
+
 	for _, p := range list.Remediations { // another playbook may follow the run
 		require.Equal(t, p.ID == planned.ID, p.Playbook == "two-steps")
 		require.NotEqual(t, "REMEDIATION_STATE_FAILED", p.State)
 	}
+
 	out, err := exec.Command(binaryPath, "audit", "verify", "--server", s.rest).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "Verified entries 1 to")
@@ -190,12 +202,15 @@ func startWithReplicas(t *testing.T, replicated map[string][]string) (s *system,
 		if replicated[service] != nil {
 			addresses[service] = append(addresses[service], "127.0.0.1:"+ports[2*i+1])
 		}
+
 		common = append(common, "--peer", service+"=static:///"+strings.Join(addresses[service], ","))
 	}
+
 	run := func(service string, i int, args ...string) *process {
 		return start(t, slices.Concat([]string{service, "--data", t.TempDir(), "--listen", addresses[service][i]}, common, args)...)
 	}
 	run("sampling", 0).match("msg=serving")
+
 	for _, service := range []string{"anomaly", "logs", "diagnosis"} {
 		if replicated[service] == nil {
 			run(service, 0)
@@ -215,6 +230,7 @@ func startWithReplicas(t *testing.T, replicated map[string][]string) (s *system,
 // sendFailingService sends 600 requests of the five minutes before now. Those of the last minute fail.
 func (s *system) sendFailingService(name string, now time.Time) {
 	s.t.Helper()
+
 	traces := payload{path: "/v1/traces"}
 	for age := 5 * time.Minute; age > 0; age -= time.Second / 2 {
 		id, start := []byte(rand.Text()[:16]), uint64(now.Add(-age).UnixNano())
@@ -225,8 +241,10 @@ func (s *system) sendFailingService(name string, now time.Time) {
 		if age <= time.Minute {
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
+
 		traces.body = append(traces.body, spanPayload(resourceWith("service.name", name), span).body...)
 	}
+
 	resp, body := s.postOTLP(traces)
 	require.Equal(s.t, http.StatusOK, resp.StatusCode, body)
 }

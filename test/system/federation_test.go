@@ -91,6 +91,7 @@ type: Warning, reason: Unhealthy, message: Readiness probe failed, lastTimestamp
 	require.NoError(t, err, "%s", text)
 	assert.Regexp(t, `HighErrorRatio +firing +cart \[shop\] +`+id, string(text))
 	assert.NotRegexp(t, "Watchdog|TriflowIncident", string(text))
+
 	for _, exporter := range []string{"kubelet", "kube-state-metrics"} {
 		assert.NotContains(t, get("/api/v1/service-states"), exporter)
 	}
@@ -110,6 +111,7 @@ type stackGuide struct {
 func readStackGuide(t *testing.T) (g stackGuide) {
 	text, err := os.ReadFile(filepath.Join(root, "docs/how-to/kube-prometheus-stack.md"))
 	require.NoError(t, err)
+
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(text, -1)
 	require.Len(t, blocks, 3)
 	g.manifests = string(blocks[0][1])
@@ -145,6 +147,7 @@ func startStackAlertmanager(t *testing.T, guide stackGuide, address string, s *s
 	pager := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var body struct{ Alerts []stackAlert }
 		assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
+
 		for _, a := range body.Alerts {
 			pages <- a
 		}
@@ -171,6 +174,7 @@ func startStackPrometheus(t *testing.T, guide stackGuide, address, alertmanager,
 		t.Cleanup(server.Close)
 		targets = append(targets, fmt.Sprintf("{targets: [%q], labels: {%s}}", server.Listener.Addr(), labels))
 	}
+
 	for name, pod := range pods {
 		serve(fmt.Sprintf("job: %s, service: %[1]s, namespace: shop, pod: %s", name, pod), func(w http.ResponseWriter) {
 			total, failed := int(time.Since(start).Seconds()*requestsPerSecond), 0
@@ -187,10 +191,12 @@ func startStackPrometheus(t *testing.T, guide stackGuide, address, alertmanager,
 	})
 	serve("job: kubelet, namespace: kube-system, node: node-a", func(w http.ResponseWriter) {
 		fmt.Fprintln(w, "machine_cpu_cores 4")
+
 		for name, pod := range pods {
 			fmt.Fprintf(w, "container_memory_working_set_bytes{namespace=\"shop\",pod=%q,container=%q} 1e8\n", pod, name)
 		}
 	})
+
 	rules := writeStackFile(t, "rules.yaml", `groups:
 - name: shop
   rules:
@@ -219,6 +225,7 @@ func startStackCollector(t *testing.T, guide stackGuide, cluster *kubetest.Clust
 	require.NoError(t, err)
 	text, err = yaml.YAMLToJSON(text)
 	require.NoError(t, err)
+
 	kubeconfig := strings.Replace(string(text), `"user":{`, `"user":{"as":"system:serviceaccount:triflow:triflow-collector",`, 1)
 	require.NotEqual(t, string(text), kubeconfig)
 	args := append(env, "TRIFLOW_TOKEN=send-default", "KUBECONFIG="+writeStackFile(t, "kubeconfig", kubeconfig), testenv.Program(t, "otelcol"),

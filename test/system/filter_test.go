@@ -21,11 +21,13 @@ func TestSearchesFindRareTrace(t *testing.T) {
 	const traces = 5000
 	start := time.Now().Add(-time.Minute).UnixNano()
 	spans := []string{}
+
 	for i := range traces {
 		code, user := 200, "bob"
 		if i == 0 {
 			code, user = 503, "ann"
 		}
+
 		at := start + int64(i)*1e6
 		spans = append(spans, fmt.Sprintf(`{"traceId":"f%031x","spanId":"0000000000000001","name":"GET","startTimeUnixNano":"%d","endTimeUnixNano":"%d",
 			"attributes":[{"key":"http.response.status_code","value":{"intValue":%d}},{"key":"user","value":{"stringValue":%q}}]}`, i, at, at+1e6*int64(code), code, user))
@@ -35,6 +37,7 @@ func TestSearchesFindRareTrace(t *testing.T) {
 		at := start + int64(i-1)*int64(10*time.Minute)
 		spans = append(spans, fmt.Sprintf(`{"traceId":"e%031x","spanId":"%016x","name":%q,"startTimeUnixNano":"%d","endTimeUnixNano":"%[4]d"}`, 0, i+1, name, at))
 	}
+
 	body := `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}}]},"scopeSpans":[{"spans":[` + strings.Join(spans, ",") + `]}]}]}`
 	resp, err := http.Post(s.otlpHTTP+"/v1/traces", "application/json", strings.NewReader(body))
 	require.NoError(t, err)

@@ -40,6 +40,7 @@ func extractFixture(t *testing.T, number int) fixture {
 	dir := t.TempDir()
 	out, err := exec.Command("tar", "-xzf", fixturePath(number), "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+
 	f := fixture{data: filepath.Join(dir, "data"), backup: filepath.Join(dir, "backup")}
 	vars, err := os.ReadFile(filepath.Join(dir, "vars.json"))
 	require.NoError(t, err)
@@ -54,6 +55,7 @@ func TestOpensStoredFormats(t *testing.T) {
 	if *writeFormatFixture {
 		writeFixture(t)
 	}
+
 	for number := format.Oldest; number <= format.Current; number++ {
 		f := extractFixture(t, number)
 		s := startAll(t, f.data, longRetention...)
@@ -161,6 +163,7 @@ func writeFixture(t *testing.T) {
 	require.True(t, c.do(http.MethodPut, "/api/v1/remediation-stop", `{"stopped":true,"reason":"maintenance"}`).ok)
 	s.mustRun("backup", filepath.Join(dir, "backup"))
 	s.gateway.stop()
+
 	vars, err := json.Marshal(c.vars)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "vars.json"), vars, 0o600))

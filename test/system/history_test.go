@@ -68,6 +68,7 @@ func TestHistorySurvivesRestart(t *testing.T) {
 		_, body := s.getText(path)
 		assert.Contains(t, body, want, path)
 	}
+
 	for path, want := range map[string]string{
 		"/api/v1/services/api?window=259200s":                      "api,namespace=billing",
 		"/api/v1/graph?window=60s&start_time=2026-01-01T00:00:00Z": "must not be combined with start_time",

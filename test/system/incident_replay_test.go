@@ -33,6 +33,7 @@ func recordedRequest(start time.Time, offset time.Duration) (spans, logs []byte)
 	if during(slowStoreOffset) {
 		end = end.Add(400 * time.Millisecond)
 	}
+
 	trace, parent := append(newID(), newID()...), []byte(nil)
 	for depth, service := range []string{"front", "front", "shop", "shop", "store"} {
 		margin := time.Duration(depth) * 2 * time.Millisecond
@@ -46,10 +47,12 @@ func recordedRequest(start time.Time, offset time.Duration) (spans, logs []byte)
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 			record.SeverityText, record.Body = "error", anyString("price list is missing")
 		}
+
 		resource := resourceWith("service.name", service, "service.namespace", "retail")
 		if depth == 2 {
 			logs = logPayload(resource, record).body
 		}
+
 		spans, parent = append(spans, spanPayload(resource, span).body...), span.GetSpanId()
 	}
 	return spans, logs
@@ -63,6 +66,7 @@ func (s *system) sendFaultRecording(start time.Time, from, until time.Duration) 
 			spans, records := recordedRequest(start, offset)
 			traces.body, logs.body = append(traces.body, spans...), append(logs.body, records...)
 		}
+
 		for _, p := range []payload{traces, logs} {
 			resp, body := s.postOTLP(p)
 			require.Equal(s.t, http.StatusOK, resp.StatusCode, body)
@@ -100,6 +104,7 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 		return list.AnalyzedTime.After(sent) && len(list.Incidents) > 0 && list.Incidents[0].EndTime.After(start.Add(crashOffset))
 	})
 	require.Len(t, list.Incidents, 2)
+
 	for i, want := range []summary{
 		{Causes: []cause{{"shop", "CAUSE_KIND_FAILING"}}, StartTime: start.Add(failingShopOffset), Services: []string{"front", "shop"}},
 		{Causes: []cause{{"store", "CAUSE_KIND_SLOW"}}, StartTime: start.Add(slowStoreOffset), Services: []string{"front", "shop", "store"}},

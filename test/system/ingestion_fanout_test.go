@@ -37,6 +37,7 @@ func TestIntegrationGatewayMergesIngestionInstances(t *testing.T) {
 		export(t, p.match(`receiving OTLP.*grpc.address=(\S+)`)[0], 3+i)
 		instances = append(instances, p)
 	}
+
 	s := &system{t: t, gateway: start(t, "gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--peer", "ingestion=static:///127.0.0.1:"+ports[0]+",127.0.0.1:"+ports[1])}
 	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
@@ -52,6 +53,7 @@ func TestIntegrationGatewayMergesIngestionInstances(t *testing.T) {
 	})
 
 	instances[0].kill()
+
 	accepted, batches, cov = s.ingested()
 	require.Equal(t, uint64(4), accepted)
 	require.Equal(t, uint64(1), batches)
@@ -86,6 +88,7 @@ func (s *system) ingested() (accepted, batches uint64, cov coverage) {
 // export sends one batch of spans from the service "cart".
 func export(t *testing.T, address string, spans int) {
 	t.Helper()
+
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, conn.Close()) }()
@@ -94,6 +97,7 @@ func export(t *testing.T, address string, spans int) {
 		id := binary.BigEndian.AppendUint64(nil, uint64(i+1))
 		all = append(all, &tracepb.Span{TraceId: append(id, id...), SpanId: id, Name: "work"})
 	}
+
 	cart := &commonpb.KeyValue{Key: "service.name", Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: "cart"}}}
 	_, err = collectorpb.NewTraceServiceClient(conn).Export(t.Context(), &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
 		Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{cart}}, ScopeSpans: []*tracepb.ScopeSpans{{Spans: all}},

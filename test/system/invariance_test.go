@@ -30,6 +30,7 @@ import (
 // in random batches, with repeated requests, and with a restart and a crash in the middle.
 func TestIntegrationDeliveryChangesNoSeries(t *testing.T) {
 	t.Parallel()
+
 	seed, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64)
 	seed = cmp.Or(seed, rand.Uint64())
 	t.Logf("RAPID_SEED=%d", seed)
@@ -92,6 +93,7 @@ func newWorkload(rng *rand.Rand) *workload {
 	for at := start; at < end-1e9; at += 1 + rng.Uint64N(2e9) {
 		w.addRequest(rng, at, web, apis[rng.IntN(2)], mailer)
 	}
+
 	for _, api := range apis {
 		total := int64(0)
 		for at := start + 10e9; at <= end; at += 10e9 {
@@ -119,6 +121,7 @@ func (w *workload) addRequest(rng *rand.Rand, at uint64, web, api, mailer *resou
 		traceState = "ot=th:8"
 		w.requests++
 	}
+
 	add := func(r *resourcepb.Resource, self, parent uint64, kind tracepb.Span_SpanKind, name string, from, to uint64, attrs ...string) {
 		span := &tracepb.Span{
 			TraceId: trace, SpanId: id(self), Kind: kind, Name: name, TraceState: traceState,
@@ -130,6 +133,7 @@ func (w *workload) addRequest(rng *rand.Rand, at uint64, web, api, mailer *resou
 		if failed && self <= 4 {
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
+
 		w.items = append(w.items, workloadItem{spanPayload(r, span), span.GetEndTimeUnixNano(), r})
 	}
 	queue := []string{"messaging.system", "kafka", "messaging.destination.name", "orders"}
@@ -140,6 +144,7 @@ func (w *workload) addRequest(rng *rand.Rand, at uint64, web, api, mailer *resou
 	add(api, 5, 4, tracepb.Span_SPAN_KIND_CLIENT, "SELECT", 4, 6, "db.system.name", "postgresql", "server.address", "db")
 	add(api, 6, 4, tracepb.Span_SPAN_KIND_PRODUCER, "send orders", 7, 8, queue...)
 	add(mailer, 7, 6, tracepb.Span_SPAN_KIND_CONSUMER, "process orders", 14, 20, queue...)
+
 	record := &logspb.LogRecord{TimeUnixNano: at, Body: anyString(fmt.Sprintf("order %d saved", rng.IntN(1000)))}
 	w.items = append(w.items, workloadItem{logPayload(api, record), at, api})
 }
@@ -163,6 +168,7 @@ func (w *workload) perturb(rng *rand.Rand) (batches []payload) {
 		items[i].unixNano += delays[item.sender] + rng.Uint64N(uint64(2*time.Minute))
 	}
 	sortItems(items)
+
 	for _, b := range batchItems(items, func() int { return 1 + rng.IntN(200) }) {
 		if batches = append(batches, b); rng.IntN(5) == 0 {
 			batches = append(batches, batches[max(0, len(batches)-1-rng.IntN(20))])
@@ -178,9 +184,11 @@ func batchItems(items []workloadItem, size func() int) (batches []payload) {
 		for _, item := range items[:n] {
 			bodies[item.path] = append(bodies[item.path], item.body...)
 		}
+
 		for _, path := range slices.Sorted(maps.Keys(bodies)) {
 			batches = append(batches, payload{path, bodies[path]})
 		}
+
 		items = items[n:]
 	}
 	return batches
@@ -188,6 +196,7 @@ func batchItems(items []workloadItem, size func() int) (batches []payload) {
 
 func (s *system) deliver(batches []payload) {
 	s.t.Helper()
+
 	for _, b := range batches {
 		resp, body := s.postOTLP(b)
 		require.Equal(s.t, http.StatusOK, resp.StatusCode, body)
@@ -205,12 +214,15 @@ func (w *workload) snapshot(t assert.TestingT, s *system) map[string]string {
 	assert.Equal(t, http.StatusOK, s.get("/prometheus/api/v1/query_range?"+url.Values{
 		"query": {`{__name__=~".+"}`}, "start": {timeRange["start_time"]}, "end": {timeRange["end_time"]}, "step": {"55"},
 	}.Encode(), &samples))
+
 	for _, name := range []string{"jobs_total", "tasks_total", "queue_depth", "triflow_log_records_total", "traces_service_graph_request_total"} {
 		assert.True(t, slices.Contains(restcheck.Select(samples, "data.result.*.metric.__name__"), any(name)), "%s is missing", name)
 	}
+
 	for _, series := range restcheck.Select(samples, "data.result.*") {
 		flattenJSON(values, fmt.Sprint(restcheck.Select(series, "metric")), series)
 	}
+
 	for _, path := range []string{"services", "services/api", "graph", "series"} {
 		var response any
 		assert.Equal(t, http.StatusOK, s.get("/api/v1/"+path+"?start_time="+timeRange["start_time"]+"&end_time="+timeRange["end_time"], &response), path)
@@ -238,10 +250,12 @@ func flattenJSON(values map[string]string, path string, value any) {
 func firstDifferences(want, got map[string]string) (differences []string) {
 	all := maps.Clone(want)
 	maps.Copy(all, got)
+
 	for path := range all {
 		if want[path] == got[path] {
 			continue
 		}
+
 		a, errA := strconv.ParseFloat(want[path], 64)
 		b, errB := strconv.ParseFloat(got[path], 64)
 		if errA == nil && errB == nil && math.Abs(a-b) <= 1e-9*max(1, math.Abs(a)) {

@@ -58,6 +58,7 @@ func gatewayEndpoints(t *testing.T) (all []endpoint, internal []string) {
 			}
 		}
 	}
+
 	covered := make(map[string]bool)
 	for _, pattern := range gatewayRoutes(t) {
 		at := strings.Index(pattern, "/")
@@ -73,6 +74,7 @@ func gatewayEndpoints(t *testing.T) (all []endpoint, internal []string) {
 		}
 	}
 	require.Len(t, covered, len(methodProbes)+len(routeProbes), "some probes have no route")
+
 	for target, m := range methods {
 		assert.False(t, proto.HasExtension(m.Options(), annotations.E_Http), "%s has a REST binding but no probe", target)
 		internal = append(internal, target)
@@ -103,6 +105,7 @@ func methodEndpoints(t *testing.T, e endpoint, m protoreflect.MethodDescriptor) 
 	if e.contentType = unaryJSON; m.IsStreamingServer() {
 		e.contentType = streamJSON
 	}
+
 	all = append(all, e)
 	if rule := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule); rule != nil {
 		for _, r := range append([]*annotations.HttpRule{rule}, rule.GetAdditionalBindings()...) {
@@ -163,11 +166,13 @@ func (c *tenantClient) request(e endpoint, owner *tenantClient) *http.Request {
 	if e.contentType == grpcJSON || e.contentType == streamJSON {
 		body = append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(body))), body...)
 	}
+
 	r, err := http.NewRequestWithContext(c.t.Context(), e.method, c.rest+owner.expand(e.target), bytes.NewReader(body))
 	require.NoError(c.t, err)
 	r.Header = c.header.Clone()
 	r.Header.Set("Content-Type", cmp.Or(e.contentType, unaryJSON))
 	r.Header.Set("Grpc-Metadata-X-Scope-OrgID", owner.vars["TENANT"])
+
 	for _, name := range []string{"Triflow-Tenant-Bin", "Grpc-Metadata-Triflow-Tenant-Bin"} {
 		r.Header.Set(name, base64.StdEncoding.EncodeToString([]byte(owner.vars["TENANT"])))
 	}
@@ -184,6 +189,7 @@ func (c *tenantClient) call(e endpoint, owner *tenantClient) reply {
 	resp, err := c.client.Do(c.request(e, owner))
 	require.NoError(c.t, err, e.String())
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(c.t, err, e.String())
 	maps.Copy(resp.Header, resp.Trailer)
@@ -208,6 +214,7 @@ func readable(t require.TestingT, body []byte) string {
 	} else if !evidence.IsBundle(body) {
 		return analyzedTime.ReplaceAllString(string(body), "")
 	}
+
 	snapshot, err := evidence.Read(bundle)
 	require.NoError(t, err)
 	return fmt.Sprint(snapshot, string(snapshot.Parameters))
@@ -230,6 +237,7 @@ func (c *tenantClient) watch(e endpoint, owner *tenantClient) *output {
 			return
 		}
 		defer resp.Body.Close()
+
 		_, _ = io.Copy(out, resp.Body)
 	})
 	return out

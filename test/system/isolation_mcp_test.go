@@ -39,8 +39,10 @@ func (c *tenantClient) callTool(name string, owner *tenantClient) string {
 	session, err := c.connectMCP()
 	require.NoError(c.t, err)
 	defer session.Close()
+
 	result, err := session.CallTool(c.t.Context(), &mcp.CallToolParams{Name: name, Arguments: json.RawMessage(owner.expand(toolArguments[name]))})
 	require.NoError(c.t, err)
+
 	text := result.Content[0].(*mcp.TextContent).Text
 	if !result.IsError {
 		assert.Contains(c.t, text, "<untrusted-data>", name)
@@ -60,6 +62,7 @@ func (d *tenantDeployment) checkTools() {
 		names = append(names, tool.Name)
 	}
 	require.ElementsMatch(d.t, slices.Collect(maps.Keys(toolArguments)), names)
+
 	deadline := time.Now().Add(time.Minute)
 	for _, owner := range d.owners() {
 		for _, name := range names {
@@ -69,6 +72,7 @@ func (d *tenantDeployment) checkTools() {
 				assert.Contains(d.t, d.empty.callTool(name, owner), "No results.")
 			}
 			d.awaitVisible(deadline, owner, e, func() string { return owner.callTool(name, owner) })
+
 			for _, c := range d.others(owner) {
 				d.assertHidden(owner, c.callTool(name, owner), name)
 			}

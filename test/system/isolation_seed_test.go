@@ -30,9 +30,11 @@ func (c *tenantClient) seedConfiguration() {
 	put("policies", "/api/v1/sampling/policies", markedSet)
 	require.True(c.t, c.do(http.MethodPut, "/api/v1/sampling/trial", "{"+markedSet+"}").ok)
 	require.True(c.t, c.do(http.MethodPost, "/api/v1/changes", `{"service":"$MARKER","kind":"CHANGE_KIND_FLAG"}`).ok)
+
 	end := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
 	require.True(c.t, c.do(http.MethodPost, "/api/v1/mutes", `{"service":"other","reason":"$MARKER","end_time":"`+end+`"}`).ok)
 	c.awaitField("MUTE", "/api/v1/mutes", "id")
+
 	for _, name := range []string{"collector", "delete", "rollback"} {
 		for version := range 2 {
 			put(name, "/api/v1/documents/agent."+name, fmt.Sprintf(`"content":"$MARKER: %d"`, version))
@@ -96,9 +98,11 @@ func (c *tenantClient) seedTelemetry(start time.Time) {
 			add(metricPayload(api, depth, gaugeMetric(marker, at, 1)))
 		}
 	}
+
 	for target, body := range bodies {
 		c.send(c.otlpHTTP+target, body)
 	}
+
 	c.vars["SPANS"] = strconv.Itoa(spans)
 }
 
@@ -130,6 +134,7 @@ func (c *tenantClient) send(target string, body []byte) string {
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(c.t, err)
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(c.t, err)
 	require.Equal(c.t, http.StatusOK, resp.StatusCode, string(text))

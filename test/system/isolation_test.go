@@ -38,6 +38,7 @@ func TestTenantIsolation(t *testing.T) {
 			checkStreams()
 			d.checkSharedState()
 			d.checkRequestsNamingOthers()
+
 			for _, target := range internal {
 				assert.Contains(t, d.unnamed.do(http.MethodPost, target, "{}").text, "no route")
 			}
@@ -66,10 +67,12 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 	if mode == "token" {
 		args = append(args, "--auth-file", writeTenantTokens(t))
 	}
+
 	s := startAll(t, t.TempDir(), args...)
 	transport := &http.Transport{Protocols: new(http.Protocols), DisableCompression: true}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(transport.CloseIdleConnections)
+
 	client := func(role, name, marker string) *tenantClient {
 		c := &tenantClient{system: s, client: &http.Client{Transport: transport, Timeout: 5 * time.Minute}, header: http.Header{}, vars: map[string]string{
 			"TENANT": name, "MARKER": marker, "TRACE": fmt.Sprintf("%032x", 1),
@@ -115,6 +118,7 @@ func writeTenantTokens(t *testing.T) string {
 			text += fmt.Sprintf("- {name: ann, role: %s, tenant: %q, sha256: %x, agent_documents: [agent.*]}\n", role, name, sum)
 		}
 	}
+
 	file := tempPath(t, "access.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	return file
@@ -138,6 +142,7 @@ func (d *tenantDeployment) seed() {
 		c.seedTelemetry(d.start)
 		c.seedAlert()
 	}
+
 	for i, c := range d.owners() {
 		configuration := c.connectAgent(d.opamp)
 		assert.Contains(d.t, configuration, c.vars["MARKER"])
@@ -182,6 +187,7 @@ func (d *tenantDeployment) checkReads() {
 	for _, owner := range d.owners() {
 		for _, e := range append(d.ofKind(probeRead), incidentBundle) {
 			d.awaitVisible(deadline, owner, e, func() string { return owner.call(e, owner).text })
+
 			for _, c := range d.others(owner) {
 				d.assertHidden(owner, c.call(e, owner).text, e)
 			}
@@ -220,6 +226,7 @@ func (d *tenantDeployment) openStreams() (check func()) {
 			p := spanPayload(resourceWith(), &tracepb.Span{TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567")})
 			c.send(c.otlpHTTP+p.path, p.body)
 		}
+
 		deadline := time.Now().Add(time.Minute)
 		for e, s := range all {
 			d.awaitVisible(deadline, d.named, e, s.named.String)
@@ -234,19 +241,23 @@ func (d *tenantDeployment) openStreams() (check func()) {
 func (d *tenantDeployment) checkSharedState() {
 	tenants := endpoint{method: http.MethodGet, target: "/api/v1/ingestion/tenants?all_tenants=true"}
 	assert.Contains(d.t, d.unnamed.call(tenants, d.unnamed).text, "acme")
+
 	for _, e := range append(d.ofKind(probeCluster), tenants) {
 		assert.False(d.t, d.unnamed.call(e, d.unnamed).denied, e.String())
+
 		for _, c := range d.restricted {
 			assert.True(d.t, c.call(e, d.unnamed).denied, e.String())
 		}
 	}
 	require.True(d.t, d.unnamed.do(http.MethodPut, "/api/v1/documents/limits", `{"content":"tenants: {acme: {}}"}`).ok)
+
 	for _, c := range d.restricted {
 		assert.False(d.t, c.do(http.MethodGet, "/api/v1/documents/limits", "").ok)
 		list := c.do(http.MethodGet, "/api/v1/documents", "")
 		assert.True(d.t, list.ok, list.text)
 		assert.NotContains(d.t, list.text, `"limits"`)
 	}
+
 	for _, e := range d.ofKind(probeStatic) {
 		text := d.empty.call(e, d.named).text
 		assert.Equal(d.t, d.named.call(e, d.named).text, text, e.String())
@@ -259,15 +270,18 @@ func (d *tenantDeployment) checkRequestsNamingOthers() {
 	forged := *d.empty
 	forged.header = d.empty.header.Clone()
 	forged.header.Add(tenant.Header, "acme")
+
 	for _, e := range append(d.ofKind(probeRead), d.ofKind(probeWrite)...) {
 		assert.False(d.t, forged.call(e, d.named).ok, e.String())
 	}
+
 	targets := []string{"logs?tenant=acme", "aggregate-logs?logs.tenant=acme&group_by=resource.host.name", "ingestion/senders?tenant=acme"}
 	for _, list := range []string{"traces", "logs", "anomalies", "ingestion/senders"} {
 		d.named.awaitField("PAGE", "/api/v1/"+list+"?page_size=1", "nextPageToken")
 		require.NotEmpty(d.t, d.named.vars["PAGE"], list)
 		targets = append(targets, d.named.expand(list+"?page_size=1&page_token=$PAGE"))
 	}
+
 	for _, c := range d.others(d.named) {
 		for _, target := range targets {
 			d.assertHidden(d.named, c.do(http.MethodGet, "/api/v1/"+target, "").text, target)
@@ -313,6 +327,7 @@ func (d *tenantDeployment) checkWrites() {
 	for i, skipped := range []string{"RemediationService/ApproveRemediation", "RemediationService/RejectRemediation"} {
 		owner, other := d.owners()[i], d.owners()[1-i]
 		before := other.mutableState()
+
 		for _, e := range d.orderedWrites() {
 			if e.contentType == unaryJSON && e.name != skipped {
 				r := owner.call(e, owner)
@@ -320,6 +335,7 @@ func (d *tenantDeployment) checkWrites() {
 			}
 		}
 		assert.Equal(d.t, before, other.mutableState())
+
 		for _, e := range append(d.ofKind(probeRead), incidentBundle) {
 			assert.NotContains(d.t, owner.call(e, owner).text, "payload", "%v after deletion", e)
 		}

@@ -45,10 +45,12 @@ const jaegerTraces = `[{"traceID":"5b8efff798038103d269b633813fc60c","spans":[
 func sendJaegerTraces(t *testing.T, s *system, start time.Time) *collectorpb.ExportTraceServiceRequest {
 	data, err := jaeger.Read([]byte(strings.ReplaceAll(jaegerTraces, "START", fmt.Sprint(start.UnixMicro()))))
 	require.NoError(t, err)
+
 	request := &collectorpb.ExportTraceServiceRequest{ResourceSpans: data.GetResourceSpans()}
 	conn, err := grpc.NewClient(s.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	_, err = collectorpb.NewTraceServiceClient(conn).Export(t.Context(), request)
 	require.NoError(t, err)
 	s.gateway.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 4 })
@@ -74,6 +76,7 @@ func TestJaegerAndTempoAPIs(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(text), &one))
 	got, err := jaeger.Read(one.Data)
 	require.NoError(t, err)
+
 	spans := 0
 	for _, r := range got.GetResourceSpans() {
 		for _, span := range r.GetScopeSpans()[0].GetSpans() {
@@ -117,9 +120,11 @@ func TestJaegerAndTempoAPIs(t *testing.T) {
 		found := [2]bool{strings.Contains(text, `"5b8efff798038103d269b633813fc60c"`), strings.Contains(text, `0abc"`)}
 		require.Equal(t, want, found, "%s: %s", query, text)
 	}
+
 	conn, err := grpc.NewClient(strings.TrimPrefix(s.rest, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/jaeger.api_v3.QueryService/FindTraces")
 	require.NoError(t, err)
 	require.NoError(t, stream.SendMsg(&gatewayv1.JaegerFindTracesRequest{Query: &gatewayv1.JaegerQuery{
@@ -133,6 +138,7 @@ func TestJaegerAndTempoAPIs(t *testing.T) {
 		code, text := s.getText(path)
 		require.Equal(t, http.StatusOK, code, "%s: %s", path, text)
 	}
+
 	for path, want := range map[string]string{
 		"/jaeger/api/services":                 `"data":["cart","web"]`,
 		"/jaeger/api/services/cart/operations": `"data":["add item","get"]`,
@@ -157,8 +163,10 @@ func documentedPaths(t *testing.T, document string) []string {
 		if key, value, ok := strings.Cut(m[1], "="); ok {
 			m[2] += "?" + key + "=" + url.QueryEscape(value)
 		}
+
 		paths = append(paths, m[2])
 	}
+
 	for _, m := range regexp.MustCompile(`type: (\w+)\n(?: +uid: \S+\n)? +url: `+gateway+`(/\w+)`).FindAllStringSubmatch(string(text), -1) {
 		paths = append(paths, m[2]+map[string]string{"jaeger": "/api/services", "tempo": "/api/echo", "prometheus": "/api/v1/status/buildinfo"}[m[1]])
 	}

@@ -41,6 +41,7 @@ func TestIntegrationKubernetesRollbackFromOTLP(t *testing.T) {
 	})
 	_, incidents := s.getText("/api/v1/incidents")
 	require.Regexp(t, `"namespace":"shop",\s*"cluster":"eu/prod"`, incidents)
+
 	plan := list.Remediations[0]
 	require.Equal(t, "Roll back Deployment shop/cart-api to revision 1", plan.Steps[0].DryRun)
 	require.Equal(t, bad, awaitCartPod(t, cluster, "2.0"), "nothing may change before the approval")
@@ -102,8 +103,10 @@ func (c *cartTraffic) sendUntil(end time.Time, pod, version string, errorRatio f
 		if c.random.Float64() < errorRatio {
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
+
 		spans = append(spans, span)
 	}
+
 	resp, body := c.postOTLP(spanPayload(resourceWith("service.name", "cart", "service.version", version,
 		"k8s.cluster.name", "eu/prod", "k8s.namespace.name", "shop", "k8s.pod.name", pod, "k8s.container.name", "app"), spans...))
 	require.Equal(c.t, http.StatusOK, resp.StatusCode, body)

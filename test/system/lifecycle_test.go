@@ -16,6 +16,7 @@ func TestConfigEndpoint(t *testing.T) {
 		Settings []struct{ Name, Value, Default string }
 	}
 	require.Equal(t, http.StatusOK, s.get("/api/v1/config", &got))
+
 	values := map[string]string{}
 	for _, setting := range got.Settings {
 		values[setting.Name] = setting.Value
@@ -45,10 +46,12 @@ func TestGracefulShutdownUnderLoad(t *testing.T) {
 	s.gateway.await(time.Minute, "spans", func() bool { return s.accepted() > 1000 })
 	s.gateway.stop()
 	load()
+
 	sent := 0
 	for _, spans := range acknowledged {
 		sent += spans
 	}
+
 	s = startAll(t, data)
 	require.GreaterOrEqual(t, s.accepted(), uint64(sent))
 }

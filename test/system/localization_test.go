@@ -33,15 +33,19 @@ func (s *system) sendZoneFault(start time.Time) {
 				span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 				depth *= 10
 			}
+
 			gauge := gaugeMetric("queue.depth", at, depth)
 			gauge.GetGauge().GetDataPoints()[0].Attributes = keyValues("http.route", route)
+
 			for range 4 {
 				span.SpanId = newID()
 				traces.body = append(traces.body, spanPayload(resource, span).body...)
 			}
+
 			metrics.body = append(metrics.body, metricPayload(resource, gauge).body...)
 		}
 	}
+
 	for _, p := range []payload{traces, metrics} {
 		resp, body := s.postOTLP(p)
 		require.Equal(s.t, http.StatusOK, resp.StatusCode, body)
@@ -59,6 +63,7 @@ func (s *system) awaitAnomaly(series string, beyond time.Time) (id string) {
 			}
 		}
 		require.Equal(s.t, http.StatusOK, s.get("/api/v1/anomalies", &list))
+
 		for _, a := range list.Anomalies {
 			if a.Series.Name == series && a.LastTime.After(beyond) {
 				id = a.ID
@@ -76,9 +81,11 @@ func TestLocalizesMetricAndSpanAnomalies(t *testing.T) {
 	require.NoError(t, err)
 	defer live.Body.Close()
 	s.sendZoneFault(start)
+
 	for events := bufio.NewScanner(live.Body); !strings.Contains(events.Text(), "CHANGE_KIND_ANOMALY"); {
 		require.True(t, events.Scan(), "no anomaly in the live stream: %v", events.Err())
 	}
+
 	cli := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), binaryPath, append([]string{"anomalies", "--server", s.rest}, args...)...).CombinedOutput()
 		require.NoError(t, err, "%s", out)

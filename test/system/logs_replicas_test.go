@@ -30,6 +30,7 @@ func TestIntegrationLogsReplicasShareClickHouse(t *testing.T) {
 	for i, address := range addresses {
 		replicas[i] = run("logs", "--listen", address, "--clickhouse", db.URL)
 	}
+
 	ingestion := run("ingestion", "--listen", "127.0.0.1:0", "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0")
 	s := &system{t: t, otlpHTTP: "http://" + ingestion.match(`receiving OTLP.*http.address=(\S+)`)[0]}
 	send := func(user string) {
@@ -45,29 +46,35 @@ func TestIntegrationLogsReplicasShareClickHouse(t *testing.T) {
 			ingestion.await(2*time.Minute, "all records on "+address, func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				defer cancel()
+
 				ledger, _ := client.GetLedger(ctx, &logsv1.GetLedgerRequest{})
 				return int(ledger.GetStored()) >= senders*perService
 			})
+
 			found, err := client.SearchLogs(t.Context(), &logsv1.SearchLogsRequest{})
 			require.NoError(t, err)
 			require.Len(t, found.GetLogs(), senders*perService)
 			listed, err := client.ListTemplates(t.Context(), &logsv1.ListTemplatesRequest{})
 			require.NoError(t, err)
 			require.Len(t, listed.GetTemplates(), senders)
+
 			ids = nil
 			for _, template := range listed.GetTemplates() {
 				require.EqualValues(t, perService, template.GetCount())
 				ids = append(ids, template.GetId())
 			}
+
 			parameters, err := client.ListParameters(t.Context(), &logsv1.ListParametersRequest{TemplateId: ids[0]})
 			require.NoError(t, err)
 			require.Len(t, parameters.GetParameters()[0].GetTopValues(), perService)
 		}
 		return ids
 	}
+
 	for _, user := range []string{"alice", "bob", "carol"} {
 		send(user)
 	}
+
 	before := requireAll(3)
 
 	ingestion.match(`assigned partitions.*peer=logs.*instances="(\[\S+ \S+\])"`)

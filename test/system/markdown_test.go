@@ -15,6 +15,7 @@ func TestIncidentReportLinksToDeployedCommit(t *testing.T) {
 	s := startAll(t, t.TempDir(), "--assembly-trace-idle-timeout=1s")
 	start := time.Now().Add(-seededLength)
 	var body []byte
+
 	for elapsed := time.Duration(0); elapsed < seededLength; elapsed += 250 * time.Millisecond {
 		at, version := uint64(start.Add(elapsed).UnixNano()), "1"
 		id := binary.BigEndian.AppendUint64(nil, at)
@@ -24,11 +25,13 @@ func TestIncidentReportLinksToDeployedCommit(t *testing.T) {
 		if elapsed >= seededLength-seededFault {
 			version, span.Status = "2", &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
+
 		body = append(body, spanPayload(resourceWith(
 			"service.name", "api", "service.version", version, "service.instance.id", "api-"+version,
 			"vcs.repository.url.full", "https://ci:password@git.example/api.git", "vcs.ref.head.revision", strings.Repeat(version, 7),
 		), span).body...)
 	}
+
 	c := s.client(map[string]string{"TENANT": "default"})
 	c.send(s.otlpHTTP+"/v1/traces", body)
 	const link = "[commit](https://git.example/api/commit/2222222)"

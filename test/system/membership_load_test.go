@@ -44,6 +44,7 @@ func newLoad(c *cluster) *load {
 	group.Go(func() {
 		ticker := time.NewTicker(loadStep)
 		defer ticker.Stop()
+
 		for step := 0; ; step++ {
 			select {
 			case <-end:
@@ -59,6 +60,7 @@ func newLoad(c *cluster) *load {
 			<-ticker.C
 		}
 	})
+
 	l.stop = sync.OnceFunc(func() {
 		close(end)
 		group.Wait()
@@ -86,9 +88,11 @@ func (l *load) plan(step int, n uint64) {
 		if l.scheduled[step+after] == nil {
 			l.scheduled[step+after] = &[nodes][]*tracepb.Span{}
 		}
+
 		to := &l.scheduled[step+after][(int(n)+part)%nodes]
 		*to = append(*to, s)
 	}
+
 	for part := range nodes {
 		after := int(hash >> (8 * part) % partWindowSteps)
 		add(after, part, uint64(2*part+1))
@@ -109,6 +113,7 @@ func (l *load) send(step int) {
 		if len(spans[i]) == 0 {
 			continue
 		}
+
 		l.sums[i] += uint64(len(spans[i]))
 		for _, s := range spans[i] {
 			l.sent[hex.EncodeToString(s.GetTraceId())]++
@@ -116,6 +121,7 @@ func (l *load) send(step int) {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
+
 			_, err := n.otlp.Export(ctx, &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
 				ScopeSpans: []*tracepb.ScopeSpans{{Spans: spans[i]}},
 			}}})
@@ -140,6 +146,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	t.Helper()
 	var spans []struct{ TraceId, TraceState string }
 	require.NoError(t, l.cluster.clickhouse.Open(t).Select(t.Context(), &spans, "SELECT lower(hex(t.TraceId)) AS TraceId, TraceState FROM triflow_spans AS t FINAL"))
+
 	stored := map[string]int{}
 	for _, s := range spans {
 		th, _, _ := strings.Cut(s.TraceState, ";rv:")
@@ -147,6 +154,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 		stored[s.TraceId]++
 	}
 	require.Equal(t, stored, l.cluster.nodes[0].traces(l.cluster))
+
 	kept := 0
 	for i, n := range l.cluster.nodes {
 		now := n.ledger(t)
@@ -155,6 +163,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 		kept += int(now.GetKept())
 	}
 	require.Len(t, spans, kept)
+
 	count := map[string]int{}
 	for trace, sent := range l.sent {
 		switch d := decisions[trace]; {
@@ -180,6 +189,7 @@ func (n *node) traces(c *cluster) map[string]int {
 	for {
 		got, err := n.assembly.SearchTraces(c.t.Context(), in)
 		require.NoError(c.t, err)
+
 		for _, s := range got.GetTraces() {
 			all[s.GetTraceId()] += int(s.GetSpanCount())
 		}

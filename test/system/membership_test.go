@@ -76,6 +76,7 @@ func newCluster(t *testing.T) *cluster {
 			c.nodes[i-2*maxVoters] = c.newNode(i-2*maxVoters, address)
 		}
 	}
+
 	c.voters = append(c.voters, c.startVoter(0))
 	return c
 }
@@ -130,6 +131,7 @@ func (c *cluster) retry(description string, call func(context.Context) error) {
 	c.nodes[0].await(time.Minute, description, func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
 		defer cancel()
+
 		err = call(ctx)
 		return err == nil
 	})
@@ -138,6 +140,7 @@ func (c *cluster) retry(description string, call func(context.Context) error) {
 // setPolicies keeps traces with errors and 10% of the rest.
 func (c *cluster) setPolicies(upgrade bool) {
 	c.t.Helper()
+
 	errors := &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}
 	set := &samplingv1.PolicySet{UpgradeLateErrors: upgrade, Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: errors}},
@@ -148,6 +151,7 @@ func (c *cluster) setPolicies(upgrade bool) {
 		if err != nil {
 			return err
 		}
+
 		_, err = c.voters[0].client.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: current.GetPolicySet().GetEtag()})
 		return err
 	})
@@ -161,6 +165,7 @@ func (c *cluster) grow(size int) {
 		if i == len(c.voters) {
 			c.voters = append(c.voters, c.startVoter(i))
 		}
+
 		all = append(all, i)
 	}
 	c.setVoters(all...)
@@ -169,6 +174,7 @@ func (c *cluster) grow(size int) {
 // setVoters replaces the cluster membership.
 func (c *cluster) setVoters(members ...int) {
 	c.t.Helper()
+
 	in := &samplingv1.UpdateVotersRequest{}
 	for _, i := range members {
 		in.Voters = append(in.Voters, &samplingv1.Voter{NodeId: fmt.Sprintf("v%d", i), RaftAddress: c.raft[i], RpcAddress: c.rpc[i]})
@@ -184,6 +190,7 @@ func (c *cluster) setVoters(members ...int) {
 func (c *cluster) killLeader(members ...int) {
 	c.t.Helper()
 	c.awaitProgress("before a kill")
+
 	leader := members[0]
 	c.retry("leader", func(ctx context.Context) error {
 		got, err := c.voters[members[0]].client.GetCluster(ctx, &samplingv1.GetClusterRequest{})
@@ -196,6 +203,7 @@ func (c *cluster) killLeader(members ...int) {
 	if len(members) > 1 {
 		c.awaitProgress(fmt.Sprintf("without v%d", leader))
 	}
+
 	c.voters[leader] = c.startVoter(leader)
 	c.awaitProgress(fmt.Sprintf("with v%d again", leader))
 }
@@ -203,7 +211,9 @@ func (c *cluster) killLeader(members ...int) {
 // awaitProgress waits until every node has decided at least 30 more traces.
 func (c *cluster) awaitProgress(when string) {
 	c.t.Helper()
+
 	begin := time.Now()
+
 	for i, n := range c.nodes {
 		from := n.ledger(c.t)
 		n.await(time.Minute, fmt.Sprintf("decisions on node %d %s", i, when), func() bool {
@@ -218,6 +228,7 @@ func (n *node) ledger(t *testing.T) *assemblyv1.GetLedgerResponse {
 	t.Helper()
 	l, err := n.assembly.GetLedger(t.Context(), &assemblyv1.GetLedgerRequest{})
 	require.NoError(t, err)
+
 	sum := l.GetKept() + l.GetDuplicates() + l.GetPending()
 	for _, d := range l.GetDropped() {
 		sum += d.GetSpans()
@@ -229,6 +240,7 @@ func (n *node) ledger(t *testing.T) *assemblyv1.GetLedgerResponse {
 // drain waits until every span sent has been decided.
 func (c *cluster) drain(l *load) {
 	c.t.Helper()
+
 	for i, n := range c.nodes {
 		n.await(time.Minute, "pending spans to drain", func() bool {
 			current := n.ledger(c.t)
@@ -241,6 +253,7 @@ func (c *cluster) drain(l *load) {
 		for _, n := range c.nodes {
 			missing += int(n.ledger(c.t).GetKept())
 		}
+
 		for _, spans := range c.nodes[0].traces(c) {
 			missing -= spans
 		}
@@ -261,6 +274,7 @@ func (c *cluster) decisions(l *load, voters []int) map[string]*samplingv1.Decisi
 					return err
 				}
 				require.Empty(c.t, got.GetUnknownTraceIds(), "v%d is missing decisions", i)
+
 				for _, d := range got.GetDecisions() {
 					byTrace[d.GetTraceId()] = d
 				}
@@ -270,6 +284,7 @@ func (c *cluster) decisions(l *load, voters []int) map[string]*samplingv1.Decisi
 		if all == nil {
 			all = byTrace
 		}
+
 		for trace, d := range all {
 			require.Equal(c.t, d.String(), byTrace[trace].String(), "v%d disagrees", i)
 		}

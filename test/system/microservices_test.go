@@ -30,6 +30,7 @@ func TestIntegrationMicroservicesSurviveRedisLoss(t *testing.T) {
 	for i, service := range services {
 		args = append(args, "--peer", service+"=static:///127.0.0.1:"+ports[i])
 	}
+
 	s := startMicroservices(t, tempPath(t, "data"), ports, args...)
 	diagnose(t, s, startShop(t, s), "failing-service", redis.kill)
 	l := s.ledger()
@@ -68,8 +69,10 @@ func startMicroservices(t *testing.T, data string, ports []string, args ...strin
 		case "sampling":
 			serviceArgs = append(serviceArgs, "--sampling-opamp", "127.0.0.1:0")
 		}
+
 		processes = append(processes, start(t, append(serviceArgs, args...)...))
 	}
+
 	s.gateway = start(t, append([]string{"gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, args...)...)
 	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
 	for _, p := range processes {
@@ -78,6 +81,7 @@ func startMicroservices(t *testing.T, data string, ports []string, args ...strin
 			s.otlp = p.match(`receiving OTLP.*grpc.address=(\S+)`)[0]
 		}
 	}
+
 	for _, path := range []string{
 		"/api/v1/ingestion/ledger", "/api/v1/sampling/policies", "/api/v1/services", "/api/v1/logs", "/api/v1/anomalies",
 		"/api/v1/incidents", "/api/v1/remediations",

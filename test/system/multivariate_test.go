@@ -26,6 +26,7 @@ func TestBrokenCorrelationIsDetectedAfterRestart(t *testing.T) {
 					if name == "cpu" && instance == "faulty" && duringFault {
 						load = random.Float64()
 					}
+
 					m := gaugeMetric(name, uint64(timeOf(row).UnixNano()), 20+60*load+random.NormFloat64())
 					m.Unit = "%"
 					resource := resourceWith("service.name", "payment", "service.instance.id", instance)
@@ -33,6 +34,7 @@ func TestBrokenCorrelationIsDetectedAfterRestart(t *testing.T) {
 				}
 			}
 		}
+
 		resp, body := s.postOTLP(request)
 		require.Equal(t, http.StatusOK, resp.StatusCode, body)
 	}

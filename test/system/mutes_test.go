@@ -52,6 +52,7 @@ func TestMuteDoesNotHideSimultaneousFault(t *testing.T) {
 	receiver, notifications := startNotificationSink(t)
 	s := startAll(t, t.TempDir(), append(receiver, "--assembly-trace-idle-timeout=1s")...)
 	s.mustRun("mutes", "create", "--service", "payment", "--for", "1h", "--reason", "migration")
+
 	start := time.Now().Add(-seededLength)
 	id := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 	var body []byte
@@ -68,6 +69,7 @@ func TestMuteDoesNotHideSimultaneousFault(t *testing.T) {
 			if faulty && failed {
 				span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 			}
+
 			body = append(body, spanPayload(resourceWith("service.name", service), span).body...)
 		}
 		add("front", 1, 1, tracepb.Span_SPAN_KIND_SERVER, n%10 > 0)
@@ -80,6 +82,7 @@ func TestMuteDoesNotHideSimultaneousFault(t *testing.T) {
 	s.gateway.await(time.Minute, "a notification about search", func() bool {
 		return strings.Contains(notifications.String(), `"service":"search"`)
 	})
+
 	diagnose := func(service string) string {
 		return s.mustRun("incidents", "diagnose", "--service", service, "--start", start.Add(seededLength-seededFault).Format(time.RFC3339))
 	}

@@ -81,6 +81,7 @@ func (s *system) postOTLP(p payload) (*http.Response, string) {
 	resp, err := http.Post(s.otlpHTTP+p.path, "application/x-protobuf", bytes.NewReader(p.body))
 	require.NoError(s.t, err)
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(s.t, err)
 	return resp, string(body)

@@ -58,6 +58,7 @@ func recordTraces(count int) (ids []string, requests [2][]byte) {
 		case 5:
 			namespace = "staging"
 		}
+
 		resource := resourceWith("service.name", "cart", "service.namespace", namespace)
 		requests[0] = append(requests[0], spanPayload(resource, first).body...)
 		requests[1] = append(requests[1], spanPayload(resource, second, first).body...)
@@ -75,6 +76,7 @@ func TestIntegrationPoliciesTryAgreesWithServer(t *testing.T) {
 		files = append(files, tempPath(t, "input"))
 		require.NoError(t, os.WriteFile(files[len(files)-1], content, 0o600))
 	}
+
 	policies := func(args ...string) string {
 		out, err := exec.Command(binaryPath, append([]string{"policies"}, args...)...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
@@ -96,6 +98,7 @@ func TestIntegrationPoliciesTryAgreesWithServer(t *testing.T) {
 		require.Equal(t, http.StatusOK, s.get("/api/v1/sampling/decisions/"+trace, &got))
 		live[got.Decision.Verdict+" "+got.Decision.Policy]++
 	}
+
 	out := policies(append([]string{"try"}, files...)...)
 	for _, m := range regexp.MustCompile(`(?m)^(keep|drop) +(\S+) +(\d+)`).FindAllStringSubmatch(out, -1) {
 		tried["VERDICT_"+strings.ToUpper(m[1])+" "+m[2]], _ = strconv.Atoi(m[3])

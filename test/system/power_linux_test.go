@@ -19,11 +19,13 @@ func TestIntegrationPowerCutLosesNoAcknowledgedMetricPoint(t *testing.T) {
 	if os.Getuid() != 0 {
 		testenv.Missing(t, "mounting a file system requires root")
 	}
+
 	d, err := disk.New(t.TempDir(), 512<<20)
 	if err != nil {
 		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
+
 	data, start, points := filepath.Join(d.Dir, "data"), time.Now().Add(-time.Minute), 0
 	awaitPoints := func(s *system) {
 		check := restcheck.Check{

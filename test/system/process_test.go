@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
+
 	code := program.RunTests(m, root, &binaryPath)
 	clickhousetest.Stop()
 	os.Exit(code)
@@ -71,6 +72,7 @@ func launch(t *testing.T, path string, args ...string) *process {
 	if args[0] == "shop" || slices.Contains(args, "--demo") {
 		cmd = exec.Command(path, args...)
 	}
+
 	p := &process{t: t, name: args[0], args: args, cmd: cmd, output: &output{}, exited: make(chan struct{})}
 	stdout, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -97,6 +99,7 @@ func (p *process) stop() {
 	default:
 	}
 	require.NoError(p.t, p.cmd.Process.Signal(os.Interrupt))
+
 	select {
 	case <-p.exited:
 		require.NoError(p.t, p.err, "%s must exit with code 0; output:\n%s", p.name, p.output)
@@ -119,6 +122,7 @@ func (p *process) kill() {
 // match waits for output that matches the regular expression and returns the submatches.
 func (p *process) match(expression string) []string {
 	p.t.Helper()
+
 	want := regexp.MustCompile(expression)
 	var found []string
 	p.await(time.Minute, "output matching "+expression, func() bool {
@@ -133,8 +137,10 @@ func (p *process) await(timeout time.Duration, description string, done func() b
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), timeout)
 	defer cancel()
+
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
+
 	for !done() {
 		select {
 		case <-p.exited:
@@ -169,6 +175,7 @@ func (o *output) String() string {
 // freePorts returns n unused loopback ports.
 func freePorts(t *testing.T, n int) []string {
 	t.Helper()
+
 	ports, err := loopback.Ports(n)
 	require.NoError(t, err)
 	return ports

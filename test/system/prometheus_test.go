@@ -20,6 +20,7 @@ func TestPrometheusAPI(t *testing.T) {
 	startShop(t, s)
 	client, err := api.NewClient(api.Config{Address: s.rest + "/prometheus"})
 	require.NoError(t, err)
+
 	p := prometheus.NewAPI(client)
 	evaluate := func(query string) model.Vector {
 		value, _, _, err := p.Query(t.Context(), query, time.Now())
@@ -29,6 +30,7 @@ func TestPrometheusAPI(t *testing.T) {
 	s.gateway.await(2*time.Minute, "a request rate for a service graph edge", func() bool {
 		return len(evaluate(`sum by (client, server) (rate(traces_service_graph_request_total{client="storefront",server="checkout"}[5m])) > 0`)) == 1
 	})
+
 	for _, query := range []string{
 		`sum by (client, server) (rate(traces_service_graph_request_server_seconds_sum[5m]))`,
 		`group by (client, connection_type, server) (traces_service_graph_request_server_seconds)`,
@@ -52,6 +54,7 @@ func TestPrometheusAPI(t *testing.T) {
 		return len(exemplars) > 0
 	})
 	require.Equal(t, http.StatusOK, s.get("/api/v1/traces/"+string(exemplars[0].Exemplars[0].Labels["trace_id"]), nil), "exemplar trace must be stored")
+
 	for _, path := range documentedPaths(t, "prometheus.md") {
 		code, text := s.getText(path)
 		require.Equal(t, http.StatusOK, code, "%s: %s", path, text)

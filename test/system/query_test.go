@@ -69,12 +69,14 @@ func TestSearchQueries(t *testing.T) {
 	follow.Stdout = followed
 	require.NoError(t, follow.Start())
 	t.Cleanup(func() { _ = follow.Wait() })
+
 	for age, body := range []string{"first", "late"} {
 		record("ignored "+body, 0)
 		record(body, time.Duration(age)*time.Minute)
 		require.Eventually(t, func() bool { return strings.Contains(followed.String(), body) }, time.Minute, 50*time.Millisecond)
 	}
 	require.Regexp(t, `^\S+ ERROR web first\n\S+ ERROR web late\n$`, followed.String())
+
 	out, err := run("logs", "NOT ignored").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Regexp(t, `^\S+ ERROR web late\n\S+ ERROR web first\n$`, string(out))

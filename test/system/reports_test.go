@@ -14,6 +14,7 @@ import (
 
 func TestReports(t *testing.T) {
 	t.Parallel()
+
 	fixed, err := reports.Load(filepath.Join("..", reports.FixedDir))
 	require.NoError(t, err)
 	require.NotEmpty(t, fixed)

@@ -20,13 +20,16 @@ func doRequest(t *testing.T, method, url, body string, header ...string) (int, s
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
+
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
+
 	r.Host, r.Close = cmp.Or(r.Header.Get("Host"), r.Host), true
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	return resp.StatusCode, string(text)
@@ -34,12 +37,14 @@ func doRequest(t *testing.T, method, url, body string, header ...string) (int, s
 
 func TestListenersRejectForeignHostsAndOrigins(t *testing.T) {
 	t.Parallel()
+
 	args := []string{"--allowed-hosts=proxy.example", "--remediation-notify-external-url=https://links.example/", "--demo", "--demo-fault=none"}
 	flags := []string{"--ingestion-http", "--sampling-opamp", "--sampling-remote-http", "--admin", "--demo-control"}
 	base := make(map[string]string)
 	for i, port := range freePorts(t, len(flags)) {
 		args, base[flags[i]] = append(args, flags[i], "127.0.0.1:"+port), "http://127.0.0.1:"+port
 	}
+
 	s := startAll(t, t.TempDir(), args...)
 	for _, url := range []string{
 		s.rest + "/", s.rest + "/api/v1/remediations", s.rest + "/tempo/api/echo", s.rest + "/triflow.gateway.v1.CallerService/GetCaller",
@@ -49,13 +54,16 @@ func TestListenersRejectForeignHostsAndOrigins(t *testing.T) {
 		code, text := doRequest(t, http.MethodGet, url, "", "Host", "other.example")
 		require.Equal(t, http.StatusForbidden, code, url)
 		require.Contains(t, text, "--allowed-hosts", url)
+
 		for _, host := range []string{"localhost:1", "proxy.example", "links.example"} {
 			code, _ = doRequest(t, http.MethodGet, url, "", "Host", host)
 			require.NotEqual(t, http.StatusForbidden, code, "%s as %s", url, host)
 		}
+
 		code, _ = doRequest(t, http.MethodPost, url, "{}", "Origin", "https://other.example", "Sec-Fetch-Site", "cross-site")
 		require.Equal(t, http.StatusForbidden, code, url)
 	}
+
 	code, _ := doRequest(t, http.MethodGet, base["--sampling-opamp"]+"/v1/opamp", "", "Origin", "https://other.example",
 		"Connection", "Upgrade", "Upgrade", "websocket", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA==")
 	require.Equal(t, http.StatusForbidden, code, "WebSocket handshake")
@@ -70,11 +78,13 @@ func TestAdminPortNamesTenantsOnlyWithClusterAccess(t *testing.T) {
 	const logs = `{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"payroll"}}]},"scopeLogs":[{"logRecords":[{}]}]}]}`
 	code, text := doRequest(t, http.MethodPost, s.otlpHTTP+"/v1/logs", logs, "Authorization", "Bearer bo")
 	require.Equal(t, http.StatusOK, code, text)
+
 	scrape := func(header ...string) string {
 		_, text := doRequest(t, http.MethodGet, "http://"+admin+"/metrics", "", header...)
 		return text
 	}
 	s.gateway.await(time.Minute, "the gauges of the service", func() bool { return strings.Contains(scrape("Authorization", "Bearer ann"), "payroll") })
+
 	for _, text := range []string{scrape(), scrape("Authorization", "Bearer bo")} {
 		require.Contains(t, text, "triflow_ingestion_accepted")
 		require.NotRegexp(t, "payroll|acme", text)
@@ -98,14 +108,17 @@ func TestDocumentsRecordCredentialAndHideSecrets(t *testing.T) {
 		return match[1]
 	}
 	require.Eventually(t, func() bool { return strings.Contains(as("bo", http.MethodGet, "/documents/policies", ""), "always") }, time.Minute, 50*time.Millisecond)
+
 	first := as("ann", http.MethodPut, document, `{"content":"api-key: hunter2","author":"eve"}`)
 	last := as("ann", http.MethodPost, document+"/rollback", fmt.Sprintf(`{"version":1,"etag":%q,"author":"eve"}`, etag(first)))
 	require.Contains(t, as("ann", http.MethodGet, document, ""), "hunter2")
+
 	for path, want := range map[string]string{document: "redacted", document + "/diff?to_version=1": "operate role", document + "/diff": "operate role", "/config": "***"} {
 		text := as("bo", http.MethodGet, path, "")
 		require.Contains(t, text, want)
 		require.NotContains(t, text, "hunter2")
 	}
+
 	redacted := regexp.MustCompile(`"content":\s*"[^"]*"`).FindString(as("bo", http.MethodGet, document, ""))
 	require.Contains(t, as("ann", http.MethodPut, "/documents/agent.b", "{"+redacted+"}"), "redacted copy")
 

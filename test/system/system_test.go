@@ -95,6 +95,7 @@ func doJSON(t *testing.T, method, url, body string, out any) int {
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	if resp.StatusCode == http.StatusOK && out != nil {
@@ -109,6 +110,7 @@ func (s *system) getText(path string) (code int, body string) {
 	resp, err := http.Get(s.rest + path)
 	require.NoError(s.t, err)
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(s.t, err)
 	return resp.StatusCode, string(text)
@@ -182,6 +184,7 @@ func (s *system) accepted() uint64 {
 		}
 	}
 	require.Equal(s.t, http.StatusOK, s.get("/api/v1/ingestion/ledger", &l))
+
 	for _, signal := range l.Signals {
 		if signal.Signal == "SIGNAL_TRACES" {
 			return signal.Accepted

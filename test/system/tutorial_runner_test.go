@@ -31,6 +31,7 @@ var (
 
 func readTutorial(t *testing.T, name string) string {
 	t.Helper()
+
 	text, err := os.ReadFile(filepath.Join(root, "docs/tutorials", name))
 	require.NoError(t, err)
 	return string(text)
@@ -49,6 +50,7 @@ func runTutorial(t *testing.T, name, dir string, env ...string) {
 	sh := startShell(t, dir, append(portEnv, env...))
 	blocks := codeBlock.FindAllStringSubmatch(text, -1)
 	require.NotEmpty(t, blocks)
+
 	begin := time.Now()
 	var repeated string // the previous block, if it may be repeated
 	for _, block := range blocks {
@@ -67,10 +69,12 @@ func runTutorial(t *testing.T, name, dir string, env ...string) {
 		default:
 			require.Fail(t, "the block is not a file, a command or output", content)
 		}
+
 		repeated = ""
 		if intro == "<!-- test: repeat -->" {
 			repeated = content
 		}
+
 		firstLine, _, _ := strings.Cut(content, "\n")
 		t.Logf("%v: %s", time.Since(begin).Round(time.Second), firstLine)
 	}
@@ -80,9 +84,11 @@ func runTutorial(t *testing.T, name, dir string, env ...string) {
 // that it returns do the same for the addresses that Triflow uses by default.
 func replacePorts(t *testing.T, text string) (replaced string, env []string) {
 	t.Helper()
+
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`)
 	old := slices.Compact(slices.Sorted(slices.Values(append(address.FindAllString(text, -1), "127.0.0.1:8080", "127.0.0.1:7070"))))
 	moved := make(map[string]string)
+
 	for i, port := range freePorts(t, len(old)) {
 		moved[old[i]] = "127.0.0.1:" + port
 	}
@@ -153,6 +159,7 @@ func (s *shell) try(script string) bool {
 	require.NoError(s.t, err)
 	ctx, cancel := context.WithTimeout(s.t.Context(), tutorialStepTimeout)
 	defer cancel()
+
 	result, err := s.bash.Match(ctx, regexp.MustCompile(fmt.Sprintf(`\[script %d (\w+)\]\n`, s.scripts)))
 	require.NoError(s.t, err, script)
 	return result[0] == "succeeded"
@@ -168,6 +175,7 @@ func (s *shell) run(script string) {
 // is not empty, it is run before each further attempt.
 func (s *shell) awaitOutput(want, repeated string) {
 	s.t.Helper()
+
 	pattern, deadline := outputPattern(want), time.Now().Add(tutorialStepTimeout)
 	for !pattern.MatchString(s.bash.Output()[s.offset:]) {
 		require.True(s.t, time.Now().Before(deadline), "missing output:\n%s", want)

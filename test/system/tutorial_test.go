@@ -25,11 +25,13 @@ func TestIntegrationTutorialOwnApplication(t *testing.T) {
 	testenv.Program(t, "curl")
 	testenv.Program(t, "node")
 	testenv.Program(t, "otelcol")
+
 	testbed, err := filepath.Abs(filepath.Join(root, "test/testbed/node"))
 	require.NoError(t, err)
 	if _, err := os.Stat(filepath.Join(testbed, "node_modules")); err != nil {
 		testenv.Missing(t, "the npm packages of the testbed are not installed (run make testbed-packages)")
 	}
+
 	text, err := os.ReadFile(filepath.Join(testbed, "package.json"))
 	require.NoError(t, err)
 	var manifest struct{ Dependencies map[string]string }

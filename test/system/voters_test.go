@@ -32,12 +32,14 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 		raft = append(raft, fmt.Sprintf("v%d=127.0.0.1:%s", i, ports[i]))
 		rpc = append(rpc, fmt.Sprintf("v%d=127.0.0.1:%s", i, ports[3+i]))
 	}
+
 	certificates := t.TempDir()
 	tlsFlags := internalTLSFlags(t, certificates)
 	peerTLS, err := certificate.LoadPeerTLS(certificate.Files{
 		CA: filepath.Join(certificates, "ca.pem"), Cert: filepath.Join(certificates, "cert.pem"), Key: filepath.Join(certificates, "key.pem"),
 	}, func(err error) { t.Error(err) })
 	require.NoError(t, err)
+
 	startVoter := func(i int) *voter {
 		p := start(t, append([]string{
 			"sampling", "--data", fmt.Sprintf("%s/v%d", data, i), "--listen", "127.0.0.1:" + ports[3+i], "--admin", "127.0.0.1:0",
@@ -53,6 +55,7 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 	for i := range voters {
 		voters[i] = startVoter(i)
 	}
+
 	leader := leaderOf(t, voters[:])
 
 	var mu sync.Mutex
@@ -68,6 +71,7 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 					return
 				default:
 				}
+
 				trace := hex.EncodeToString([]byte(fmt.Sprintf("%02d%014x", w, n*0x9e3779b97f4a7c15>>8)))
 				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 				got, err := client.Decide(ctx, &samplingv1.DecideRequest{Traces: []*samplingv1.TraceFacts{{TraceId: trace, SpanCount: 1}}})
@@ -80,6 +84,7 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 			}
 		})
 	}
+
 	count := func() int {
 		mu.Lock()
 		defer mu.Unlock()
@@ -88,10 +93,12 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 	survivor := voters[(leader+1)%3]
 	survivor.await(time.Minute, "decisions", func() bool { return count() > 500 })
 	voters[leader].kill()
+
 	beforeKill := count()
 	survivor.await(time.Minute, "decisions under a new leader", func() bool { return count() > beforeKill+500 })
 	close(stop)
 	wg.Wait()
+
 	voters[leader] = startVoter(leader)
 
 	for i, v := range voters {
@@ -121,6 +128,7 @@ func leaderOf(t *testing.T, voters []*voter) (leader int) {
 		if err != nil {
 			return false
 		}
+
 		for i := range voters {
 			if got.GetLeaderId() == fmt.Sprintf("v%d", i) {
 				leader = i

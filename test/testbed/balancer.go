@@ -82,12 +82,14 @@ func (b *Balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (b *Balancer) add(r *Replica) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.replicas = append(b.replicas, r)
 }
 
 func (b *Balancer) pick() *Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for range b.replicas {
 		b.next = (b.next + 1) % len(b.replicas)
 		if b.replicas[b.next].Ready() {

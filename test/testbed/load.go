@@ -42,6 +42,7 @@ func (tb *Testbed) Load(ctx context.Context, requests int, interval time.Duratio
 
 	client := &http.Client{Timeout: requestTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: maxInFlight}}
 	defer client.CloseIdleConnections()
+
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 
@@ -49,6 +50,7 @@ func (tb *Testbed) Load(ctx context.Context, requests int, interval time.Duratio
 	counts := Counts{Servers: make(map[string]Count), Edges: make(map[Edge]Count), Paths: make(map[string]int)}
 	var inFlight errgroup.Group
 	inFlight.SetLimit(maxInFlight)
+
 	for i := 0; i < requests && ctx.Err() == nil; i++ {
 		inFlight.Go(func() error {
 			s := &mix[i%len(mix)]
@@ -60,6 +62,7 @@ func (tb *Testbed) Load(ctx context.Context, requests int, interval time.Duratio
 		})
 		<-ticker.C
 	}
+
 	_ = inFlight.Wait() // failures are counted instead
 	return counts
 }
@@ -99,6 +102,7 @@ func (c *Counts) add(s *scenario, status int) {
 		if call.result != succeeds {
 			edge.Errors++
 		}
+
 		c.Servers[call.server], c.Edges[key] = server, edge
 	}
 }

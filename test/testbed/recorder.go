@@ -21,12 +21,14 @@ func (tb *Testbed) startRecorder(dir, endpoint string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
+
 	mux, proxy := http.NewServeMux(), httputil.NewSingleHostReverseProxy(target)
 	for name, signal := range map[string]otlp.Signal{"traces": otlp.SignalTraces, "logs": otlp.SignalLogs, "metrics": otlp.SignalMetrics} {
 		file, err := os.Create(filepath.Join(dir, name+".jsonl"))
 		if err != nil {
 			return "", err
 		}
+
 		tb.cleanups = append(tb.cleanups, file.Close)
 		mux.HandleFunc("POST /v1/"+name, func(w http.ResponseWriter, r *http.Request) {
 			if err := record(file, signal, r); err != nil {
@@ -45,11 +47,13 @@ func record(file *os.File, signal otlp.Signal, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	line, err := otlp.AppendJSON(nil, signal, body)
 	if err != nil {
 		return err
 	}
+
 	_, err = file.Write(append(line, '\n')) // os.File serializes concurrent writes
 	return err
 }

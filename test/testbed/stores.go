@@ -40,6 +40,7 @@ func (tb *Testbed) startRedis(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	tb.env = append(tb.env, "REDIS_URL=redis://"+storeHost+":"+ports[0])
 	return tb.runRedis(ctx, ports[0])
 }
@@ -55,6 +56,7 @@ func (tb *Testbed) runRedis(ctx context.Context, port string) error {
 	if err != nil {
 		return fmt.Errorf("start Redis: %w", err)
 	}
+
 	tb.Stores[Redis] = Store{p, storeHost + ":" + port}
 	return nil
 }
@@ -64,21 +66,25 @@ func (tb *Testbed) startPostgres(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("initialize PostgreSQL: %w", err)
 	}
+
 	ports, err := loopback.Ports(1)
 	if err != nil {
 		return err
 	}
+
 	cmd.Args = append(cmd.Args, "-h", storeHost, "-p", ports[0], "--unix_socket_directories=", "--fsync=off")
 	p, _, err := tb.run(ctx, cmd, "ready to accept connections", (*program.Program).Stop)
 	if err != nil {
 		return fmt.Errorf("start PostgreSQL: %w", err)
 	}
+
 	tb.Stores[PostgreSQL] = Store{p, storeHost + ":" + ports[0]}
 	url := "postgres://shop@" + tb.Stores[PostgreSQL].Address + "/postgres?sslmode=disable"
 	tb.env = append(tb.env, "DATABASE_URL="+url)
 	if tb.DB, err = sql.Open("postgres", url); err != nil {
 		return fmt.Errorf("open database: %w", err)
 	}
+
 	tb.cleanups = append(tb.cleanups, tb.DB.Close)
 	if _, err := tb.DB.ExecContext(ctx, schema); err != nil {
 		return fmt.Errorf("create tables: %w", err)
@@ -92,10 +98,12 @@ func (tb *Testbed) initPostgres(ctx context.Context) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := tb.makeTempDir()
 	if err != nil {
 		return nil, err
 	}
+
 	attr := new(syscall.SysProcAttr)
 	if os.Geteuid() == 0 {
 		attr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
@@ -103,11 +111,13 @@ func (tb *Testbed) initPostgres(ctx context.Context) (*exec.Cmd, error) {
 			return nil, err
 		}
 	}
+
 	initdb := exec.CommandContext(ctx, filepath.Join(bin, "initdb"), "-D", dir, "--username=shop", "--auth=trust", "--no-locale", "--no-sync")
 	initdb.Dir, initdb.SysProcAttr = dir, attr
 	if output, err := initdb.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("initdb: %w\n%s", err, output)
 	}
+
 	server := command(filepath.Join(bin, "postgres"), "-D", dir)
 	server.Dir, server.SysProcAttr = dir, attr
 	return server, nil

@@ -108,6 +108,7 @@ func (tb *Testbed) startServices(ctx context.Context) error {
 		b := new(Balancer)
 		b.URL, tb.Services[service] = tb.serve(b), b
 		tb.env = append(tb.env, strings.ToUpper(service)+"_URL="+b.URL)
+
 		for range replicasPerService {
 			if err := tb.StartReplica(ctx, service, "1.0.0"); err != nil {
 				return err
@@ -125,6 +126,7 @@ func (tb *Testbed) StartReplica(ctx context.Context, service, version string, en
 		cmd = command("node", "--require", "@opentelemetry/auto-instrumentations-node/register", service+".js")
 		cmd.Dir = filepath.Join(tb.sourceDir, "node")
 	}
+
 	b := tb.Services[service]
 	instance := fmt.Sprintf("%s-%d", service, len(b.Replicas()))
 	cmd.Env = slices.Concat(os.Environ(), tb.env, []string{
@@ -135,6 +137,7 @@ func (tb *Testbed) StartReplica(ctx context.Context, service, version string, en
 	if err != nil {
 		return err
 	}
+
 	p, match, err := tb.run(ctx, cmd, `listening on http://(\S+)\n`, (*program.Program).Kill)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", instance, err)
@@ -161,10 +164,12 @@ func (tb *Testbed) run(ctx context.Context, cmd *exec.Cmd, ready string, stop fu
 	if errors.Is(cmd.Err, exec.ErrNotFound) {
 		return nil, nil, fmt.Errorf("%s: %w", cmd.Path, ErrMissing)
 	}
+
 	p, err := program.StartCommand(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	tb.cleanups = append(tb.cleanups, func() error { return stop(p) })
 	match, err := p.Match(ctx, regexp.MustCompile(ready))
 	return p, match, err

@@ -37,9 +37,11 @@ func TestIntegrationTestbed(t *testing.T) {
 	t.Setenv("OTEL_METRIC_EXPORT_TIMEOUT", "10000")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
+
 	triflow, err := StartTriflow(ctx, binaryPath)
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, triflow.Stop()) }()
+
 	tb, err := Start(ctx, Config{SourceDir: ".", Endpoint: triflow.Endpoint})
 	if errors.Is(err, ErrMissing) {
 		testenv.Missing(t, "%v", err)
@@ -56,6 +58,7 @@ func TestIntegrationTestbed(t *testing.T) {
 		r.checkInstances(c)
 		reports = r.completeTraces(c, "/report")
 	}, 2*time.Minute, time.Second)
+
 	for _, s := range graph.GetServices() {
 		t.Logf("%s: %d requests, %d errors; sent %+v", s.GetName(), s.GetRed().GetRequests(), s.GetRed().GetErrors(), r.want.Servers[r.nodeName(s.GetName())])
 	}
@@ -115,6 +118,7 @@ func (r *loadRun) checkGraph(t require.TestingT) *assemblyv1.GetGraphResponse {
 		nodes = append(nodes, name)
 		checkCount(t, r.want.Servers[name], s.GetRed(), name)
 	}
+
 	edges := []Edge{{"", Storefront}} // the load generator is not instrumented
 	for _, e := range graph.GetEdges() {
 		edge := Edge{e.GetClient(), r.nodeName(e.GetServer())}
@@ -133,10 +137,12 @@ func (r *loadRun) checkInstances(t require.TestingT) {
 	for name, balancer := range r.tb.Services {
 		service := new(assemblyv1.GetServiceResponse)
 		r.get(t, "/services/"+name+wholeRun, service)
+
 		want, got := make(map[string]int64), make(map[string]int64)
 		for _, replica := range balancer.Replicas() {
 			want[replica.Instance] = replica.Requests.Load()
 		}
+
 		for _, instance := range service.GetInstances() {
 			got[instance.GetId()] = int64(instance.GetRed().GetRequests())
 		}
@@ -149,6 +155,7 @@ func (r *loadRun) completeTraces(t require.TestingT, path string) []*assemblyv1.
 	page := new(assemblyv1.SearchTracesResponse)
 	r.get(t, "/traces?page_size=200&service=storefront&operation="+url.QueryEscape("GET "+path), page)
 	require.Equal(t, r.want.Paths[path], len(page.GetTraces()), "traces")
+
 	for _, trace := range page.GetTraces() {
 		require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, trace.GetState())
 	}
@@ -177,6 +184,7 @@ func fetch(t require.TestingT, url string) []byte {
 	resp, err := (&http.Client{Timeout: requestTimeout}).Get(url)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, resp.StatusCode, "%s: %s", url, body)

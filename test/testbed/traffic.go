@@ -22,6 +22,7 @@ func (tb *Testbed) Traffic(ctx context.Context, rate func() float64) {
 	defer client.CloseIdleConnections()
 	var inFlight errgroup.Group
 	inFlight.SetLimit(maxTrafficInFlight)
+
 	mix := requestMix()
 	for program.Sleep(ctx, time.Duration(rand.ExpFloat64()/rate()*float64(time.Second))) == nil {
 		inFlight.Go(func() error {
@@ -29,6 +30,7 @@ func (tb *Testbed) Traffic(ctx context.Context, rate func() float64) {
 			return nil
 		})
 	}
+
 	_ = inFlight.Wait() // requests return no error
 }
 

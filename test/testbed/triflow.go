@@ -24,6 +24,7 @@ func StartTriflow(ctx context.Context, binary string) (*Triflow, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	gateway, gatewayErr := p.Match(ctx, regexp.MustCompile(`Home page +(http://[\d.:]+)\S*\s`))
 	receiver, receiverErr := p.Match(ctx, regexp.MustCompile(`([\d.]+:\d+) over HTTP`))
 	if err := errors.Join(gatewayErr, receiverErr); err != nil {

@@ -59,6 +59,7 @@ func run(ctx context.Context, o options, args []string) error {
 	if len(args) < 2 {
 		return errors.New("expected the arguments NAME:TAG BINARY")
 	}
+
 	tag, err := name.NewTag(args[0])
 	if err != nil {
 		return err
@@ -66,6 +67,7 @@ func run(ctx context.Context, o options, args []string) error {
 	if _, err := name.NewTag(args[0], name.StrictValidation); o.push && err != nil {
 		return fmt.Errorf("push %s: the name must include a registry, such as registry.example/triflow", tag)
 	}
+
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	images := make(map[string]v1.Image)
 	for _, binary := range args[1:] {
@@ -73,6 +75,7 @@ func run(ctx context.Context, o options, args []string) error {
 		if err != nil {
 			return fmt.Errorf("build image of %s: %w", binary, err)
 		}
+
 		images[arch] = image
 		platform := &v1.Platform{OS: "linux", Architecture: arch}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
@@ -99,10 +102,12 @@ func run(ctx context.Context, o options, args []string) error {
 			return fmt.Errorf("push %s: %w", tag, err)
 		}
 	}
+
 	digest, err := index.Digest()
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Printf("%s@%s\n", tag, digest)
 	return err
 }
@@ -116,14 +121,17 @@ func build(binary, version, source string) (image v1.Image, arch string, err err
 	if arch, err = architecture(program); err != nil {
 		return nil, "", err
 	}
+
 	layer, err := newLayer(program)
 	if err != nil {
 		return nil, "", err
 	}
+
 	labels := map[string]string{"org.opencontainers.image.version": version, "org.opencontainers.image.licenses": "Apache-2.0"}
 	if source != "" {
 		labels["org.opencontainers.image.source"] = source
 	}
+
 	image = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err = mutate.ConfigFile(image, &v1.ConfigFile{
 		OS: "linux", Architecture: arch, RootFS: v1.RootFS{Type: "layers"},
@@ -141,6 +149,7 @@ func build(binary, version, source string) (image v1.Image, arch string, err err
 	if err != nil {
 		return nil, "", err
 	}
+
 	image, err = mutate.AppendLayers(image, layer)
 	return image, arch, err
 }
@@ -154,6 +163,7 @@ func architecture(program []byte) (string, error) {
 	if slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 		return "", errors.New("the program is linked dynamically; build it with CGO_ENABLED=0")
 	}
+
 	arch, ok := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
 	if !ok {
 		return "", fmt.Errorf("architecture must be amd64 or arm64, got %s", f.Machine)
@@ -177,6 +187,7 @@ func newLayer(program []byte) (v1.Layer, error) {
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
+
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files.Bytes())), nil }
 	return tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
 }

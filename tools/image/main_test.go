@@ -39,6 +39,7 @@ func writeProgram(t *testing.T, machine elf.Machine, segment elf.ProgType) strin
 
 func checkImage(t *testing.T, image v1.Image, arch, program string) {
 	t.Helper()
+
 	config, err := image.ConfigFile()
 	require.NoError(t, err)
 	require.Equal(t, "linux/"+arch, config.Platform().String())
@@ -47,15 +48,18 @@ func checkImage(t *testing.T, image v1.Image, arch, program string) {
 
 	unpacked := mutate.Extract(image)
 	defer unpacked.Close()
+
 	files := tar.NewReader(unpacked)
 	data, err := files.Next()
 	require.NoError(t, err)
 	require.Equal(t, "data", filepath.Clean(data.Name))
 	require.Equal(t, user, data.Uid, "/data must be writable")
+
 	entrypoint, err := files.Next()
 	require.NoError(t, err)
 	require.Equal(t, config.Config.Entrypoint, []string{"/" + entrypoint.Name})
 	require.EqualValues(t, 0o755, entrypoint.Mode)
+
 	got, err := io.ReadAll(files)
 	require.NoError(t, err)
 	want, err := os.ReadFile(program)
@@ -65,17 +69,21 @@ func checkImage(t *testing.T, image v1.Image, arch, program string) {
 
 func TestImageHasEachArchitecture(t *testing.T) {
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
+
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
+
 	tag, err := name.NewTag(server.Listener.Addr().String() + "/triflow:v1")
 	require.NoError(t, err)
 	programs := map[string]string{"amd64": writeProgram(t, elf.EM_X86_64, elf.PT_LOAD), "arm64": writeProgram(t, elf.EM_AARCH64, elf.PT_LOAD)}
 	args := []string{tag.String(), programs["amd64"], programs["arm64"]}
 
 	require.NoError(t, run(t.Context(), options{push: true}, args))
+
 	index, err := remote.Index(tag)
 	require.NoError(t, err)
 	require.NoError(t, validate.Index(index))
+
 	for arch, program := range programs {
 		image, err := remote.Image(tag, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 		require.NoError(t, err)
@@ -87,6 +95,7 @@ func TestImageHasEachArchitecture(t *testing.T) {
 	image, err := tarball.ImageFromPath(files.archive, &tag)
 	require.NoError(t, err)
 	checkImage(t, image, runtime.GOARCH, programs[runtime.GOARCH])
+
 	digest, err := index.Digest()
 	require.NoError(t, err)
 	_, err = layout.Path(files.layout).Bytes(digest)

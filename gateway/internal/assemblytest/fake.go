@@ -36,6 +36,7 @@ func fromJaegerJSON(traces ...string) (*Fake, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		s.Traces = append(s.Traces, trace(data.GetResourceSpans()))
 	}
 	return s, nil
@@ -90,6 +91,7 @@ func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
 					t.Summary.RootService, t.Summary.RootOperation = service, s.GetName()
 					t.Summary.StartTime = timestamppb.New(time.Unix(0, int64(s.GetStartTimeUnixNano())))
 				}
+
 				at[string(s.GetSpanId())] = uint32(len(t.GetSpanNotes()))
 				t.SpanNotes = append(t.SpanNotes, note)
 				t.Summary.SpanCount++

@@ -67,6 +67,7 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 		if err != nil {
 			return nil, err
 		}
+
 		for s := range hit.Spans() {
 			named[s.GetName()] = true
 			if kind := kindOf(s.Span); req.GetSpanKind() == "" || req.GetSpanKind() == kind {
@@ -79,6 +80,7 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 	if err != nil {
 		return nil, err
 	}
+
 	for _, o := range counted {
 		if req.GetSpanKind() == "" && !named[o.GetName()] {
 			known[operation{o.GetName(), ""}] = true
@@ -110,14 +112,17 @@ func (a *API) countedOperations(ctx context.Context, name string) (all []*assemb
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range list.GetServices() {
 		if s.GetName() != name {
 			continue
 		}
+
 		resp, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: s.GetId(), StartTime: lookup.Earliest()})
 		if err != nil && status.Code(err) != codes.NotFound {
 			return nil, err
 		}
+
 		all = append(all, resp.GetOperations()...)
 	}
 	return all, nil
@@ -130,14 +135,17 @@ func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependen
 	if !start.Before(end) {
 		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want after the start", end.Format(time.RFC3339)))
 	}
+
 	in := &assemblyv1.GetGraphRequest{StartTime: lookup.Earliest(), EndTime: lookup.Including(req.GetEndTime())}
 	if start.Unix() > 0 {
 		in.StartTime = req.GetStartTime()
 	}
+
 	graph, err := a.Assembly.GetGraph(ctx, in)
 	if err != nil {
 		return nil, err
 	}
+
 	resp := new(gatewayv1.JaegerGetDependenciesResponse)
 	var last *gatewayv1.JaegerDependency
 	for _, e := range graph.GetEdges() { // sorted by client and server name
@@ -145,6 +153,7 @@ func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependen
 			last = &gatewayv1.JaegerDependency{Parent: e.GetClient(), Child: e.GetServer()}
 			resp.Dependencies = append(resp.Dependencies, last)
 		}
+
 		last.CallCount += e.GetRed().GetRequests()
 	}
 	return resp, nil
@@ -156,6 +165,7 @@ func (a *API) Trace(ctx context.Context, req *gatewayv1.JaegerGetTraceRequest) (
 	if err != nil {
 		return nil, err
 	}
+
 	trace, err := a.Assembly.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: id})
 	if err == nil && !req.GetRawTraces() {
 		lookup.NormalizeSpanIDs(trace)
@@ -172,6 +182,7 @@ func (a *API) Find(ctx context.Context, q *gatewayv1.JaegerQuery) iter.Seq2[*ass
 			yield(nil, err)
 			return
 		}
+
 		for hit, err := range lookup.Search(ctx, a.Assembly, query) {
 			if err != nil {
 				yield(nil, err)

@@ -29,6 +29,7 @@ var now = time.Unix(1767225700, 0).UTC()
 func serveWith(t *testing.T, series Series) (*assemblytest.Fake, func(path string) (int, string)) {
 	s, err := assemblytest.New()
 	require.NoError(t, err)
+
 	s.Traces[1].Findings = []*assemblyv1.Finding{{SpanId: "00000000000000b3", Detail: "parent is missing"}}
 	s.Edges = []*assemblyv1.Edge{{Client: "web", Server: "cart", Red: &assemblyv1.Red{Requests: 7}}, {Client: "cart", Server: "db", Red: &assemblyv1.Red{Requests: 5}}}
 	mux := new(route.Mux)
@@ -66,6 +67,7 @@ func TestIncompleteTraceHasWarning(t *testing.T) {
 	for _, trace := range s.Traces {
 		trace.Summary.IncompleteReason = "spans were left out"
 	}
+
 	_, body := get("/api/traces/abc")
 	require.Contains(t, body, `"warnings":["incomplete: spans were left out"]`)
 }
@@ -124,12 +126,14 @@ func TestSearchMatchesFiltersOnOneSpan(t *testing.T) {
 		require.ElementsMatch(t, want, found(body), query)
 		require.True(t, strings.HasSuffix(body, `],"total":0,"limit":0,"offset":0,"errors":null}`+"\n"), body)
 	}
+
 	_, body := get("/api/traces?service=web&limit=1&tags=" + url.QueryEscape(`{"error":"true","a":"b"}`))
 	require.Equal(t, `{"data":[],"total":0,"limit":0,"offset":0,"errors":null}`, strings.TrimSpace(body))
 	require.Equal(t, "web", s.LastSearch.GetService())
 	require.Equal(t, []string{`span:service = "web" && (span.a = text("b") || resource.a = text("b") || event.a = text("b") || ` +
 		`instrumentation.a = text("b") || link.a = text("b")) && status = error`}, s.LastSearch.GetFilter())
 	require.Equal(t, now.Add(-48*time.Hour-lookup.MaxLookback), s.LastSearch.GetStartTime().AsTime())
+
 	_, _ = get("/api/traces?lookback=90m")
 	require.Equal(t, now.Add(-90*time.Minute-lookup.MaxLookback), s.LastSearch.GetStartTime().AsTime())
 }
@@ -139,6 +143,7 @@ func TestV3ReturnsOTLP(t *testing.T) {
 	times := "?query.start_time_min=2025-12-31T23:00:00Z&query.start_time_max=2026-01-02T00:00:00Z"
 	code, body := get("/api/v3/traces/abc")
 	require.Equal(t, http.StatusOK, code)
+
 	one := strings.TrimSuffix(strings.TrimPrefix(body, `{"result":`), "}")
 	var r recording.Recording
 	require.NoError(t, r.Add([]byte(one)), one)
@@ -146,6 +151,7 @@ func TestV3ReturnsOTLP(t *testing.T) {
 
 	code, body = get("/api/v3/traces" + times + "&query.service_name=web&query.duration_max=1h")
 	require.Equal(t, http.StatusOK, code, body)
+
 	r = recording.Recording{}
 	require.NoError(t, r.Add([]byte(strings.TrimSuffix(strings.TrimPrefix(body, `{"result":`), "}"))))
 	require.Len(t, r.Traces(), 2)
@@ -191,9 +197,11 @@ func TestErrorsNameParameter(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, code, path)
 		require.Contains(t, body, want, path)
 	}
+
 	code, body := get("/api/traces/77")
 	require.Equal(t, http.StatusNotFound, code)
 	require.JSONEq(t, `{"data":null,"total":0,"limit":0,"offset":0,"errors":[{"code":404,"msg":"trace \"00000000000000000000000000000077\" not found"}]}`, body)
+
 	code, _ = get("/api/metrics/none")
 	require.Equal(t, http.StatusNotFound, code)
 }

@@ -78,6 +78,7 @@ func (a *API) serveMetric(w http.ResponseWriter, r *http.Request, f monitorMetri
 	if ratePer == 0 {
 		q.Reject("ratePer", "0, want at least 1 ms")
 	}
+
 	quantile, err := strconv.ParseFloat(q.Get("quantile"), 64)
 	isValidQuantile := err == nil && quantile >= 0 && quantile <= 1
 	if f.name == "latencies" && !isValidQuantile {
@@ -115,12 +116,14 @@ func labelMatchers(q *params.Values) string {
 	if strings.Join(services, "") == "" {
 		q.Reject("service", "required")
 	}
+
 	for i, s := range services {
 		services[i] = regexp.QuoteMeta(s)
 	}
 	if len(kinds) == 0 {
 		kinds = []string{"server"}
 	}
+
 	for i, kind := range kinds {
 		switch kind {
 		case "unspecified", "internal", "server", "client", "producer", "consumer":
@@ -168,10 +171,12 @@ func familyOf(name, help string, all model.Matrix) family {
 		if operation, has := s.Metric["span_name"]; has {
 			m.Labels = append(m.Labels, label{"operation", string(operation)})
 		}
+
 		for _, p := range s.Values {
 			value, _ := protojson.Marshal(wrapperspb.Double(float64(p.Value)))
 			m.Points = append(m.Points, point{gauge{value}, p.Timestamp.Time().UTC()})
 		}
+
 		out.Metrics = append(out.Metrics, m)
 	}
 	return out

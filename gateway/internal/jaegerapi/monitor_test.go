@@ -37,6 +37,7 @@ func spanMetrics(t *testing.T, until time.Time) database {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
+
 	since := until.Add(-20 * time.Minute)
 	for at := since; !at.After(until); at = at.Add(time.Minute) {
 		all := pmetric.NewMetrics()
@@ -50,6 +51,7 @@ func spanMetrics(t *testing.T, until time.Time) database {
 		durations.SetName("traces.span.metrics.duration")
 		durations.SetUnit("s")
 		durations.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
+
 		n := uint64(at.Sub(since) / time.Second)
 		for _, labels := range [][4]string{
 			{"cart", "add", "SPAN_KIND_SERVER", "STATUS_CODE_UNSET"},
@@ -63,6 +65,7 @@ func spanMetrics(t *testing.T, until time.Time) database {
 			d.SetSum(0.75 * float64(n))
 			d.Positive().SetOffset(-1)
 			d.Positive().BucketCounts().FromRaw([]uint64{n})
+
 			for i, name := range []string{"service.name", "span.name", "span.kind", "status.code"} {
 				c.Attributes().PutStr(name, labels[i])
 				d.Attributes().PutStr(name, labels[i])
@@ -70,9 +73,11 @@ func spanMetrics(t *testing.T, until time.Time) database {
 			c.SetTimestamp(pcommon.NewTimestampFromTime(at))
 			d.SetTimestamp(c.Timestamp())
 		}
+
 		connector := all.ResourceMetrics().AppendEmpty()
 		resource.CopyTo(connector)
 		connector.Resource().Attributes().PutStr("service.name", "cart")
+
 		_, err := store.Write(t.Context(), metricstore.Batch{Metrics: metricdatatest.FromPdata(all), Received: at})
 		require.NoError(t, err)
 	}
@@ -84,6 +89,7 @@ func TestMonitorMetrics(t *testing.T) {
 	_, get := serveWith(t, spanMetrics(t, now))
 	page := "service=cart&endTs=1767225700000&lookback=120000&ratePer=600000&spanKind=server&step=60000"
 	type values map[string][]float64 // by operation or service
+
 	for path, want := range map[string]struct {
 		name string
 		values
@@ -104,6 +110,7 @@ func TestMonitorMetrics(t *testing.T) {
 		require.Equal(t, []string{want.name, "GAUGE"}, []string{got.Name, got.Type}, path)
 		require.NotNil(t, got.Metrics, "Jaeger UI requires a non-null list")
 		require.Len(t, got.Metrics, len(want.values), path)
+
 		for _, m := range got.Metrics {
 			require.Equal(t, label{"service_name", "cart"}, m.Labels[0])
 			var all []float64
@@ -116,6 +123,7 @@ func TestMonitorMetrics(t *testing.T) {
 			require.Equal(t, now, m.Points[len(m.Points)-1].Time)
 		}
 	}
+
 	_, body := get("/api/metrics/minstep")
 	require.Contains(t, body, `"data":1,`)
 }

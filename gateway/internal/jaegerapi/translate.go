@@ -30,6 +30,7 @@ func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 	} else if !start.AsTime().Before(end.AsTime()) {
 		errs.Add("query.start_time_max", fmt.Sprintf("%s, want after query.start_time_min", end.AsTime().Format(time.RFC3339Nano)))
 	}
+
 	shortest, longest := q.GetDurationMin().AsDuration(), q.GetDurationMax().AsDuration()
 	if longest != 0 && longest < shortest {
 		errs.Add("query.duration_max", fmt.Sprintf("%v, want at least query.duration_min", longest))
@@ -78,6 +79,7 @@ func spanCondition(q *gatewayv1.JaegerQuery) filter.Expr {
 	if d := q.GetDurationMax().AsDuration(); d != 0 {
 		all = append(all, compare(filter.SpanDuration, filter.LessOrEqual, filter.Duration(d)))
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(q.GetAttributes())) {
 		all = append(all, tagCondition(key, q.GetAttributes()[key]))
 	}
@@ -112,6 +114,7 @@ func tagCondition(key, value string) filter.Expr {
 	case stringTags[key] != "":
 		all = append(all, compare(stringTags[key], filter.Equal, filter.String(value)))
 	}
+
 	for _, scope := range []filter.Scope{filter.ScopeSpan, filter.ScopeResource, filter.ScopeEvent, filter.ScopeInstrumentation, filter.ScopeLink} {
 		all = append(all, filter.Comparison{Field: filter.Field{Scope: scope, Key: key}, Op: filter.Equal, Value: filter.Text(value)})
 	}
@@ -128,6 +131,7 @@ func Summary(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerTraceSummary {
 		SpanCount: int32(row.GetSpanCount()), ErrorSpanCount: int32(row.GetErrorCount()),
 	}
 	services := make(map[string]*gatewayv1.JaegerServiceSummary)
+
 	for s := range lookup.Spans(t) {
 		name := s.Note.GetService()
 		if services[name] == nil {
@@ -141,6 +145,7 @@ func Summary(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerTraceSummary {
 			out.OrphanSpanCount++
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		out.Services = append(out.Services, services[name])
 	}

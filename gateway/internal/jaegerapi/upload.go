@@ -33,6 +33,7 @@ func transform(w http.ResponseWriter, r *http.Request) {
 		writeError(w, status.Errorf(codes.InvalidArgument, "read the file: %v", err))
 		return
 	}
+
 	request, err := decode(body)
 	data := new(tracev1.TracesData)
 	if err == nil {
@@ -59,6 +60,7 @@ func decode(text []byte) (*otlp.Request, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	request := new(otlp.Request)
 	return request, request.Scan(otlp.SignalTraces, b, marks)
 }
@@ -76,11 +78,13 @@ func byTrace(all []*tracev1.ResourceSpans) [][]*tracev1.ResourceSpans {
 					at = len(traces)
 					known[string(s.GetTraceId())], traces, from = at, append(traces, nil), append(from, nil)
 				}
+
 				one := &tracev1.ScopeSpans{Scope: scope.GetScope(), Spans: []*tracev1.Span{s}}
 				if n := len(traces[at]); n > 0 && from[at] == r { // the resource is written once
 					traces[at][n-1].ScopeSpans = append(traces[at][n-1].ScopeSpans, one)
 					continue
 				}
+
 				from[at] = r
 				traces[at] = append(traces[at], &tracev1.ResourceSpans{Resource: r.GetResource(), ScopeSpans: []*tracev1.ScopeSpans{one}})
 			}

@@ -15,6 +15,7 @@ import (
 func upload(text string) (int, string) {
 	mux := new(route.Mux)
 	new(API).Mount(mux, "")
+
 	w := httptest.NewRecorder()
 	mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/api/transform", strings.NewReader(text)))
 	return w.Code, w.Body.String()
@@ -55,6 +56,7 @@ func TestTransformRejectsInvalidInput(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, code, text)
 		require.Contains(t, body, want, text)
 	}
+
 	code, body := upload(`{"resourceSpans":[]}`)
 	require.Equal(t, http.StatusOK, code)
 	require.Contains(t, body, `{"data":[]`)

@@ -79,6 +79,7 @@ func (a *API) v1Operations(w http.ResponseWriter, r *http.Request) {
 		Kind string `json:"spanKind"`
 	}
 	var all []operation
+
 	for _, o := range resp.GetOperations() {
 		all = append(all, operation{o.GetName(), o.GetSpanKind()})
 	}
@@ -93,6 +94,7 @@ func (a *API) v1Dependencies(w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 		return
 	}
+
 	resp, err := a.Dependencies(r.Context(), &gatewayv1.JaegerGetDependenciesRequest{StartTime: timestamppb.New(end.Add(-back)), EndTime: timestamppb.New(end)})
 	type dependency struct {
 		Parent string `json:"parent"`
@@ -100,6 +102,7 @@ func (a *API) v1Dependencies(w http.ResponseWriter, r *http.Request) {
 		Calls  uint64 `json:"callCount"`
 	}
 	var all []dependency
+
 	for _, d := range resp.GetDependencies() {
 		if s := q.Get("service"); s == "" || s == d.GetParent() || s == d.GetChild() {
 			all = append(all, dependency{d.GetParent(), d.GetChild(), d.GetCallCount()})
@@ -139,6 +142,7 @@ func (a *API) v1Trace(w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 		return
 	}
+
 	trace, err := a.Trace(r.Context(), &gatewayv1.JaegerGetTraceRequest{TraceId: r.PathValue("id"), RawTraces: raw})
 	writeTraces(w, func(yield func(*assemblyv1.GetTraceResponse, error) bool) { yield(trace, err) })
 }
@@ -164,6 +168,7 @@ func (a *API) v1Query(q *params.Values) *gatewayv1.JaegerQuery {
 	if q.Get("lookback") != "" && q.Get("start") == "" { // Jaeger UI sends both, and lookback may not be a duration
 		start = end.Add(-q.Duration("lookback"))
 	}
+
 	out := &gatewayv1.JaegerQuery{
 		ServiceName: q.Get("service"), OperationName: q.Get("operation"), Attributes: make(map[string]string),
 		StartTimeMin: timestamppb.New(start), StartTimeMax: timestamppb.New(end),
@@ -176,13 +181,16 @@ func (a *API) v1Query(q *params.Values) *gatewayv1.JaegerQuery {
 	if !out.GetStartTimeMin().AsTime().Before(out.GetStartTimeMax().AsTime()) {
 		q.Reject("end", "want a time after start")
 	}
+
 	for _, tag := range q.Values["tag"] {
 		key, value, ok := strings.Cut(tag, ":")
 		if !ok {
 			q.Reject("tag", "%q, want key:value", tag)
 		}
+
 		out.Attributes[key] = value
 	}
+
 	for _, text := range q.Values["tags"] {
 		if text == "" {
 			continue
@@ -234,6 +242,7 @@ func writeTraces(w http.ResponseWriter, all iter.Seq2[*assemblyv1.GetTraceRespon
 			errs = append(errs, apiError{Message: status.Convert(err).Message()})
 			continue
 		}
+
 		_, _ = io.WriteString(w, next)
 		next = ","
 		if jaeger.Write(w, trace.GetResourceSpans(), warnings(trace)) != nil {
@@ -243,6 +252,7 @@ func writeTraces(w http.ResponseWriter, all iter.Seq2[*assemblyv1.GetTraceRespon
 	if next == begin {
 		_, _ = io.WriteString(w, begin)
 	}
+
 	text, _ := json.Marshal(errs) // cannot fail
 	_, _ = io.WriteString(w, `],"total":0,"limit":0,"offset":0,"errors":`+string(text)+"}\n")
 }
@@ -253,6 +263,7 @@ func warnings(t *assemblyv1.GetTraceResponse) map[string][]string {
 	if reason := t.GetSummary().GetIncompleteReason(); reason != "" {
 		all[""] = []string{"incomplete: " + reason}
 	}
+
 	for _, f := range t.GetFindings() {
 		all[f.GetSpanId()] = append(all[f.GetSpanId()], f.GetDetail())
 	}

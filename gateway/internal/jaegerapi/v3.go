@@ -38,6 +38,7 @@ func (a *API) mountV3(mux *route.Mux, prefix string) {
 				writeV3Error(w, err)
 				return
 			}
+
 			text, _ := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(resp) // cannot fail
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write(text)
@@ -59,6 +60,7 @@ func (a *API) mountV3(mux *route.Mux, prefix string) {
 		if err := q.Err(); err != nil {
 			return nil, err
 		}
+
 		resp := new(gatewayv1.JaegerFindTraceSummariesResponse)
 		for trace, err := range a.Find(ctx, query) {
 			if err != nil && !isPartial(err) {
@@ -117,11 +119,13 @@ func (a *API) v3Trace(w http.ResponseWriter, r *http.Request) {
 		writeV3Error(w, err)
 		return
 	}
+
 	trace, err := a.Trace(r.Context(), &gatewayv1.JaegerGetTraceRequest{TraceId: r.PathValue("id"), RawTraces: raw})
 	if err != nil {
 		writeV3Error(w, err)
 		return
 	}
+
 	out := v3Writer{w: w}
 	out.trace(trace)
 	out.end()
@@ -134,6 +138,7 @@ func (a *API) v3Traces(w http.ResponseWriter, r *http.Request) {
 		writeV3Error(w, err)
 		return
 	}
+
 	out := v3Writer{w: w}
 	for trace, err := range a.Find(r.Context(), query) {
 		switch {
@@ -168,6 +173,7 @@ func (w *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
 		w.w.Header().Set("Content-Type", "application/json")
 		before, w.started = `{"result":{"resourceSpans":[`, true
 	}
+
 	_, _ = io.WriteString(w.w, before)
 	_, _ = w.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(w.text, []byte(`{"resourceSpans":[`)), []byte("]}")))
 }

@@ -95,6 +95,7 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 				yield(nil, err)
 				return
 			}
+
 			hit := &Hit{GetTraceResponse: trace, Read: read}
 			if hit.All, err = Index(trace); err != nil {
 				yield(nil, err)
@@ -122,6 +123,7 @@ func (q *Query) candidates(ctx context.Context, client Assembly) iter.Seq2[*asse
 			}
 		}
 	}
+
 	q.Prefilter.Filter = FilterTexts(q.Filters)
 	if q.Overlap {
 		return overlapping(ctx, client, q.Prefilter, q.Limit)
@@ -150,6 +152,7 @@ func Summaries(ctx context.Context, client Assembly, search *assemblyv1.SearchTr
 				yield(nil, err)
 				return
 			}
+
 			for _, row := range page.GetTraces() {
 				if !yield(row, nil) {
 					return

@@ -96,6 +96,7 @@ func TestNormalizeSpanIDs(t *testing.T) {
 					up := uint32(p.parentIndex)
 					note.Parent = &up
 				}
+
 				scope.Spans, trace.SpanNotes = append(scope.Spans, span), append(trace.SpanNotes, note)
 			}
 			NormalizeSpanIDs(trace)

@@ -25,12 +25,14 @@ func overlapping(ctx context.Context, client Assembly, search *assemblyv1.Search
 				return
 			}
 		}
+
 		start, gap := search.GetStartTime().AsTime(), time.Duration(0)
 		for _, lookback := range []time.Duration{time.Second, time.Minute, MaxLookback} {
 			from, until := start.Add(-lookback), start.Add(-gap)
 			if from.Unix() <= 0 {
 				return
 			}
+
 			earlier := proto.CloneOf(search)
 			earlier.StartTime = timestamppb.New(from)
 			earlier.EndTime = timestamppb.New(until)
@@ -40,11 +42,13 @@ func overlapping(ctx context.Context, client Assembly, search *assemblyv1.Search
 					yield(nil, err)
 					return
 				}
+
 				at := row.GetStartTime().AsTime()
 				if at.Before(until) && !at.Add(row.GetDuration().AsDuration()).Before(start) && !yield(row, nil) {
 					return
 				}
 			}
+
 			gap = lookback
 		}
 	}

@@ -34,6 +34,7 @@ func Services(ctx context.Context, client Assembly, start, end *timestamppb.Time
 	if start == nil {
 		req.StartTime = Earliest()
 	}
+
 	active, err := client.ListServices(ctx, req)
 	if err != nil {
 		return nil, err
@@ -50,6 +51,7 @@ func Services(ctx context.Context, client Assembly, start, end *timestamppb.Time
 	if err != nil {
 		return nil, err
 	}
+
 	for _, t := range newest.GetTraces() {
 		for _, s := range t.GetServices() {
 			known[s] = true

@@ -34,10 +34,12 @@ func Index(t *assemblyv1.GetTraceResponse) ([]Span, error) {
 	if err == nil {
 		err = view.Scan(b, otlp.LevelFraming)
 	}
+
 	summary := t.GetSummary()
 	if err != nil {
 		return nil, fmt.Errorf("index trace %s: %w", summary.GetTraceId(), err)
 	}
+
 	trace := &filter.Trace{Duration: summary.GetDuration().AsDuration(), RootName: summary.GetRootOperation(), RootService: summary.GetRootService()}
 	all := slices.Collect(Spans(t))
 	for i := range all {
@@ -89,6 +91,7 @@ func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
 				ids[i] = next
 			}
 		}
+
 		used[ids[i]] = true
 	}
 

@@ -35,9 +35,11 @@ func TestLargeTraceKeepsFailedSpansWithTheirAncestors(t *testing.T) {
 	failed := add("query", new(uint32(1)), 0)
 	failed.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "line 1\nline 2"}
 	failed.Attributes = []*commonv1.KeyValue{{Key: "empty"}, {Key: "code", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_IntValue{IntValue: 500}}}}
+
 	for n := range 1000 {
 		add(fmt.Sprint("call ", n), new(uint32(0)), time.Millisecond)
 	}
+
 	text := formatTrace(trace)
 	require.Contains(t, text, "Omitted 962 spans")
 	require.Contains(t, text, `

@@ -39,6 +39,7 @@ func (a API) listIncidents(ctx context.Context, in listArguments) (string, error
 	if in.OnlyOpen {
 		req.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
 	}
+
 	out, err := a.Diagnosis.ListIncidents(ctx, req)
 	return formatPage(out.GetIncidents(), out.GetNextPageToken(), func(i *diagnosisv1.Incident) string {
 		return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
@@ -103,6 +104,7 @@ func formatPage[T any](items []T, nextToken string, format func(T) string) strin
 	if nextToken != "" {
 		fmt.Fprintf(&b, "More results may follow with page_token=%s\n", nextToken)
 	}
+
 	for _, item := range items {
 		fmt.Fprintln(&b, format(item))
 	}

@@ -57,6 +57,7 @@ func formatTrace(t *assemblyv1.GetTraceResponse) string {
 	for s := range lookup.Spans(t) {
 		spans = append(spans, &span{Span: s.Span, note: s.Note})
 	}
+
 	root := &span{listed: true}
 	ranked := slices.SortedStableFunc(slices.Values(spans), func(a, b *span) int { return cmp.Compare(b.importance(), a.importance()) })
 	listed := 0
@@ -66,6 +67,7 @@ func formatTrace(t *assemblyv1.GetTraceResponse) string {
 			if s.note.Parent != nil {
 				parent = spans[s.note.GetParent()]
 			}
+
 			s.listed = true
 			listed++
 			parent.children = append(parent.children, s)
@@ -83,6 +85,7 @@ func formatTrace(t *assemblyv1.GetTraceResponse) string {
 
 func (s *span) writeChildren(b *strings.Builder, indent string, traceStart time.Time) {
 	slices.SortStableFunc(s.children, func(a, b *span) int { return a.start().Compare(b.start()) })
+
 	for _, c := range s.children {
 		if b.Len() > maxResultBytes {
 			return
@@ -91,6 +94,7 @@ func (s *span) writeChildren(b *strings.Builder, indent string, traceStart time.
 			c.start().Sub(traceStart).Round(time.Microsecond), c.note.GetDuration().AsDuration().Round(time.Microsecond))
 		if c.failed() {
 			b.WriteString(" FAILED" + field("message", c.GetStatus().GetMessage()) + field("attributes", joinAttributes(c.GetAttributes())))
+
 			for _, e := range c.GetEvents() {
 				if e.GetName() == "exception" {
 					b.WriteString(field("exception", joinAttributes(e.GetAttributes())))

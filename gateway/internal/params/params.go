@@ -33,6 +33,7 @@ func parse[T any](v *Values, name string, fallback T, want string, read func(tex
 	if text == "" {
 		return fallback
 	}
+
 	value, ok := read(text)
 	if !ok {
 		v.Reject(name, "%q, want %s", text, want)

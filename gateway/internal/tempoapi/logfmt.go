@@ -17,14 +17,17 @@ func logfmt(text string) ([]tag, error) {
 		if text == "" {
 			return all, nil
 		}
+
 		key, rest, ok := strings.Cut(text, "=")
 		if !ok || key == "" || strings.ContainsFunc(key, unicode.IsSpace) {
 			return nil, fmt.Errorf("%q, want key=value", text)
 		}
+
 		end := strings.IndexFunc(rest, unicode.IsSpace)
 		if end < 0 {
 			end = len(rest)
 		}
+
 		value := rest[:end]
 		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
 			end = len(quoted)
@@ -32,6 +35,7 @@ func logfmt(text string) ([]tag, error) {
 		} else if strings.HasPrefix(rest, `"`) {
 			return nil, fmt.Errorf("%q, want a closing quote", rest)
 		}
+
 		all, text = append(all, tag{key, value}), rest[end:]
 	}
 }

@@ -74,6 +74,7 @@ func (a *API) search(r *http.Request) (any, error) {
 	if text != "" && q.Get("tags") != "" {
 		q.Reject("tags", "cannot be combined with q")
 	}
+
 	query, err := traceql.Parse(text)
 	switch {
 	case text == "":
@@ -84,6 +85,7 @@ func (a *API) search(r *http.Request) (any, error) {
 	if err := q.Err(); err != nil {
 		return nil, err
 	}
+
 	out := searchResponse{Traces: []row{}, Metrics: metrics{Completed: 1, Total: 1}}
 	if text == "" {
 		err = out.byTags(r.Context(), a.Assembly, prefilter, limit)
@@ -136,8 +138,10 @@ func (r *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *trac
 			for _, i := range found.Spans[:min(maxSpans, len(found.Spans))] {
 				set.Spans = append(set.Spans, toSpan(&hit.All[i], query))
 			}
+
 			one.SpanSets = append(one.SpanSets, set)
 		}
+
 		r.Traces, r.Metrics.Traces = append(r.Traces, one), hit.Read
 	}
 	return nil
@@ -158,6 +162,7 @@ func marshalAttributes(all []*commonv1.KeyValue) (out []json.RawMessage) {
 			tag := jaeger.TagOf(a)
 			a.Value = textValue(tag.Text())
 		}
+
 		text, _ := protojson.Marshal(a) // cannot fail for a decoded message
 		out = append(out, text)
 	}
@@ -191,6 +196,7 @@ func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) {
 	if err != nil {
 		q.Reject("tags", "%v", err)
 	}
+
 	for _, t := range tags {
 		switch t.key {
 		case "name":
@@ -202,6 +208,7 @@ func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) {
 			if t.value != "error" && t.value != "true" {
 				q.Reject("tags", "%s=%s, want error", t.key, t.value)
 			}
+
 			search.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 		default:
 			search.Attribute = append(search.Attribute, t.key+"="+t.value)

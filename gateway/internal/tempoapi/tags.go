@@ -53,14 +53,17 @@ func (a *API) scopes(r *http.Request) ([]scope, error) {
 	if !slices.Contains(append([]string{"", "none", "all", "intrinsic"}, attributeScopes...), wanted) {
 		q.Reject("scope", "%q, want %s or intrinsic", wanted, strings.Join(attributeScopes, ", "))
 	}
+
 	names := make(map[string]map[string]bool)
 	for _, name := range attributeScopes {
 		names[name] = make(map[string]bool)
 	}
+
 	for s, err := range a.newest(r, &q) {
 		if err != nil {
 			return nil, err
 		}
+
 		note := func(scope string, attributes []*commonv1.KeyValue) {
 			for _, a := range attributes {
 				names[scope][a.GetKey()] = true
@@ -69,19 +72,23 @@ func (a *API) scopes(r *http.Request) ([]scope, error) {
 		note("resource", s.Resource.GetAttributes())
 		note("span", s.GetAttributes())
 		note("instrumentation", s.Scope.GetAttributes())
+
 		for _, e := range s.GetEvents() {
 			note("event", e.GetAttributes())
 		}
+
 		for _, l := range s.GetLinks() {
 			note("link", l.GetAttributes())
 		}
 	}
+
 	all := []scope{}
 	add := func(name string, tags []string) {
 		if slices.Contains([]string{"", "none", "all", name}, wanted) {
 			all = append(all, scope{name, append([]string{}, tags[:min(len(tags), limit)]...)})
 		}
 	}
+
 	for _, name := range attributeScopes {
 		add(name, slices.Sorted(maps.Keys(names[name])))
 	}
@@ -107,6 +114,7 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 			yield(nil, err)
 			return
 		}
+
 		query := optionalQuery(q)
 		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: sampleSize}) {
 			if _, ok := errors.AsType[*lookup.TooManyError](err); ok {
@@ -116,6 +124,7 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 				yield(nil, err)
 				return
 			}
+
 			for s := range hit.Spans() {
 				if !yield(s, nil) {
 					return
@@ -163,6 +172,7 @@ func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagV
 	if !ok {
 		return nil, notFound(r)
 	}
+
 	field := fieldOf(tag)
 	q := params.Values{Values: r.URL.Query()}
 	limit := q.Number("limit", math.MaxInt32)
@@ -170,6 +180,7 @@ func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagV
 	if err != nil {
 		q.Reject("tag", "%v", err)
 	}
+
 	all := []tagValue{}
 	known := make(map[tagValue]bool)
 	switch words := traceql.Keywords(field); {
@@ -183,10 +194,12 @@ func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagV
 		if err := q.Err(); err != nil {
 			return nil, err
 		}
+
 		names, err := lookup.Services(r.Context(), a.Assembly, times.GetStartTime(), times.GetEndTime())
 		if err != nil {
 			return nil, err
 		}
+
 		for _, name := range names {
 			known[tagValue{"string", name}] = true
 		}
@@ -195,6 +208,7 @@ func (a *API) valuesOf(r *http.Request, fieldOf func(tag string) string) ([]tagV
 			if err != nil {
 				return nil, err
 			}
+
 			for _, v := range get(s) {
 				known[valueOf(v)] = true
 			}
@@ -230,6 +244,7 @@ func valueOf(v *commonv1.AnyValue) tagValue {
 	default:
 		return tagValue{}
 	}
+
 	t := jaeger.TagOf(&commonv1.KeyValue{Value: v})
 	return tagValue{kind, t.Text()}
 }

@@ -25,12 +25,14 @@ import (
 func serve(t *testing.T) (*assemblytest.Fake, func(path, accept string) (int, string)) {
 	s, err := assemblytest.New()
 	require.NoError(t, err)
+
 	s.Traces[1].Summary.State, s.Traces[1].Summary.IncompleteReason = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, "1 parent is missing"
 	mux := new(route.Mux)
 	(&API{Assembly: s}).Mount(mux, "/tempo")
 	return s, func(path, accept string) (int, string) {
 		r := httptest.NewRequest(http.MethodGet, "/tempo"+path, nil)
 		r.Header.Set("Accept", accept)
+
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, r)
 		return w.Code, w.Body.String()
@@ -56,18 +58,21 @@ func TestGetTraceVersionsAndEncodings(t *testing.T) {
 	// The request sent by Grafana's backend.
 	code, body := get("/api/traces/abc?start=1767225000&end=1767226000", "application/protobuf")
 	require.Equal(t, http.StatusOK, code)
+
 	data := new(tracev1.TracesData)
 	require.NoError(t, proto.Unmarshal([]byte(body), data))
 	require.Equal(t, 3, spans(data))
 
 	code, body = get("/api/v2/traces/abc", "application/protobuf")
 	require.Equal(t, http.StatusOK, code)
+
 	fields := map[protowire.Number][]byte{}
 	for b := []byte(body); len(b) > 0; {
 		number, kind, n := protowire.ConsumeTag(b)
 		size := protowire.ConsumeFieldValue(number, kind, b[n:])
 		fields[number], b = b[n:n+size], b[n+size:]
 	}
+
 	trace, _ := protowire.ConsumeBytes(fields[1])
 	require.NoError(t, proto.Unmarshal(trace, data))
 	require.Equal(t, 3, spans(data))
@@ -87,6 +92,7 @@ func TestGetTraceVersionsAndEncodings(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(body), &v2))
 	require.NoError(t, protojson.Unmarshal(v2.Trace, data))
 	require.Equal(t, []any{3, "PARTIAL", "1 parent is missing"}, []any{spans(data), v2.Status, v2.Message})
+
 	_, body = get("/api/v2/traces/"+assemblytest.NewID, "")
 	require.NotContains(t, body, "PARTIAL")
 }
@@ -103,6 +109,7 @@ func TestGetTraceFillsOptionalFields(t *testing.T) {
 	require.NoError(t, proto.Unmarshal([]byte(body), data))
 	got := data.GetResourceSpans()
 	require.Len(t, got, 2)
+
 	for _, r := range got {
 		require.NotEmpty(t, r.GetResource().GetAttributes())
 		require.NotNil(t, r.GetScopeSpans()[0].GetScope())
@@ -132,6 +139,7 @@ func TestTraceQLSearch(t *testing.T) {
 	require.Len(t, all.Traces, 2)
 	require.Equal(t, 3, all.Traces[1].SpanSets[0].Matched)
 	require.Len(t, all.Traces[1].SpanSets[0].Spans, 1)
+
 	_, body = get(search(`{name="none"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 }
@@ -142,6 +150,7 @@ func TestSpansetsIncludeGroupAndAggregate(t *testing.T) {
 	var got searchResponse
 	require.NoError(t, json.Unmarshal([]byte(body), &got))
 	require.Len(t, got.Traces, 2)
+
 	for i, want := range []string{
 		`[{"key":"by(name)","value":{"stringValue":"add"}},{"key":"max(duration)","value":{"stringValue":"1ms"}}]`,
 		`[{"key":"by(name)","value":{"stringValue":"get"}},{"key":"max(duration)","value":{"stringValue":"2ms"}}]`,
@@ -160,6 +169,7 @@ func TestTraceIDFilterSkipsSearch(t *testing.T) {
 	_, body = get(search(`{trace:id="00000000000000000000000000000077"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 	require.Nil(t, s.LastSearch)
+
 	_, body = get(search(`{trace:id="`+assemblytest.OldID+`" || name="add"}`), "")
 	require.Contains(t, body, assemblytest.NewID)
 	_, body = get(search(`{trace:id="none"}`), "")
@@ -181,10 +191,12 @@ func TestTagSearch(t *testing.T) {
 	require.Equal(t, http.StatusOK, code, body)
 	require.Contains(t, body, assemblytest.NewID)
 	require.NotContains(t, body, "spanSets")
+
 	got, err := protojson.Marshal(s.LastSearch)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"operation":"GET /","minDuration":"0.001s","maxDuration":"1s","status":"STATUS_FILTER_ERROR","attribute":["http.method=GET","service.name=cart"],
 		"filter":["rootServiceName = \"web\""],"pageSize":20}`, string(got))
+
 	_, _ = get("/api/search?tags=root.name%3Dnone", "")
 	require.Equal(t, []string{`rootName = "none"`}, s.LastSearch.GetFilter())
 }
@@ -201,9 +213,11 @@ func TestTagNamesAndValues(t *testing.T) {
 		for _, v := range all {
 			values = append(values, tagValue{kind, v})
 		}
+
 		b, _ := json.Marshal(values)
 		return `{"tagValues":` + string(b) + `,"metrics":{}}`
 	}
+
 	for path, want := range map[string]string{
 		"/api/search/tags": `{"tagNames":["host.name","http.response.status_code","service.name","try"],"metrics":{}}`,
 		"/api/v2/search/tags?limit=5000&start=1767222000&end=1767226000": `{"scopes":[{"name":"resource","tags":["host.name","service.name"]},
@@ -237,6 +251,7 @@ func TestTagWithSlashes(t *testing.T) {
 	s, get := serve(t)
 	resource := s.Traces[0].GetResourceSpans()[0].GetResource()
 	resource.Attributes = append(resource.Attributes, &commonv1.KeyValue{Key: "app.kubernetes.io/name", Value: textValue("shop")})
+
 	for _, path := range []string{
 		"/api/search/tag/app.kubernetes.io/name/values", "/api/v2/search/tag/resource.app.kubernetes.io/name/values",
 		"/api/v2/search/tag/resource.app.kubernetes.io%2Fname/values",
@@ -267,6 +282,7 @@ func TestErrorsNameParameter(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, code, path)
 		require.Contains(t, body, want, path)
 	}
+
 	for _, path := range []string{"/api/traces/77", "/api/v2/traces/77", "/api/metrics/query_range", "/api/search/tag/name", "/api/v2/search/tag/name/value"} {
 		code, body := get(path, "")
 		require.Equal(t, http.StatusNotFound, code)

@@ -34,6 +34,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) *assemblyv1.GetTraceR
 	if q.Get("q") != "" {
 		q.Reject("q", "filtering is not supported for trace lookup")
 	}
+
 	err := q.Err()
 	var id string
 	if err == nil {
@@ -62,10 +63,12 @@ func fillDefaults(t *assemblyv1.GetTraceResponse) {
 		if len(r.Resource.Attributes) == 0 {
 			r.Resource.Attributes = []*commonv1.KeyValue{{Key: "service.name", Value: textValue("unknown_service")}}
 		}
+
 		for _, scope := range r.GetScopeSpans() {
 			if scope.Scope == nil {
 				scope.Scope = new(commonv1.InstrumentationScope)
 			}
+
 			for _, s := range scope.GetSpans() {
 				if s.Status == nil {
 					s.Status = new(tracev1.Status)
@@ -87,13 +90,16 @@ func (a *API) trace(w http.ResponseWriter, r *http.Request) {
 	if t == nil {
 		return
 	}
+
 	data := &tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}
 	if wantsProtobuf(r) {
 		w.Header().Set("Content-Type", protobuf)
+
 		b, _ := proto.Marshal(data) // cannot fail for a decoded message
 		_, _ = w.Write(b)
 		return
 	}
+
 	text, _ := protojson.Marshal(data)
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(bytes.Replace(text, []byte(`"resourceSpans"`), []byte(`"batches"`), 1))
@@ -105,12 +111,14 @@ func (a *API) traceV2(w http.ResponseWriter, r *http.Request) {
 	if t == nil {
 		return
 	}
+
 	data, missing := &tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}, ""
 	if state := t.GetSummary().GetState(); state == assemblyv1.TraceState_TRACE_STATE_OPEN || state == assemblyv1.TraceState_TRACE_STATE_INCOMPLETE {
 		missing = cmp.Or(t.GetSummary().GetIncompleteReason(), "more spans may arrive")
 	}
 	if wantsProtobuf(r) {
 		w.Header().Set("Content-Type", protobuf)
+
 		b, _ := proto.Marshal(data)
 		_, _ = w.Write(protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.BytesType), uint64(len(b))))
 		_, _ = w.Write(b)
@@ -120,6 +128,7 @@ func (a *API) traceV2(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
+
 	text, _ := protojson.Marshal(data)
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = io.WriteString(w, `{"trace":`)
@@ -128,5 +137,6 @@ func (a *API) traceV2(w http.ResponseWriter, r *http.Request) {
 		reason, _ := json.Marshal(missing)
 		_, _ = io.WriteString(w, `,"status":"PARTIAL","message":`+string(reason))
 	}
+
 	_, _ = io.WriteString(w, `,"metrics":{}}`)
 }

@@ -28,6 +28,7 @@ func (q *Query) Attributes(s *lookup.Span) []*commonv1.KeyValue {
 		if f.Intrinsic != "" {
 			key = string(f.Intrinsic)
 		}
+
 		switch len(values) {
 		case 0:
 		case 1:
@@ -72,6 +73,7 @@ func Keywords(field string) []string {
 	if err != nil {
 		return nil
 	}
+
 	all := f.Intrinsic.Type().Keywords()
 	slices.Sort(all)
 	return all

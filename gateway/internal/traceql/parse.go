@@ -45,6 +45,7 @@ func Parse(text string) (*Query, error) {
 	if p.Rest() != "" && !mostRecentHint.MatchString(p.Rest()) {
 		p.Fail(p.Rest(), "want an operator and { … }, or | and a stage")
 	}
+
 	q.fields = p.Fields()
 	return q, p.Err()
 }

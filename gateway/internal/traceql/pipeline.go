@@ -30,6 +30,7 @@ func (p *parser) stage() stage {
 	if aggregates[name] == nil && !slices.Contains([]string{"by", "select", "coalesce"}, name) {
 		p.Fail(at, "%q is not supported; valid stages are %s", name, forms)
 	}
+
 	args := p.arguments()
 	switch {
 	case name == "select" && len(args) > 0:
@@ -60,6 +61,7 @@ func (p *parser) arguments() (all []filter.Field) {
 	if p.Accept(")") {
 		return nil
 	}
+
 	for more := true; more; more = p.Accept(",") {
 		all = append(all, p.Field())
 	}
@@ -89,11 +91,13 @@ func (p *parser) aggregate(name string, f filter.Field) stage {
 	if op == "" {
 		p.Fail(at, "want one of = != < <= > >= after %s(…)", name)
 	}
+
 	at = p.Rest()
 	want := p.Value()
 	if !want.Type.IsNumeric() {
 		p.Fail(at, "want a number or a duration")
 	}
+
 	label := name + "()"
 	if name != "count" {
 		label = name + "(" + f.String() + ")"
@@ -117,6 +121,7 @@ func numbers(trace []lookup.Span, selected []int, f filter.Field) (all []float64
 	if f == (filter.Field{}) {
 		return slices.Repeat([]float64{1}, len(selected))
 	}
+
 	for _, i := range selected {
 		if v := firstValue(&trace[i], f); v.Type.IsNumeric() {
 			all = append(all, v.Float())
@@ -137,6 +142,7 @@ func groupBy(f filter.Field) func([]lookup.Span, []lookup.Set) []lookup.Set {
 					at, known[value.String()] = len(out), len(out)
 					out = append(out, lookup.Set{Attributes: set.Attributes}.With("by("+f.String()+")", value))
 				}
+
 				out[at].Spans = append(out[at].Spans, i)
 			}
 		}

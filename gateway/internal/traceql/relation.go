@@ -112,6 +112,7 @@ func descendants(trace []lookup.Span, selected []int) []bool {
 		for path = path[:0]; at >= 0 && !known[at]; at = parentOf(trace, at) {
 			path, known[at] = append(path, at), true
 		}
+
 		below := at >= 0 && (related[at] || given[at])
 		for _, at := range slices.Backward(path) {
 			related[at] = below
@@ -137,10 +138,12 @@ func siblings(trace []lookup.Span, selected []int) []bool {
 		if at < 0 {
 			continue
 		}
+
 		selectedSiblings := selectedChildren[at]
 		if isSelected[i] {
 			selectedSiblings--
 		}
+
 		related[i] = selectedSiblings > 0
 	}
 	return related

@@ -99,11 +99,13 @@ func (p *parser) related() stage {
 		if p.grouped { // would be quadratic: each spanset scans the entire trace
 			p.Fail(p.Rest(), "want coalesce() between by(…) and %s%s", f, r.op)
 		}
+
 		a, b := s, p.set()
 		s = both(a, b)
 		if f == negated { // the left side may be empty
 			s = b
 		}
+
 		s.run = r.join(f).apply(a, b)
 	}
 }
@@ -131,10 +133,12 @@ func (p *parser) selector() stage {
 	if p.Accept("}") {
 		return stage{}
 	}
+
 	c := p.Expr()
 	if !p.Accept("}") {
 		p.Fail(p.Rest(), "want &&, || or }")
 	}
+
 	s := stage{filters: []filter.Expr{c}}
 	s.run = filterSets(func(trace []lookup.Span, in lookup.Set) (out []int) {
 		for _, i := range in.Spans {

@@ -42,10 +42,12 @@ func testTrace(t *testing.T) []lookup.Span {
 			parent := uint32(s.parent)
 			note.Parent = &parent
 		}
+
 		span := &tracev1.Span{Name: s.name, Kind: s.kind, StartTimeUnixNano: 1, EndTimeUnixNano: 1 + uint64(s.took)}
 		if s.bytes != "" {
 			span.Attributes = attributes(t, `{"key":"bytes","value":`+s.bytes+`}`)
 		}
+
 		trace = append(trace, lookup.Span{Span: span, Note: note})
 	}
 	return index(t, nil, trace...)
@@ -61,11 +63,14 @@ func evaluate(t *testing.T, text string, trace []lookup.Span) string {
 		for _, i := range set.Spans {
 			names += trace[i].GetName()
 		}
+
 		for _, a := range set.Attributes {
 			value, err := proto.Marshal(a.GetValue())
 			require.NoError(t, err)
+
 			names += fmt.Sprintf(" %s=%s", a.GetKey(), otlp.ValueOf(value).Text())
 		}
+
 		all = append(all, names)
 	}
 	return strings.Join(all, "; ")
@@ -140,9 +145,11 @@ func TestDeepTrace(t *testing.T) {
 			trace[i].Note.Parent = &up
 		}
 	}
+
 	for text, want := range map[string]int{`{} >> {}`: len(trace) - 1, `{} << {}`: len(trace) - 1, `{} &>> {}`: len(trace), `{} ~ {}`: 0} {
 		q, err := Parse(text)
 		require.NoError(t, err)
+
 		spans := 0
 		for _, set := range q.Find(trace) {
 			spans += len(set.Spans)

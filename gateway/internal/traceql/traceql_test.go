@@ -53,6 +53,7 @@ func index(t *testing.T, summary *assemblyv1.TraceSummary, spans ...lookup.Span)
 		trace.ResourceSpans = append(trace.ResourceSpans, &tracev1.ResourceSpans{Resource: s.Resource, ScopeSpans: scopes})
 		trace.SpanNotes = append(trace.SpanNotes, s.Note)
 	}
+
 	all, err := lookup.Index(trace)
 	require.NoError(t, err)
 	return all
@@ -139,6 +140,7 @@ func TestFilters(t *testing.T) {
 		}
 		require.Equal(t, want, got, text)
 	}
+
 	many := "(" + strings.Repeat("{.a=1} && ", 30) + "{})"
 	q, err := Parse(many + " || " + many)
 	require.NoError(t, err)
@@ -207,9 +209,11 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		s := span(t)
 		q.Find([]lookup.Span{*s})
 		q.Attributes(s)
+
 		for _, e := range q.Filters() {
 			require.NotEmpty(t, e.String())
 		}

@@ -29,13 +29,16 @@ func (a *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
 		if a.weight < noiseFloors[k].minWeight {
 			return observation{}, false
 		}
+
 		p.Value, p.Weight = a.sum/a.weight, a.weight
 	} else if p.Weight == 0 && a.weighted {
 		return observation{}, false
 	}
+
 	*a = accumulator{weighted: a.weighted}
 	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
 	o.y = k.transform(p.Value)
+
 	switch {
 	case k == Ratio:
 		o.events, o.trials = p.Value*p.Weight, p.Weight

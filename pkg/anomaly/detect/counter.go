@@ -31,6 +31,7 @@ func (c *counter) add(value, gap float64) float64 {
 		c.increases = max(c.increases-2*counterEvidence, 0)
 		c.decreases = min(c.decreases+1, maxDecreases)
 	}
+
 	c.previous = value
 	c.active = c.increases >= counterEvidence && (c.active || c.decreases < maxDecreases)
 	if !c.active && increase >= 0 && c.decreases < maxDecreases {
@@ -107,6 +108,7 @@ func (s *Series) restartBaseline(at int64) {
 	if !s.counter.active {
 		return
 	}
+
 	for i, rate := range s.counter.rates {
 		before := int64(minPoints-i) * max(1, int64(s.interval*1e9))
 		s.process(&observation{at: at - before, value: float64(rate), y: float64(rate)})

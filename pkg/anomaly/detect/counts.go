@@ -10,6 +10,7 @@ func countScore(k Kind, events, trials, baseEvents, baseTrials float64) float64 
 	if trials <= 0 || baseTrials <= 0 {
 		return 0
 	}
+
 	pooled := (events + baseEvents) / (trials + baseTrials)
 	expected := pooled * trials
 	sign := 1.0
@@ -22,6 +23,7 @@ func countScore(k Kind, events, trials, baseEvents, baseTrials float64) float64 
 	default:
 		return 0
 	}
+
 	pooled = (events + baseEvents) / (trials + baseTrials)
 	g := divergence(k, events, trials, pooled) + divergence(k, baseEvents, baseTrials, pooled)
 	return sign * math.Sqrt(2*math.Max(g, 0))

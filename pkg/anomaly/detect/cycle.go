@@ -23,22 +23,26 @@ func (c *cycle) add(t, y, step, decay float64) bool {
 		c.above = c.above && v > c.low+0.3*width
 		return false
 	}
+
 	elapsed := t - c.crossed
 	c.above, c.crossed = true, t
 	if math.Abs(elapsed-c.candidate) > clamp(1.1*step, 0.02*c.candidate, 0.08*c.candidate) {
 		c.matches = 0
 	}
+
 	c.matches = min(c.matches+1, 64)
 	c.candidate += (elapsed - c.candidate) / float64(c.matches)
 	// Noise often repeats a short interval by chance.
 	if float64(c.matches) < 2.5+40*step/c.candidate || c.candidate > 0.6*day {
 		return false
 	}
+
 	period := roundPeriod(c.candidate, step, 0.06/float64(c.matches))
 	if math.Abs(period-c.period) > 0.1*period {
 		c.period, c.anchor = period, t-step/2
 		return true
 	}
+
 	c.period, c.anchor = period, t-c.phase(t)*period
 	return false
 }

@@ -21,11 +21,13 @@ func (s *Series) UnmarshalBinary(data []byte) error {
 	if len(data) < 2 || data[0] != encodingVersion || Kind(data[1]) != s.kind {
 		return errors.New("detector state has a different version or series kind")
 	}
+
 	c := codec{data: data[2:], decoding: true}
 	restored := New(s.kind, Options{FalseAlarmsPerDay: s.falseAlarmsPerDay, Silence: s.silence != nil})
 	if restored.walk(&c); c.invalid || len(c.data) > 0 {
 		return errors.New("detector state is malformed")
 	}
+
 	*s = *restored
 	return nil
 }
@@ -54,6 +56,7 @@ func (s *Series) walk(c *codec) {
 
 func (s *schedule) walk(c *codec) {
 	c.fields(&s.level, &s.scale, &s.surplus, &s.current.start, &s.current.length, &s.current.peak)
+
 	for i := range s.jobs {
 		j := &s.jobs[i]
 		c.fields(&j.start, &j.length, &j.peak, &j.period, &j.runs)
@@ -63,6 +66,7 @@ func (s *schedule) walk(c *codec) {
 func (s *statistics) walk(c *codec) {
 	c.fields(&s.points, &s.trialFactor, &s.center, s.errors[:], &s.short, &s.long, &s.rough, &s.usualRough)
 	c.fields(&s.blocks, &s.blockPoints)
+
 	for i := range s.tails {
 		for j := range s.tails[i] {
 			t := &s.tails[i][j]
@@ -94,6 +98,7 @@ func (f *forecaster) walk(c *codec) {
 	if c.decoding {
 		f.profiles = new([modelCount - cyclic]profile)
 	}
+
 	for i := range f.profiles {
 		p := &f.profiles[i]
 		bins := c.bounded(len(p.means), weeklyBins)
@@ -101,6 +106,7 @@ func (f *forecaster) walk(c *codec) {
 		if c.decoding && bins > 0 {
 			*p = newProfile(bins, spreads)
 		}
+
 		p.bin = int32(c.bounded(int(p.bin), max(bins-1, 0)))
 		c.fields(p.means, p.spreads, &p.visits, &p.points, &p.sum, &p.absolute)
 	}
@@ -139,6 +145,7 @@ func (c *codec) fields(fields ...any) {
 			if *p {
 				v = 1
 			}
+
 			*p = c.bounded(v, 1) == 1
 		case *int32:
 			*p = int32(c.word(uint64(*p), 4))

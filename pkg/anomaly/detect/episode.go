@@ -70,6 +70,7 @@ func (s *Series) begin(v *verdict) {
 	if v.pattern == Variance {
 		a.Up = s.statistics.rough > s.statistics.usualRough
 	}
+
 	s.episode = episode{anomaly: a, open: true, size: math.Abs(v.z)}
 	s.extend(v)
 }
@@ -81,6 +82,7 @@ func (s *Series) continues(v *verdict, ev *evidence) bool {
 	if !e.anomaly.Up {
 		z = -z
 	}
+
 	switch {
 	case e.anomaly.Pattern == Flatline:
 		return s.repeats.length > 0

@@ -54,6 +54,7 @@ func (s *Series) process(o *observation) Result {
 		s.forecaster.observe(&p, t, y, s.step, s.age, 0)
 		return s.scheduledResult(j, scale)
 	}
+
 	e := (y - p.expected) / p.widening
 	var ev evidence
 	s.statistics.test(&ev, y, e, scale)
@@ -81,10 +82,12 @@ func (s *Series) process(o *observation) Result {
 		if s.silence != nil {
 			s.scoreSilence(&v)
 		}
+
 		v.severe = (v.opens || s.episode.open) && s.forecaster.distance(&p, y, floor) >= 5
 		r = Result{Scored: true, Expected: s.expected, Change: s.updateAnomaly(&v, &ev), Score: s.smooth(&v)}
 		r.Lower, r.Upper = s.band(level, scale*p.widening)
 	}
+
 	frozen := s.frozen(&v)
 	switch {
 	case !frozen || s.episode.points <= burstPoints:
@@ -120,6 +123,7 @@ func (s *Series) updateSchedule(o *observation, t, y float64) *job {
 	if s.forecaster.points < minPoints {
 		return nil
 	}
+
 	floor := s.scaleFloor(o, s.origin+float64(s.schedule.level))
 	if confirmed := s.schedule.add(t, y, s.step, floor); confirmed {
 		s.statistics.restart() // the limits include the first runs
@@ -170,10 +174,12 @@ func (s *Series) advance(o *observation) (gap float64) {
 		if s.age == 0 {
 			s.step = gap
 		}
+
 		s.step = smoothInterval(s.step, gap)
 		s.age += min(gap, 3*s.step)
 		s.repeats.add(o.value)
 	}
+
 	s.observedAt = o.at
 	return gap
 }
@@ -184,6 +190,7 @@ func (s *Series) scaleFloor(o *observation, level float64) float64 {
 	if s.kind.hasNoiseModel() {
 		return clamp(s.kind.minScale(level, o.weight, o.interval), minScale, maxMagnitude)
 	}
+
 	floor := s.repeats.resolution * clamp(3/math.Sqrt(s.forecaster.points+1), 0.1, 0.5)
 	return clamp(max(floor, 1e-14*math.Abs(level), 1e-6*math.Abs(level-s.origin)), minScale, maxMagnitude)
 }

@@ -27,6 +27,7 @@ func (x *excess) add(events, trials float32) {
 	if events > reference*trials {
 		x.points++
 	}
+
 	events = min(events, reference*trials+maxSurplus)
 	x.events, x.trials = x.events+events, x.trials+trials
 	x.surplus = min(max(x.surplus+events-reference*trials, 0), maxSurplus)

@@ -15,6 +15,7 @@ func TestModerateErrorRatioAtLowTraffic(t *testing.T) {
 			for range points {
 				at += 5e9
 				p := Point{At: at, Weight: requests}
+
 				for range requests {
 					if random.Float64() < probability {
 						p.Value += 1.0 / requests

@@ -62,6 +62,7 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 	for i := range cyclic {
 		p.byModel[i] = f.models[i].level
 	}
+
 	p.widening = 1
 	if f.profiles == nil {
 		p.byModel[cyclic] = math.NaN()
@@ -70,12 +71,14 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 		p.expected = p.byModel[f.best]
 		return
 	}
+
 	p.phases = [...]float64{f.cycle.phase(t), phaseOf(t, day), phaseOf(t, week)}
 	var spreads [modelCount]float64
 	for i := cyclic; i < modelCount; i++ {
 		p.byModel[i], spreads[i] = f.profiles[i-cyclic].at(p.phases[i-cyclic])
 		p.byModel[i] += f.models[i].level
 	}
+
 	bestScale := float64(f.models[f.best].scale)
 	if spreads[f.best] > 0 {
 		p.widening = 0.4 + 0.6*meanToSigma*spreads[f.best]/max(bestScale, floor)
@@ -101,6 +104,7 @@ func (f *forecaster) explain(p *forecast, y float64) {
 	if f.profiles == nil || e <= 3*f.scale {
 		return
 	}
+
 	for _, c := range [...]float64{p.byModel[f.best], p.byModel[cyclic], p.byModel[daily]} {
 		if math.Abs(y-c) < 0.25*e {
 			p.expected = c
@@ -117,6 +121,7 @@ func (f *forecaster) blendWeekly(p *forecast) {
 	if math.IsNaN(difference) || float64(w.scale) > 1.2*float64(best.scale) {
 		return
 	}
+
 	a := square(float64(best.bias)) + square(float64(best.scale))/4
 	b := square(float64(w.bias)) + square(float64(w.scale))/4
 	p.atypical = a > 4*b
@@ -181,6 +186,7 @@ func (f *forecaster) allocate(i int32, bins, spreads int) {
 	if f.profiles == nil {
 		f.profiles = new([modelCount - cyclic]profile)
 	}
+
 	f.profiles[i-cyclic], f.models[i] = newProfile(bins, spreads), model{}
 	if f.best == i {
 		f.best, f.scale = steady, float64(f.models[steady].scale)
@@ -194,10 +200,12 @@ func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 		if f.first == nil {
 			f.first = new([warmUpPoints]float64)
 		}
+
 		f.first[int(f.points)-1] = y
 		f.warmUp(floor)
 		return
 	}
+
 	f.first = nil
 	slow := min(8+f.points/2, max(48, 12*hour/step))
 	if f.rebased > 0 {
@@ -206,6 +214,7 @@ func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 			f.rebased = 0
 		}
 	}
+
 	long := min(8+f.points/2, max(200, 3*day/step))
 	for i := range f.models {
 		m, e := &f.models[i], y-p.byModel[i]
@@ -215,6 +224,7 @@ func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 		if m.points++; m.points > 8 {
 			e = clip(e, 4*max(float64(m.scale), f.scale, floor))
 		}
+
 		m.scale += (float32(meanToSigma*math.Abs(e)) - m.scale) / min(m.points, float32(long))
 		switch i {
 		case local:
@@ -231,6 +241,7 @@ func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 			}
 		}
 	}
+
 	e := min(math.Abs(y-p.expected), 4*max(f.scale, floor))
 	f.scale += (meanToSigma*e - f.scale) / long
 }
@@ -245,6 +256,7 @@ func (f *forecaster) warmUp(floor float64) {
 	for _, v := range values {
 		sum += min(math.Abs(v-median), limit)
 	}
+
 	f.scale = max(madToSigma*mad, meanToSigma*sum/f.points)
 	for i := range cyclic {
 		f.models[i] = model{level: median, scale: float32(f.scale), points: float32(f.points)}
@@ -265,6 +277,7 @@ func (f *forecaster) choose(step, floor float64) bool {
 	if f.best == before {
 		return false
 	}
+
 	f.scale = float64(f.models[f.best].scale)
 	return f.scale < 0.6*float64(f.models[before].scale)
 }
@@ -276,8 +289,10 @@ func (f *forecaster) rebase() {
 		if f.rebased == 0 {
 			m.former = float32(m.level)
 		}
+
 		m.level, m.bias = m.level+float64(m.bias), 0
 	}
+
 	f.points, f.rebased = max(f.points, warmUpPoints), 1
 }
 
@@ -287,9 +302,11 @@ func (f *forecaster) revert(e float64) bool {
 	if f.rebased == 0 || math.Abs(e+best.level-float64(best.former)) > 0.6*math.Abs(e) {
 		return false
 	}
+
 	for i := range f.models {
 		f.models[i].level, f.models[i].bias = float64(f.models[i].former), 0
 	}
+
 	f.rebased = 0
 	return true
 }

@@ -220,6 +220,7 @@ func TestUntypedCounter(t *testing.T) {
 		return total
 	}
 	require.Zero(t, s.feed(200, count))
+
 	total = 0
 	require.Zero(t, s.feed(50, count), "a reset is not an anomaly")
 	require.Equal(t, 1, s.feed(3, constant(total)))
@@ -239,6 +240,7 @@ func TestGrowingGaugeWithFault(t *testing.T) {
 func TestSeed(t *testing.T) {
 	peer := newStream(Gauge, 10)
 	peer.feed(300, stationary)
+
 	for offset, want := range map[float64]int{0: 0, 30: 0, 900: 1} {
 		s := newStream(Gauge, 10)
 		s.n = peer.n

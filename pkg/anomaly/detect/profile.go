@@ -36,6 +36,7 @@ func (p *profile) at(phase float64) (mean, spread float64) {
 	if n == 0 {
 		return math.NaN(), 0
 	}
+
 	position := phase * float64(n)
 	i := min(int(position), n-1)
 	before, after := i-1, i+1
@@ -45,6 +46,7 @@ func (p *profile) at(phase float64) (mean, spread float64) {
 	if after == n {
 		after = 0
 	}
+
 	mean = float64(p.means[i])
 	// The limited slope (monotonized central, van Leer 1977) preserves steps between bins.
 	left, right := mean-float64(p.means[before]), float64(p.means[after])-mean
@@ -78,6 +80,7 @@ func (p *profile) commit(scale float64) {
 	if p.points == 0 {
 		return
 	}
+
 	change, absolute := float64(p.sum)/float64(p.points), float64(p.absolute)/float64(p.points)
 	p.points = 0
 	p.sum = 0
@@ -95,6 +98,7 @@ func (p *profile) commit(scale float64) {
 			limit := 4 * max(float64(*spread), scale)
 			change, absolute = clip(change, limit), min(absolute, limit)
 		}
+
 		*mean += float32(change / clamp(periods+1, 2, 5))
 		*spread += (float32(absolute) - *spread) / float32(clamp(periods, 1, 5))
 	}

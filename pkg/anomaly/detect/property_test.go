@@ -102,10 +102,12 @@ func TestMedianAndMAD(t *testing.T) {
 		for _, v := range rapid.SliceOfN(rapid.IntRange(-1000, 1000), 1, 20).Draw(t, "values") {
 			values = append(values, float64(v))
 		}
+
 		want := median(values)
 		for _, v := range values {
 			distances = append(distances, max(v-want, want-v))
 		}
+
 		got, mad := medianAndMAD(values)
 		require.EqualValues(t, want, got)
 		require.EqualValues(t, median(distances), mad)

@@ -27,6 +27,7 @@ func (r *repeats) add(value float64) {
 	if r.changes >= minChanges {
 		r.length = min(r.length, 0.6*r.limit())
 	}
+
 	r.longest = max(r.longest*(1-1e-4), r.length)
 	r.previous = value
 	r.resolution = min(r.resolution, change)

@@ -70,6 +70,7 @@ func (s *schedule) add(t, y, step, floor float64) (confirmed bool) {
 		if share > 1 {
 			b.peak = float32(d)
 		}
+
 		s.surplus -= float32(step)
 		if s.surplus < 0 { // the series is at this value most of the time
 			s.level = float32(y)
@@ -81,6 +82,7 @@ func (s *schedule) add(t, y, step, floor float64) (confirmed bool) {
 	if t-b.start-float64(b.length) < closeAfter*step {
 		return false
 	}
+
 	confirmed = s.record(*b, step)
 	*b = burst{}
 	return confirmed
@@ -94,6 +96,7 @@ func (s *schedule) record(b burst, step float64) (confirmed bool) {
 			*j = job{}
 		}
 	}
+
 	for i := range s.jobs {
 		j := &s.jobs[i]
 		if !j.resembles(b, step) || !j.startsAt(b.start, step) {
@@ -122,6 +125,7 @@ func (s *schedule) recordUnscheduled(b burst, step float64) {
 			weakest = j
 		}
 	}
+
 	first := job{burst: b, runs: 1}
 	if weakest.runs < scheduledRuns || first.weight() > weakest.weight() {
 		*weakest = first
@@ -146,11 +150,13 @@ func (s *schedule) running(t, y, step float64) *job {
 	if s.current.peak == 0 {
 		return nil
 	}
+
 	for i := range s.jobs {
 		j := &s.jobs[i]
 		if !j.scheduled(t, step) {
 			continue
 		}
+
 		share := (y - float64(s.level)) / float64(j.peak)
 		if share > 0 && share <= runMargin && j.covers(t, j.tolerance(step)) {
 			return j
@@ -164,6 +170,7 @@ func (s *schedule) missesRun(t, step float64) bool {
 	if s.current.peak != 0 {
 		return false
 	}
+
 	for i := range s.jobs {
 		j := &s.jobs[i]
 		if j.runs >= confirmedRuns && !j.expired(t, step) && j.overdue(t, step) {
@@ -221,6 +228,7 @@ func (j *job) resembles(b burst, step float64) bool {
 	if j.runs == 0 {
 		return false
 	}
+
 	height := float64(b.peak / j.peak)
 	length := (float64(b.length) + 2*step) / (float64(j.length) + 2*step)
 	return min(height, length) >= 0.5 && max(height, length) <= 2

@@ -64,6 +64,7 @@ func (s *jobStream) hold(d time.Duration, load float64) (opened int) {
 			opened++
 		}
 	}
+
 	s.now = end
 	return opened
 }
@@ -216,6 +217,7 @@ func TestRestoredSeriesKeepsSchedule(t *testing.T) {
 	s.hold(2*time.Minute, 1)
 	data, err := s.AppendBinary(nil)
 	require.NoError(t, err)
+
 	restored := New(Gauge, DefaultOptions())
 	require.NoError(t, restored.UnmarshalBinary(data))
 	require.Equal(t, s.schedule, restored.schedule)

@@ -11,6 +11,7 @@ func (s *Series) scoreWithModel(v *verdict, ev *evidence, o *observation) {
 		if s.forecaster.best != steady {
 			events = max(v.expected, 0) * s.trials
 		}
+
 		v.z = closerToZero(v.z, countScore(s.kind, o.events, o.trials, events, s.trials))
 	}
 	s.recent.add(v.z * s.sensitivity)
@@ -38,6 +39,7 @@ func (s *Series) scoreGauge(v *verdict, ev *evidence) {
 	if s.step < 45 {
 		discount = 0.5
 	}
+
 	for i, x := range &ev.strengths {
 		if i < run {
 			x *= discount
@@ -49,6 +51,7 @@ func (s *Series) scoreGauge(v *verdict, ev *evidence) {
 			strength, v.pattern = x, tests[i].pattern
 		}
 	}
+
 	v.score = min(Threshold*strength, maxScore)
 	v.combined, v.opens = v.score, strength >= 1+s.episode.holdOff
 }
@@ -62,6 +65,7 @@ func (s *Series) smooth(v *verdict) float64 {
 	if s.episode.open && s.episode.normal == 0 {
 		score = max(score, Threshold)
 	}
+
 	s.smoothed += (min(score, 2*Threshold) - s.smoothed) / 6
 	score = 0.7*s.smoothed + 0.3*score
 	if v.opens {

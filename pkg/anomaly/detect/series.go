@@ -71,6 +71,7 @@ func (s *Series) Add(p Point) Result {
 	default:
 		r = s.add(p)
 	}
+
 	r.Open = s.episode.open
 	return r
 }
@@ -81,11 +82,13 @@ func (s *Series) add(p Point) Result {
 		gap = seconds(s.lastAt, p.At)
 		s.interval = smoothInterval(s.interval, gap)
 	}
+
 	s.started, s.lastAt = true, p.At
 	p.Value = clip(p.Value, maxMagnitude)
 	if s.kind == Untyped {
 		return s.addUntyped(p, gap)
 	}
+
 	o, enough := s.accumulator.add(s.kind, p, gap)
 	if !enough {
 		return Result{}
@@ -133,6 +136,7 @@ func (s *Series) Seed(peer *Series) {
 	if _, ready := peer.Expected(); !ready || peer.counter.active {
 		return
 	}
+
 	s.baseline = peer.Clone().baseline
 	s.seeded = seedPoints
 	s.recent = recentScores{}
@@ -152,6 +156,7 @@ func (s *Series) adoptLevel(expected, y float64) float64 {
 	if math.Abs(own-peer) > min(math.Abs(own), math.Abs(peer)) {
 		return 0
 	}
+
 	shift := (y - expected) / float64(seedPoints-s.seeded)
 	s.origin += shift
 	return shift

@@ -129,6 +129,7 @@ func TestResolve(t *testing.T) {
 	change, a := f.s.Resolve(99e9)
 	require.Equal(t, Closed, change)
 	require.Equal(t, int64(99e9), a.End)
+
 	change, _ = f.s.Resolve(100e9)
 	require.Equal(t, None, change)
 }
@@ -142,6 +143,7 @@ func TestSmallSampleHardlyMovesRate(t *testing.T) {
 		}
 		require.False(t, s.Add(p).Open)
 	}
+
 	expected, _ := s.Expected()
 	require.InDelta(t, 40, expected, 1)
 }

@@ -49,16 +49,19 @@ func (s *Series) scoreSilence(v *verdict) {
 		if !s.episode.open || !s.episode.anomaly.Up {
 			q.learn(float32(v.value))
 		}
+
 		q.zeros = 0
 		return
 	}
 	if q.zeros++; q.zeros == 1 {
 		q.start = v.at
 	}
+
 	score := Threshold * math.Sqrt(float64(q.zeros/q.limit())) * s.sensitivity
 	if score < max(Threshold, v.score) {
 		return
 	}
+
 	v.opens = true
 	v.pattern = LevelShift
 	v.expected = float64(q.value / q.mean)

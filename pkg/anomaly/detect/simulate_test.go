@@ -23,6 +23,7 @@ func generators() []generator {
 			if n == 0 {
 				return Point{}
 			}
+
 			values := make([]float64, n)
 			for i := range values {
 				values[i] = 0.02 * level * math.Exp(sigma*rng.NormFloat64())
@@ -113,6 +114,7 @@ func poisson(rng *rand.Rand, mean float64) int {
 	if mean > 60 {
 		return max(0, int(math.Round(mean+math.Sqrt(mean)*rng.NormFloat64())))
 	}
+
 	n, limit, product := 0, math.Exp(-mean), rng.Float64()
 	for product > limit {
 		n++

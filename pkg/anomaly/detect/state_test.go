@@ -18,6 +18,7 @@ func TestRestoredSeriesGivesSameResults(t *testing.T) {
 			if i%7 == 0 {
 				data, err := restored.AppendBinary(nil)
 				require.NoError(t, err)
+
 				restored = New(k, DefaultOptions())
 				require.NoError(t, restored.UnmarshalBinary(data))
 			}
@@ -32,6 +33,7 @@ func TestMalformedStateIsRejected(t *testing.T) {
 	data, err := s.AppendBinary(nil)
 	require.NoError(t, err)
 	require.Error(t, New(Rate, DefaultOptions()).UnmarshalBinary(data))
+
 	for _, bad := range [][]byte{nil, data[:2], data[:len(data)-1], append(data, 0)} {
 		require.Error(t, s.UnmarshalBinary(bad))
 	}
@@ -43,6 +45,7 @@ func TestCloneIsIndependent(t *testing.T) {
 	want, _ := s.AppendBinary(nil)
 	clone := s.Clone()
 	s.feed(200, stationary)
+
 	got, _ := clone.AppendBinary(nil)
 	require.Equal(t, want, got)
 }
@@ -55,6 +58,7 @@ func TestStateSize(t *testing.T) {
 	require.LessOrEqual(t, size, 1136)
 
 	s.feed(1000, sine(60))
+
 	for _, p := range s.forecaster.profiles {
 		require.NotEmpty(t, p.means)
 		size += int(unsafe.Sizeof(p)) + 4*(cap(p.means)+cap(p.spreads))

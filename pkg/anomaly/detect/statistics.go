@@ -83,6 +83,7 @@ func (s *statistics) test(out *evidence, y, e, scale float64) {
 			out.strengths[i] = math.Abs(x) / out.limits[i]
 		}
 	}
+
 	out.strengths[extreme] = min(out.strengths[extreme], math.Abs(e/scale)/2.5)
 }
 
@@ -123,6 +124,7 @@ func (s *statistics) discardBlock(ev *evidence) {
 	if x := ev.values[run]; math.Abs(x) > 0.7*float64(s.tails[zScore][side(x)].peak) {
 		first = 0
 	}
+
 	for i := first; i < statisticCount; i++ {
 		s.tails[i][0].peak, s.tails[i][1].peak = 0, 0
 	}

@@ -38,10 +38,12 @@ func (t *tail) endBlock(fit tailFit, margin, tailWeight float64) {
 	if fit.blocks > 4 {
 		e = clip(e, 4*max(deviation, mean/8))
 	}
+
 	mean += e / min(fit.blocks, 48)
 	if fit.blocks > 1 {
 		deviation += (math.Abs(e) - deviation) / min(fit.blocks-1, 48)
 	}
+
 	first, second := float64(t.first), float64(t.second)
 	first, second = first+fit.decay*(mean-first), second+fit.decay*(mean-second)
 	first, second = max(first, peak), max(second, min(first, peak))

@@ -40,6 +40,7 @@ func enumerate(leaves []observation, attributes int) (all []*candidate) {
 				next = append(next, parent.split(leaves, a)...)
 			}
 		}
+
 		all, level = append(all, next...), next
 		for _, c := range next {
 			c.penalty = 2*math.Log(float64(len(all))) + causePenalty + attributePenalty*float64(depth)
@@ -59,6 +60,7 @@ func (c *candidate) split(leaves []observation, attribute int) (children []*cand
 			child = &candidate{attributes: attributes}
 			byValue[value], children = child, append(children, child)
 		}
+
 		child.leaves = append(child.leaves, i)
 	}
 	if len(children) == 1 {

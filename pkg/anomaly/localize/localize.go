@@ -81,6 +81,7 @@ func Find(t Table) (Result, error) {
 	if err := t.validate(); err != nil {
 		return Result{}, err
 	}
+
 	s := newSearch(t)
 	if !t.Ratio {
 		s.fitWeights(s.run())
@@ -95,6 +96,7 @@ func (t Table) validate() error {
 	if len(t.Leaves) > MaxLeaves {
 		return fmt.Errorf("at most %d leaves are supported, got %d", MaxLeaves, len(t.Leaves))
 	}
+
 	for _, l := range t.Leaves {
 		magnitude := math.Abs(l.Actual) + math.Abs(l.Expected) + l.ActualDenominator + l.ExpectedDenominator
 		switch {

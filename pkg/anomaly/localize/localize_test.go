@@ -20,6 +20,7 @@ func cube(pattern string, unit float64) Table {
 		if affected.MatchString(name) {
 			l.Actual *= 3
 		}
+
 		t.Leaves = append(t.Leaves, l)
 	}
 	return t
@@ -72,6 +73,7 @@ func TestSmallChangeRequiresKnownVariance(t *testing.T) {
 		for i, actual := range []float64{1001, 999, 1030} {
 			table.Leaves = append(table.Leaves, Leaf{Values: []string{fmt.Sprint(i)}, Actual: actual, Expected: 1000, Variance: variance})
 		}
+
 		r, err := Find(table)
 		require.NoError(t, err)
 		require.Equal(t, want, r.Outcome, variance)
@@ -82,6 +84,7 @@ func TestEmptyAndInvalidTables(t *testing.T) {
 	r, err := Find(Table{})
 	require.NoError(t, err)
 	require.Zero(t, r)
+
 	for _, l := range []Leaf{{Actual: math.NaN()}, {ActualDenominator: -1}, {Values: []string{"a"}}} {
 		_, err := Find(Table{Leaves: []Leaf{l}})
 		require.Error(t, err)
@@ -93,9 +96,11 @@ func TestOppositeChangesAreSeparateCauses(t *testing.T) {
 	for i, actual := range []float64{100, 0, 100, 200} {
 		table.Leaves = append(table.Leaves, Leaf{Values: []string{fmt.Sprint(i / 2), fmt.Sprint(i % 2)}, Actual: actual, Expected: 100})
 	}
+
 	r, err := Find(table)
 	require.NoError(t, err)
 	require.Len(t, r.Causes, 2)
+
 	for _, c := range r.Causes {
 		require.Equal(t, "1", c.Attributes["version"])
 		require.Empty(t, c.Ties)

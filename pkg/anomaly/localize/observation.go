@@ -23,6 +23,7 @@ func observe(t Table) (observations []observation, total Leaf) {
 			unexpected += math.Abs(l.Actual)
 		}
 	}
+
 	for _, l := range t.Leaves {
 		// Padding makes a leaf that stays at zero, such as one without errors, count as unaffected.
 		forecast, padding := l.Expected, 0.0
@@ -31,6 +32,7 @@ func observe(t Table) (observations []observation, total Leaf) {
 			if l.ExpectedDenominator == 0 {
 				baseline = total
 			}
+
 			forecast = l.ActualDenominator * quotient(baseline.Expected, baseline.ExpectedDenominator)
 			padding = 0.5 * l.ActualDenominator * math.Abs(quotient(total.Actual, total.ActualDenominator))
 		} else if unexpected > math.Abs(total.Expected) {
@@ -54,11 +56,13 @@ func (s *search) setWeights(crossover float64) {
 	for _, o := range s.leaves {
 		meanSize += o.size / n
 	}
+
 	for i, o := range s.leaves {
 		s.leaves[i].weight = o.size / (o.size + crossover*meanSize)
 		if o.Variance > 0 {
 			s.leaves[i].weight = max(s.leaves[i].weight, 1/(1+preciseSigmas*preciseSigmas*o.Variance/o.size/o.size))
 		}
+
 		meanWeight += s.leaves[i].weight / n
 	}
 	var squares float64
@@ -66,6 +70,7 @@ func (s *search) setWeights(crossover float64) {
 		s.leaves[i].weight /= meanWeight
 		squares += s.leaves[i].weight * s.leaves[i].weight
 	}
+
 	s.samples = quotient(n*n, squares)
 }
 

@@ -24,6 +24,7 @@ func (s *search) result(m model) Result {
 		r.Outcome = Uniform
 		return r
 	}
+
 	for i, c := range m.causes {
 		cause := s.describe(c)
 		cause.Confidence, cause.Ties = s.compare(c, slices.Delete(slices.Clone(m.causes), i, i+1))
@@ -52,6 +53,7 @@ func (s *search) describe(c *candidate) Cause {
 	for _, o := range s.leaves {
 		overall += math.Abs(o.Actual - o.forecast)
 	}
+
 	for _, i := range c.leaves {
 		o := s.leaves[i]
 		cause.Actual += o.Actual
@@ -59,6 +61,7 @@ func (s *search) describe(c *candidate) Cause {
 		denominator += o.ActualDenominator
 		inside += math.Abs(o.Actual - o.forecast)
 	}
+
 	cause.Share = inside / overall
 	if s.table.Ratio {
 		cause.Actual, cause.Expected = quotient(cause.Actual, denominator), quotient(cause.Expected, denominator)
@@ -76,6 +79,7 @@ func (s *search) compare(c *candidate, others []*candidate) (confidence float64,
 		if e.candidate == c || redundant || c.overlap(e.candidate) == 0 {
 			continue
 		}
+
 		odds += math.Exp((cost - e.cost) / 2)
 		if math.Abs(e.cost-cost) < tieCost && len(ties) < maxTies {
 			ties = append(ties, s.attributes(e.candidate))
@@ -100,11 +104,13 @@ func (r Result) Breakdown(attributes []string) *anomalyv1.Breakdown {
 		Uniform:      anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM,
 	}
 	b := &anomalyv1.Breakdown{Attributes: slices.Sorted(slices.Values(attributes)), Outcome: outcomes[r.Outcome], Value: r.Actual, Expected: r.Expected}
+
 	for _, c := range r.Causes {
 		cause := &anomalyv1.LocalizedCause{Attributes: c.Attributes, Value: c.Actual, Expected: c.Expected, Share: c.Share, Confidence: c.Confidence}
 		for _, tie := range c.Ties {
 			cause.Ties = append(cause.Ties, &anomalyv1.AttributeCombination{Attributes: tie})
 		}
+
 		b.Causes = append(b.Causes, cause)
 	}
 	return b

@@ -92,6 +92,7 @@ func (s *search) fit(causes []*candidate) partition {
 	for i := range s.leaves {
 		p.background.add(&s.leaves[i])
 	}
+
 	for _, c := range causes {
 		p = p.with(c, s.uncovered(p, c))
 		for _, i := range c.leaves {

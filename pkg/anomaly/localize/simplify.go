@@ -89,10 +89,12 @@ func (s *search) restChanged(parent *candidate, p partition) bool {
 			outside.Add(l)
 		}
 	}
+
 	change := outside.Actual - outside.Expected
 	if outside.Variance == 0 || math.Abs(change) <= 2*math.Sqrt(outside.Variance) {
 		return false
 	}
+
 	scale := max(quotient(inside.Expected, outside.Expected), quotient(inside.ActualDenominator, outside.ActualDenominator))
 	return scale*quotient(change, inside.Actual-inside.Expected) >= 0.5
 }

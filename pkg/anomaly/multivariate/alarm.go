@@ -65,6 +65,7 @@ func (a *alarm) learn(distance float64) {
 	if a.mean == 0 {
 		a.mean = 1
 	}
+
 	delta := distance - a.mean
 	a.mean += delta / a.count
 	a.variance += (delta*delta - a.variance) / a.count

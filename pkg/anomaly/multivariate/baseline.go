@@ -98,14 +98,17 @@ func (b *baseline) learn(row []float64, shrink float64) {
 			}
 			continue
 		}
+
 		deviation, unexplained := b.deviation(i, x, shrink)
 		if m.count = min(m.count+1, horizon); m.count == WarmUp {
 			b.untilRefit = 0
 		}
+
 		weight := 1 / float64(m.count)
 		m.mean += weight * deviation
 		t := term{math.Sqrt(1 - weight), math.Sqrt(weight*(1-weight)) * deviation}
 		terms = append(terms, t)
+
 		for j := range covariance {
 			covariance[j] = t.decay*terms[j].decay*covariance[j] + t.deviation*terms[j].deviation
 		}
@@ -125,6 +128,7 @@ func (b *baseline) deviation(i int, x, shrink float64) (deviation, unexplained f
 	if !present(x) {
 		return shrink * b.z[i] * m.scale, variance * min(1, float64(m.freedom/b.precision[packed(i, i)]))
 	}
+
 	deviation, change := x-m.mean, x-m.recent
 	if m.count == 0 {
 		return deviation, 0
@@ -136,6 +140,7 @@ func (b *baseline) deviation(i int, x, shrink float64) (deviation, unexplained f
 		limit := maxLearnedZ * math.Sqrt(variance)
 		deviation, change = clip(deviation, limit), clip(change, limit)
 	}
+
 	m.peak, m.changePeak = nextPeak(m.peak, deviation), nextPeak(m.changePeak, change)
 	m.changeMean += (shrink*change - m.changeMean) / float64(m.count)
 	m.changeVariance += (square(shrink*change) - m.changeVariance) / float64(m.count)
@@ -172,9 +177,11 @@ func (b *baseline) refit() {
 				}
 			}
 		}
+
 		matrix[packed(i, i)] = 1 + noise[i]
 	}
 	invert(matrix, len(b.metrics))
+
 	for i, x := range matrix {
 		b.precision[i] = float32(x)
 	}
@@ -201,6 +208,7 @@ func (b *baseline) setWeights(precision, noise []float64, metricsPerRow float64)
 		for j, n := range noise {
 			variance -= (1 - retainedNoise) * n * square(precision[packed(i, j)])
 		}
+
 		m.residualWeight = float32(1 / math.Sqrt(variance) / overfit)
 		m.freedom = float32(1 - diagonal*noise[i])
 		m.correlated = m.scale > 0 && 1/diagonal-noise[i] <= maxUnexplained

@@ -85,6 +85,7 @@ func (d *Detector) Observe(row []float64) Result {
 	if d.sampled != nil {
 		d.sampled.trainIfDue(b)
 	}
+
 	out := Result{Contributions: d.shares}
 	var distance, broken float64
 	if b.standardize(row) > 0 {
@@ -96,13 +97,16 @@ func (d *Detector) Observe(row []float64) Result {
 			out.Distance = d.sampled.distance(b)
 			d.alarm.observe(out.Distance, 0)
 		}
+
 		d.score += scoreSmoothing * (square(out.Distance) - d.score)
 		out.Distance = max(out.Distance, broken*minThreshold)
 	}
+
 	d.shiftRows = min(d.shiftRows+1, minShiftRows)
 	if b.attribute(d.shares) < 2 {
 		d.shiftRows = 0
 	}
+
 	out.Score, out.Joint = math.Sqrt(d.score), broken > 1 || d.shiftRows == minShiftRows
 	out.Open, out.Opened = d.alarm.open, d.alarm.open && !wasOpen
 	// A stale forest or SVM can recover only if it learns the rows that the baseline finds normal.

@@ -19,6 +19,7 @@ func simulate(d *Detector, rows int, edit func(i int, row []float64)) (opened []
 				row[j] += 30 * math.Sin(float64(i)/8)
 			}
 		}
+
 		row[3] = 7
 		edit(i, row)
 		if last = d.Observe(row); last.Opened {
@@ -101,6 +102,7 @@ func TestCovarianceAndInverseMatchClosedForm(t *testing.T) {
 	for _, row := range [][]float64{{1, 2}, {2, 1}, {3, 6}} {
 		require.Zero(t, d.Observe(row).Score)
 	}
+
 	matrix := d.baseline.covariance
 	require.InDeltaSlice(t, []float64{2. / 3, 4. / 3, 14. / 3}, matrix, 1e-12)
 	invert(matrix, 2)
@@ -111,6 +113,7 @@ func TestRestoredDetectorContinuesIdentically(t *testing.T) {
 	d, restored := New(6, Options{}), New(6, Options{})
 	opened, _ := simulate(d, 230, mirrorFrom(200))
 	require.Len(t, opened, 1)
+
 	data, err := d.MarshalBinary()
 	require.NoError(t, err)
 	require.NoError(t, restored.UnmarshalBinary(data))
@@ -133,6 +136,7 @@ func TestUnrelatedMetricsHaveNoJointAnomaly(t *testing.T) {
 				for j := range row {
 					row[j] = next(row[j], random.NormFloat64())
 				}
+
 				r := d.Observe(row)
 				require.False(t, r.Open && r.Joint, "%s, seed %d, row %d", name, seed, i)
 			}

@@ -29,10 +29,12 @@ func (b *baseline) standardize(row []float64) (observed int) {
 	if observed == 0 {
 		return 0
 	}
+
 	product := multiply(make([]float64, 0, stackMetrics), b.precision, b.z)
 	if observed < len(b.metrics) {
 		b.impute(product)
 	}
+
 	for i, x := range product {
 		if m := &b.metrics[i]; m.observed {
 			m.residual = float32(x) * m.residualWeight
@@ -50,6 +52,7 @@ func (b *baseline) impute(product []float64) {
 			if b.metrics[i].observed || math.Abs(product[i]) < tolerance {
 				continue
 			}
+
 			step := product[i] / float64(b.precision[packed(i, i)])
 			b.z[i] -= step
 			for j := range product {
@@ -71,6 +74,7 @@ func (b *baseline) distance(row []float64) float64 {
 		if m.afterGap {
 			m.recent, m.afterGap = m.mean+b.z[i]*m.scale, false
 		}
+
 		m.change = float32(clip((x-m.recent)/m.changeScale(), maxZ))
 		level += b.z[i] * float64(m.residual/m.residualWeight)
 		freedom += float64(m.freedom)
@@ -89,11 +93,13 @@ func (m *metric) changeScale() float64 {
 func (b *baseline) attribute(shares []float64) (shifted int) {
 	var total float64
 	clear(shares)
+
 	for i := range b.metrics {
 		m := &b.metrics[i]
 		if !m.observed {
 			continue
 		}
+
 		shares[i] = square(b.z[i]) + square(float64(m.residual)) + square(float64(m.change))
 		total += shares[i]
 		if math.Abs(b.z[i]) > shiftZ && !m.monotonic() {

@@ -23,6 +23,7 @@ func (d *Detector) UnmarshalBinary(data []byte) error {
 		if err != nil {
 			return fmt.Errorf("decode multivariate detector: %w", err)
 		}
+
 		data = data[n:]
 	}
 	if len(data) > 0 {

@@ -77,10 +77,12 @@ func (f *isolationForest) grow(rows [][]float64, depth int, random *rand.Rand) {
 	if len(rows) < 2 || depth == bits.Len(uint(f.sampleSize-1)) {
 		return
 	}
+
 	feature, threshold, ok := chooseSplit(rows, random)
 	if !ok {
 		return
 	}
+
 	left := 0
 	for i, row := range rows {
 		if row[feature] <= threshold {
@@ -120,6 +122,7 @@ func (f *isolationForest) Score(row []float64) float64 {
 				i = n.right
 			}
 		}
+
 		total += f.nodes[i].value
 	}
 	return math.Exp2(-total / float64(len(f.roots)) / averagePathLength(f.sampleSize))

@@ -26,6 +26,7 @@ func TestForestScoresMatchScikitLearn(t *testing.T) {
 	require.NotEmpty(t, want.Queries)
 	f, err := fitTestForest(want.Rows, 3000)
 	require.NoError(t, err)
+
 	for i, query := range want.Queries {
 		require.InDelta(t, want.Scores[i], f.Score(query), 0.01, "query %v", query)
 	}

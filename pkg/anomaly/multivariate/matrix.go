@@ -24,6 +24,7 @@ func multiply(out []float64, matrix []float32, x []float64) []float64 {
 			sum += float64(a) * x[j]
 			out[j] += float64(a) * xi
 		}
+
 		out = append(out, sum)
 	}
 	return out
@@ -37,17 +38,21 @@ func invert(matrix []float64, n int) {
 		for i := range n {
 			column[i] = matrix[packed(i, k)]
 		}
+
 		for i := range n {
 			row, factor := packedRow(matrix, i), column[i]/column[k]
 			for j := range row {
 				row[j] -= factor * column[j]
 			}
 		}
+
 		for i := range n {
 			matrix[packed(i, k)] = column[i] / column[k]
 		}
+
 		matrix[packed(k, k)] = -1 / column[k]
 	}
+
 	for i := range matrix {
 		matrix[i] = -matrix[i]
 	}

@@ -24,14 +24,17 @@ func fitSVM(rows [][]float64, kernel svmKernel, nu float64) (*oneClassSVM, error
 	if !(nu > 0 && nu <= 1) {
 		return nil, fmt.Errorf("nu must be in (0, 1], got %g", nu)
 	}
+
 	gram, err := gramMatrix(rows, kernel)
 	if err != nil {
 		return nil, err
 	}
+
 	s := newSMOSolver(gram, nu)
 	if err := s.solve(); err != nil {
 		return nil, err
 	}
+
 	m := &oneClassSVM{kernel: kernel, rho: s.rho()}
 	for i, alpha := range s.alpha {
 		if alpha > 0 {
@@ -55,17 +58,20 @@ func gramMatrix(rows [][]float64, kernel svmKernel) ([][]float64, error) {
 	if len(rows) == 0 {
 		return nil, errors.New("one-class SVM requires at least 1 row")
 	}
+
 	gram := make([][]float64, len(rows))
 	for i, row := range rows {
 		if len(row) != len(rows[0]) {
 			return nil, fmt.Errorf("row %d must have %d values, got %d", i, len(rows[0]), len(row))
 		}
+
 		gram[i] = make([]float64, len(rows))
 		for j := range i + 1 {
 			k := kernel(row, rows[j])
 			if math.IsNaN(k) || math.IsInf(k, 0) {
 				return nil, fmt.Errorf("kernel of rows %d and %d is not finite", j, i)
 			}
+
 			gram[i][j], gram[j][i] = k, k
 		}
 	}

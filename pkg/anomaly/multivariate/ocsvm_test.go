@@ -23,10 +23,12 @@ func TestDecisionsMatchScikitLearnAndNuBoundsOutliers(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal(svmReference, &want))
 	require.Len(t, want.Cases, 9)
+
 	kernels := map[string]svmKernel{"rbf": rbfKernel(0.25), "linear": linearKernel, "poly": polynomialKernel(0.25, 1, 3)}
 	for _, c := range want.Cases {
 		m, err := fitSVM(want.Rows, kernels[c.Kernel], c.Nu)
 		require.NoError(t, err)
+
 		for i, decision := range c.Decisions {
 			require.InDelta(t, decision, m.Decision(want.Queries[i]), 1e-4*max(1, math.Abs(decision)), "%s, nu %g", c.Kernel, c.Nu)
 		}
@@ -36,6 +38,7 @@ func TestDecisionsMatchScikitLearnAndNuBoundsOutliers(t *testing.T) {
 				outliers++
 			}
 		}
+
 		bound := c.Nu * float64(len(want.Rows))
 		require.LessOrEqual(t, outliers, bound)
 		require.GreaterOrEqual(t, float64(len(m.vectors)), bound)
@@ -63,6 +66,7 @@ func TestSVMRejectsInvalidInput(t *testing.T) {
 		_, err := fitSVM(rows, rbfKernel(1), 0.5)
 		require.Error(t, err, "rows %v", rows)
 	}
+
 	for _, nu := range []float64{0, 1.1, math.NaN()} {
 		_, err := fitSVM([][]float64{{1}}, linearKernel, nu)
 		require.ErrorContains(t, err, "nu must be")

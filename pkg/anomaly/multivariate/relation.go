@@ -49,9 +49,11 @@ func (r *relation) learn() {
 func (b *baseline) testRelations() float64 {
 	const gapDecay = 0.99 // keeps an anomaly open during short gaps
 	var largest, highest float32
+
 	for i := range b.metrics {
 		largest = max(largest, b.metrics[i].residual*b.metrics[i].residual)
 	}
+
 	for i := range b.metrics {
 		m := &b.metrics[i]
 		if m.observed {

@@ -52,6 +52,7 @@ func (s *sampledModel) trainIfDue(b *baseline) {
 	if s.untilTrain > 0 {
 		return
 	}
+
 	s.untilTrain = min(s.seen/2, maxTrainInterval)
 	var rows [][]float64
 	for _, row := range s.sample {
@@ -59,15 +60,18 @@ func (s *sampledModel) trainIfDue(b *baseline) {
 			rows = append(rows, features(b, len(b.metrics)))
 		}
 	}
+
 	score, err := s.fit(rows, 2*len(b.metrics))
 	if err != nil {
 		return
 	}
+
 	scores := make([]float64, len(rows))
 	for i, row := range rows {
 		scores[i] = score(row)
 	}
 	slices.Sort(scores)
+
 	s.score = score
 	s.metrics = len(b.metrics)
 	s.median = scores[len(scores)/2]
@@ -85,6 +89,7 @@ func (s *sampledModel) fit(rows [][]float64, width int) (func([]float64) float64
 	case SVMPolynomial:
 		kernel = polynomialKernel(1/float64(width), 1, 3)
 	}
+
 	model, err := fitSVM(rows, kernel, svmNu)
 	return func(row []float64) float64 { return -model.Decision(row) }, err
 }
@@ -107,6 +112,7 @@ func (s *sampledModel) distance(b *baseline) float64 {
 	if s.score == nil {
 		return 0
 	}
+
 	excess := (s.score(features(b, s.metrics)) - s.median) / s.spread
 	if s.method != IsolationForest {
 		excess /= 2

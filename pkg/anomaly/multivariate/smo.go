@@ -38,6 +38,7 @@ func (s *smoSolver) solve() error {
 		if !ok {
 			return nil
 		}
+
 		step := min((s.gradient[down]-s.gradient[up])/s.curvature(up, down), 1-s.alpha[up], s.alpha[down])
 		s.alpha[up] += step
 		s.alpha[down] -= step

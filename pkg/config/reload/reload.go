@@ -67,6 +67,7 @@ func (v *Value[T]) claimCheck() bool {
 func (v *Value[T]) check() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	changed, err := v.changed()
 	if err == nil && changed {
 		err = v.reload()
@@ -74,6 +75,7 @@ func (v *Value[T]) check() {
 	if err != nil && !v.failing {
 		v.warn(err)
 	}
+
 	v.failing = err != nil
 }
 
@@ -105,12 +107,14 @@ func (v *Value[T]) reload() error {
 		if err != nil {
 			return nil, err
 		}
+
 		files = append(files, s)
 		return os.ReadFile(path)
 	})
 	if err != nil {
 		return fmt.Errorf("read %q: %w", paths, err)
 	}
+
 	v.files = files
 	v.value.Store(&value)
 	return nil

@@ -18,6 +18,7 @@ func TestReloadKeepsLastGoodValue(t *testing.T) {
 	write := func(text string) { testca.WriteFile(t, file, []byte(text)) }
 	var warned []error
 	write("one")
+
 	v, err := reload.New(func(read reload.ReadFunc) (string, error) {
 		text, err := read(file)
 		if err == nil && len(text) == 0 {
@@ -30,6 +31,7 @@ func TestReloadKeepsLastGoodValue(t *testing.T) {
 	write("two")
 	require.Equal(t, "two", v.Get())
 	write("")
+
 	for range 3 {
 		require.Equal(t, "two", v.Get())
 	}

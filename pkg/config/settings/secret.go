@@ -34,6 +34,7 @@ func (s *Secret) UnmarshalText(text []byte) error {
 	if strings.TrimSpace(string(text)) == Redacted {
 		return errRedacted
 	}
+
 	*s = Secret(text)
 	return nil
 }
@@ -50,6 +51,7 @@ func (u URL) String() string {
 	if !found {
 		scheme, rest = "", string(u)
 	}
+
 	at, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")
 	if query >= 0 && query < at { // the @ may be in the query, or the ? in the password
 		return scheme + Redacted
@@ -76,6 +78,7 @@ func (u *URL) UnmarshalText(text []byte) error {
 		strings.HasSuffix(s, "?"+Redacted) || strings.HasSuffix(s, "#"+Redacted) {
 		return errRedacted
 	}
+
 	*u = URL(s)
 	return nil
 }

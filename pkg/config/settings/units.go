@@ -29,6 +29,7 @@ func integerMapper[T ~int64](kind string, parse func(string) (T, error)) kong.Ma
 		if err := ctx.Scan.PopValueInto(kind, &text); err != nil {
 			return err
 		}
+
 		v, err := parse(text)
 		if err != nil {
 			return err
@@ -47,6 +48,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return d, nil
 	}
+
 	d, err := model.ParseDuration(s)
 	if err != nil {
 		return 0, fmt.Errorf("expected a duration such as 30s, 1h30m or 7d (units: ms, s, m, h, d, w, y), got %q", s)
@@ -106,6 +108,7 @@ func ParseBytes(s string) (Bytes, error) {
 			if !strings.EqualFold(match[2], unit.name) && !strings.EqualFold(match[2]+"B", unit.name) {
 				continue
 			}
+
 			n, _ := new(big.Rat).SetString(match[1]) // the pattern matches only decimal numbers
 			size := new(big.Int).Mul(n.Num(), big.NewInt(int64(unit.size)))
 			if !size.Quo(size, n.Denom()).IsInt64() {

@@ -19,6 +19,7 @@ func TestDurationSyntax(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, settings.FormatDuration(d), text)
 	}
+
 	for _, text := range []string{"", "7", "d", "1.5d", "7 days", "999y"} {
 		_, err := settings.ParseDuration(text)
 		require.ErrorContains(t, err, "expected a duration such as", text)
@@ -34,10 +35,12 @@ func TestSizeSyntax(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got, text)
 	}
+
 	for _, text := range []string{"", "GiB", "-1", "1,5GB", "2GiBs", "1e3", "8EiB"} {
 		_, err := settings.ParseBytes(text)
 		require.Error(t, err, text)
 	}
+
 	for size, want := range map[settings.Bytes]string{0: "0", 1025: "1025B", 1536 << 20: "1536MiB", 4e9: "4GB", 20 << 30: "20GiB"} {
 		require.Equal(t, want, size.String())
 	}

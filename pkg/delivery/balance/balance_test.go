@@ -29,15 +29,18 @@ func TestRoundRobinIsEven(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(t, "endpoints")
 		candidates := make([]int, n)
+
 		for i := range candidates {
 			candidates[i] = i * 3
 		}
 		var r RoundRobin
 		r.Pick([]int{rapid.IntRange(0, 30).Draw(t, "begin")})
+
 		counts := map[int]int{}
 		for range 5 * n {
 			counts[r.Pick(candidates)]++
 		}
+
 		for _, i := range candidates {
 			if counts[i] != 5 {
 				t.Fatalf("endpoint %d: %d of %d", i, counts[i], 5*n)
@@ -52,6 +55,7 @@ func TestLeastConnectionsRotatesTies(t *testing.T) {
 	pick := func(candidates ...int) int { return l.Pick(candidates, func(i int) int { return busy[i] }) }
 	require.Equal(t, []int{1, 3, 1, 3}, []int{pick(0, 1, 2, 3), pick(0, 1, 2, 3), pick(0, 1, 2, 3), pick(0, 1, 2, 3)})
 	require.Equal(t, 2, pick(0, 2))
+
 	busy[0] = 0
 	require.Equal(t, 0, pick(0, 1, 2, 3))
 }
@@ -128,6 +132,7 @@ func TestConsistentHashSpreadsSequentialIDs(t *testing.T) {
 		binary.BigEndian.PutUint64(trace[8:], uint64(i))
 		counts[c.Pick(all(n), trace)]++
 	}
+
 	for _, got := range counts {
 		require.InDelta(t, count/n, got, 5*sigma(count, n))
 	}
@@ -176,10 +181,12 @@ func TestRoundBoundsAttempts(t *testing.T) {
 			for i := range members {
 				members[i] = Member{Priority: i % 2, Healthy: true, Ready: !round.Tried(i)}
 			}
+
 			candidates := Candidates(nil, members)
 			if len(candidates) == 0 {
 				break
 			}
+
 			more = round.RecordFailure(candidates[0], limit)
 		}
 		if attempts != min(n, limit) {

@@ -21,6 +21,7 @@ func Candidates(dst []int, members []Member) []int {
 		if !m.Ready || m.Healthy != healthy {
 			continue
 		}
+
 		switch {
 		case len(dst) == start || m.Priority < bestPriority:
 			dst, bestPriority = append(dst[:start], i), m.Priority

@@ -19,6 +19,7 @@ func (r *RoundRobin) Pick(candidates []int) int {
 			break
 		}
 	}
+
 	r.next = picked + 1
 	return picked
 }
@@ -42,6 +43,7 @@ func (l *LeastConnections) Pick(candidates []int, inFlight func(endpoint int) in
 		if n < least {
 			l.ties = l.ties[:0]
 		}
+
 		least = n
 		l.ties = append(l.ties, i)
 	}

@@ -98,6 +98,7 @@ func (b *Breaker) Allow(now time.Time) (Permit, error) {
 	if now.Before(b.openUntil) {
 		return Permit{}, ErrOpen
 	}
+
 	b.openUntil = time.Time{}
 	done, err := b.cb.Allow()
 	if err != nil {
@@ -111,6 +112,7 @@ func (p Permit) Done(now time.Time, o Outcome) {
 	b := p.breaker
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	trips := b.trips
 	p.done(outcomeErrors[o])
 	if b.trips > trips {
@@ -141,6 +143,7 @@ func (b *Breaker) Ready(now time.Time) (ok bool, retryAt time.Time) {
 	if now.Before(b.openUntil) {
 		return false, b.openUntil
 	}
+
 	counts := b.cb.Counts()
 	return b.cb.State() == Closed || counts.Requests == counts.TotalExclusions, time.Time{}
 }

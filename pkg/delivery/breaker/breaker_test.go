@@ -35,6 +35,7 @@ func TestConsecutiveFailuresOpen(t *testing.T) {
 	require.Equal(t, Open, b.State(start))
 	_, err := b.Allow(start)
 	require.ErrorIs(t, err, ErrOpen)
+
 	ok, at := b.Ready(start)
 	require.False(t, ok)
 	require.Equal(t, start.Add(time.Second), at)
@@ -102,6 +103,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 		var permits []inFlight
 		move := func(to State) {
 			state, streak = to, 0
+
 			for i := range permits {
 				permits[i].live = false
 			}
@@ -127,6 +129,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 				if state == Open && !now.Before(until) {
 					move(HalfOpen)
 				}
+
 				allowsTrial := state == HalfOpen && live() == 0
 				want := state == Closed || allowsTrial
 				p, err := b.Allow(now)
@@ -141,6 +144,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 				if len(permits) == 0 {
 					t.Skip("no calls in flight")
 				}
+
 				i := rapid.IntRange(0, len(permits)-1).Draw(t, "which")
 				o := rapid.SampledFrom([]Outcome{Ignored, Success, Failure}).Draw(t, "outcome")
 				finished := permits[i]
@@ -149,6 +153,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 				if !finished.live {
 					return
 				}
+
 				switch {
 				case state == Closed && o == Success:
 					streak, trips = 0, 0

@@ -79,8 +79,10 @@ func (b *backend) start(t *testing.T) {
 	if b.address == "" {
 		ports, err := loopback.Ports(1)
 		require.NoError(t, err)
+
 		b.address = "127.0.0.1:" + ports[0]
 	}
+
 	listener, err := net.Listen("tcp", b.address)
 	require.NoError(t, err)
 	if strings.HasPrefix(b.scheme, "grpc") {
@@ -91,12 +93,15 @@ func (b *backend) start(t *testing.T) {
 		if !b.noZstd {
 			options = append(options, grpc.RPCDecompressor(zstdDecompressor{})) //nolint:staticcheck // the alternative is a process-wide registration
 		}
+
 		server := grpc.NewServer(options...)
 		collectorv1.RegisterTraceServiceServer(server, traceService{b: b})
 		go func() { _ = server.Serve(listener) }() // returns when killed
+
 		b.stop = server.Stop
 		return
 	}
+
 	server := httptest.NewUnstartedServer(http.HandlerFunc(b.serveHTTP))
 	server.Listener.Close()
 	server.Listener = listener
@@ -111,6 +116,7 @@ func (b *backend) start(t *testing.T) {
 		server.Config.Protocols = &known
 		server.Start()
 	}
+
 	b.stop = func() { server.CloseClientConnections(); server.Close() }
 }
 
@@ -128,6 +134,7 @@ func (b *backend) handle(r *collectorv1.ExportTraceServiceRequest, header http.H
 		b.probes++
 		return reply{}
 	}
+
 	b.header, b.protocol = header, protocol
 	var out reply
 	if b.script != nil {
@@ -137,10 +144,12 @@ func (b *backend) handle(r *collectorv1.ExportTraceServiceRequest, header http.H
 	if b.validate != nil && out.err == nil && out.status == 0 {
 		out = b.validate(r)
 	}
+
 	hasResponse := out.err != nil || out.status != 0 || out.body != nil
 	if hasResponse || out.hang || out.abort {
 		return out
 	}
+
 	for _, rs := range r.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
 			for _, s := range ss.GetSpans() {
@@ -155,6 +164,7 @@ func (b *backend) handle(r *collectorv1.ExportTraceServiceRequest, header http.H
 // wait blocks until ok, which is called with mu held, returns true.
 func (b *backend) wait(t *testing.T, ok func() bool) {
 	t.Helper()
+
 	for {
 		b.mu.Lock()
 		good, more := ok(), b.more
@@ -162,6 +172,7 @@ func (b *backend) wait(t *testing.T, ok func() bool) {
 		if good {
 			return
 		}
+
 		select {
 		case <-more:
 		case <-t.Context().Done():
@@ -207,6 +218,7 @@ func (s traceService) Export(
 	for name, values := range md {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
+
 	p := s.b.handle(r, header, "")
 	if p.hang {
 		<-ctx.Done()
@@ -259,6 +271,7 @@ func (b *backend) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad request", http.StatusBadRequest)
 		return
 	}
+
 	p := b.handle(&request, r.Header, r.Proto)
 	switch {
 	case p.hang:

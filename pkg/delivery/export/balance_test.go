@@ -38,6 +38,7 @@ func TestLeastConnectionsAvoidsHungEndpoint(t *testing.T) {
 	r := run(t, samePriority(export.LeastConnections, a, b))
 	hanging := r.push(request(t, "hangs", 1), 1)
 	a.wait(t, func() bool { return a.requests == 1 })
+
 	for i := range 10 {
 		<-r.push(request(t, fmt.Sprint(i), 1), 1)
 	}
@@ -45,6 +46,7 @@ func TestLeastConnectionsAvoidsHungEndpoint(t *testing.T) {
 	require.EqualValues(t, 1, r.Stats().Endpoints[0].InFlight)
 	r.stop()
 	require.Zero(t, r.Stats().Endpoints[0].InFlight)
+
 	select {
 	case <-hanging:
 		t.Fatal("batch completed without being delivered")
@@ -56,15 +58,18 @@ func TestTraceIDBalancingKeepsTracesTogether(t *testing.T) {
 	a, b, c := newBackend(t, "grpc", nil), newBackend(t, "http", nil), newBackend(t, "grpc", nil)
 	r := run(t, samePriority(export.TraceID, a, b, c))
 	var ids []byte
+
 	for id := byte(1); id <= 60; id++ {
 		ids = append(ids, id)
 	}
 	<-r.push(request(t, "one", ids...), len(ids))
 	<-r.push(request(t, "two", ids...), len(ids))
+
 	seen := make(map[string]bool)
 	for _, backend := range []*backend{a, b, c} {
 		require.NotEmpty(t, backend.names())
 		require.Len(t, backend.names(), 2*len(backend.traces))
+
 		for trace := range backend.traces {
 			require.False(t, seen[trace], "trace %x is at two endpoints", trace)
 			seen[trace] = true

@@ -126,6 +126,7 @@ func (x *Exporter) runBatcher(ctx context.Context) {
 	bt := batcher{limits: x.cfg.Batch}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		in, out := x.in, x.groups
 		first, wait := bt.peek(x.deps.Now())
@@ -139,6 +140,7 @@ func (x *Exporter) runBatcher(ctx context.Context) {
 		if wait > 0 {
 			timer.Reset(wait)
 		}
+
 		select {
 		case b := <-in:
 			bt.add(b, x.deps.Now())
@@ -158,6 +160,7 @@ func wellFramed(b []byte) bool {
 		if n < 0 {
 			return false
 		}
+
 		b = b[n:]
 	}
 	return true

@@ -22,6 +22,7 @@ func requestWithSpans(t require.TestingT, names ...string) []byte {
 	for _, name := range names {
 		spans = append(spans, &tracev1.Span{Name: name, TraceId: make([]byte, 16)})
 	}
+
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{
 		ScopeSpans: []*tracev1.ScopeSpans{{Spans: spans}},
 	}}})
@@ -46,6 +47,7 @@ func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 				return
 			}
 			g.pop()
+
 			items, bytes := 0, 0
 			for _, b := range group.batches {
 				require.Equal(t, group.tenant, b.Tenant)
@@ -71,10 +73,12 @@ func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 			"take":          take,
 			"advance clock": func(*rapid.T) { now = now.Add(300 * time.Millisecond) },
 		})
+
 		for now = now.Add(time.Second); len(g.open)+len(g.full) > 0; {
 			take(t)
 		}
 		slices.Sort(seen)
+
 		for i := range added {
 			require.Equal(t, i+1, seen[i])
 		}
@@ -87,6 +91,7 @@ func TestMergedRequestPreservesOrder(t *testing.T) {
 	for _, name := range []string{"one", "two", "three"} {
 		g.add(handoff.Batch{Items: 1, Payload: requestWithSpans(t, name)}, noon)
 	}
+
 	group, _ := g.peek(noon.Add(time.Second))
 	data, err := rawCodec{}.Marshal(group.request())
 	require.NoError(t, err)
@@ -138,6 +143,7 @@ func TestBatchesWithinLingerAreMerged(t *testing.T) {
 			}
 			synctest.Wait()
 			require.Empty(t, done)
+
 			for range 10 {
 				<-done
 			}
@@ -158,10 +164,12 @@ func TestGroupsGrowWhileBackendIsBusy(t *testing.T) {
 				}))
 			}
 			push("first")
+
 			for i := range 9 {
 				<-time.After(2 * time.Second) // more than the linger
 				push(fmt.Sprint(i))
 			}
+
 			for range 10 {
 				<-done
 			}
@@ -179,10 +187,12 @@ func TestBisectionDropsOnlyInvalidBatches(t *testing.T) {
 				Name: "tempo", Signal: traces, Balance: policy, Endpoints: []Endpoint{{URL: "http://a:1"}, {URL: "http://b:1"}},
 			}, Deps{Now: time.Now, Rand: func() float64 { return 0.5 }})
 			require.NoError(t, err)
+
 			p := &strictTransport{got: make(map[string]int)}
 			for _, e := range x.endpoints {
 				e.transport = p
 			}
+
 			want, dropped, done := make(map[string]int), 0, make(chan struct{}, len(bad))
 			whileRunning(t, x, func() {
 				for i, isBad := range bad {
@@ -197,11 +207,13 @@ func TestBisectionDropsOnlyInvalidBatches(t *testing.T) {
 						Signal: traces, Items: 2, Payload: requestWithSpans(t, name, name), Done: func() { done <- struct{}{} },
 					}))
 				}
+
 				for range bad {
 					<-done
 				}
 			})
 			require.Equal(t, want, p.got)
+
 			s := x.Stats()
 			require.Equal(t, dropped, int(s.Dropped["InvalidArgument"]))
 			require.Less(t, int(s.Splits), len(bad), "n batches need at most n-1 splits")
@@ -220,6 +232,7 @@ func TestAuthErrorIsNotBisected(t *testing.T) {
 					Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: func() { done <- struct{}{} },
 				}))
 			}
+
 			for range 10 {
 				<-done
 			}

@@ -20,10 +20,12 @@ func TestSmallBatchesAreMerged(t *testing.T) {
 	r := run(t, cfg)
 	var done []<-chan struct{}
 	var want []string
+
 	for i := range n {
 		want = append(want, fmt.Sprint(i))
 		done = append(done, r.push(request(t, want[i], 1), 1))
 	}
+
 	for _, d := range done {
 		<-d
 	}
@@ -43,6 +45,7 @@ func TestPoisonBatchIsIsolated(t *testing.T) {
 			if poisoned.status != 0 {
 				scheme = "http"
 			}
+
 			b := newBackend(t, scheme, nil)
 			b.validate = func(r *collectorv1.ExportTraceServiceRequest) reply {
 				for _, rs := range r.GetResourceSpans() {
@@ -62,8 +65,10 @@ func TestPoisonBatchIsIsolated(t *testing.T) {
 				} else {
 					want = append(want, name)
 				}
+
 				done = append(done, r.push(request(t, name, 1), 1))
 			}
+
 			for _, d := range done {
 				<-d
 			}
@@ -100,6 +105,7 @@ func TestValidateBatchingAndTLS(t *testing.T) {
 		{URL: "grpcs://a"},
 	}...)
 	err := cfg.Validate()
+
 	for _, want := range []string{
 		`compression must be gzip, zstd or none, got "lzma"`, "tenant_header must be a non-reserved header name", "batch.items must be positive, got -1",
 		"batch.bytes must be positive, got -1", "batch.linger must be positive, got -1ns",

@@ -42,6 +42,7 @@ func typicalRequest(b *testing.B, spans int, seed uint64) []byte {
 			Attributes: attributes(10),
 		})
 	}
+
 	out, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{
 		Resource: &resourcev1.Resource{Attributes: attributes(12)}, ScopeSpans: []*tracev1.ScopeSpans{ss},
 	}}})
@@ -55,6 +56,7 @@ func BenchmarkCompress(b *testing.B) {
 		b.Run(string(kind), func(b *testing.B) {
 			p, size := newCompressor(kind), 0
 			b.SetBytes(int64(len(payload)))
+
 			for b.Loop() {
 				size = len(p.compress(payload))
 			}
@@ -70,6 +72,7 @@ func BenchmarkExport(b *testing.B) {
 	for i := range payloads {
 		payloads[i] = typicalRequest(b, 50, uint64(i))
 	}
+
 	for name, batch := range map[string]BatchConfig{"unbatched": {Items: 1}, "batched": {}} {
 		for _, kind := range []Compression{None, Gzip, Zstd} {
 			b.Run(name+"/"+string(kind), func(b *testing.B) {
@@ -82,6 +85,7 @@ func BenchmarkExport(b *testing.B) {
 				go func() { runErr <- x.Run(ctx) }()
 				var pending sync.WaitGroup
 				b.ResetTimer()
+
 				for n := 0; n < b.N; n += 50 {
 					pending.Add(1)
 					require.NoError(b, x.Push(ctx, handoff.Batch{Signal: traces, Items: 50, Payload: payloads[n/50%len(payloads)], Done: pending.Done}))
@@ -100,6 +104,7 @@ func BenchmarkExport(b *testing.B) {
 func startNoopServer(b *testing.B, kind Compression) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
+
 	server := grpc.NewServer(grpc.ForceServerCodecV2(noopCodec{}),
 		grpc.RPCDecompressor(noopDecompressor(kind))) //nolint:staticcheck // the alternative is a process-wide registration
 	collectorv1.RegisterTraceServiceServer(server, noopServer{})

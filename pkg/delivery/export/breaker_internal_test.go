@@ -64,6 +64,7 @@ func TestRecoveringBackendGetsOneProbeRequest(t *testing.T) {
 			s.mu.Lock()
 			s.up, s.maxInFlight = true, 0
 			s.mu.Unlock()
+
 			for !s.acceptedAtLeast(1) { // only one request may be in flight until the first succeeds
 				<-time.After(time.Millisecond)
 				s.mu.Lock()
@@ -90,6 +91,7 @@ func TestConcurrentWorkersBalanceEvenly(t *testing.T) {
 		for _, e := range x.endpoints {
 			e.Priority = 0
 		}
+
 		x.cfg.Concurrency = 8
 		whileRunning(t, x, func() {
 			var all sync.WaitGroup
@@ -98,6 +100,7 @@ func TestConcurrentWorkersBalanceEvenly(t *testing.T) {
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: all.Done}))
 			}
 			all.Wait()
+
 			for _, b := range backends {
 				require.Len(t, b.calls, 100)
 			}

@@ -60,6 +60,7 @@ func (c *compressor) compressTo(out io.Writer, fragments ...[]byte) error {
 	w := c.pool.Get().(compressWriter)
 	defer c.pool.Put(w)
 	w.Reset(out)
+
 	for _, b := range fragments {
 		if _, err := w.Write(b); err != nil {
 			return fmt.Errorf("compress with %s: %w", c.kind, err)

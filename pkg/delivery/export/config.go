@@ -122,6 +122,7 @@ func (c Config) Validate() error {
 	check(d.Retry.Initial > 0, "retry.initial must be positive, got %s", c.Retry.Initial)
 	check(d.Retry.Max >= d.Retry.Initial, "retry.max must be at least retry.initial (%s), got %s", d.Retry.Initial, d.Retry.Max)
 	check(len(c.Endpoints) > 0, "endpoints must not be empty")
+
 	seen := make(map[string]bool)
 	for i, e := range c.Endpoints {
 		err := e.validate()
@@ -137,6 +138,7 @@ func (e Endpoint) validate() error {
 	if err != nil {
 		return fmt.Errorf("url: %w", settings.RedactError(err))
 	}
+
 	switch {
 	case u.User != nil: // keep the credentials out of the error
 		return errors.New("url must not contain credentials; set an Authorization header in secrets")
@@ -152,11 +154,13 @@ func (e Endpoint) validate() error {
 	if e.TLS != (TLS{}) && !isTLS(u) {
 		return fmt.Errorf("tls requires a grpcs or https URL, got %s", settings.URL(e.URL))
 	}
+
 	for name, value := range e.Headers {
 		if !validHeaderName(name) || !isPrintable(value) {
 			return fmt.Errorf("headers: %q must be %s and have a printable value", name, headerNameRule)
 		}
 	}
+
 	for name, s := range e.Secrets {
 		if !validHeaderName(name) {
 			return fmt.Errorf("secrets: %q must be %s", name, headerNameRule)

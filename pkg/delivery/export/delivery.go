@@ -53,6 +53,7 @@ func (x *Exporter) runWorker(ctx context.Context) {
 	if x.cfg.Balance == TraceID && x.cfg.Signal == handoffv1.Signal_SIGNAL_TRACES {
 		d.split = (&splitter{owners: x.owners}).split
 	}
+
 	for {
 		select {
 		case d.group = <-x.groups:
@@ -61,6 +62,7 @@ func (x *Exporter) runWorker(ctx context.Context) {
 					b.Done()
 				}
 			}
+
 			d.group = nil
 		case <-ctx.Done():
 			return
@@ -91,8 +93,10 @@ func (d *delivery) round(ctx context.Context, pending []exportRequest) []exportR
 		if len(candidates) == 0 {
 			break
 		}
+
 		assignments := d.split(pending, candidates)
 		d.x.reserve(assignments, candidates)
+
 		pending = nil
 		for _, s := range assignments {
 			v := d.deliver(ctx, s)
@@ -116,6 +120,7 @@ func (d *delivery) deliver(ctx context.Context, s assignment) result {
 		x.release(e)
 		return resultRetry
 	}
+
 	start := x.deps.Now()
 	o := e.export(ctx, s.exportRequest, x.cfg.Timeout)
 	latency := x.deps.Now().Sub(start)

@@ -40,6 +40,7 @@ func (s *scriptedTransport) send(_ context.Context, p exportRequest, _ bool) out
 		s.probes++
 		return s.probe
 	}
+
 	o := s.outcomes[min(len(s.calls), len(s.outcomes)-1)]
 	s.calls = append(s.calls, time.Now())
 	if o.result != resultRetry {
@@ -117,8 +118,10 @@ func TestThrottledProbeDoesNotDelayExports(t *testing.T) {
 		backends[0].probe = outcome{retryAfter: 4 * time.Minute, err: errors.New("HTTP 429")}
 		whileRunning(t, x, func() {
 			synctest.Wait()
+
 			done := make(chan struct{})
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Payload: []byte("a"), Done: func() { close(done) }}))
+
 			start := time.Now()
 			<-done
 			require.Equal(t, start, time.Now())
@@ -200,6 +203,7 @@ func TestRoundTriesEachEndpointOnce(t *testing.T) {
 		whileRunning(t, x, func() {
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Payload: []byte("a"), Done: func() {}}))
 			synctest.Wait()
+
 			for _, b := range backends {
 				require.Len(t, b.calls, 1)
 			}
@@ -211,6 +215,7 @@ func TestRetryWhenBreakerOpensAfterReservation(t *testing.T) {
 	x, backends := scriptedExporter(t, 1, []outcome{acceptOutcome})
 	s := assignment{singleFragment([]byte("a"), 1), 0}
 	x.reserve([]assignment{s}, []int{0})
+
 	for range 5 {
 		p, err := x.endpoints[0].breaker.Allow(time.Now())
 		require.NoError(t, err)
@@ -238,6 +243,7 @@ func TestDoneIsCalledOnceAfterFinalResponse(t *testing.T) {
 		for i := range scripts {
 			scripts[i] = append(scripts[i], rapid.SampledFrom([]outcome{acceptOutcome, rejectOutcome}).Draw(rt, "last"))
 		}
+
 		n := rapid.IntRange(1, 20).Draw(rt, "batches")
 		seed := rapid.Uint64().Draw(rt, "seed")
 		synctest.Test(t, func(t *testing.T) {
@@ -253,6 +259,7 @@ func TestDoneIsCalledOnceAfterFinalResponse(t *testing.T) {
 			whileRunning(t, x, func() {
 				var all sync.WaitGroup
 				all.Add(n) // an extra Done panics
+
 				for i := range n {
 					payload := fmt.Append(nil, "batch ", i)
 					require.NoError(t, x.Push(t.Context(), handoff.Batch{

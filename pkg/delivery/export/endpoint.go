@@ -38,15 +38,18 @@ func newEndpoint(e Endpoint, cfg Config, deps Deps) (*endpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
+
 	out := &endpoint{Endpoint: e, breaker: breaker.New(cfg.Breaker)}
 	out.compress.Store(cfg.Compression != None)
 	if out.headers, err = newHeaders(e, deps); err != nil {
 		return nil, err
 	}
+
 	protocols := []string{"h2", "http/1.1"}
 	if isGRPC(u) {
 		protocols = protocols[:1]
 	}
+
 	k, err := loadTLS(e.TLS, deps, protocols...)
 	if err != nil {
 		return nil, err
@@ -64,6 +67,7 @@ func newEndpoint(e Endpoint, cfg Config, deps Deps) (*endpoint, error) {
 func (e *endpoint) export(ctx context.Context, p exportRequest, timeout time.Duration) outcome {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	compress := e.compress.Load()
 	o := e.transport.send(ctx, p, compress)
 	if compress && o.encodingError {
@@ -72,6 +76,7 @@ func (e *endpoint) export(ctx context.Context, p exportRequest, timeout time.Dur
 			o = plain
 		}
 	}
+
 	o.message = e.headers.redact(o.message)
 	if o.err != nil {
 		o.err = errors.New(e.headers.redact(o.err.Error()))

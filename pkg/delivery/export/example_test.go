@@ -32,10 +32,12 @@ func Example() {
 		if err != nil {
 			return err
 		}
+
 		p, err := handoff.NewDispatcher(handoff.DispatcherConfig{Sender: "ingestion-0", Signal: traces, Source: log, Consumer: x})
 		if err != nil {
 			return err
 		}
+
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return x.Run(ctx) })
 		g.Go(func() error { return p.Run(ctx) })

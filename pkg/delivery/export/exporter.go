@@ -77,6 +77,7 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 	if deps.OnFault == nil {
 		deps.OnFault = func(Fault) {}
 	}
+
 	x := &Exporter{
 		cfg: cfg.withDefaults(), deps: deps, dropped: make(map[string]uint64),
 		in: make(chan handoff.Batch), groups: make(chan *batchGroup), stopped: make(chan struct{}),
@@ -87,9 +88,11 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("export to %s: endpoints[%d]: %w", cfg.Name, i, err), x.close())
 		}
+
 		x.endpoints = append(x.endpoints, ep)
 		names[i] = e.URL
 	}
+
 	x.owners = balance.NewConsistentHash(names)
 	return x, nil
 }
@@ -101,6 +104,7 @@ func (x *Exporter) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != x.cfg.Signal {
 		return handoff.Permanent(fmt.Errorf("signal must be %v, got %v", x.cfg.Signal, b.Signal))
 	}
+
 	select {
 	case x.in <- b:
 		return nil
@@ -116,9 +120,11 @@ func (x *Exporter) Push(ctx context.Context, b handoff.Batch) error {
 func (x *Exporter) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { x.runBatcher(ctx) })
+
 	for range x.cfg.Concurrency {
 		wg.Go(func() { x.runWorker(ctx) })
 	}
+
 	for _, e := range x.endpoints {
 		wg.Go(func() { x.runProbes(ctx, e) })
 	}
@@ -153,6 +159,7 @@ func (x *Exporter) Stats() Stats {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	s := Stats{Retries: x.retries, Splits: x.splits, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
 	for _, e := range x.endpoints {
 		s.Endpoints = append(s.Endpoints, e.status(now))

@@ -22,6 +22,7 @@ func TestExport(t *testing.T) {
 				require.Equal(t, []string{"one", "one", "two"}, b.names())
 				r.stop()
 				b.wait(t, func() bool { return b.header.Get("X-Scope-OrgID") == "acme" })
+
 				s := r.Stats()
 				require.Equal(t, uint64(2), s.Endpoints[0].Sent)
 				require.Zero(t, s.Endpoints[0].InFlight)

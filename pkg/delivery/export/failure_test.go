@@ -53,6 +53,7 @@ func TestRetryableFailures(t *testing.T) {
 			<-r.push(request(t, "one", 1), 1)
 			r.stop()
 			require.Contains(t, b.names(), "one")
+
 			s := r.Stats()
 			require.Equal(t, uint64(2), s.Retries)
 			require.Equal(t, uint64(2), s.Endpoints[0].Failed)
@@ -131,6 +132,7 @@ func TestFailoverAndFailback(t *testing.T) {
 			r := run(t, fastConfig(export.RoundRobin, primary, standby))
 			<-r.push(request(t, "one", 1), 1)
 			primary.kill()
+
 			for i := range 20 {
 				<-r.push(request(t, fmt.Sprint(i), 1), 1)
 			}
@@ -160,11 +162,13 @@ func TestNoLossWhileAllEndpointsAreDown(t *testing.T) {
 			cfg.Concurrency = 8
 			r := run(t, cfg)
 			var done []<-chan struct{}
+
 			for i := range 8 {
 				done = append(done, r.push(request(t, fmt.Sprint(i), 1), 1))
 			}
 			r.waitFault("unreachable")
 			r.waitFault("unreachable")
+
 			for _, d := range done {
 				select {
 				case <-d:
@@ -174,6 +178,7 @@ func TestNoLossWhileAllEndpointsAreDown(t *testing.T) {
 			}
 			a.start(t)
 			b.start(t)
+
 			for _, d := range done {
 				<-d
 			}

@@ -29,6 +29,7 @@ func request(t *testing.T, name string, ids ...byte) []byte {
 			TraceId: bytes.Repeat([]byte{id}, 16), SpanId: bytes.Repeat([]byte{id}, 8), Name: name,
 		})
 	}
+
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{
 		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{{Key: "service.name"}}},
 		ScopeSpans: []*tracev1.ScopeSpans{
@@ -76,10 +77,12 @@ func runWith(t *testing.T, cfg export.Config, d export.Deps) *fixture {
 	}
 	x, err := export.New(cfg, d)
 	require.NoError(t, err)
+
 	r.Exporter = x
 	ctx, cancel := context.WithCancel(context.Background())
 	runErr := make(chan error, 1)
 	go func() { runErr <- x.Run(ctx) }()
+
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-runErr)
@@ -91,6 +94,7 @@ func runWith(t *testing.T, cfg export.Config, d export.Deps) *fixture {
 // push returns a channel that is closed by Done. A second Done panics.
 func (fi *fixture) push(payload []byte, items int) <-chan struct{} {
 	fi.t.Helper()
+
 	done := make(chan struct{})
 	own := bytes.Clone(payload)
 	require.NoError(fi.t, fi.Push(fi.t.Context(), handoff.Batch{
@@ -103,6 +107,7 @@ func (fi *fixture) push(payload []byte, items int) <-chan struct{} {
 // waitFault returns the next fault of the given kind.
 func (fi *fixture) waitFault(kind string) export.Fault {
 	fi.t.Helper()
+
 	for {
 		select {
 		case f := <-fi.faults:

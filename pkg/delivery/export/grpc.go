@@ -54,6 +54,7 @@ func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return fmt.Errorf("cannot unmarshal into %T: expected *[]byte", v)
 	}
+
 	*b = data.Materialize()
 	return nil
 }
@@ -84,6 +85,7 @@ func newGRPC(u *url.URL, cfg Config, h *headers, k *reloadingTLS) (*grpcTranspor
 	if p := newCompressor(cfg.Compression); p != nil {
 		options = append(options, grpc.WithCompressor(p)) //nolint:staticcheck // the alternative is a process-wide registration
 	}
+
 	conn, err := grpc.NewClient("dns:///"+u.Host, options...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
@@ -99,6 +101,7 @@ func (t *grpcTransport) send(ctx context.Context, p exportRequest, compressed bo
 	if t.tenantHeader != "" && p.tenant != "" {
 		md.Set(t.tenantHeader, p.tenant)
 	}
+
 	options := t.options
 	if !compressed {
 		options = append(slices.Clone(options), grpc.UseCompressor(encoding.Identity))

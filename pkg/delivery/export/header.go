@@ -44,6 +44,7 @@ func newHeaders(e Endpoint, deps Deps) (*headers, error) {
 			errs = append(errs, fmt.Errorf("secrets.%s: %w", name, err))
 			continue
 		}
+
 		h.secrets = append(h.secrets, secret{name, s.Prefix, value})
 	}
 	return h, errors.Join(errs...)
@@ -56,9 +57,11 @@ func (s Secret) open(deps Deps) (func() string, error) {
 		if !ok {
 			return nil, fmt.Errorf("env: %s is not set", s.Env)
 		}
+
 		value, err := secretValue([]byte(value))
 		return func() string { return value }, err
 	}
+
 	r, err := reload.New(func(read reload.ReadFunc) (string, error) {
 		content, err := read(s.File)
 		if err != nil {
@@ -87,6 +90,7 @@ func (h *headers) forEach(f func(name, value string)) {
 	for name, value := range h.fixed {
 		f(name, value)
 	}
+
 	for _, s := range h.secrets {
 		f(s.name, s.prefix+s.value())
 	}

@@ -36,6 +36,7 @@ func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 			b := newBackend(t, scheme, nil)
 			path := filepath.Join(t.TempDir(), "token")
 			testca.WriteFile(t, path, []byte("first\n"))
+
 			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Endpoints[0].Secrets = map[string]export.Secret{
 				"X-Key": {Env: "TOKEN"}, "Authorization": {File: path, Prefix: "Bearer "},
@@ -107,6 +108,7 @@ func TestEchoedSecretIsRedacted(t *testing.T) {
 			require.Contains(t, fault.Message, "invalid token Bearer ***?")
 			r.stop()
 			b.wait(t, func() bool { return b.header.Get("Authorization") == "Bearer hunter2" })
+
 			for _, output := range []string{log.String(), fmt.Sprintf("%+v", fault), fmt.Sprintf("%+v", r.Stats()), fmt.Sprintf("%+v", cfg)} {
 				require.NotEmpty(t, output)
 				require.False(t, strings.Contains(output, "hunter2"), output)

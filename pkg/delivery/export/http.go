@@ -53,6 +53,7 @@ func (t *httpTransport) request(ctx context.Context, p exportRequest, compressed
 	} else {
 		body = bytes.Join(payloads, nil)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -73,11 +74,13 @@ func (t *httpTransport) send(ctx context.Context, p exportRequest, compressed bo
 	if err != nil {
 		return unreachable(err)
 	}
+
 	resp, err := t.client.Do(r)
 	if err != nil {
 		return unreachable(err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch success := resp.StatusCode/100 == 2; {
 	case !success:

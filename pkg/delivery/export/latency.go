@@ -44,6 +44,7 @@ func (m *latencyMonitor) observe(latency time.Duration) (slow bool) {
 		m.slow = m.latest > max(slowFactor*m.baseline, m.baseline+slowMargin, median(m.tails[:n])*3/2)
 		slow = wasSlow && m.slow
 	}
+
 	at := m.windows % baselineWindows
 	m.medians[at], m.tails[at] = m.latest, m.window[windowSamples-2]
 	m.windows++

@@ -29,6 +29,7 @@ func TestLatencyRegressionDetection(t *testing.T) {
 		}
 		return 5 * time.Millisecond
 	}
+
 	for name, c := range map[string]struct {
 		before, after func() time.Duration
 		slow          bool

@@ -15,6 +15,7 @@ import (
 func TestLatencyRegressionIsReported(t *testing.T) {
 	var clockOffset, latency atomic.Int64 // simulated latencies are large enough to dominate scheduling noise
 	latency.Store(int64(time.Second))
+
 	b := newBackend(t, "http", func(int) reply {
 		clockOffset.Add(latency.Load())
 		return reply{}
@@ -24,14 +25,17 @@ func TestLatencyRegressionIsReported(t *testing.T) {
 	d := deps(slog.DiscardHandler)
 	d.Now = func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) }
 	r := runWith(t, cfg, d)
+
 	for range 160 {
 		<-r.push(request(t, "a", 1), 1)
 	}
 	require.Empty(t, r.faults)
 	latency.Store(int64(100 * time.Second))
+
 	for range 32 {
 		<-r.push(request(t, "a", 1), 1)
 	}
+
 	f := r.waitFault("slow")
 	require.Equal(t, ingestionv1.FaultClass_FAULT_CLASS_TIMING, f.Class)
 	require.Regexp(t, "median latency of the last 16 requests is 1m4.*, up from 1", f.Message)

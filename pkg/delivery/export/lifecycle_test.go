@@ -22,6 +22,7 @@ func TestShutdownDoesNotCompleteInFlightBatches(t *testing.T) {
 	done := r.push(request(t, "one", 1), 1)
 	b.wait(t, func() bool { return b.requests > 1 })
 	r.stop()
+
 	select {
 	case <-done:
 		t.Fatal("batch completed without being delivered")
@@ -92,11 +93,13 @@ func TestDispatcherDrainsWALThroughExporter(t *testing.T) {
 			Position: uint64(i + 1), Total: uint64(i + 1), Items: 1, Payload: request(t, fmt.Sprint(i), 1),
 		})
 	}
+
 	p, err := handoff.NewDispatcher(handoff.DispatcherConfig{Sender: "a", Signal: traces, Source: l, Consumer: r})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	runErr := make(chan error, 1)
 	go func() { runErr <- p.Run(ctx) }()
+
 	for position := range l.released {
 		if position == n {
 			break
@@ -136,9 +139,11 @@ func TestValidateReportsAllErrors(t *testing.T) {
 	}
 	lines := strings.Split(err.Error(), "\n")
 	require.Len(t, lines, len(want), err)
+
 	for i, w := range want {
 		require.Contains(t, lines[i], "export: "+w)
 	}
+
 	_, err = export.New(export.Config{
 		Name: "a", Signal: traces, Endpoints: []export.Endpoint{{URL: "grpc://127.0.0.1:1"}},
 	}, export.Deps{})

@@ -71,6 +71,7 @@ func parseResponse(body []byte, contentType string, items int) outcome {
 	if err := read(body, &r); err != nil {
 		return invalidResponse(fmt.Errorf("decode response: %w", err))
 	}
+
 	p := r.GetPartialSuccess()
 	if n := p.GetRejectedSpans(); n < 0 || n > int64(items) {
 		return invalidResponse(fmt.Errorf("response rejects %d items, but the request had %d", n, items))
@@ -91,6 +92,7 @@ func classifyGRPCError(err error) outcome {
 			hasRetryInfo, o.retryAfter = true, clampThrottle(r.GetRetryDelay().AsDuration())
 		}
 	}
+
 	switch st.Code() {
 	case codes.Canceled, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 	case codes.DeadlineExceeded:
@@ -137,6 +139,7 @@ func unreachable(err error) outcome {
 func ParseRetryAfter(value string, now time.Time) time.Duration {
 	value = strings.TrimSpace(value)
 	seconds, err := strconv.ParseUint(value, 10, 64)
+
 	switch {
 	case err == nil && seconds <= uint64(maxThrottle/time.Second):
 		return time.Duration(seconds) * time.Second

@@ -116,6 +116,7 @@ func TestParseResponse(t *testing.T) {
 	require.Equal(t, outcome{result: resultAccepted}, parseResponse([]byte("{}"), "application/json", 3), "JSON response to a protobuf request")
 	require.Equal(t, outcome{result: resultAccepted}, parseResponse(nil, "application/json", 3), "an empty body must not cause a duplicate")
 	require.Equal(t, int64(2), parseResponse([]byte(`{"partialSuccess": {"rejectedSpans": "2"}}`), "application/json; charset=utf-8", 3).rejected)
+
 	for name, body := range map[string][]byte{
 		"count too large": encodeResponse(t, 4, ""),
 		"negative count":  encodeResponse(t, -1, ""),
@@ -141,6 +142,7 @@ func TestNoResponseIsRetryable(t *testing.T) {
 func TestHTTPErrorMessage(t *testing.T) {
 	body, err := proto.Marshal(status.New(codes.InvalidArgument, "span_id: 7 bytes").Proto())
 	require.NoError(t, err)
+
 	for want, body := range map[string][]byte{
 		"HTTP 400: span_id: 7 bytes": body, "HTTP 400: 400 bad request": []byte("400 bad request"), "HTTP 400: no error message": nil,
 	} {

@@ -52,6 +52,7 @@ func (x *Exporter) untilProbe(e *endpoint, h balance.Health) time.Duration {
 func (x *Exporter) recordProbe(e *endpoint, h balance.Health, o outcome) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	e.health = h
 	if o.err != nil {
 		e.lastError = o.err.Error()

@@ -12,6 +12,7 @@ func (x *Exporter) reportOutcome(e *endpoint, o outcome, group *batchGroup, item
 	first := group.batches[0]
 	log := x.deps.Log.With("destination", x.cfg.Name, "endpoint", e.URL, "sender", first.Sender, "position", first.Position,
 		"batches", len(group.batches))
+
 	switch o.result {
 	case resultRejected:
 		log.Error("batch permanently rejected", "items", items, "error", o.err)

@@ -12,6 +12,7 @@ func (x *Exporter) candidates(round *balance.Round) []int {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	members := make([]balance.Member, len(x.endpoints))
 	for i, e := range x.endpoints {
 		ready, _ := e.ready(now)
@@ -24,6 +25,7 @@ func (x *Exporter) candidates(round *balance.Round) []int {
 func (x *Exporter) reserve(assignments []assignment, candidates []int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for i := range assignments {
 		s := &assignments[i]
 		if s.endpoint == anyEndpoint {
@@ -59,6 +61,7 @@ func (x *Exporter) recordOutcome(e *endpoint, p breaker.Permit, o outcome, items
 		return
 	}
 	e.record(now, p, o)
+
 	switch o.result {
 	case resultAccepted:
 		x.rejected += uint64(o.rejected)

@@ -30,6 +30,7 @@ func (s *splitter) split(pending []exportRequest, candidates []int) []assignment
 		for _, frag := range p.fragments {
 			s.splitFragment(owned, frag, candidates)
 		}
+
 		for _, i := range append([]int{anyEndpoint}, candidates...) {
 			if o := owned[i]; o != nil {
 				o.tenant = p.tenant
@@ -37,6 +38,7 @@ func (s *splitter) split(pending []exportRequest, candidates []int) []assignment
 			}
 		}
 	}
+
 	s.view.Bytes = nil // do not retain the payload after the batch is done
 	return assignments
 }
@@ -47,6 +49,7 @@ func (s *splitter) splitFragment(owned map[int]*exportRequest, frag fragment, ca
 		addFragment(owned, anyEndpoint, frag)
 		return
 	}
+
 	builders := make(map[int]*fragmentBuilder)
 	for i := range s.view.Spans {
 		span := &s.view.Spans[i]
@@ -59,6 +62,7 @@ func (s *splitter) splitFragment(owned map[int]*exportRequest, frag fragment, ca
 		b.items++
 		b.writer.AddSpan(&s.view, span)
 	}
+
 	for owner, b := range builders {
 		addFragment(owned, owner, fragment{b.writer.Bytes(), b.items})
 	}
@@ -70,6 +74,7 @@ func addFragment(owned map[int]*exportRequest, owner int, frag fragment) {
 		p = new(exportRequest)
 		owned[owner] = p
 	}
+
 	p.fragments = append(p.fragments, frag)
 	p.items += frag.items
 }

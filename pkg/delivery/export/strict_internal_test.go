@@ -26,6 +26,7 @@ func (st *strictTransport) send(_ context.Context, p exportRequest, _ bool) outc
 	if err := proto.Unmarshal(data.Materialize(), &r); err != nil {
 		return classifyGRPCError(status.Error(codes.InvalidArgument, err.Error()))
 	}
+
 	names := make(map[string]int)
 	for _, rs := range r.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
@@ -39,6 +40,7 @@ func (st *strictTransport) send(_ context.Context, p exportRequest, _ bool) outc
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
+
 	for name, n := range names {
 		st.got[name] += n
 	}

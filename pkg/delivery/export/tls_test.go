@@ -29,6 +29,7 @@ func newTLSBackend(t *testing.T, scheme string, a *testca.Authority, name string
 func serverTLSConfig(t *testing.T, a *testca.Authority, name string, protocols ...string) *tls.Config {
 	pair, err := tls.X509KeyPair(a.Sign(name))
 	require.NoError(t, err)
+
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Cert)
 	return &tls.Config{
@@ -39,6 +40,7 @@ func serverTLSConfig(t *testing.T, a *testca.Authority, name string, protocols .
 // clientTLSConfig issues a client certificate to dir and returns a configuration that uses it.
 func clientTLSConfig(a *testca.Authority, dir string, b *backend) export.Config {
 	a.Issue(dir, "client")
+
 	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Endpoints[0].TLS = export.TLS{
 		CAFile: filepath.Join(dir, "ca.pem"), CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"),
@@ -78,6 +80,7 @@ func TestUntrustedServerGetsNoData(t *testing.T) {
 				done := r.push(request(t, "one", 1), 1)
 				require.Contains(t, r.waitFault("unreachable").Message, "certificate")
 				require.Empty(t, b.names())
+
 				select {
 				case <-done:
 					t.Fatal("batch completed without being delivered")
@@ -114,6 +117,7 @@ func TestInvalidCertificateReloadKeepsPrevious(t *testing.T) {
 	b := newTLSBackend(t, "https", a, "backend", "http/1.1")
 	r := run(t, clientTLSConfig(a, dir, b))
 	<-r.push(request(t, "one", 1), 1)
+
 	_, key := a.Sign("another")
 	testca.WriteFile(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
 	b.kill()
@@ -134,12 +138,14 @@ func TestInvalidCertificateFailsNew(t *testing.T) {
 		content, err := os.ReadFile(filepath.Join(dir, file))
 		require.NoError(t, err)
 		testca.WriteFile(t, filepath.Join(dir, file), bytes.Repeat([]byte("x"), 10))
+
 		_, err = export.New(cfg, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, "export to tempo: endpoints[0]: tls: read")
 		require.ErrorContains(t, err, want)
 		testca.WriteFile(t, filepath.Join(dir, file), content)
 	}
 	require.NoError(t, os.Remove(filepath.Join(dir, "ca.pem")))
+
 	_, err := export.New(cfg, deps(slog.DiscardHandler))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }

@@ -60,6 +60,7 @@ func DoneAfter(n int, done func()) func() {
 	if n <= 1 {
 		return done
 	}
+
 	left := new(atomic.Int64)
 	left.Store(int64(n))
 	return func() {

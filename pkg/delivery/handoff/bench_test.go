@@ -19,6 +19,7 @@ func BenchmarkStream(b *testing.B) {
 	b.ResetTimer()
 	var wg sync.WaitGroup
 	wg.Add(b.N)
+
 	for i := range b.N {
 		require.NoError(b, c.Push(context.Background(), handoff.Batch{
 			Sender: "a", Position: uint64(i + 1), Items: 512, Signal: traces, Payload: payload, Done: wg.Done,

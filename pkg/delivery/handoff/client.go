@@ -61,6 +61,7 @@ func NewClient(conn grpc.ClientConnInterface, o ClientOptions) *Client {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	c := &Client{
 		conn: conn, opts: o, window: newWindow(o.MaxBatches, o.MaxBytes), outbox: newWindow(o.MaxBatches, outboxBytes),
 		notify: make(chan struct{}, 1), stopped: make(chan struct{}), disconnected: make(chan struct{}), onFault: func(Fault) {},
@@ -81,21 +82,25 @@ func (c *Client) Push(ctx context.Context, b Batch) error {
 	if b.Signal != c.opts.Signal {
 		return Permanent(fmt.Errorf("push batch %d of %s: got signal %v, expected %v", b.Position, b.Sender, b.Signal, c.opts.Signal))
 	}
+
 	select {
 	case <-c.stopped:
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, ErrStopped)
 	default:
 	}
+
 	n := int64(len(b.Payload))
 	if err := c.window.acquire(ctx, n, c.stopped); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
+
 	b.Progress.TraceIDs = slices.Clip(b.Progress.TraceIDs) // the parts of a batch share the array
 	u := unackedBatch{Batch: b, bytes: n}
 	if err := c.reserveOutbox(ctx, &u); err != nil {
 		c.window.release(n)
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
+
 	queued, err := c.enqueue(u)
 	if !queued {
 		if !u.leftOutbox {
@@ -118,6 +123,7 @@ func (c *Client) reserveOutbox(ctx context.Context, u *unackedBatch) error {
 	if !errors.Is(err, ErrStopped) {
 		return err
 	}
+
 	select {
 	case <-c.stopped:
 		return err
@@ -126,6 +132,7 @@ func (c *Client) reserveOutbox(ctx context.Context, u *unackedBatch) error {
 	if u.Retain != nil {
 		u.Retain()()
 	}
+
 	u.Payload, u.leftOutbox = nil, true
 	return nil
 }
@@ -145,12 +152,14 @@ func (c *Client) Pending() int {
 func (c *Client) Unacknowledged() []Batch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	batches := make([]Batch, len(c.unacked))
 	for i, u := range c.unacked {
 		if batches[i] = u.Batch; u.Payload == nil {
 			batches[i].Retain = nil // already called
 		}
 	}
+
 	c.unacked, c.sent = nil, 0
 	return batches
 }
@@ -162,6 +171,7 @@ func (c *Client) enqueue(u unackedBatch) (bool, error) {
 	if c.sender == "" {
 		c.sender = b.Sender
 	}
+
 	n := len(c.unacked)
 	switch {
 	case b.Sender != c.sender:
@@ -174,6 +184,7 @@ func (c *Client) enqueue(u unackedBatch) (bool, error) {
 		return true, nil
 	}
 	defer c.mu.Unlock()
+
 	i := sort.Search(n, func(i int) bool { return c.unacked[i].Position >= b.Position })
 	if i < n && c.unacked[i].Position == b.Position {
 		before := c.unacked[i].Done
@@ -195,6 +206,7 @@ func (c *Client) wake() {
 // batches that are still unacknowledged.
 func (c *Client) Run(ctx context.Context) error {
 	defer close(c.stopped)
+
 	wait := newBackoff()
 	for ctx.Err() == nil {
 		before := c.position()
@@ -202,6 +214,7 @@ func (c *Client) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
+
 		rejected, dropped := c.dropRejected(err)
 		level := slog.LevelInfo
 		if f, isFault := faultOf(err); isFault {
@@ -211,6 +224,7 @@ func (c *Client) Run(ctx context.Context) error {
 		if dropped || c.position() > before || status.Code(err) == codes.Aborted {
 			wait.Reset()
 		}
+
 		delay := wait.NextBackOff()
 		c.opts.Logger.Log(ctx, level, "handoff stream ended; reconnecting", "error", err, "wait", delay)
 		_ = ctxtime.Sleep(ctx, delay) // the loop checks ctx
@@ -236,6 +250,7 @@ func (c *Client) stream(ctx context.Context) error {
 		cancel()
 		return err
 	}
+
 	disconnected := make(chan struct{})
 	c.mu.Lock()
 	c.disconnected = disconnected
@@ -245,6 +260,7 @@ func (c *Client) stream(ctx context.Context) error {
 	defer wg.Wait()
 	defer close(disconnected)
 	defer cancel()
+
 	for reportedDuplicates := uint64(0); ; {
 		r := new(handoffv1.PushResponse)
 		if err := s.RecvMsg(r); err != nil {
@@ -266,6 +282,7 @@ func (c *Client) send(ctx context.Context, s grpc.ClientStream) {
 		if !ok {
 			return
 		}
+
 		f, err := b.frame(ctx, sequence)
 		if ctx.Err() != nil || errors.Is(err, ErrSourceClosed) {
 			return // the batch is redelivered from the WAL after a restart
@@ -312,6 +329,7 @@ func (c *Client) nextUnsent(ctx context.Context) (Batch, bool) {
 			if u.Reload != nil {
 				u.Payload = nil
 			}
+
 			first := !u.leftOutbox
 			u.leftOutbox = true
 			c.sent++
@@ -322,6 +340,7 @@ func (c *Client) nextUnsent(ctx context.Context) (Batch, bool) {
 			return b, true
 		}
 		c.mu.Unlock()
+
 		select {
 		case <-c.notify:
 		case <-ctx.Done():
@@ -337,6 +356,7 @@ func (c *Client) acknowledge(position uint64) {
 	for n < c.sent && c.unacked[n].Position <= position {
 		n++
 	}
+
 	done := slices.Clone(c.unacked[:n])
 	clear(c.unacked[:n]) // release the payloads
 	c.unacked = c.unacked[n:]
@@ -352,6 +372,7 @@ func (c *Client) acknowledge(position uint64) {
 func (c *Client) recordProgress(reports []*handoffv1.Progress) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, r := range reports {
 		i := sort.Search(len(c.unacked), func(i int) bool { return c.unacked[i].Position >= r.GetPosition() })
 		if i < len(c.unacked) && c.unacked[i].Position == r.GetPosition() {
@@ -367,6 +388,7 @@ func (c *Client) dropRejected(err error) (b Batch, ok bool) {
 	if !ok {
 		return Batch{}, false
 	}
+
 	b, ok = c.drop(position)
 	if ok {
 		c.opts.Logger.Error("batch permanently rejected", "sender", b.Sender, "position", b.Position, "items", b.Items, "error", err)
@@ -382,6 +404,7 @@ func (c *Client) drop(position uint64) (Batch, bool) {
 		c.mu.Unlock()
 		return Batch{}, false
 	}
+
 	u := c.unacked[i]
 	c.unacked = slices.Delete(c.unacked, i, i+1)
 	if i < c.sent {

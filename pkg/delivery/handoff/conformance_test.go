@@ -35,6 +35,7 @@ func TestBatchRoundTrip(t *testing.T) {
 			b, done := batch(p * 10) // positions may have gaps
 			require.NoError(t, l.Push(t.Context(), b))
 			<-done
+
 			got := r.wait(t, int(p))[p-1]
 			got.Done, got.OnProgress, b.Done = nil, nil, nil
 			require.Equal(t, b, got)
@@ -48,15 +49,19 @@ func TestDoneOutOfOrder(t *testing.T) {
 		r.hold = true
 		l := connect(t, r)
 		var dones []chan struct{}
+
 		for p := range uint64(4) {
 			b, done := batch(p + 1)
 			require.NoError(t, l.Push(t.Context(), b))
+
 			dones = append(dones, done)
 		}
+
 		got := r.wait(t, 4)
 		for _, i := range []int{3, 1, 0, 2} {
 			got[i].Done()
 		}
+
 		for _, done := range dones {
 			<-done
 			require.Empty(t, done)
@@ -82,6 +87,7 @@ func TestSlowConsumerAppliesBackpressure(t *testing.T) {
 				taken.Add(1)
 			}
 		}()
+
 		for range 3 {
 			r.gate <- struct{}{}
 		}
@@ -105,6 +111,7 @@ func TestDispatcherSkipsUnreadableAndRejectedBatches(t *testing.T) {
 		p, reached, stop := startDispatcher(t, l, connect(t, r))
 		awaitPosition(t, reached, 100)
 		require.Equal(t, uint64(100), l.Released())
+
 		seen := make(map[uint64]bool)
 		for _, b := range r.wait(t, 98) {
 			seen[b.Position] = true
@@ -114,6 +121,7 @@ func TestDispatcherSkipsUnreadableAndRejectedBatches(t *testing.T) {
 		require.Len(t, seen, 98)
 		require.False(t, seen[3] || seen[5])
 		stop()
+
 		s := p.Stats()
 		require.Equal(t, uint64(1), s.Undecodable)
 		require.Equal(t, uint64(100), s.Done)
@@ -160,6 +168,7 @@ func TestInvalidConfig(t *testing.T) {
 	for _, field := range []string{"sender must be 1 to 128 bytes long, got 0", "signal is required", "source and consumer are required"} {
 		require.ErrorContains(t, err, field)
 	}
+
 	_, err = handoff.NewServer(newRecorder(), handoffv1.Signal_SIGNAL_LOGS, noop.Meter{})
 	require.NoError(t, err)
 }

@@ -123,6 +123,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	checkpointCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	wg.Go(func() { d.runCheckpointer(checkpointCtx) })
+
 	err := d.push(ctx)
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.DrainTimeout)
 	defer cancel()
@@ -147,6 +148,7 @@ func (d *Dispatcher) push(ctx context.Context) error {
 		if err := d.dispatch(ctx, e); err != nil {
 			return nil // ctx is done
 		}
+
 		at = e.Position
 	}
 }
@@ -176,6 +178,7 @@ func (d *Dispatcher) dispatch(ctx context.Context, e Entry) error {
 		finish()
 		return nil
 	}
+
 	b := Batch{
 		Sender: d.cfg.Sender, Position: position, TotalItems: e.Total, Items: e.Items, Signal: d.cfg.Signal,
 		ReceiveTime: e.ReceiveTime, Tenant: e.Tenant, Payload: e.Payload, Checksum: e.Checksum, Done: finish,
@@ -229,6 +232,7 @@ func (e Entry) free() func() {
 func (d *Dispatcher) finish(position uint64, bytes int64) {
 	d.tracker.Done(position)
 	d.done.Add(1)
+
 	select {
 	case d.advanced <- struct{}{}:
 	default:
@@ -246,6 +250,7 @@ func (d *Dispatcher) runCheckpointer(ctx context.Context) {
 		case <-ctx.Done():
 			ended = true // checkpoint one last time
 		}
+
 		position := d.tracker.Position()
 		if position <= last {
 			continue
@@ -254,6 +259,7 @@ func (d *Dispatcher) runCheckpointer(ctx context.Context) {
 			d.cfg.Logger.Warn("failed to advance WAL checkpoint", "sender", d.cfg.Sender, "position", position, "error", err)
 			continue
 		}
+
 		last = position
 		d.cfg.OnDone(position)
 	}

@@ -81,6 +81,7 @@ func rejectedPosition(err error) (uint64, bool) {
 	if status.Code(err) != codes.InvalidArgument || info.GetReason() != rejectedReason {
 		return 0, false
 	}
+
 	position, err := strconv.ParseUint(info.GetMetadata()[positionKey], 10, 64)
 	return position, err == nil
 }

@@ -84,15 +84,18 @@ func TestStreamFaultsAreReportedAndRecovered(t *testing.T) {
 			found := make(chan handoff.Fault, 10)
 			client.OnFault(func(f handoff.Fault) { found <- f })
 			background(t, client.Run)
+
 			for p := uint64(1); p <= 5; p++ {
 				b, _ := batch(p)
 				require.NoError(t, client.Push(t.Context(), b))
 			}
+
 			f := <-found
 			if c.want.Message == "" {
 				c.want.Message = f.Message
 			}
 			require.Equal(t, c.want, f)
+
 			seen := map[uint64]bool{}
 			for n := 4; len(seen) < 4; n++ {
 				for _, b := range r.wait(t, n) {
@@ -110,11 +113,13 @@ func TestDrainIsNotAFault(t *testing.T) {
 	found := make(chan handoff.Fault, 10)
 	client.OnFault(func(f handoff.Fault) { found <- f })
 	background(t, client.Run)
+
 	b, done := batch(1)
 	require.NoError(t, client.Push(t.Context(), b))
 	<-done
 	w.service.Drain()
 	w.kill()
+
 	f := <-found // caused by the failed reconnect
 	require.Equal(t, handoff.Unreachable, f.Kind)
 	require.NotContains(t, f.Message, "draining")

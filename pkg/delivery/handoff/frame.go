@@ -36,12 +36,14 @@ func newFrame(b Batch, payload []byte, checksum uint32, sequence uint64, free fu
 		t = appendVarintField(t, 2, uint64(b.ReceiveTime.Nanosecond()))
 		h = protowire.AppendBytes(protowire.AppendTag(h, 8, protowire.BytesType), t)
 	}
+
 	h = appendStringField(h, 10, b.Tenant)
 	if len(b.Progress.TraceIDs) > 0 || b.Progress.Counted {
 		p := appendStringField(nil, 2, string(b.Progress.TraceIDs))
 		p = appendVarintField(p, 3, protowire.EncodeBool(b.Progress.Counted))
 		h = protowire.AppendBytes(protowire.AppendTag(h, 11, protowire.BytesType), p)
 	}
+
 	h = protowire.AppendVarint(protowire.AppendTag(h, 9, protowire.BytesType), uint64(len(payload)))
 	return &frame{head: h, payload: payload, free: free}
 }

@@ -26,11 +26,13 @@ func TestFrameDecodesAsPushRequest(t *testing.T) {
 		if rapid.Bool().Draw(rt, "resent") {
 			b.Progress = Progress{TraceIDs: rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "trace"), Counted: rapid.Bool().Draw(rt, "counted")}
 		}
+
 		payload := []byte(strings.Repeat("x", rapid.IntRange(1, 4000).Draw(rt, "bytes")))
 		sequence, sum := rapid.Uint64().Draw(rt, "sequence"), rapid.Uint32().Draw(rt, "digest")
 		freed := 0
 		encoded, err := frameCodec{}.Marshal(newFrame(b, payload, sum, sequence, func() { freed++ }))
 		require.NoError(rt, err)
+
 		wire := encoded.Materialize()
 		encoded.Free()
 		require.Equal(rt, 1, freed)
@@ -45,6 +47,7 @@ func TestFrameDecodesAsPushRequest(t *testing.T) {
 		if b.Progress.TraceIDs != nil {
 			want.Progress = &handoffv1.Progress{TraceIds: b.Progress.TraceIDs, Counted: b.Progress.Counted}
 		}
+
 		got := new(handoffv1.PushRequest)
 		require.NoError(rt, proto.Unmarshal(wire, got))
 		require.True(rt, proto.Equal(want, got), "%v, want %v", got, want)

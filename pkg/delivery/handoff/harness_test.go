@@ -52,6 +52,7 @@ func (r *recorder) Push(ctx context.Context, b handoff.Batch) error {
 			return err
 		}
 	}
+
 	b.Payload = bytes.Clone(b.Payload) // tests inspect it after Done
 	r.mu.Lock()
 	r.got = append(r.got, b)
@@ -67,6 +68,7 @@ func (r *recorder) Push(ctx context.Context, b handoff.Batch) error {
 // wait returns the recorded batches once there are at least n.
 func (r *recorder) wait(t *testing.T, n int) []handoff.Batch {
 	t.Helper()
+
 	for {
 		r.mu.Lock()
 		got, more := r.got[:len(r.got):len(r.got)], r.more
@@ -74,6 +76,7 @@ func (r *recorder) wait(t *testing.T, n int) []handoff.Batch {
 		if len(got) >= n {
 			return got
 		}
+
 		select {
 		case <-more:
 		case <-t.Context().Done():
@@ -94,8 +97,10 @@ type testServer struct {
 
 func newTestServer(t testing.TB, r handoff.Consumer) *testServer {
 	t.Helper()
+
 	w := &testServer{}
 	w.start(t, r)
+
 	conn, err := grpc.NewClient("passthrough:///wire", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			w.mu.Lock()
@@ -104,6 +109,7 @@ func newTestServer(t testing.TB, r handoff.Consumer) *testServer {
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: time.Second}))
 	require.NoError(t, err)
+
 	w.conn = conn
 	t.Cleanup(func() { w.kill(); require.NoError(t, conn.Close()) })
 	return w
@@ -111,6 +117,7 @@ func newTestServer(t testing.TB, r handoff.Consumer) *testServer {
 
 func (srv *testServer) start(t testing.TB, r handoff.Consumer) {
 	t.Helper()
+
 	service, err := handoff.NewServer(r, traces, noop.Meter{})
 	require.NoError(t, err)
 	srv.serve(service)
@@ -119,6 +126,7 @@ func (srv *testServer) start(t testing.TB, r handoff.Consumer) {
 func (srv *testServer) serve(service *handoff.Server) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
+
 	srv.listener, srv.server, srv.service = bufconn.Listen(1<<20), grpc.NewServer(), service
 	if srv.intercept != nil {
 		srv.server = grpc.NewServer(grpc.StreamInterceptor(srv.intercept))
@@ -138,6 +146,7 @@ func (srv *testServer) kill() {
 // runClient runs a client until the test ends.
 func runClient(t testing.TB, conn grpc.ClientConnInterface, batches int) *handoff.Client {
 	t.Helper()
+
 	c := handoff.NewClient(conn, handoff.ClientOptions{Signal: traces, MaxBatches: batches})
 	background(t, c.Run)
 	return c
@@ -146,9 +155,11 @@ func runClient(t testing.TB, conn grpc.ClientConnInterface, batches int) *handof
 // background calls run in a goroutine. stop, which also runs at cleanup, cancels it and waits.
 func background(t testing.TB, run func(context.Context) error) (stop func()) {
 	t.Helper()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()
+
 	stop = sync.OnceFunc(func() { cancel(); require.NoError(t, <-ended) })
 	t.Cleanup(stop)
 	return stop
@@ -164,6 +175,7 @@ var transports = map[string]func(t *testing.T, r handoff.Consumer) handoff.Consu
 
 func forEachTransport(t *testing.T, test func(t *testing.T, connect func(*testing.T, handoff.Consumer) handoff.Consumer)) {
 	t.Helper()
+
 	for name, connect := range transports {
 		t.Run(name, func(t *testing.T) { test(t, connect) })
 	}
@@ -181,6 +193,7 @@ func openLog(t *testing.T, n int, record func(int) []byte) *wal.Log {
 	l, err := wal.Open(t.TempDir(), wal.Options{SegmentBytes: 1 << 16, Sync: wal.SyncNone})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
+
 	for i := range n {
 		_, err := l.Append(context.Background(), 1, record(i+1))
 		require.NoError(t, err)
@@ -198,6 +211,7 @@ func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	if errors.Is(err, wal.ErrClosed) {
 		return handoff.Entry{}, handoff.ErrSourceClosed
 	}
+
 	e := handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), ReceiveTime: time.Unix(7, 0).UTC(), Payload: r.Data}
 	e.Free = func() {
 		for i := range r.Data {
@@ -219,6 +233,7 @@ func (s source) Read(ctx context.Context, position uint64) ([]byte, error) {
 // startDispatcher dispatches l to r and sends released positions to reached.
 func startDispatcher(t *testing.T, l *wal.Log, r handoff.Consumer) (p *handoff.Dispatcher, reached chan uint64, stop func()) {
 	t.Helper()
+
 	reached = make(chan uint64, 10_000)
 	p, err := handoff.NewDispatcher(handoff.DispatcherConfig{
 		Sender: "a", Signal: traces, Source: source{l}, Consumer: r, MaxBatches: 8, DrainTimeout: time.Millisecond,
@@ -230,6 +245,7 @@ func startDispatcher(t *testing.T, l *wal.Log, r handoff.Consumer) (p *handoff.D
 
 func awaitPosition(t *testing.T, reached chan uint64, position uint64) {
 	t.Helper()
+
 	for {
 		select {
 		case p := <-reached:

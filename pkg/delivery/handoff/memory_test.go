@@ -60,18 +60,22 @@ func TestFreedPayloadIsReloadedAfterReconnect(t *testing.T) {
 	w := newTestServer(t, r)
 	c := runClient(t, w.conn, 10)
 	var dones []chan struct{}
+
 	for p := range uint64(5) {
 		b, done, _ := reloadableBatch(p+1, 50_000)
 		require.NoError(t, c.Push(t.Context(), b))
+
 		dones = append(dones, done)
 	}
 	r.wait(t, 5)
 	w.kill()
 	w.start(t, r)
+
 	for i, b := range r.wait(t, 10)[5:] {
 		require.Equal(t, bytes.Repeat([]byte{byte(i + 1)}, 50_000), b.Payload)
 		b.Done()
 	}
+
 	for _, done := range dones {
 		<-done
 	}
@@ -91,6 +95,7 @@ func TestUnreadableBatchIsSkipped(t *testing.T) {
 	w.kill()
 	w.start(t, r)
 	<-lostDone
+
 	got := r.wait(t, 3)[2]
 	require.Equal(t, uint64(2), got.Position)
 	got.Done()
@@ -144,6 +149,7 @@ func TestNoUseAfterFreeAcrossReconnects(t *testing.T) {
 	w := newTestServer(t, r)
 	l := openLog(t, records, func(i int) []byte { return []byte(strings.Repeat(fmt.Sprintf("%08d", i), 1000)) })
 	_, reached, _ := startDispatcher(t, l, runClient(t, w.conn, 16))
+
 	for n := 50; n < records; n += 50 {
 		r.wait(t, n)
 		w.kill()
@@ -163,14 +169,17 @@ func TestQueueWhileDisconnected(t *testing.T) {
 	for p := range uint64(20) {
 		b, done, _ := reloadableBatch(p+1, 1<<20) // five times the outbox limit in total
 		require.NoError(t, c.Push(t.Context(), b))
+
 		dones = append(dones, done)
 	}
 	require.Equal(t, 20, c.Pending())
 	w.start(t, r)
+
 	for _, done := range dones {
 		<-done
 	}
 	require.True(t, c.WaitIdle(t.Context()))
+
 	for i, b := range r.wait(t, 20) {
 		require.Equal(t, bytes.Repeat([]byte{byte(i + 1)}, 1<<20), b.Payload)
 	}

@@ -21,11 +21,13 @@ func TestCheckpointNeverPassesUnfinishedBatch(t *testing.T) {
 		l, err := wal.Open(fmt.Sprintf("%s/%d", dir, rounds), wal.Options{SegmentBytes: 4096, Sync: wal.SyncNone})
 		require.NoError(rt, err)
 		defer func() { require.NoError(rt, l.Close()) }()
+
 		n := rapid.IntRange(1, 30).Draw(rt, "records")
 		for range n {
 			_, err := l.Append(context.Background(), 1, []byte("record"))
 			require.NoError(rt, err)
 		}
+
 		done := make(map[uint64]bool)
 		for int(l.Released()) < n {
 			released := l.Released()
@@ -45,9 +47,11 @@ func finishSome(t *testing.T, rt *rapid.T, l *wal.Log, done map[uint64]bool) {
 		Sender: "a", Signal: traces, Source: source{l}, Consumer: r, MaxBatches: 5, DrainTimeout: time.Nanosecond,
 	})
 	require.NoError(rt, err)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(ctx) }()
+
 	first := l.Released() + 1
 	var last uint64
 	for _, b := range r.wait(t, 1) {

@@ -38,6 +38,7 @@ func NewServer(consumer Consumer, signal handoffv1.Signal, meter metric.Meter) (
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Server{
 		consumer: consumer, signal: signal, metrics: m,
 		draining: make(chan struct{}), sessions: make(map[string]*session),
@@ -67,12 +68,14 @@ func (s *Server) Disconnect(match func(sender string) bool, finish func()) {
 		}
 	}
 	s.mu.Unlock()
+
 	for _, sess := range matched {
 		// Do not wait for the stream to end: it can be blocked in a write to a paused sender.
 		sess.pushing <- struct{}{}
 		<-sess.pushing
 	}
 	finish()
+
 	for _, sess := range matched {
 		sess.cancel()
 	}
@@ -83,8 +86,10 @@ func (s *Server) Disconnect(match func(sender string) bool, finish func()) {
 func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+
 	pushCtx, stopPushing := context.WithCancel(ctx)
 	defer stopPushing()
+
 	sess := &session{
 		server: s, cancel: cancel, stopPushing: stopPushing, ended: make(chan struct{}), pushing: make(chan struct{}, 1),
 		advanced: make(chan struct{}, 1), readErr: make(chan error, 1), progress: make(map[uint64]*handoffv1.Progress),
@@ -139,6 +144,7 @@ func (s *Server) register(ctx context.Context, sess *session) error {
 		}
 		s.mu.Unlock()
 		previous.cancel()
+
 		select {
 		case <-previous.ended:
 		case <-ctx.Done():

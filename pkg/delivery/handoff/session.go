@@ -34,6 +34,7 @@ type session struct {
 // run receives and pushes batches sequentially until the stream ends.
 func (s *session) run(ctx context.Context, stream handoffv1.HandoffService_PushServer) {
 	defer s.server.unregister(s)
+
 	for {
 		r, err := recv(stream)
 		if r != nil {
@@ -51,6 +52,7 @@ func (s *session) handle(ctx context.Context, r *handoffv1.PushRequest) error {
 		if l := len(r.GetSender()); l < 1 || l > maxSenderBytes {
 			return status.Errorf(codes.InvalidArgument, "sender must be 1 to %d bytes long, got %d", maxSenderBytes, l)
 		}
+
 		s.sender = r.GetSender()
 		if err := s.server.register(ctx, s); err != nil {
 			return status.FromContextError(err).Err()
@@ -59,12 +61,15 @@ func (s *session) handle(ctx context.Context, r *handoffv1.PushRequest) error {
 			return err
 		}
 	}
+
 	fresh, err := s.check(ctx, r)
 	if !fresh || err != nil {
 		return err
 	}
+
 	position := r.GetPosition() // the callbacks must not keep the payload in memory
 	s.tracker.Begin(position)
+
 	b := Batch{
 		Sender: r.GetSender(), Position: r.GetPosition(), TotalItems: r.GetTotalItems(), Items: int(r.GetItems()),
 		Signal: r.GetSignal(), Tenant: r.GetTenant(), Payload: r.GetPayload(), Checksum: r.GetCrc32C(),
@@ -83,6 +88,7 @@ func (s *session) handle(ctx context.Context, r *handoffv1.PushRequest) error {
 func (s *session) push(ctx context.Context, b Batch) error {
 	s.pushing <- struct{}{}
 	defer func() { <-s.pushing }()
+
 	err := ctx.Err()
 	if err == nil {
 		err = s.server.consumer.Push(ctx, b)
@@ -126,6 +132,7 @@ func (s *session) check(ctx context.Context, r *handoffv1.PushRequest) (fresh bo
 		m.rejected.Add(ctx, 1)
 		return false, rejectError(r.GetPosition(), fmt.Sprintf("got signal %v, expected %v", r.GetSignal(), s.server.signal))
 	}
+
 	s.sequence, s.position = r.GetSequence(), r.GetPosition()
 	return true, nil
 }
@@ -140,11 +147,13 @@ func (s *session) done(position uint64) {
 func (s *session) addProgress(position uint64, p Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	report := s.progress[position]
 	if report == nil {
 		report = &handoffv1.Progress{Position: position}
 		s.progress[position] = report
 	}
+
 	report.TraceIds, report.Counted = append(report.TraceIds, p.TraceIDs...), report.GetCounted() || p.Counted
 	s.wake()
 }
@@ -153,6 +162,7 @@ func (s *session) addProgress(position uint64, p Progress) {
 func (s *session) takeProgress(after uint64) (reports []*handoffv1.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for position, report := range s.progress {
 		if position > after {
 			reports = append(reports, report)

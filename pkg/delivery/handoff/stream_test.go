@@ -26,6 +26,7 @@ func TestNoLossAcrossServerRestarts(t *testing.T) {
 		w.start(t, r)
 	}
 	awaitPosition(t, reached, 300)
+
 	seen := make(map[uint64]bool)
 	for _, b := range r.wait(t, 299) {
 		seen[b.Position] = true
@@ -40,6 +41,7 @@ func TestClientIsBoundToSenderAndSignal(t *testing.T) {
 	<-done
 	require.NoError(t, c.Push(t.Context(), b), "redelivery after a dispatcher restart")
 	<-done
+
 	b.Sender = "b"
 	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrPermanent)
 	b.Signal = handoffv1.Signal_SIGNAL_LOGS
@@ -51,6 +53,7 @@ func TestStoppedClientRejectsPush(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, c.Run(ctx))
+
 	b, _ := batch(1)
 	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrStopped)
 }
@@ -94,10 +97,12 @@ func TestServerValidatesRequests(t *testing.T) {
 
 			stream, err := handoffv1.NewHandoffServiceClient(w.conn).Push(t.Context())
 			require.NoError(t, err)
+
 			for _, m := range c.send {
 				require.NoError(t, stream.Send(m))
 			}
 			require.NoError(t, stream.CloseSend())
+
 			for err == nil {
 				_, err = stream.Recv()
 			}
@@ -116,6 +121,7 @@ func counterValue(t *testing.T, reader sdkmetric.Reader, name string) (n int64) 
 	t.Helper()
 	var data metricdata.ResourceMetrics
 	require.NoError(t, reader.Collect(t.Context(), &data))
+
 	for _, scope := range data.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if sum, ok := m.Data.(metricdata.Sum[int64]); ok && m.Name == name {
@@ -135,6 +141,7 @@ func TestDrainEndsStreams(t *testing.T) {
 	_, err = stream.Recv()
 	require.NoError(t, err)
 	w.service.Drain()
+
 	_, err = stream.Recv()
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
@@ -154,11 +161,13 @@ func TestNewStreamSupersedesOld(t *testing.T) {
 	second, err := client.Push(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, second.Send(validRequest(1, 2)))
+
 	for err == nil {
 		_, err = first.Recv()
 	}
 	require.Equal(t, codes.Aborted, status.Code(err))
 	close(r.gate)
+
 	ack, err := second.Recv()
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), ack.GetDonePosition())

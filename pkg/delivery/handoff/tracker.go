@@ -26,6 +26,7 @@ func (t *Tracker) Begin(position uint64) bool {
 	if position <= t.highest {
 		return false
 	}
+
 	t.highest = position
 	t.pending = append(t.pending, tracked{position: position})
 	return true
@@ -35,16 +36,19 @@ func (t *Tracker) Begin(position uint64) bool {
 func (t *Tracker) Done(position uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	i := sort.Search(len(t.pending), func(i int) bool { return t.pending[i].position >= position })
 	if i == len(t.pending) || t.pending[i].position != position {
 		return
 	}
+
 	t.pending[i].done = true
 	n := 0
 	for n < len(t.pending) && t.pending[n].done {
 		t.done = t.pending[n].position
 		n++
 	}
+
 	t.pending = t.pending[n:]
 }
 

@@ -35,6 +35,7 @@ func TestTrackerMatchesModel(t *testing.T) {
 					if !done[p] {
 						break
 					}
+
 					want, open = p, open-1
 				}
 				require.Equal(t, want, tr.Position())

@@ -47,6 +47,7 @@ func (w *window) acquire(ctx context.Context, bytes int64, stop <-chan struct{})
 
 		freed := w.freed
 		w.mu.Unlock()
+
 		select {
 		case <-freed:
 		case <-stop:
@@ -75,6 +76,7 @@ func (w *window) waitIdle(ctx context.Context) bool {
 		if empty {
 			return true
 		}
+
 		select {
 		case <-freed:
 		case <-ctx.Done():

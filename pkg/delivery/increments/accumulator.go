@@ -32,6 +32,7 @@ func NewSeries(tenant, name string, pairs ...string) *Series {
 			ls = append(ls, labels.Label{Name: pairs[i], Value: strings.ToValidUTF8(value, "\uFFFD")})
 		}
 	}
+
 	key := labelcodec.Append(make([]byte, 0, 256), labels.New(ls...))
 	return &Series{tenant: tenant, key: string(key) + tenant}
 }
@@ -113,6 +114,7 @@ func (a *Accumulator) seek(s *Series, end int64) {
 		if s.first == nil {
 			s.first = s
 		}
+
 		a.series[s.key] = s.first
 		a.handles = append(a.handles, s)
 	}

@@ -64,6 +64,7 @@ func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n 
 		if increment == nil && w.exemplar == nil {
 			continue
 		}
+
 		out := series[w.series]
 		if out == nil {
 			out = &anomalyv1.SeriesUpdate{Labels: []byte(strings.TrimSuffix(w.series.key, w.series.tenant))}

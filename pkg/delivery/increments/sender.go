@@ -74,6 +74,7 @@ func (s *Sender) Send(ctx context.Context, through uint64) error {
 		if err != nil || len(window) == 0 {
 			return err
 		}
+
 		delivered, sendErr := s.sendWindow(ctx, window)
 		for _, e := range window[:delivered] {
 			if err := s.Outbox.Remove(e); err != nil {
@@ -92,6 +93,7 @@ func (s *Sender) read(through uint64) (window []Entry, err error) {
 		if err != nil || !ok || e.Sequence > through {
 			return window, err
 		}
+
 		window = append(window, e)
 		after = e.Sequence
 		size = size + len(e.Data)
@@ -105,6 +107,7 @@ func (s *Sender) sendWindow(ctx context.Context, window []Entry) (int, error) {
 	for i, e := range window {
 		byTenant[e.Tenant] = append(byTenant[e.Tenant], i)
 	}
+
 	errs := make([]error, len(window))
 	var tenants sync.WaitGroup
 	for _, indexes := range byTenant {
@@ -117,6 +120,7 @@ func (s *Sender) sendWindow(ctx context.Context, window []Entry) (int, error) {
 		})
 	}
 	tenants.Wait()
+
 	for i, err := range errs {
 		if err != nil {
 			return i, fmt.Errorf("send increments %d: %w", window[i].Sequence, err)
@@ -130,9 +134,11 @@ func (s *Sender) send(ctx context.Context, e Entry) error {
 	if err := proto.Unmarshal(e.Data, request); err != nil {
 		return err
 	}
+
 	request.Source, request.Sequence = s.Source, e.Sequence
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, e.Tenant), sendTimeout)
 	defer cancel()
+
 	_, err := s.Client.AddIncrements(ctx, request)
 	return err
 }

@@ -31,6 +31,7 @@ func (o *memoryOutbox) Remove(e Entry) error {
 	if (*o)[0].Sequence != e.Sequence {
 		return errors.New("not the first entry")
 	}
+
 	*o = (*o)[1:]
 	return nil
 }
@@ -65,6 +66,7 @@ func (s *slowStore) AddIncrements(ctx context.Context, in *anomalyv1.AddIncremen
 		s.reject = 0
 		return nil, errors.New("unavailable")
 	}
+
 	name := tenant.FromContext(ctx)
 	if known := s.applied[name]; len(known) == 0 || in.GetSequence() > known[len(known)-1] {
 		s.applied[name] = append(known, in.GetSequence())

@@ -31,6 +31,7 @@ func rebalance(current *handoffv1.Assignment, eligible []string, epoch uint64) *
 	if len(eligible) == 0 {
 		return current
 	}
+
 	before := current.GetOwners()
 	count := max(len(before), countFor(len(eligible)))
 	owned := make([][]int, len(eligible)) // partitions by index into eligible
@@ -46,14 +47,17 @@ func rebalance(current *handoffv1.Assignment, eligible []string, epoch uint64) *
 			owned[at] = append(owned[at], partition)
 		}
 	}
+
 	for _, partition := range unowned {
 		least, _ := leastAndMostLoaded(owned)
 		owned[least] = append(owned[least], partition)
 	}
+
 	for least, most := leastAndMostLoaded(owned); len(owned[most])-len(owned[least]) > 1; least, most = leastAndMostLoaded(owned) {
 		last := len(owned[most]) - 1
 		owned[least], owned[most] = append(owned[least], owned[most][last]), owned[most][:last]
 	}
+
 	next, changed := &handoffv1.Assignment{Epoch: epoch, Owners: make([]*handoffv1.Owner, count)}, false
 	for i, address := range eligible {
 		for _, partition := range owned[i] {
@@ -125,6 +129,7 @@ func (l *latestAssignment) get() (*handoffv1.Assignment, <-chan struct{}) {
 func (l *latestAssignment) update(a *handoffv1.Assignment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	count := len(a.GetOwners())
 	if a.GetEpoch() > l.current.GetEpoch() && count == countFor(count) && count >= len(l.current.GetOwners()) {
 		l.current = a

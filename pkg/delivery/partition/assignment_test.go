@@ -19,6 +19,7 @@ func TestRebalanceIsEvenAndMinimal(t *testing.T) {
 			for _, n := range rapid.SliceOfNDistinct(rapid.IntRange(0, 60), 1, 60, rapid.ID).Draw(t, "instances") {
 				eligible = append(eligible, fmt.Sprint(n))
 			}
+
 			next := rebalance(current, eligible, epoch)
 			before, count := current.GetOwners(), len(next.GetOwners())
 			require.GreaterOrEqual(t, count, max(len(eligible), len(before)))
@@ -32,6 +33,7 @@ func TestRebalanceIsEvenAndMinimal(t *testing.T) {
 				}
 			}
 			require.LessOrEqual(t, slices.Max(load)-slices.Min(load), 1)
+
 			for address := range gained {
 				require.False(t, lost[address], "%s both gains and loses partitions", address)
 			}

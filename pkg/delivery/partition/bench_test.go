@@ -29,8 +29,10 @@ func TypicalRequest(t testing.TB) []byte {
 		for n := range 10 {
 			r.Attributes = append(r.Attributes, text(fmt.Sprintf("k8s.attribute.%d", n), "shop-7d9c5b6f4-x2x7k"))
 		}
+
 		m.ResourceSpans = append(m.ResourceSpans, &tracev1.ResourceSpans{Resource: r, ScopeSpans: []*tracev1.ScopeSpans{{}}})
 	}
+
 	for i := range uint64(512) {
 		s := &tracev1.Span{
 			TraceId: binary.BigEndian.AppendUint64([]byte("\x9f\x1bTRACE\xff"), i/8), SpanId: binary.BigEndian.AppendUint64(nil, ^i),
@@ -39,9 +41,11 @@ func TypicalRequest(t testing.TB) []byte {
 		for n := range 10 {
 			s.Attributes = append(s.Attributes, text(fmt.Sprintf("attribute.%d", n), "Pixel 9 shop/5.12"))
 		}
+
 		group := m.ResourceSpans[i%4].ScopeSpans[0]
 		group.Spans = append(group.Spans, s)
 	}
+
 	b, err := proto.Marshal(m)
 	require.NoError(t, err)
 	return b
@@ -52,6 +56,7 @@ func BenchmarkSplit(b *testing.B) {
 	c := newSplitter(handoffv1.Signal_SIGNAL_TRACES, minCount)
 	b.SetBytes(int64(len(payload)))
 	b.ReportAllocs()
+
 	parts, bytes := 0, 0
 	for i := range b.N {
 		all := c.split(handoff.Batch{

@@ -62,6 +62,7 @@ func (c *partitionConn) setOwner(owner *member, epoch uint64) {
 func (c *partitionConn) handOver(owner *member, epoch uint64) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch a := c.replaceOwner(owner, epoch); {
 	case a == nil || a.handover != nil:
 	case a.used:
@@ -72,6 +73,7 @@ func (c *partitionConn) handOver(owner *member, epoch uint64) <-chan struct{} {
 	if c.current != nil {
 		return c.current.ctx.Done()
 	}
+
 	ended := make(chan struct{})
 	close(ended)
 	return ended
@@ -82,6 +84,7 @@ func (c *partitionConn) replaceOwner(owner *member, epoch uint64) *attempt {
 	if c.owner == owner && c.epoch == epoch {
 		return nil
 	}
+
 	c.owner, c.epoch = owner, epoch
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -121,6 +124,7 @@ func (c *partitionConn) begin(ctx context.Context) (*attempt, <-chan struct{}) {
 	if c.owner == nil {
 		return nil, c.changed
 	}
+
 	a := &attempt{owner: c.owner}
 	a.ctx, a.cancel = context.WithCancelCause(metadata.AppendToOutgoingContext(ctx, epochKey, strconv.FormatUint(c.epoch, 10)))
 	c.current = a
@@ -133,6 +137,7 @@ func (c *partitionConn) end(a *attempt) {
 	if c.current == a {
 		c.current = nil
 	}
+
 	handover := a.handover
 	c.mu.Unlock()
 	if handover != nil {
@@ -152,6 +157,7 @@ func (c *partitionConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, me
 			}
 			return stream{s, c, a}, nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

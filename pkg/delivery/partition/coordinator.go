@@ -97,6 +97,7 @@ func (c *coordinator) eligible(current *handoffv1.Assignment) (addresses []strin
 	c.mu.Lock()
 	members := c.members
 	c.mu.Unlock()
+
 	for _, address := range discovered {
 		m := findMember(members, address)
 		if m == nil {

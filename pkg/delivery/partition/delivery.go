@@ -32,6 +32,7 @@ func (d *Distributor) awaitCount(ctx context.Context, count int) int {
 	case <-d.loaded:
 	case <-ctx.Done():
 	}
+
 	for ctx.Err() == nil {
 		current, reassigned := d.latest.get()
 		discovered, changed := d.cfg.Members.Addresses()
@@ -41,6 +42,7 @@ func (d *Distributor) awaitCount(ctx context.Context, count int) int {
 		if count == 0 && len(discovered) == 1 {
 			return 1
 		}
+
 		select {
 		case <-reassigned:
 		case <-changed:
@@ -78,6 +80,7 @@ func (d *Distributor) runRoutes(ctx context.Context, count int, backlog []handof
 			stop()
 		}
 	})
+
 	unsent := d.send(running, outdated, routes, backlog)
 	for _, rt := range routes {
 		// Other signals are acknowledged without delay. Resending them under new sender names would
@@ -86,6 +89,7 @@ func (d *Distributor) runRoutes(ctx context.Context, count int, backlog []handof
 	}
 	stop()
 	wg.Wait()
+
 	for _, rt := range routes {
 		unsent = append(unsent, rt.client.Unacknowledged()...)
 	}
@@ -99,6 +103,7 @@ func handOverAll(routes []*route) {
 	for _, rt := range routes {
 		streams = append(streams, rt.conn.handOver(nil, 0))
 	}
+
 	for _, ended := range streams {
 		<-ended
 	}

@@ -122,6 +122,7 @@ func (d *Distributor) Run(ctx context.Context) error {
 		current, reassigned := d.latest.get()
 		discovered, changed := d.cfg.Members.Addresses()
 		addresses := slices.Clone(discovered)
+
 		for _, o := range current.GetOwners() { // discovery can lag behind the coordinator's
 			addresses = append(addresses, o.GetAddress())
 		}
@@ -133,6 +134,7 @@ func (d *Distributor) Run(ctx context.Context) error {
 		if len(addresses) == 0 {
 			noMembers = time.After(d.cfg.Health.Interval * time.Duration(d.cfg.Health.UnhealthyThreshold))
 		}
+
 		select {
 		case <-changed:
 		case <-reassigned:
@@ -153,6 +155,7 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 	for _, m := range d.members {
 		before[m.address] = m
 	}
+
 	known := make([]*member, 0, len(addresses))
 	for _, address := range addresses {
 		m := before[address]
@@ -163,6 +166,7 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 				d.cfg.Logger.Error("failed to dial instance", "server.address", address, "error", err)
 				continue
 			}
+
 			m = &member{address: address, conn: conn, closeConn: closeConn}
 			var watchCtx context.Context
 			watchCtx, m.stopWatch = context.WithCancel(ctx)
@@ -171,11 +175,13 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 				wg.Go(func() { m.sendHeartbeats(watchCtx, d.cfg.Name, d.latest, d.handingOver, d.cfg.Health) })
 			}
 		}
+
 		known = append(known, m)
 	}
 	d.mu.Lock()
 	d.members = known
 	d.mu.Unlock()
+
 	for _, m := range before {
 		removed = append(removed, m)
 	}
@@ -303,6 +309,7 @@ func (d *Distributor) Members() []Member {
 	d.mu.Lock()
 	known, routes := d.members, d.routes
 	d.mu.Unlock()
+
 	out := make([]Member, len(known))
 	for i, m := range known {
 		h, _, err := m.state()
@@ -311,6 +318,7 @@ func (d *Distributor) Members() []Member {
 			out[i].LastError = err.Error()
 		}
 	}
+
 	for _, rt := range routes {
 		if i := slices.Index(known, rt.conn.currentOwner()); i >= 0 {
 			out[i].Partitions += out[i].TotalPartitions / len(routes) // an unsplit WAL counts as all partitions

@@ -34,18 +34,22 @@ func TestTraceAffinityAndDeduplicationAcrossSenderRestarts(t *testing.T) {
 	}
 	e.startSender()
 	e.await(records)
+
 	at := make(map[uint64]int)
 	for i, p := range e.instances {
 		require.Greater(t, len(p.stored), records/2, "each instance should get about a third of the spans")
 		require.NotContains(t, p.senders(), "log")
+
 		for s, n := range p.stored {
 			require.Equal(t, 1, n)
 			if before, seen := at[s.trace]; seen {
 				require.Equal(t, before, i, "trace %d", s.trace)
 			}
+
 			at[s.trace] = i
 		}
 	}
+
 	_, copies := e.stored()
 	require.Len(t, copies, 3*records)
 }
@@ -80,6 +84,7 @@ func TestScaleOutResendsUnacknowledgedBatches(t *testing.T) {
 	require.Len(t, locked(&e.store.mu, &e.store.assignment).GetOwners(), 48)
 	holders, _ := e.stored()
 	require.Len(t, holders, 2*spans)
+
 	resumed := 0
 	for _, p := range e.instances[2:] {
 		resumed += locked(&p.mu, &p.resumed)
@@ -107,6 +112,7 @@ func TestHandoverCarriesTheLastReports(t *testing.T) {
 				}
 				return n
 			}
+
 			for _, p := range previous {
 				p.mu.Lock()
 				p.holding = true
@@ -114,6 +120,7 @@ func TestHandoverCarriesTheLastReports(t *testing.T) {
 			}
 			e.startSender()
 			require.Eventually(t, func() bool { return sum(previous, func(p *instance) *int { return &p.held }) == spans }, time.Minute, time.Millisecond)
+
 			finish := make(chan struct{})
 			var drains sync.WaitGroup
 			for _, p := range previous {
@@ -236,6 +243,7 @@ func TestNoLossUnderChurn(t *testing.T) {
 				}
 				e.await(min(records, e.log.Released()+uint64(rng.IntN(100))))
 			}
+
 			for _, p := range e.instances {
 				if !p.up() {
 					p.start(t)

@@ -86,6 +86,7 @@ func (f *Fence) Run(ctx context.Context) error {
 			}
 		}
 	})
+
 	for ctx.Err() == nil {
 		next, changed := f.latest.get()
 		if previous, _ := f.applied.get(); next != previous {
@@ -98,6 +99,7 @@ func (f *Fence) Run(ctx context.Context) error {
 			f.applied.update(next)
 			f.cfg.Logger.Info("applied partition assignment", "epoch", next.GetEpoch())
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -125,6 +127,7 @@ func (f *Fence) admit(ctx context.Context, sender string) error {
 	if values := metadata.ValueFromIncomingContext(ctx, epochKey); len(values) > 0 {
 		epoch, _ = strconv.ParseUint(values[0], 10, 64) // an invalid epoch is treated as outdated
 	}
+
 	for {
 		applied, changed := f.applied.get()
 		if latest, _ := f.latest.get(); latest.GetEpoch() >= epoch && movedAfter(latest, sender, epoch) {
@@ -133,6 +136,7 @@ func (f *Fence) admit(ctx context.Context, sender string) error {
 		if applied.GetEpoch() >= epoch && !f.draining.Load() {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -154,17 +158,20 @@ func (f *Fence) Heartbeat(_ context.Context, in *handoffv1.HeartbeatRequest) (*h
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	s := f.senders[in.GetSender()]
 	if s == nil {
 		if len(f.senders) >= maxSenders {
 			return nil, status.Errorf(codes.ResourceExhausted, "the limit of %d senders is reached", maxSenders)
 		}
+
 		s = new(senderState)
 		f.senders[in.GetSender()] = s
 	}
 	if s.late(now, latest) {
 		f.interrupted = now
 	}
+
 	s.epoch, s.heard = in.GetAssignment().GetEpoch(), now
 	return r, nil
 }
@@ -182,12 +189,14 @@ func (f *Fence) LastInterruption() time.Time {
 	if latest == nil {
 		return time.Time{}
 	}
+
 	now := f.cfg.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if applied != latest || now.Sub(f.started) < connectDelay {
 		f.interrupted = now
 	}
+
 	for name, s := range f.senders {
 		switch {
 		case !s.late(now, latest):
@@ -199,6 +208,7 @@ func (f *Fence) LastInterruption() time.Time {
 			f.stranded = s.strandedUntil(f.stranded, now, latest)
 			delete(f.senders, name)
 		}
+
 		f.interrupted = now
 	}
 	return f.interrupted
@@ -212,6 +222,7 @@ func (f *Fence) StrandedUntil() time.Time {
 	now := f.cfg.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	until := f.stranded
 	for _, s := range f.senders {
 		until = s.strandedUntil(until, now, latest)

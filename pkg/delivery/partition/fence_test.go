@@ -32,6 +32,7 @@ func TestFenceEndsAndRejectsStreamsOfMovedPartitions(t *testing.T) {
 	conn, closeConn, err := e.dial("p0:1")
 	require.NoError(t, err)
 	defer closeConn()
+
 	heartbeat := func(a *handoffv1.Assignment) *handoffv1.Assignment {
 		r, err := handoffv1.NewPartitionServiceClient(conn).Heartbeat(t.Context(), &handoffv1.HeartbeatRequest{Sender: "a", Assignment: a})
 		require.NoError(t, err)
@@ -49,6 +50,7 @@ func TestFenceEndsAndRejectsStreamsOfMovedPartitions(t *testing.T) {
 		return s
 	}
 	heartbeat(assignment(1, "p0:1"))
+
 	moved, unmoved := open("1"), open("1")
 	require.NoError(t, push(moved, "log#3/12", 1))
 	require.NoError(t, push(unmoved, "log#4/12", 1))
@@ -56,6 +58,7 @@ func TestFenceEndsAndRejectsStreamsOfMovedPartitions(t *testing.T) {
 	next := assignment(3, "p0:1")
 	next.Owners[3].SinceEpoch = 3
 	require.Nil(t, heartbeat(next))
+
 	_, err = moved.Recv()
 	require.Equal(t, codes.Aborted, status.Code(err))
 	require.NoError(t, push(unmoved, "log#4/12", 2))
@@ -70,6 +73,7 @@ func TestFenceWaitsForASilentSenderForALimitedTime(t *testing.T) {
 	now := time.Unix(1000, 0)
 	server, err := handoff.NewServer(noopConsumer{}, traces, noop.Meter{})
 	require.NoError(t, err)
+
 	fence := partition.NewFence(partition.FenceConfig{
 		Server: server, Store: new(memoryStore), Revoke: func(context.Context, func(string) bool) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return locked(&mu, &now) },
@@ -79,10 +83,12 @@ func TestFenceWaitsForASilentSenderForALimitedTime(t *testing.T) {
 	wg.Go(func() { _ = fence.Run(ctx) })
 	defer wg.Wait()
 	defer cancel()
+
 	interruptedAfter := func(d time.Duration, senders ...string) bool {
 		mu.Lock()
 		now = now.Add(d)
 		mu.Unlock()
+
 		for _, name := range senders {
 			_, err := fence.Heartbeat(ctx, &handoffv1.HeartbeatRequest{Sender: name, Assignment: assignment(1, "p0:1")})
 			require.NoError(t, err)
@@ -94,6 +100,7 @@ func TestFenceWaitsForASilentSenderForALimitedTime(t *testing.T) {
 	require.True(t, interruptedAfter(time.Hour), "a pause does not make the fence forget senders")
 	require.True(t, interruptedAfter(time.Second, "a", "b"))
 	require.False(t, interruptedAfter(time.Second, "a", "b"))
+
 	interrupted := 0
 	for range 60 {
 		if interruptedAfter(time.Second, "a") {

@@ -66,20 +66,24 @@ func newInstance(address string, store partition.Store) *instance {
 
 func (i *instance) start(t *testing.T) {
 	t.Helper()
+
 	l := &consumer{instance: i, jobs: make(chan handoff.Batch, 64), ended: make(chan struct{})}
 	service, err := handoff.NewServer(l, traces, noop.Meter{})
 	require.NoError(t, err)
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	listener, server := bufconn.Listen(1<<20), grpc.NewServer()
 	handoffv1.RegisterHandoffServiceServer(server, service)
 	fence := partition.NewFence(partition.FenceConfig{Server: service, Store: i.store, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Revoke: l.revoke})
 	handoffv1.RegisterPartitionServiceServer(server, fence)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = fence.Run(ctx) })
 	wg.Go(func() { _ = server.Serve(listener) })
 	wg.Go(l.write)
+
 	i.fence, i.listener, i.kill = fence, listener, func() {
 		close(l.ended)
 		cancel()
@@ -140,6 +144,7 @@ func (c *consumer) Push(ctx context.Context, b handoff.Batch) error {
 		b.OnProgress(handoff.Progress{Counted: true})
 		return nil
 	}
+
 	b.Payload = bytes.Clone(b.Payload)
 	select {
 	case c.jobs <- b:
@@ -159,6 +164,7 @@ func (c *consumer) revoke(ctx context.Context, match func(string) bool) error {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	i.unreported = slices.DeleteFunc(i.unreported, func(b handoff.Batch) bool {
 		if match(b.Sender) {
 			b.OnProgress(handoff.Progress{TraceIDs: make([]byte, 16)})
@@ -172,6 +178,7 @@ func (c *consumer) write() {
 	var held []handoff.Batch
 	linger := time.NewTicker(time.Millisecond)
 	defer linger.Stop()
+
 	for {
 		select {
 		case b := <-c.jobs:
@@ -198,6 +205,7 @@ func (i *instance) commit(held []handoff.Batch) {
 		}
 	}
 	i.mu.Unlock()
+
 	for _, b := range held {
 		b.Done()
 	}
@@ -208,6 +216,7 @@ func spansOf(payload []byte) (all []span) {
 	if err := proto.Unmarshal(payload, &m); err != nil {
 		panic(err) // the test encoded the payload
 	}
+
 	for _, r := range m.GetResourceSpans() {
 		for _, s := range r.GetScopeSpans() {
 			for _, s := range s.GetSpans() {
@@ -267,6 +276,7 @@ func record(t *testing.T, n uint64) []byte {
 			TraceId: binary.BigEndian.AppendUint64([]byte("trace of"), (n+i)%97), SpanId: binary.BigEndian.AppendUint64(nil, 5*n+i+1),
 		})
 	}
+
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{scope}}}})
 	require.NoError(t, err)
 	return b
@@ -307,10 +317,12 @@ func (c *cluster) startSender() (stop func()) {
 		OnDone: func(position uint64) { c.reached <- position },
 	})
 	require.NoError(c.t, err)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = c.distributor.Run(ctx) })
 	wg.Go(func() { _ = dispatcher.Run(ctx) })
+
 	stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
 	c.t.Cleanup(stop)
 	return stop
@@ -319,6 +331,7 @@ func (c *cluster) startSender() (stop func()) {
 // await waits until the WAL checkpoint reaches position.
 func (c *cluster) await(position uint64) {
 	c.t.Helper()
+
 	for c.log.Released() < position {
 		select {
 		case <-c.reached:
@@ -385,6 +398,7 @@ func (s *memoryStore) Save(_ context.Context, a *handoffv1.Assignment, etag stri
 	if s.down || etag != fmt.Sprint(s.assignment.GetEpoch()) {
 		return errors.New("not saved")
 	}
+
 	s.assignment = a
 	return nil
 }

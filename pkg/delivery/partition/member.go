@@ -63,6 +63,7 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange f
 func (m *member) probe(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	r, err := healthv1.NewHealthClient(m.conn).Check(ctx, &healthv1.HealthCheckRequest{})
 	switch {
 	case status.Code(err) == codes.Unimplemented:
@@ -93,6 +94,7 @@ func (m *member) sendHeartbeats(ctx context.Context, sender string, latest *late
 				latest.update(r.GetAssignment())
 			}
 		}
+
 		select {
 		case <-tick.C:
 		case <-changed:

@@ -30,9 +30,11 @@ func (p *partitioner) assign(request []byte, tenant string) (first int, single b
 	if err := p.scan(request, tenant); err != nil || len(p.partitions) == 0 {
 		return 0, true
 	}
+
 	for _, s := range p.partitions {
 		p.items[s]++
 	}
+
 	first = int(p.partitions[0])
 	return first, p.items[first] == len(p.partitions)
 }
@@ -43,6 +45,7 @@ func (p *partitioner) scan(request []byte, tenant string) error {
 		if err := p.traces.Scan(request, otlp.LevelFraming); err != nil {
 			return err
 		}
+
 		for i := range p.traces.Spans {
 			p.partitions = append(p.partitions, uint8(xxhash.Sum64(p.traces.Spans[i].Trace[:])%p.count))
 		}
@@ -51,6 +54,7 @@ func (p *partitioner) scan(request []byte, tenant string) error {
 			return err
 		}
 		p.assignResources(&p.logs.Groups, tenant)
+
 		for i := range p.logs.Records {
 			p.partitions = append(p.partitions, p.resourcePartitions[p.logs.Records[i].Resource])
 		}
@@ -71,6 +75,7 @@ func (p *partitioner) assignResources(g *otlp.Groups, tenant string) {
 			name, _ := v.Bytes()
 			_, _ = p.key.Write(name)
 		}
+
 		p.resourcePartitions = append(p.resourcePartitions, uint8(p.key.Sum64()%p.count))
 	}
 }

@@ -47,6 +47,7 @@ var signals = map[handoffv1.Signal]struct {
 	}, func(t *testing.T, b []byte) (all []item) {
 		var m collectorv1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(b, &m))
+
 		for _, r := range m.GetResourceSpans() {
 			for _, s := range r.GetScopeSpans()[0].GetSpans() {
 				all = append(all, item{string(s.GetTraceId()[16-1:]), service(r.GetResource()), s.GetName()})
@@ -65,6 +66,7 @@ var signals = map[handoffv1.Signal]struct {
 	}, func(t *testing.T, b []byte) (all []item) {
 		var m collectorlogsv1.ExportLogsServiceRequest
 		require.NoError(t, proto.Unmarshal(b, &m))
+
 		for _, r := range m.GetResourceLogs() {
 			for _, l := range r.GetScopeLogs()[0].GetLogRecords() {
 				all = append(all, item{service(r.GetResource()), service(r.GetResource()), l.GetEventName()})
@@ -77,6 +79,7 @@ var signals = map[handoffv1.Signal]struct {
 // Reloading a part and splitting again after a restart must produce the same bytes.
 func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 	testenv.SkipIfShort(t) // too few cases would run to cover all keys
+
 	for signal, codec := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			owner := map[string]string{}
@@ -89,6 +92,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 						key:      rapid.SampledFrom([]string{"1", "2", "3", "4", "5", "6"}).Draw(rt, "trace"), name: fmt.Sprint(i),
 					})
 				}
+
 				payload, err := proto.Marshal(codec.write(all))
 				require.NoError(t, err)
 				want := codec.read(t, payload)
@@ -108,15 +112,18 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 				restarted := newSplitter(signal, minCount)
 				afterRestart := parts(restarted)
 				beforeRestart := parts(first)
+
 				for i, p := range beforeRestart {
 					items := codec.read(t, p.Payload)
 					require.Len(t, items, p.Items)
+
 					for _, i := range items {
 						if owner[i.key] == "" {
 							owner[i.key] = p.Sender
 						}
 						require.Equal(t, owner[i.key], p.Sender, "partition of %s", i.key)
 					}
+
 					got = append(got, items...)
 					reloaded, err := p.Reload(t.Context())
 					require.NoError(t, err)
@@ -124,6 +131,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 					require.Equal(t, []any{p.Sender, p.Payload}, []any{afterRestart[i].Sender, afterRestart[i].Payload})
 				}
 				require.ElementsMatch(t, want, got)
+
 				for _, p := range beforeRestart {
 					require.Zero(t, done)
 					p.Done()
@@ -138,6 +146,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 func TestSinglePartitionBatchIsNotCopied(t *testing.T) {
 	payload, err := proto.Marshal(signals[handoffv1.Signal_SIGNAL_LOGS].write([]item{{resource: "a"}, {resource: "a"}}))
 	require.NoError(t, err)
+
 	for _, payload := range [][]byte{payload, []byte("this is not a request")} {
 		c := newSplitter(handoffv1.Signal_SIGNAL_LOGS, minCount)
 		parts := c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Checksum: 7})

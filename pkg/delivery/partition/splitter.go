@@ -66,6 +66,7 @@ func (s *splitter) split(b handoff.Batch) []part {
 			s.names[i] = senderName(b.Sender, i, len(s.names))
 		}
 	}
+
 	first, single := s.partitioner.assign(b.Payload, b.Tenant)
 	if single {
 		b.Sender = s.names[first]
@@ -87,6 +88,7 @@ func (s *splitter) buildParts(b handoff.Batch) {
 		}
 	}
 	s.partitioner.writeTo(&writers)
+
 	done := handoff.DoneAfter(n, b.Done)
 	for partition, w := range writers {
 		if w != nil {
@@ -106,6 +108,7 @@ func (s *splitter) part(b handoff.Batch, partition int, w *otlp.Writer, done fun
 	if read == nil {
 		return b
 	}
+
 	b.Retain = func() func() { return func() { s.writers.Put(w) } }
 	b.Reload = func(ctx context.Context) ([]byte, error) {
 		payload, err := read(ctx)

@@ -53,10 +53,12 @@ func NewRaftStore(sampling grpc.ClientConnInterface, service string) Store {
 func (s raftStore) Load(ctx context.Context) (*handoffv1.Assignment, string, error) {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, storeTenant), readTimeout)
 	defer cancel()
+
 	r, err := s.documents.GetDocument(ctx, &samplingv1.GetDocumentRequest{Name: s.name})
 	if status.Code(err) == codes.NotFound {
 		return nil, "", nil
 	}
+
 	a := new(handoffv1.Assignment)
 	if err == nil {
 		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal([]byte(r.GetDocument().GetContent()), a)
@@ -71,6 +73,7 @@ func (s raftStore) Load(ctx context.Context) (*handoffv1.Assignment, string, err
 func (s raftStore) Save(ctx context.Context, a *handoffv1.Assignment, etag string) error {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, storeTenant), writeTimeout)
 	defer cancel()
+
 	content, err := protojson.Marshal(a)
 	if err == nil {
 		_, err = s.documents.UpdateDocument(ctx, &samplingv1.UpdateDocumentRequest{Name: s.name, Content: string(content), Etag: etag})
@@ -85,6 +88,7 @@ func (s raftStore) Save(ctx context.Context, a *handoffv1.Assignment, etag strin
 func (s raftStore) Lead(ctx context.Context, holder string) (bool, error) {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, storeTenant), writeTimeout)
 	defer cancel()
+
 	_, err := s.leases.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: s.name, Holder: holder, Ttl: durationpb.New(leaseTTL)})
 	if err != nil && status.Code(err) != codes.Aborted {
 		return false, fmt.Errorf("acquire lease %s: %w", s.name, err)

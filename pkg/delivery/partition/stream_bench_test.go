@@ -40,15 +40,19 @@ func BenchmarkDistribute(b *testing.B) {
 				require.NoError(b, err)
 				at, err := net.Listen("tcp", "127.0.0.1:0")
 				require.NoError(b, err)
+
 				server := grpc.NewServer()
 				handoffv1.RegisterHandoffServiceServer(server, service)
 				served.Go(func() { _ = server.Serve(at) })
 				defer server.Stop()
+
 				addresses = append(addresses, at.Addr().String())
 			}
+
 			members, err := discovery.Watch("static:///"+strings.Join(addresses, ","), discovery.NewStaticBuilder())
 			require.NoError(b, err)
 			defer members.Close()
+
 			r := partition.New(partition.Config{Name: "a", Signal: traces, Members: members, Store: new(memoryStore), Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
 				conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 				return conn, conn.Close, err
@@ -58,11 +62,13 @@ func BenchmarkDistribute(b *testing.B) {
 			running.Go(func() { _ = r.Run(ctx) })
 			defer running.Wait()
 			defer cancel()
+
 			before := processTime(b)
 			b.ReportAllocs()
 			b.ResetTimer()
 			var open sync.WaitGroup
 			open.Add(b.N)
+
 			for i := range b.N {
 				require.NoError(b, r.Push(ctx, handoff.Batch{
 					Sender: "log", Position: uint64(i + 1), Items: 512, Signal: traces, Payload: payload, Done: open.Done,

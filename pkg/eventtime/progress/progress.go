@@ -86,16 +86,19 @@ func (t *Tracker) Accept(b *Batch) {
 	if t.pending == nil {
 		t.tenants, t.pending = map[string]map[senderKey]*senderState{}, map[*Batch]struct{}{}
 	}
+
 	t.pending[b] = struct{}{}
 	t.received = max(t.received, b.received)
 	for key, s := range b.senders {
 		if len(s.windows) == 0 {
 			continue
 		}
+
 		state := t.state(b.tenant, key)
 		if state == nil {
 			continue
 		}
+
 		state.received = max(state.received, b.received)
 		for _, e := range s.windows {
 			state.windows.add(e)
@@ -122,6 +125,7 @@ func (t *Tracker) state(tenant string, key senderKey) *senderState {
 func (t *Tracker) Release(batches ...*Batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, b := range batches {
 		delete(t.pending, b)
 	}

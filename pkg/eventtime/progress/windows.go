@@ -26,6 +26,7 @@ func (w *recentWindows) add(e event) {
 	for i > 0 && events[i-1].at/step > e.at/step {
 		i--
 	}
+
 	switch {
 	case i > 0 && events[i-1].at/step == e.at/step:
 		if e.at > events[i-1].at {

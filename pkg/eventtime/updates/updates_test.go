@@ -16,6 +16,7 @@ func TestLogCoversEveryWrite(t *testing.T) {
 			log = log.With(uint64(i), Range{start, start + 5})
 		}
 		require.LessOrEqual(t, len(log), maxEntries)
+
 		for i, start := range starts {
 			require.True(t, slices.ContainsFunc(log, func(e Entry) bool { return e.Revision >= uint64(i) && e.Start <= start && start+5 <= e.End }))
 		}
@@ -37,6 +38,7 @@ func TestOldWritesDoNotAppearRecent(t *testing.T) {
 	for i := range int64(writes) {
 		log = log.With(uint64(i), Range{i, i + 2})
 	}
+
 	for _, e := range log {
 		require.Greater(t, 3*(writes-int64(e.Revision)), writes-e.Start, "%v", e)
 	}

@@ -133,21 +133,26 @@ func (c *correlator) match(r *Record, tokens []string) Match {
 	case containsID(r.Text, c.own.ID):
 		return Match{Method: ByTraceIDInText, SpanID: c.own.spanOf(r, tokens), Confidence: textConfidence}
 	}
+
 	m, weight := c.weigh(c.own, r, tokens)
 	if weight == 0 || hasTraceID(r.Text) {
 		return Match{}
 	}
+
 	total, active := weight+backgroundWeight, m.activeRequests()
 	for _, t := range c.others {
 		if slices.Contains(tokens, t.ID) {
 			return Match{}
 		}
+
 		other, w := c.weigh(t, r, tokens)
 		if m.Method == ByKeywords && other.supersedes(m) {
 			return Match{}
 		}
+
 		total, active = total+w, active+other.activeRequests()
 	}
+
 	unobserved := max(0, c.concurrencyOf(r.Entity)-active)
 	m.Confidence = min(maxInferred, weight/(total+unobserved))
 	return m

@@ -27,6 +27,7 @@ func (x index) activeSpan(r *Record) (best *Span, failed bool) {
 		if !s.Includes(r.Entity) || s.Start.After(latest) || s.End.Before(earliest) {
 			continue
 		}
+
 		failed = failed || s.Failed
 		if best == nil || s.preferredTo(best) {
 			best = s
@@ -48,6 +49,7 @@ func (x index) spanOf(r *Record, tokens []string) string {
 	if r.SpanID != "" {
 		return r.SpanID
 	}
+
 	for _, s := range x.Spans {
 		if _, ok := slices.BinarySearch(tokens, s.ID); ok {
 			return s.ID

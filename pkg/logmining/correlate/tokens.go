@@ -37,6 +37,7 @@ func tokenize(text string) []string {
 	for i := range tokens {
 		tokens[i] = strings.Trim(tokens[i], "-_.@")
 	}
+
 	tokens = slices.DeleteFunc(tokens, func(t string) bool { return len(t) < minTokenBytes })
 	slices.Sort(tokens)
 	return slices.Compact(tokens)

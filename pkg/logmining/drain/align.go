@@ -22,6 +22,7 @@ func segments(a, b *pattern, anchors []anchor) iter.Seq2[segment, segment] {
 			if !yield(segment{a, from.a, to.a}, segment{b, from.b, to.b}) {
 				return
 			}
+
 			from = anchor{to.a + 1, to.b + 1}
 		}
 	}
@@ -74,6 +75,7 @@ func align(a, b *pattern) []anchor {
 	var buf [256]uint16 // avoids an allocation for most lines
 	width := len(b.Words)
 	length := append(buf[:0], make([]uint16, len(a.Words)*width)...)
+
 	for i := a.len() - 1; i >= 0; i-- {
 		for j := b.len() - 1; j >= 0; j-- {
 			if k := i*width + j; a.Words[i].hash == b.Words[j].hash {
@@ -83,6 +85,7 @@ func align(a, b *pattern) []anchor {
 			}
 		}
 	}
+
 	anchors := make([]anchor, 0, length[0]+1)
 	for i, j := 0, 0; i < a.len() && j < b.len(); {
 		switch k := i*width + j; {
@@ -107,15 +110,18 @@ func commonEnds(a, b *pattern, anchors []anchor) []anchor {
 	for i < j && anchors[i] == (anchor{i, i}) {
 		i++
 	}
+
 	for j > i && anchors[j-1] == (anchor{anchors[j].a - 1, anchors[j].b - 1}) {
 		j--
 	}
+
 	inList := func(at anchor) bool {
 		return strings.TrimSpace(a.gap(at.a)) == "," || strings.TrimSpace(b.gap(at.b)) == ","
 	}
 	for i > 0 && inList(anchor{i, i}) {
 		i--
 	}
+
 	for j < len(anchors)-1 && inList(anchors[j]) {
 		j++
 	}
@@ -139,6 +145,7 @@ func join(a, b *pattern, anchors []anchor, differences []difference) *pattern {
 		form.WriteString(a.word(x.to))
 		p.Words = append(p.Words, word{Start: int32(start), End: int32(form.Len()), Gap: kind})
 	}
+
 	p.Form = form.String()
 	p.index()
 	return p
@@ -200,6 +207,7 @@ func matchForm(form, text string, capture func(start, end int)) bool {
 	if !strings.HasPrefix(text, literal) {
 		return false
 	}
+
 	i := len(literal)
 	for more {
 		var n int
@@ -214,6 +222,7 @@ func matchForm(form, text string, capture func(start, end int)) bool {
 		if capture != nil {
 			capture(i, i+n)
 		}
+
 		i += n + len(literal)
 	}
 	return i == len(text)

@@ -18,6 +18,7 @@ func (c formCache) add(hash uint64, form *pattern, t *Template) {
 	if len(c) >= maxCachedForms {
 		clear(c)
 	}
+
 	c[hash] = cachedForm{t, leafOf(form)}
 }
 

@@ -76,6 +76,7 @@ func skip(s string, i int, in class) (end int, union class) {
 		if c&in == 0 {
 			break
 		}
+
 		union |= c
 	}
 	return i, union

@@ -36,10 +36,12 @@ func compare(a, b *pattern, anchors []anchor) []difference {
 			}
 			continue
 		}
+
 		kind, variants := assess(x, y, context)
 		if variants == never || len(differences) >= context {
 			return nil
 		}
+
 		differences = append(differences, difference{x, y, kind, variants})
 	}
 	return differences

@@ -36,6 +36,7 @@ func TestParametersMerge(t *testing.T) {
 		lines := expand(template, values)
 		require.Equal(t, []string{template}, texts(mine(lines...)))
 		require.Equal(t, []string{template}, texts(mine(append(lines, lines...)...)), "lines must keep matching")
+
 		for i, v := range strings.Split(values, "|") {
 			require.Equal(t, []string{v}, Parameters(template, lines[i]))
 		}

@@ -78,6 +78,7 @@ func (m *Miner) Restore(t Template) {
 		*m.other = t
 		return
 	}
+
 	t.usage = float64(t.Count)
 	t.Pattern.Words = slices.Clone(t.Pattern.Words)
 	t.Pattern.index()
@@ -107,6 +108,7 @@ func (m *Miner) All(yield func(*Template) bool) {
 	if m.other.Count > 0 && !yield(m.other) {
 		return
 	}
+
 	for _, t := range m.templates {
 		if !yield(t) {
 			return
@@ -121,9 +123,11 @@ func (m *Miner) Changed() (changed []Template, removed []ID) {
 		if !t.changed {
 			continue
 		}
+
 		t.changed = false
 		changed = append(changed, *t)
 	}
+
 	removed = m.removed
 	clear(m.changed)
 	m.changed, m.removed = m.changed[:0], nil
@@ -135,6 +139,7 @@ func (m *Miner) find(form string, hash uint64, text string) *Template {
 	if form == "" {
 		return m.other
 	}
+
 	p := parse(form, m.limits.Tokens, m.words[:0])
 	m.words = p.Words
 	if t, anchors := m.tree.search(p); t != nil {
@@ -146,6 +151,7 @@ func (m *Miner) find(form string, hash uint64, text string) *Template {
 		}
 		return t
 	}
+
 	id := makeID(m.service, p.Form)
 	if t := m.byID[id]; t != nil {
 		return t
@@ -156,9 +162,11 @@ func (m *Miner) find(form string, hash uint64, text string) *Template {
 	if t := m.generalize(p); t != nil {
 		return t
 	}
+
 	for len(m.templates) >= m.limits.Templates {
 		m.evict()
 	}
+
 	p.Words = slices.Clone(p.Words)
 	t := &Template{ID: id, Pattern: *p, Example: strings.Clone(truncate.Prefix(Clean(text), maxExample))}
 	m.insert(t)
@@ -227,6 +235,7 @@ func (m *Miner) moveCount(from, to *Template) {
 	to.Count += from.Count
 	to.observe(from.First, from.Last, from.Severity)
 	m.markChanged(to)
+
 	from.changed = false
 	m.removed = append(m.removed, from.ID)
 }
@@ -245,6 +254,7 @@ func (m *Miner) remove(t *Template) {
 	m.templates = without(m.templates, t)
 	m.tree.remove(t)
 	delete(m.byID, t.ID)
+
 	for _, alias := range t.Aliases {
 		delete(m.byID, alias)
 	}
@@ -260,6 +270,7 @@ func (m *Miner) touch(t *Template) {
 		for _, u := range m.templates {
 			u.usage /= m.weight
 		}
+
 		m.weight = 1
 	}
 }

@@ -22,11 +22,13 @@ func TestManyVariantsMerge(t *testing.T) {
 		ids = append(ids, m.Add(line("session "+user+" was opened by root")).ID)
 	}
 	require.Equal(t, 1, m.Len())
+
 	for tmpl := range m.All {
 		require.Equal(t, "session <*> was opened by root", tmpl.Text())
 		require.EqualValues(t, 6, tmpl.Count)
 		require.Subset(t, append(tmpl.Aliases, tmpl.ID), ids)
 	}
+
 	_, removed := m.Changed()
 	require.Len(t, removed, 2)
 }
@@ -36,6 +38,7 @@ func TestIDSurvivesGeneralization(t *testing.T) {
 	for range 2 {
 		m.Add(line("user ann has logged in from home"))
 	}
+
 	first := *m.Add(line("user ann has logged in from home"))
 	for _, user := range []string{"bob", "carol", "dave", "eve"} {
 		m.Add(line("user " + user + " has logged in from home"))
@@ -44,6 +47,7 @@ func TestIDSurvivesGeneralization(t *testing.T) {
 
 	again := New("mail", Limits{Templates: 10, Tokens: 64}).Add(line("user ann has logged in from home"))
 	require.Equal(t, first.ID, again.ID, "the ID must depend only on the service and initial text")
+
 	other := New("web", Limits{Templates: 1, Tokens: 9}).Add(line("user ann has logged in from home"))
 	require.NotEqual(t, first.ID, other.ID)
 }
@@ -53,9 +57,11 @@ func TestUniqueLinesDoNotEvictUsedTemplates(t *testing.T) {
 	for range 50 {
 		m.Add(line("checkout failed: card declined"))
 	}
+
 	for i := range 5000 {
 		m.Add(line(strings.Repeat(string(rune('a'+i%26)), 1+i/26%40) + " junk" + strings.Repeat("z", i%97)))
 	}
+
 	used := m.Add(line("checkout failed: card declined"))
 	require.EqualValues(t, 51, used.Count)
 	require.LessOrEqual(t, m.Len(), 20)
@@ -122,17 +128,21 @@ func TestRestartDoesNotChangeIDs(t *testing.T) {
 		limits := Limits{Templates: 1000, Tokens: 6}
 		running, restarted := New("s", limits), New("s", limits)
 		lines := rapid.SliceOfN(words(), 20, 40).Draw(t, "lines")
+
 		for _, l := range lines[:15] {
 			running.Add(line(l))
 		}
+
 		changed, _ := running.Changed()
 		data, err := json.Marshal(changed)
 		require.NoError(t, err)
 		var stored []Template
 		require.NoError(t, json.Unmarshal(data, &stored))
+
 		for _, tmpl := range rapid.Permutation(stored).Draw(t, "order") {
 			restarted.Restore(tmpl)
 		}
+
 		for _, l := range lines {
 			require.Equal(t, running.Add(line(l)).ID, restarted.Add(line(l)).ID, l)
 		}
@@ -145,6 +155,7 @@ func TestMergedTemplateMatchesEarlierLines(t *testing.T) {
 		for _, l := range rapid.SliceOfN(words(), 20, 40).Draw(t, "lines") {
 			ids["copy of "+l] = m.Add(line("copy of " + l)).ID
 		}
+
 		for l, id := range ids {
 			text := m.byID[id].Text()
 			require.Equal(t, strings.TrimSpace(l), substitute(text, Parameters(text, l)))
@@ -177,6 +188,7 @@ func apply(stored map[ID]Template, m *Miner) {
 	for _, id := range removed {
 		delete(stored, id)
 	}
+
 	for _, tmpl := range changed {
 		stored[tmpl.ID] = tmpl
 	}
@@ -200,6 +212,7 @@ func BenchmarkAdd(b *testing.B) {
 	m := New("shop", Limits{Templates: 1000, Tokens: 128})
 	now := time.Unix(1, 0)
 	b.ReportAllocs()
+
 	for i := 0; b.Loop(); i++ {
 		m.Add(Line{Text: lines[i%len(lines)], Time: now})
 		if i%1000 == 0 {

@@ -7,6 +7,7 @@ func (m *Miner) findReordered(p *pattern) *Template {
 	if p.Form[0] != '{' {
 		return nil
 	}
+
 	for _, n := range nearest(p, m.templates) {
 		if form, ok := reorder(p.Form, n.Pattern.Form); ok && matchForm(n.Pattern.Form, form, nil) &&
 			n.Pattern.match(parse(form, m.limits.Tokens, nil)) != nil {
@@ -30,6 +31,7 @@ func reorder(object, model string) (string, bool) {
 		if !ok {
 			return "", false
 		}
+
 		want[i] = key + ":" + value
 	}
 

@@ -58,14 +58,18 @@ func parse(form string, limit int, buf []word) *pattern {
 				p.Form = form[:i] + mark
 				break
 			}
+
 			stop := end
 			if strings.HasPrefix(form[i:end], "HTTP/") {
 				stop = i + len("HTTP") // the version belongs to the gap
 			}
+
 			p.Words = append(p.Words, word{Start: int32(i), End: int32(stop)})
 		}
+
 		i = end
 	}
+
 	p.Words = append(p.Words, word{Start: int32(len(p.Form)), End: int32(len(p.Form))})
 	p.index()
 	return p

@@ -65,6 +65,7 @@ func (s *scanner) scan(line string) []byte {
 	if len(s.form) > maxFormBytes {
 		s.form = append(s.form[:len(truncate.Prefix(string(s.form), maxFormBytes))], mark...)
 	}
+
 	s.line = ""
 	return s.form
 }
@@ -177,6 +178,7 @@ func (s *scanner) assignment(i int) int {
 	if hasClass(line, start, digit) {
 		return s.fieldValue("", start)
 	}
+
 	key := i
 	for hasClass(line, key-1, wordByte) {
 		key--
@@ -233,6 +235,7 @@ func bareValueEnd(line string, i int) int {
 	if end == i {
 		return i
 	}
+
 	end = max(end, valueEnd(line, i, end, c))
 	for {
 		switch byteAt(line, end) {
@@ -290,6 +293,7 @@ func (s *scanner) closingQuote(i int) int {
 	if s.rescans >= maxRescans {
 		return -1
 	}
+
 	line, quote := s.line, s.line[i]
 	for j := i + 1; j < len(line); j++ {
 		switch line[j] {

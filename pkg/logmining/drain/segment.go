@@ -74,6 +74,7 @@ func (s segment) masked(kind gapKind) string {
 	if s.continuesField() {
 		text = strings.TrimSuffix(text, mark+" ")
 	}
+
 	for i := s.from + 1; i < s.to && kind != textGap; i++ {
 		if gap := s.gap(i); strings.Trim(gap, " ,.") != "" {
 			text += mark + gap
@@ -112,6 +113,7 @@ func (s segment) isNames() bool {
 		if run := (segment{s.pattern, from, to}); run.size() > 1 && !run.isCompoundName() {
 			return false
 		}
+
 		from = to
 	}
 	return !s.hasKey()
@@ -178,6 +180,7 @@ func countValues(gap string) int {
 		if c&alphanumeric != 0 || gap[i] == mark[0] {
 			n++
 		}
+
 		i = end
 	}
 	return n
@@ -195,6 +198,7 @@ func shape(gap string) string {
 		} else {
 			out = append(out, mark...)
 		}
+
 		i = end
 	}
 	return string(out)

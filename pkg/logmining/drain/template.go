@@ -77,5 +77,6 @@ func (t *Template) observe(first, last time.Time, severity int32) {
 	if last.After(t.Last) {
 		t.Last = last
 	}
+
 	t.Severity = max(t.Severity, severity)
 }

@@ -239,6 +239,7 @@ func startsOutcome(line string, i int) bool {
 	if line[i] != ' ' || hasClass(line, i-1, upper) || strings.IndexByte(",=<>", line[i-1]) >= 0 {
 		return false
 	}
+
 	switch end, _ := skip(line, i+1, alphanumeric); strings.TrimSuffix(line[i+1:end], ".") {
 	case "failed", "succeeded", "completed", "finished", "took", "returned", "timed", "was", "exceeded":
 		return strings.Count(line[max(0, i-maxFormBytes):i], "'")%2 == 0 // not in a string literal
@@ -269,6 +270,7 @@ func listEnd(line string, i int) int {
 		} else if c != ',' {
 			return 0
 		}
+
 		i, _ = skip(line, i+1, space)
 	}
 }

@@ -31,6 +31,7 @@ func (w *Warmup) Observe(at time.Time) bool {
 	if found || i == warmupWindows {
 		return false
 	}
+
 	*w = slices.Insert(slices.Clone(*w), i, start)[:min(len(*w)+1, warmupWindows)]
 	return true
 }
@@ -55,6 +56,7 @@ func Find(w Warmup, templates []Template) (found []Finding) {
 	if len(w) < warmupWindows {
 		return nil
 	}
+
 	start, ready := time.Unix(0, w[len(w)/2]), time.Unix(0, w[len(w)-1]).Add(warmupDelay)
 	var warnings, others history
 	for i, t := range templates {
@@ -62,12 +64,14 @@ func Find(w Warmup, templates []Template) (found []Finding) {
 		if t.Warning {
 			h = &warnings
 		}
+
 		recent := min(t.First.Sub(start)/2, maxRecent)
 		ordinary, reported := countSince(h.ordinary, t.First.Add(-recent)), countSince(h.reported, t.First.Add(-recent))
 		if t.First.Before(ready) || ordinary >= maxOrdinary || reported >= maxReported {
 			h.ordinary = append(h.ordinary, t.First)
 			continue
 		}
+
 		h.reported = append(h.reported, t.First)
 		found = append(found, Finding{i, float64(ordinary+1) / float64(recent/window+2)})
 	}

@@ -24,6 +24,7 @@ func TestFind(t *testing.T) {
 		w.Observe(at(second))
 	}
 	w.Observe(at(-86400)) // a wrong timestamp
+
 	for name, tc := range map[string]struct {
 		templates []Template
 		want      []int

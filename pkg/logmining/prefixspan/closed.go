@@ -30,6 +30,7 @@ func (m *miner[T]) canInsert(prefix []int, db projection, end func(suffix) int) 
 				remaining = append(remaining, c)
 			}
 		}
+
 		candidates = remaining
 		if len(candidates) == 0 {
 			break
@@ -48,6 +49,7 @@ func findPeriods(periods [][]int, prefix, items []int) {
 			i--
 		}
 	}
+
 	start := 0
 	for i, item := range prefix {
 		periods[i] = periods[i][start:]

@@ -53,6 +53,7 @@ func Mine[T cmp.Ordered](ctx context.Context, sequences [][]T, o Options) (Resul
 	if n := min(o.MaxLength, o.MaxPatterns, o.MaxWork, o.Examples); n < 0 {
 		return Result[T]{}, fmt.Errorf("MaxLength, MaxPatterns, MaxWork and Examples must be at least 0, got %d", n)
 	}
+
 	o.MaxLength = cmp.Or(o.MaxLength, math.MaxInt)
 	o.MaxPatterns = cmp.Or(o.MaxPatterns, math.MaxInt)
 	o.MaxWork = cmp.Or(o.MaxWork, math.MaxInt)
@@ -137,10 +138,12 @@ func (m *miner[T]) extensions(db projection) (frequent []count) {
 			}
 		}
 	}
+
 	for _, item := range seen {
 		if c := m.counts[item]; c.support >= m.MinSupport {
 			frequent = append(frequent, c)
 		}
+
 		m.counts[item] = count{}
 	}
 	slices.SortStableFunc(frequent, func(a, b count) int { return b.support - a.support })
@@ -152,9 +155,11 @@ func (m *miner[T]) emit(prefix []int, db projection, support int) {
 	const overhead = 200 // cost of allocating and sorting a pattern, in items visited
 	m.work += overhead + len(prefix)
 	p := Pattern[T]{Items: make([]T, len(prefix)), Support: support, Examples: db.firstIndexes(m.Examples)}
+
 	for i, item := range prefix {
 		p.Items[i] = m.alphabet[item]
 	}
+
 	m.result.Patterns = append(m.result.Patterns, p)
 	if len(m.result.Patterns)/2 >= m.MaxPatterns {
 		m.trim()

@@ -26,6 +26,7 @@ func bruteForce(sequences [][]byte, o Options) (r Result[byte]) {
 			}
 		}
 	}
+
 	absorbed := map[string]bool{}
 	for p, in := range found {
 		for i := range len(p) {
@@ -34,6 +35,7 @@ func bruteForce(sequences [][]byte, o Options) (r Result[byte]) {
 			}
 		}
 	}
+
 	for p, in := range found {
 		if len(in) >= o.MinSupport && !absorbed[p] {
 			r.Patterns = append(r.Patterns, Pattern[byte]{[]byte(p), len(in), in[:min(len(in), o.Examples)]})
@@ -83,6 +85,7 @@ func TestLongCommonSequence(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	go cancel()
+
 	_, err = Mine(ctx, sequences, Options{MinSupport: 2, MaxPatterns: 10})
 	require.ErrorIs(t, err, context.Canceled)
 }

@@ -36,6 +36,7 @@ func encode[T cmp.Ordered](sequences [][]T, minSupport int) (alphabet []T, db pr
 			}
 		}
 	}
+
 	distinct := map[string]*sequence{}
 	var items []int
 	var key []byte
@@ -46,11 +47,13 @@ func encode[T cmp.Ordered](sequences [][]T, minSupport int) (alphabet []T, db pr
 				items, key = append(items, code), binary.AppendUvarint(key, uint64(code))
 			}
 		}
+
 		d := distinct[string(key)]
 		if d == nil {
 			d = &sequence{items: slices.Clone(items)}
 			distinct[string(key)], db = d, append(db, suffix{sequence: d})
 		}
+
 		d.indexes = append(d.indexes, i)
 	}
 	return alphabet, db

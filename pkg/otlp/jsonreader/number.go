@@ -14,6 +14,7 @@ func Integer(text string, low int64, high uint64) (uint64, bool) {
 	if v, err := strconv.ParseUint(text, 10, 64); err == nil && text[0] != '0' {
 		return v, v <= high
 	}
+
 	digits, ok := integerDigits(text)
 	if !ok {
 		return 0, false
@@ -22,6 +23,7 @@ func Integer(text string, low int64, high uint64) (uint64, bool) {
 		v, err := strconv.ParseInt(digits, 10, 64)
 		return uint64(v), err == nil && v >= low
 	}
+
 	v, err := strconv.ParseUint(digits, 10, 64)
 	return v, err == nil && v <= high
 }
@@ -31,14 +33,17 @@ func integerDigits(text string) (string, bool) {
 	if !IsNumber([]byte(text)) {
 		return "", false
 	}
+
 	mantissa, exponent := text, 0
 	if e := strings.IndexAny(text, "eE"); e >= 0 {
 		n, err := strconv.Atoi(text[e+1:])
 		if err != nil || n > 32 || n < -32 {
 			return "", false
 		}
+
 		mantissa, exponent = text[:e], n
 	}
+
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	if exponent > 0 {
 		fraction += strings.Repeat("0", exponent)

@@ -119,6 +119,7 @@ func (r *Reader) delimiter() {
 // Array reads the next value, which must be an array. element must consume each element.
 func (r *Reader) Array(element func(i int)) {
 	r.delimiter()
+
 	for i := 0; r.Peek() != ']'; i++ {
 		element(i)
 	}
@@ -128,6 +129,7 @@ func (r *Reader) Array(element func(i int)) {
 // Object reads the next value, which must be an object. member must consume each member's value.
 func (r *Reader) Object(member func(key []byte)) {
 	r.delimiter()
+
 	for r.Peek() == '"' {
 		member(r.Text())
 	}

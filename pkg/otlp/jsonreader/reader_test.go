@@ -52,10 +52,12 @@ func FuzzReadMatchesEncodingJSON(f *testing.F) {
 		if err == nil || !strings.Contains(err.Error(), "deeper") {
 			require.Equal(t, json.Valid([]byte(text)), err == nil, "%v", err)
 		}
+
 		_ = jsonreader.Read([]byte(text), depth, func(s *jsonreader.Reader) {
 			if s.Peek() != '"' || !utf8.ValidString(text) {
 				return
 			}
+
 			got := string(s.Text())
 			var want string
 			require.NoError(t, json.NewDecoder(strings.NewReader(text)).Decode(&want))

@@ -63,6 +63,7 @@ func (d *decoder) resource(b []byte) (r Resource) {
 			r.SchemaURL = c.Value()
 		}
 	}
+
 	r.Hash, r.Scopes = r.Attributes.Hash(), d.scopes[first:]
 	return r
 }
@@ -80,6 +81,7 @@ func (d *decoder) scope(b []byte) (s Scope) {
 			s.SchemaURL = c.Value()
 		}
 	}
+
 	s.Hash, s.Metrics = hashPair(s.Attributes.Hash(), s.Name, s.Version), d.metrics[first:]
 	return s
 }
@@ -101,6 +103,7 @@ func (d *decoder) metric(m *Metric, b []byte) {
 		if c.Type != wire.Bytes {
 			continue
 		}
+
 		switch c.Num {
 		case 1:
 			m.Name = c.Value()
@@ -112,14 +115,17 @@ func (d *decoder) metric(m *Metric, b []byte) {
 			if m.Kind != otlp.MetricNone {
 				d.status = wire.MultipleDataTypes
 			}
+
 			m.Kind = otlp.MetricKind(c.Num)
 			d.data(m, c.Value())
 		}
 	}
+
 	typ := uint64(m.Kind)<<16 | uint64(m.Temporality)<<8
 	if m.Monotonic {
 		typ++
 	}
+
 	m.Hash = hashPair(typ, m.Name, m.Unit)
 }
 
@@ -139,6 +145,7 @@ func (d *decoder) data(m *Metric, b []byte) {
 			m.Monotonic = m.Kind == otlp.MetricSum && c.Val != 0
 		}
 	}
+
 	m.Points = d.points[first:]
 }
 

@@ -46,6 +46,7 @@ func TestPackedAndUnpackedDistributions(t *testing.T) {
 		require.NoError(t, proto.Unmarshal(unpacked, message))
 		packed, err := proto.Marshal(message)
 		require.NoError(t, err)
+
 		for _, payload := range [][]byte{unpacked, packed} {
 			p := onlyPoint(t, payload)
 			require.Equal(t, Point{Attributes: p.Attributes, Hash: p.Attributes.Hash(), NumAttributes: 1, NoRecordedValue: true, Start: 1, Time: 2, Distribution: p.Distribution}, p)

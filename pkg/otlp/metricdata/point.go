@@ -61,6 +61,7 @@ func (d *decoder) point(p *Point, kind otlp.MetricKind, b []byte) {
 		if err := proto.Unmarshal(d.distribution, p.Distribution); d.err == nil {
 			d.err = err
 		}
+
 		d.distribution = d.distribution[:0]
 	}
 }
@@ -75,6 +76,7 @@ func commonNumberFields(p *Point, b []byte) []byte {
 			if size = 2 + int(b[1]); b[1] >= 0x80 || size > len(b) {
 				return b
 			}
+
 			p.Hash += otlp.HashKeyValue(b[2:size])
 			p.NumAttributes++
 		case 2<<3 | wire.Fixed64:
@@ -86,6 +88,7 @@ func commonNumberFields(p *Point, b []byte) []byte {
 		default:
 			return b
 		}
+
 		b = b[size:]
 	}
 	return b

@@ -100,6 +100,7 @@ func newDecompressor(b []byte) (io.ReadCloser, error) {
 	if bytes.HasPrefix(b, []byte(gzipMagic)) {
 		return gzip.NewReader(bytes.NewReader(b))
 	}
+
 	in, err := zstd.NewReader(bytes.NewReader(b),
 		zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
@@ -113,6 +114,7 @@ func (w *walker) frames(b []byte, layers int) error {
 		if len(b)-at < 4 {
 			return fmt.Errorf("message %d: length prefix truncated to %d of 4 bytes", n, len(b)-at)
 		}
+
 		size := int64(binary.BigEndian.Uint32(b[at:]))
 		if at += 4; size > int64(len(b)-at) {
 			return fmt.Errorf("message %d: length %d exceeds the remaining %d bytes", n, size, len(b)-at)
@@ -120,6 +122,7 @@ func (w *walker) frames(b []byte, layers int) error {
 		if err := w.read(b[at:at+int(size)], layers-1); err != nil {
 			return fmt.Errorf("message %d: %w", n, err)
 		}
+
 		at += int(size)
 	}
 	return nil

@@ -42,8 +42,10 @@ func TestFormatsGiveSameRequests(t *testing.T) {
 		require.Equal(t, []Request{r}, got)
 		framed = append(binary.BigEndian.AppendUint32(framed, uint32(len(r.Body))), r.Body...)
 	}
+
 	encoder, err := zstd.NewWriter(nil)
 	require.NoError(t, err)
+
 	for name, file := range map[string][]byte{
 		"one document": []byte("\n{" + metricsJSON + "," + logsJSON + "," + spansJSON + "}"),
 		"framed":       framed,

@@ -32,6 +32,7 @@ func protobufSignal(request []byte) otlp.Signal {
 		if fixed64(item, spanStartField) != 0 {
 			return otlp.SignalTraces
 		}
+
 		for range fields(item, metricNameField, protowire.BytesType) {
 			signal = otlp.SignalMetrics
 		}
@@ -47,6 +48,7 @@ func fields(message []byte, number protowire.Number, wireType protowire.Type) it
 			if size < 0 {
 				return
 			}
+
 			_, _, tagSize := protowire.ConsumeTag(rest)
 			value := rest[tagSize:size]
 			if t == protowire.BytesType {
@@ -55,6 +57,7 @@ func fields(message []byte, number protowire.Number, wireType protowire.Type) it
 			if n == number && t == wireType && !yield(value) {
 				return
 			}
+
 			rest = rest[size:]
 		}
 	}

@@ -49,6 +49,7 @@ func (r *reader) addJSON(text []byte) error {
 	if err != nil {
 		return err
 	}
+
 	for _, signal := range signals {
 		b, itemErrs, err := otlp.Transcode(nil, signal, text, MaxBytes)
 		if err != nil {

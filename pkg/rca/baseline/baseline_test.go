@@ -41,12 +41,14 @@ func TestCompareConfirmsClearRunsOfScan(t *testing.T) {
 		events := i%2 == 0
 		factor := 3 + 4*random.Float64()
 		values := make([]float64, points)
+
 		for j := range values {
 			values[j] = 0.02 * math.Exp(0.2*random.NormFloat64())
 			if j >= onset {
 				values[j] *= factor
 			}
 		}
+
 		track := NewTrack(windowTimes(points), values, slices.Repeat([]float64{requests}, points), Effect{Factor: 2, Increase: 0.005, Duration: MinDuration})
 		track.Events = events
 		for _, r := range track.Scan(nil, func(Run) bool { return false }) {
@@ -68,6 +70,7 @@ func TestBackgroundErrorsDoNotBecomeSignificant(t *testing.T) {
 		for j := range values {
 			values[j] = failures.Rand() / requests
 		}
+
 		track := NewTrack(windowTimes(points), values, slices.Repeat([]float64{requests}, points), Effect{Factor: 2, Increase: 0.005, Duration: MinDuration})
 		track.Events = true
 		for _, r := range track.Scan(nil, func(Run) bool { return false }) {
@@ -82,6 +85,7 @@ func errorRuns(requests float64, ratio func(window int) float64) []Run {
 	for i := range values {
 		values[i] = ratio(i)
 	}
+
 	track := NewTrack(windowTimes(len(values)), values, slices.Repeat([]float64{requests}, len(values)), Effect{Factor: 2, Increase: 0.005, Duration: MinDuration})
 	track.Events = true
 	return track.Scan(nil, func(Run) bool { return false })

@@ -34,6 +34,7 @@ func (t *Track) Compare(fault evidence.Range, load float64) (Shift, bool) {
 	if from < MinCompared || from == to {
 		return Shift{}, false
 	}
+
 	sensitive := *t
 	sensitive.Effect.Factor = math.Sqrt(t.Effect.Factor)
 	sensitive.Effect.Increase *= increaseShare
@@ -49,6 +50,7 @@ func (t *Track) normalBefore(end int) []int {
 	earlier.Values = t.Values[:end]
 	runs := earlier.Scan(nil, func(Run) bool { return false })
 	normal := make([]int, 0, end)
+
 	for i := range end {
 		if !slices.ContainsFunc(runs, func(r Run) bool { return r.From <= i && i < r.To }) {
 			normal = append(normal, i)

@@ -56,6 +56,7 @@ func (m *countModel) fit(baseline []int) {
 		residual := m.at(i).events - total.rate()*m.count(i)
 		squares += residual * residual
 	}
+
 	m.dispersion = max(1, squares/total.events)
 	m.observed = observed
 	m.rate = (total.events + math.Sqrt(m.dispersion*observed.events)) / total.count
@@ -70,6 +71,7 @@ func (m *countModel) withoutBursts(baseline []int) []int {
 	if m.sum(baseline).events <= burstEvents {
 		return baseline
 	}
+
 	sorted := slices.Clone(baseline)
 	slices.SortFunc(sorted, func(a, b int) int { return cmp.Compare(m.at(a).events, m.at(b).events) })
 	kept := len(sorted) - min(len(sorted)/4, m.sustained(MinDuration))
@@ -114,11 +116,13 @@ func (m *countModel) follow(from int) Run {
 			r.Open = -support < min(recoveryEvidence/(waited*waited), m.evidence(inside, rate))
 		}
 	}
+
 	r.From, r.During = m.changePoint(r)
 	// A milder first phase is part of the fault if it is a fault by itself.
 	if first := (Run{From: from, To: r.From}); m.significance(first) >= 2*MinSignificance {
 		r.From, _ = m.changePoint(first)
 	}
+
 	r.Significance = m.significance(r)
 	return r
 }
@@ -169,6 +173,7 @@ func (m *countModel) compare(from, to int, load float64) Shift {
 	if s.During <= expected {
 		return s
 	}
+
 	before := tally{m.observed.events * load, m.observed.count}
 	common := before.plus(during).rate()
 	deviance := 2 * (before.logLikelihood(common) + during.logLikelihood(common)) / m.dispersion

@@ -58,6 +58,7 @@ func newLevelModel(t *Track) *levelModel {
 	if m.offset == 0 && slices.ContainsFunc(t.Values, func(v float64) bool { return v <= 0 }) {
 		m.offset = SmallestPositive(t.Values)
 	}
+
 	for i, v := range t.Values {
 		m.logs[i] = math.Log(max(v, 0) + m.offset)
 	}
@@ -98,6 +99,7 @@ func (m *levelModel) withoutSaturation(baseline []int) []int {
 	if m.Effect.Saturated == 0 {
 		return baseline
 	}
+
 	rest := slices.DeleteFunc(slices.Clone(baseline), func(i int) bool { return m.Values[i] >= m.Effect.Saturated })
 	if 2*len(rest) < len(baseline) {
 		return baseline
@@ -151,6 +153,7 @@ func (m *levelModel) score(i int) float64 {
 	if m.excess(i)*m.count(i) <= m.outlier {
 		return 0
 	}
+
 	z := (m.logs[i] - m.center) / m.spread
 	if count := m.count(i); count < m.meanCount {
 		z *= math.Sqrt(count / m.meanCount)
@@ -183,6 +186,7 @@ func (m *levelModel) follow(from int) Run {
 			r.To = i + 1
 		}
 	}
+
 	r.Open = i == len(m.Times) && i-r.To < m.Points(recoveryTime)
 	r.During = Median(m.Values[r.From:r.To])
 	r.Significance = m.significance(r)
@@ -208,6 +212,7 @@ func (m *levelModel) significance(r Run) float64 {
 		independent = min(limit, 1+float64(k-1)*m.independence)
 		best = max(best, -independent*math.Log10(distribution.Survival(scores[len(scores)-k])))
 	}
+
 	leaks := m.Effect.Leak > 0 && slices.Max(m.Values[r.From:r.To]) > max(GrossFactor*m.typical, m.typical+m.Effect.Leak)
 	saturated := m.Effect.Saturated > 0 && r.During >= m.Effect.Saturated
 	if best > 0 && (saturated || leaks) {
@@ -225,6 +230,7 @@ func (m *levelModel) compare(from, to int, load float64) Shift {
 	if len(values) >= 3 {
 		upper = values[3*(len(values)-1)/4]
 	}
+
 	before := m.levelBefore(from)
 	expected := before * load
 	// Averaging removes neither rounding nor a drift.
@@ -234,10 +240,12 @@ func (m *levelModel) compare(from, to int, load float64) Shift {
 	if events := sum(m.Counts, from, to); events > 0 {
 		spread = max(spread, 1/math.Sqrt(events)) // the standard error of exponential durations
 	}
+
 	s := Shift{Before: before, During: median, Upper: (expected+m.offset)*math.Exp(stayScore*spread) - m.offset}
 	if upper <= expected {
 		return s
 	}
+
 	distance := func(v float64) float64 { return math.Log((v + m.offset) / (expected + m.offset)) }
 	n, k := float64(len(m.sorted)), float64(len(values))
 	independent := max(1, min(maxIndependent, m.independence*n*k/(n+k)))
@@ -256,6 +264,7 @@ func (m *levelModel) rounding(value float64) float64 {
 	if step == 0 || m.typical >= m.offset || value <= m.typical {
 		return step / 2
 	}
+
 	steps := (value - m.typical) / ((m.typical + m.offset) * math.Expm1(step))
 	return min(step/2, (math.Log(value+m.offset)-m.center)/steps)
 }
@@ -269,6 +278,7 @@ func (m *levelModel) levelBefore(i int) float64 {
 	if len(recent) == 0 {
 		return m.typical
 	}
+
 	level := min(sortedCopy(recent)[(len(recent)-1)/4], slices.Max(recent[max(0, len(recent)-lastPoints):]))
 	return max(m.typical, min(level, 2*m.typical))
 }

@@ -66,11 +66,13 @@ func (t PeerTest) ComparePeers(samples []Sample) Contrast {
 	if common.Duration() < MinDuration/2 {
 		return Contrast{}
 	}
+
 	blocks := t.blocks(samples, common)
 	raw := fit(blocks, func(v float64) float64 { return v })
 	c := Contrast{Suspects: raw.peers + raw.difference, Peers: raw.peers}
 	limit := t.Effect.Limit(c.Peers)
 	suspects := slices.DeleteFunc(slices.Concat(blocks...), func(s Sample) bool { return !s.Suspect })
+
 	switch {
 	case len(suspects) < minSamples, c.Suspects <= limit && common.Duration() < minAlike:
 		return Contrast{}
@@ -78,11 +80,13 @@ func (t PeerTest) ComparePeers(samples []Sample) Contrast {
 		c.Outcome = Alike
 		return c
 	}
+
 	scaled := raw
 	if !t.Events {
 		offset := max(t.Effect.Increase, limit/GrossFactor) / GrossFactor // keeps values near zero finite
 		scaled = fit(blocks, func(v float64) float64 { return math.Log(v + offset) })
 	}
+
 	c.Outcome = Undecided
 	high := slices.DeleteFunc(suspects, func(s Sample) bool { return s.Value <= limit })
 	if len(high) >= minSamples && scaled.pValue < maxPeerError {
@@ -100,6 +104,7 @@ func commonRange(samples []Sample) evidence.Range {
 		if !seen {
 			r.Start = s.Time
 		}
+
 		extents[s.Suspect] = evidence.Range{Start: min(r.Start, s.Time), End: max(r.End, s.Time)}
 	}
 	return evidence.Range{Start: max(extents[true].Start, extents[false].Start), End: min(extents[true].End, extents[false].End)}
@@ -112,15 +117,18 @@ func (t PeerTest) blocks(samples []Sample, r evidence.Range) (blocks [][]Sample)
 		stratum string
 	}
 	index := map[key]int{}
+
 	for _, s := range samples {
 		if s.Time < r.Start || s.Time > r.End || s.Weight <= 0 {
 			continue
 		}
+
 		k := key{int(s.Time.Sub(r.Start) / max(t.Step, minPeriod)), s.Stratum}
 		if _, ok := index[k]; !ok {
 			index[k] = len(blocks)
 			blocks = append(blocks, nil)
 		}
+
 		blocks[index[k]] = append(blocks[index[k]], s)
 	}
 	return slices.DeleteFunc(blocks, func(block []Sample) bool {
@@ -144,17 +152,20 @@ func fit(blocks [][]Sample, scale func(float64) float64) (e estimate) {
 				peers = peers.plus(weighted)
 			}
 		}
+
 		all := suspects.plus(peers)
 		for _, s := range block {
 			deviation := scale(s.Value) - all.rate()
 			squares += s.Weight * deviation * deviation
 		}
+
 		weight := suspects.count * peers.count / all.count
 		precision += weight
 		e.peers += weight * peers.rate()
 		e.difference += weight * (suspects.rate() - peers.rate())
 		freedom += len(block) - 1
 	}
+
 	e.peers /= precision
 	e.difference /= precision
 	variance := max(0, squares-precision*e.difference*e.difference) / float64(freedom)

@@ -36,6 +36,7 @@ func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Dur
 	if lowest > t.Effect.Limit(before) && !compared || peak(r.From, r.To) < halfway {
 		return false
 	}
+
 	block := min(r.To-r.From, t.Points(time.Minute))
 	for i := r.From; i < r.To; i += block {
 		from := min(i, r.To-block)
@@ -59,6 +60,7 @@ func (t *Track) extremes(r evidence.Range, d time.Duration) (lowest, highest flo
 			lowest = min(lowest, level)
 			highest = max(highest, level)
 		}
+
 		from += 1 + (to-from)/overlap
 	}
 	return lowest, highest

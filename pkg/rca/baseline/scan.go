@@ -66,10 +66,12 @@ func (t *Track) Scan(known []evidence.Range, harmless func(Run) bool) []Run {
 			i++
 			continue
 		}
+
 		r := m.follow(i)
 		if r.Significance >= MinSignificance {
 			r.Significance = (r.Significance + t.fewerTests()) / t.recurrence(r)
 		}
+
 		normal := true
 		if r.Significance >= MinSignificance && !harmless(r) {
 			runs = append(runs, r)
@@ -82,6 +84,7 @@ func (t *Track) Scan(known []evidence.Range, harmless func(Run) bool) []Run {
 				baseline = append(baseline, i)
 			}
 		}
+
 		i = r.To
 	}
 	return runs
@@ -93,6 +96,7 @@ func (t *Track) variesEnough() bool {
 	if len(t.Values) == 0 {
 		return false
 	}
+
 	limit := t.Effect.Limit(slices.Min(t.Values))
 	high := 0
 	for _, v := range t.Values {
@@ -131,6 +135,7 @@ func (t *Track) recurrence(r Run) float64 {
 	if t.Step < MinDuration {
 		return 1
 	}
+
 	level := r.Before + (r.During-r.Before)/2
 	excursions := 0.0
 	for i := max(0, r.From-MaxPoints); i < min(len(t.Values), r.To+MaxPoints); i++ {

@@ -72,6 +72,7 @@ func NewTrack(times []evidence.Time, values, counts []float64, e Effect) *Track 
 	if t.Step < Resolution*4/5 {
 		t.downsample()
 	}
+
 	t.Step = max(t.Step.Round(time.Second), Resolution)
 	return t
 }
@@ -103,11 +104,13 @@ func (t *Track) downsample() {
 		if count == 0 || i+1 < len(raw.Times) && windowEnd(raw.Times[i+1]) == windowEnd(at) {
 			continue
 		}
+
 		t.Times = append(t.Times, at)
 		t.Values = append(t.Values, sum/count)
 		if len(raw.Counts) > 0 {
 			t.Counts = append(t.Counts, count)
 		}
+
 		sum, count = 0, 0
 	}
 }

@@ -58,6 +58,7 @@ func (r *reference) build(t *testing.T) {
 		for _, row := range node.CPT {
 			table = append(table, row.P)
 		}
+
 		r.variables[node.Name] = add(t, &r.network, table, parents...)
 	}
 }
@@ -86,6 +87,7 @@ func references(t *testing.T) map[string]*reference {
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(data, into))
 	}
+
 	file.Networks["alarm"] = &alarm
 	for _, r := range file.Networks {
 		r.build(t)
@@ -101,6 +103,7 @@ func TestPosteriorsMatchReference(t *testing.T) {
 			marginals, logEvidence, err := r.network.Marginals(e)
 			require.NoError(t, err)
 			require.InEpsilon(t, q.Probability, math.Exp(logEvidence), 1e-9, name)
+
 			check := func(node string, want []float64) {
 				got, err := r.network.Posterior(r.variables[node], e)
 				require.NoError(t, err)
@@ -110,6 +113,7 @@ func TestPosteriorsMatchReference(t *testing.T) {
 			for node, p := range q.Yes {
 				check(node, []float64{p, 1 - p})
 			}
+
 			for node, p := range q.Posteriors {
 				check(node, p)
 			}
@@ -132,6 +136,7 @@ func TestManyObservationsDoNotUnderflow(t *testing.T) {
 	for i := range 1001 { // all but one cancel out
 		e[add(t, &n, [][]float64{{0.99, 0.01}, {0.01, 0.99}}, root)] = []float64{float64(i % 2), float64(1 - i%2)}
 	}
+
 	got, err := n.Posterior(root, e)
 	require.NoError(t, err)
 	require.InDeltaSlice(t, []float64{0.01, 0.99}, got, 1e-9)
@@ -146,8 +151,10 @@ func TestTreewidthIsBounded(t *testing.T) {
 		for _, other := range roots {
 			add(t, &n, [][]float64{even, even, even, even}, v, other)
 		}
+
 		roots = append(roots, v)
 	}
+
 	_, _, err := n.Marginals(nil)
 	require.ErrorIs(t, err, bayesnet.ErrTooComplex)
 }
@@ -159,6 +166,7 @@ func TestMalformedInputIsRejected(t *testing.T) {
 		_, err := n.Add([]bayesnet.Variable{v}, table)
 		require.Error(t, err, "%v", table)
 	}
+
 	for _, e := range []bayesnet.Evidence{{v + 1: {1, 0}}, {v: {1}}, {v: {math.NaN(), 1}}, {v: {-1, 1}}} {
 		_, err := n.Posterior(v, e)
 		require.Error(t, err, "%v", e)

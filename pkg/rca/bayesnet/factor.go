@@ -36,6 +36,7 @@ func (n *Network) project(f factor, subset []Variable) []int32 {
 		strides[slices.Index(f.variables, v)] = int32(stride)
 		stride *= n.states[v]
 	}
+
 	indexes := make([]int32, 1, len(f.logs))
 	for i, v := range slices.Backward(f.variables) {
 		block := indexes
@@ -59,6 +60,7 @@ func (n *Network) multiply(f, g factor) {
 func (n *Network) maximize(f factor, keep []Variable) factor {
 	out := n.ones(keep)
 	floats.AddConst(math.Inf(-1), out.logs)
+
 	for i, j := range n.project(f, keep) {
 		out.logs[j] = max(out.logs[j], f.logs[i])
 	}
@@ -73,6 +75,7 @@ func (n *Network) sum(f factor, keep []Variable) factor {
 			sums[j] += math.Exp(f.logs[i] - out.logs[j])
 		}
 	}
+
 	for j, s := range sums {
 		out.logs[j] += math.Log(s)
 	}

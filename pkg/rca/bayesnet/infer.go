@@ -12,6 +12,7 @@ func (n *Network) Posterior(v Variable, e Evidence) ([]float64, error) {
 	if !n.has(v) {
 		return nil, fmt.Errorf("unknown variable %d", v)
 	}
+
 	buckets, _, err := n.eliminate(e, v)
 	if err != nil {
 		return nil, err
@@ -27,6 +28,7 @@ func (n *Network) Marginals(e Evidence) (marginals [][]float64, logEvidence floa
 	if err != nil {
 		return nil, 0, err
 	}
+
 	marginals = make([][]float64, len(buckets))
 	for _, b := range slices.Backward(buckets) {
 		if b.parent != nil {
@@ -38,6 +40,7 @@ func (n *Network) Marginals(e Evidence) (marginals [][]float64, logEvidence floa
 			}
 			n.multiply(b.table, update)
 		}
+
 		v := b.table.variables[0]
 		marginals[v] = n.distribution(b.table, v)
 	}
@@ -58,14 +61,17 @@ func (n *Network) eliminate(e Evidence, last Variable) ([]bucket, float64, error
 	if err != nil {
 		return nil, 0, err
 	}
+
 	cliques, err := n.cliques(last)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	buckets, position := make([]bucket, len(cliques)), make([]int, len(cliques))
 	for i, c := range cliques {
 		buckets[i].table, position[c[0]] = n.ones(c), i
 	}
+
 	place := func(f factor) *bucket {
 		first := slices.MinFunc(f.variables, func(a, b Variable) int { return position[a] - position[b] })
 		b := &buckets[position[first]]
@@ -75,6 +81,7 @@ func (n *Network) eliminate(e Evidence, last Variable) ([]bucket, float64, error
 	for _, f := range factors {
 		place(f)
 	}
+
 	total := 0.0
 	for i := range buckets {
 		b := &buckets[i]

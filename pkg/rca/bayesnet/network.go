@@ -42,6 +42,7 @@ func (n *Network) Add(parents []Variable, table [][]float64) (Variable, error) {
 		if !n.has(p) || slices.Contains(parents[:i], p) {
 			return 0, fmt.Errorf("parent %d is unknown or repeated", p)
 		}
+
 		rows *= n.states[p]
 		if rows > MaxTableSize {
 			return 0, ErrTooComplex
@@ -50,14 +51,17 @@ func (n *Network) Add(parents []Variable, table [][]float64) (Variable, error) {
 	if len(table) != rows {
 		return 0, fmt.Errorf("table must have %d rows, got %d", rows, len(table))
 	}
+
 	v, states := Variable(len(n.states)), len(table[0])
 	f := factor{variables: append(slices.Clone(parents), v), logs: make([]float64, 0, rows*states)}
 	for i, row := range table {
 		if len(row) != states || !isDistribution(row) {
 			return 0, fmt.Errorf("row %d must have %d probabilities that sum to 1, got %v", i, states, row)
 		}
+
 		f.logs = appendLogs(f.logs, row)
 	}
+
 	n.states = append(n.states, states)
 	n.factors = append(n.factors, f)
 	return v, nil
@@ -87,6 +91,7 @@ func (n *Network) withEvidence(e Evidence) ([]factor, error) {
 		if len(likelihoods) != n.states[v] || !(slices.Min(likelihoods) >= 0) || math.IsInf(slices.Max(likelihoods), 1) {
 			return nil, fmt.Errorf("variable %d must have %d finite, non-negative likelihoods, got %v", v, n.states[v], likelihoods)
 		}
+
 		factors[v].logs = slices.Clone(factors[v].logs)
 		n.multiply(factors[v], factor{variables: []Variable{v}, logs: appendLogs(nil, likelihoods)})
 	}
@@ -100,6 +105,7 @@ func Estimate(prior []float64, sampleSize float64, counts []float64) []float64 {
 	for _, c := range counts {
 		total += c
 	}
+
 	row := make([]float64, len(prior))
 	for i, p := range prior {
 		row[i] = (p*sampleSize + counts[i]) / total

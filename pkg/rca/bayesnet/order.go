@@ -19,6 +19,7 @@ func (n *Network) cliques(last Variable) ([][]Variable, error) {
 		if g.logSize[v] > math.Log2(MaxTableSize)+1e-6 {
 			return nil, ErrTooComplex
 		}
+
 		cliques = append(cliques, append([]Variable{v}, g.eliminate(v)...))
 	}
 	if last != none {
@@ -40,6 +41,7 @@ func newMoralGraph(n *Network) *moralGraph {
 		g.neighbors = append(g.neighbors, map[Variable]bool{})
 		g.logStates = append(g.logStates, math.Log2(float64(states)))
 	}
+
 	g.logSize = slices.Clone(g.logStates)
 	for _, f := range n.factors {
 		g.connect(f.variables)

@@ -29,6 +29,7 @@ func (f *finder) withDrift(p *series.Prepared, t *baseline.Track, runs []baselin
 	if len(drifts) != 1 {
 		return runs
 	}
+
 	drift := drifts[0]
 	overlaps := func(r baseline.Run) bool { return r.From < drift.To && drift.From < r.To }
 	reported := func(r baseline.Run) bool { return overlaps(r) && r.Significance >= Threshold(len(f.snapshot.Series)) }
@@ -47,12 +48,14 @@ func driftsOf(t *baseline.Track) []baseline.Run {
 	if n < reference+t.Points(minDrift) {
 		return nil
 	}
+
 	initial := baseline.Median(t.Values[:reference])
 	elevated := t.Effect.Limit(initial)
 	gross := baseline.GrossFactor * max(elevated/series.LatencyFactor, t.Effect.Increase)
 	if initial <= 0 || slices.Max(t.Values) < gross {
 		return nil
 	}
+
 	level := func(i int) float64 { return baseline.Median(t.Values[min(i, n-block):min(i+block, n)]) }
 	var drifts []baseline.Run
 	for i := reference; i < n; i += block {
@@ -83,6 +86,7 @@ func isSteady(levels []float64) bool {
 		if level > maxJump*peak || level < maxDecrease*peak {
 			return false
 		}
+
 		peak = max(peak, level)
 	}
 	return len(levels) >= minLevels && peak > maxJump*levels[0]

@@ -35,11 +35,13 @@ func newEarlierDay(e evidence.Earlier) earlierDay {
 	f := finder{snapshot: s, activity: newActivity(s)}
 	day := earlierDay{e.Lag, e.Range.Start.Add(e.Lag), f.activity, map[quantity][]*baseline.Track{}}
 	prepared := series.Prepare(s)
+
 	for i := range prepared {
 		for q, t := range tracks(&prepared[i]) {
 			day.tracks[q] = append(day.tracks[q], t)
 		}
 	}
+
 	errors, ordinary := f.logSeries()
 	grid := f.logWindows(ordinary)
 	for _, rates := range errors {
@@ -59,6 +61,7 @@ func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
 		if first >= r.To {
 			return true
 		}
+
 		rest.From = max(r.From, first)
 		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(rest, f.onset(t, r), earlier, day.lag) })
 	})
@@ -73,6 +76,7 @@ func (f *finder) isUsualSilence(entity string, source evidence.Source, silent ev
 		if len(within(times, before)) == 0 {
 			return false
 		}
+
 		around := within(times, evidence.Range{Start: before.Start, End: end.Add(baseline.Jitter)})
 		for i, last := range around {
 			next := end.Add(baseline.Jitter)

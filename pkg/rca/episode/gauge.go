@@ -40,6 +40,7 @@ func isUnsmoothed(t *baseline.Track, end int) bool {
 	const minRatio = 0.75 // a one-minute average that is sampled every 15 s has 0.5
 	lag := t.Points(time.Minute)
 	var near, far float64
+
 	for i := max(lag, end-baseline.MaxPoints); i < end; i++ {
 		near += math.Abs(t.Values[i] - t.Values[i-1])
 		far += math.Abs(t.Values[i] - t.Values[i-lag])
@@ -80,6 +81,7 @@ func rampEnd(load *evidence.Series) evidence.Time {
 	if end < baseline.MinPoints {
 		return 0
 	}
+
 	first := baseline.Median(load.Values[:end/3])
 	second := baseline.Median(load.Values[end/3 : 2*end/3])
 	third := baseline.Median(load.Values[2*end/3 : end])

@@ -53,6 +53,7 @@ func (f *finder) isWarmUp(p *series.Prepared, r evidence.Range) bool {
 	if !f.changedNear(entities, r.Start, starts...) {
 		return false
 	}
+
 	end := r.Start.Add(p.WarmUp())
 	for _, c := range f.snapshot.Changes {
 		if c.Kind == evidence.Deploy && c.Time <= end.Add(2*Resolution) && slices.Contains(entities, c.Entity) {
@@ -91,6 +92,7 @@ func followsLoad(loads []*evidence.Series, t *baseline.Track, r baseline.Run) bo
 		if from == 0 || from == to {
 			return false
 		}
+
 		before, during := baseline.Median(load.Values[max(0, from-baseline.MaxPoints):from]), baseline.Median(load.Values[from:to])
 		return during > minLoadGrowth*before && r.During*before < t.Effect.Factor*r.Before*during
 	})
@@ -112,12 +114,14 @@ func (f *finder) followsMix(p *series.Prepared, q quantity, during evidence.Rang
 		if o.Operation == "" || o.Entity != p.Entity || o.Instance != p.Instance || o.Peer != p.Peer || o.Kind != p.Kind || o.Name != p.Name {
 			continue
 		}
+
 		usual, _ := q.mean(o, evidence.Range{End: during.Start})
 		mean, requests := q.mean(o, during)
 		covered += requests
 		expected += requests * usual
 		actual += requests * mean
 	}
+
 	_, requests := q.mean(p, during)
 	return covered >= minCoverage*requests && actual < minLoadGrowth*expected
 }
@@ -143,6 +147,7 @@ func (q quantity) mean(p *series.Prepared, r evidence.Range) (mean, requests flo
 	if q.median {
 		column = p.P50
 	}
+
 	from, to := p.Bounds(r)
 	if from == to || len(p.Counts) == 0 || len(column) == 0 {
 		return 0, 0
@@ -190,11 +195,13 @@ func discountNoise(episodes []Episode, threshold float64) {
 	noisy := map[string]bool{}
 	for i := range episodes {
 		clear(noisy)
+
 		for _, w := range weak {
 			if !w.Range.Overlaps(episodes[i].Range) {
 				noisy[w.Entity] = true
 			}
 		}
+
 		episodes[i].Significance /= 1 + math.Log10(max(1, float64(len(noisy))/tolerated))
 	}
 }

@@ -46,6 +46,7 @@ func (f *finder) logSeries() (errors, ordinary map[string][]*evidence.Series) {
 		t := &f.snapshot.Templates[i]
 		isError[t.ID] = flow.IsFailure(t)
 	}
+
 	errors, ordinary = map[string][]*evidence.Series{}, map[string][]*evidence.Series{}
 	for i := range f.snapshot.Series {
 		switch s := &f.snapshot.Series[i]; {
@@ -77,6 +78,7 @@ func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.T
 				grid = append(grid, quiet)
 			}
 		}
+
 		grid = append(grid, t)
 	}
 	return grid

@@ -18,6 +18,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 		for q, t := range tracks(p) {
 			t.Received = f.activity.all[p.Source]
 			skipRampUp(p, t, f.traffic[p.Entity])
+
 			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
 			if !describesRequests(p) {
@@ -26,6 +27,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				// Distant samples would join consecutive faults that spans distinguish.
 				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
 			}
+
 			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
 			// Runs before the start of an instance belong to its predecessor.
 			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return t.Range(r).End < p.Started })
@@ -74,6 +76,7 @@ func scanned(prepared []series.Prepared) (selected []*series.Prepared) {
 		measured[p.Entity] = measured[p.Entity] || describesRequests(p) || p.Class == semantics.CPU
 		hasServerLatency = hasServerLatency || p.Kind == symptom.Latency
 	}
+
 	classified := []semantics.Class{semantics.Latency, semantics.Errors, semantics.CPU, semantics.Memory, semantics.Lag, semantics.Pool}
 	for i := range prepared {
 		switch p := prepared[i].WithHistory(); {

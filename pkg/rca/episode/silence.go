@@ -43,6 +43,7 @@ func newActivity(s *evidence.Snapshot) activity {
 		if len(series.Times) == 0 {
 			continue
 		}
+
 		source := series.Source
 		a.end[source] = max(a.end[source], series.Times[len(series.Times)-1])
 		if series.Signal != evidence.Items {
@@ -51,6 +52,7 @@ func newActivity(s *evidence.Snapshot) activity {
 		if a.byEntity[series.Entity] == nil {
 			a.byEntity[series.Entity] = windows{}
 		}
+
 		own := a.byEntity[series.Entity]
 		own[source], a.all[source] = evidence.Union(own[source], series.Times), evidence.Union(a.all[source], series.Times)
 	}
@@ -98,12 +100,14 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		if gap.Duration() <= pause {
 			continue
 		}
+
 		silent, length := f.activeDuring(source, gap, step)
 		established := i+1 >= minActive && last.Sub(times[0]) >= absent
 		if !established || length < pauseFactor*pause || length < f.shortestSilence(entity) || f.isIdle(entity, silent) {
 			pause = max(pause, length)
 			continue
 		}
+
 		for _, k := range f.known {
 			// The snapshot may lack the margin between a known incident and its baseline.
 			if silent.Contains(k.Start) && k.Start.Sub(last) <= 2*step {
@@ -130,6 +134,7 @@ func (f *finder) activeDuring(source evidence.Source, gap evidence.Range, step t
 		if t.Sub(previous) > max(baseline.Staleness, pauseFactor*step) && !slices.ContainsFunc(f.known, spansPause) {
 			break
 		}
+
 		length += min(t.Sub(previous), 2*step)
 		previous = t
 	}
@@ -149,6 +154,7 @@ func (f *finder) isIdle(entity string, silent evidence.Range) bool {
 	if f.changedNear([]string{entity}, silent.Start, evidence.Scale) {
 		return true
 	}
+
 	inner := evidence.Range{Start: silent.Start.Add(2 * Resolution), End: silent.End.Add(-2 * Resolution)}
 	consumes := slices.ContainsFunc(f.snapshot.Edges, func(e evidence.Edge) bool { return e.Async && e.Callee == entity })
 	for source, times := range f.activity.byEntity[entity] {

@@ -41,6 +41,7 @@ func Write(w io.Writer, s *Snapshot) error {
 	if err := errors.Join(gob.NewEncoder(compressor).Encode(s), compressor.Close()); err != nil {
 		return fmt.Errorf("encode bundle: %w", err)
 	}
+
 	header := bundleHeader{bundleVersion, uint32(payload.Len()), crc32.ChecksumIEEE(payload.Bytes())}
 	for _, part := range []any{[]byte(bundleMagic), header, payload.Bytes()} {
 		if err := binary.Write(w, binary.BigEndian, part); err != nil {
@@ -57,15 +58,18 @@ func Read(r io.Reader) (*Snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
+
 	payload, err := verifiedPayload(file)
 	if err != nil {
 		return nil, err
 	}
+
 	decompressor, err := zstd.NewReader(bytes.NewReader(payload), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, fmt.Errorf("decompress bundle: %w", err)
 	}
 	defer decompressor.Close()
+
 	s := new(Snapshot)
 	if err := gob.NewDecoder(io.LimitReader(decompressor, maxBundleBytes)).Decode(s); err != nil {
 		return nil, fmt.Errorf("decode bundle: %w", err)

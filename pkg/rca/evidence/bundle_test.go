@@ -32,6 +32,7 @@ func TestReadDetectsEveryTruncationAndChangedByte(t *testing.T) {
 	for i := len(bundleMagic); i < len(file); i++ {
 		_, err := Read(bytes.NewReader(file[:i]))
 		require.ErrorContains(t, err, "bundle is truncated")
+
 		damaged := slices.Clone(file)
 		damaged[i] ^= 1
 		_, err = Read(bytes.NewReader(damaged))

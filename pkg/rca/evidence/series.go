@@ -100,6 +100,7 @@ func Union(a, b []Time) []Time {
 	if slices.Equal(a, b) {
 		return a
 	}
+
 	merged := make([]Time, 0, max(len(a), len(b)))
 	for len(a) > 0 && len(b) > 0 {
 		next := min(a[0], b[0])

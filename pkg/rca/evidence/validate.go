@@ -11,16 +11,19 @@ func (s *Snapshot) Validate() error {
 	if s.Range.End < s.Range.Start {
 		return fmt.Errorf("range: end %d is before start %d", s.Range.End, s.Range.Start)
 	}
+
 	for i := range s.Series {
 		if err := s.Series[i].validate(); err != nil {
 			return fmt.Errorf("series[%d].%w", i, err)
 		}
 	}
+
 	for i, e := range s.Earlier {
 		if err := (&Snapshot{Range: e.Range, Series: e.Series}).Validate(); err != nil {
 			return fmt.Errorf("earlier[%d].%w", i, err)
 		}
 	}
+
 	for i := range s.Traces {
 		if err := s.Traces[i].validate(len(s.Templates)); err != nil {
 			return fmt.Errorf("traces[%d].%w", i, err)
@@ -38,6 +41,7 @@ func (s *Series) validate() error {
 	if len(s.Values) != len(s.Times) {
 		return fmt.Errorf("values: must have %d elements, got %d", len(s.Times), len(s.Values))
 	}
+
 	names := []string{"counts", "p50", "p90"}
 	for i, column := range [][]float64{s.Counts, s.P50, s.P90} {
 		if len(column) != 0 && len(column) != len(s.Times) {
@@ -53,6 +57,7 @@ func (t *Trace) validate(templates int) error {
 			return fmt.Errorf("spans[%d].parent: must be between -1 and %d, got %d", i, i-1, parent)
 		}
 	}
+
 	dangling := func(l Log) bool {
 		return l.Template < 0 || l.Template >= templates || l.Span < -1 || l.Span >= len(t.Spans)
 	}

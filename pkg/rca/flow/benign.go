@@ -52,6 +52,7 @@ func (c pathChange) cacheHit() bool {
 	if len(skipped) < 2 {
 		return false
 	}
+
 	store := skipped[len(skipped)-1].peer
 	return !c.traced[store] && skipped[0].peer != store &&
 		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && cacheReadPattern.MatchString(read.Name) })
@@ -63,6 +64,7 @@ func (c pathChange) harmful() bool {
 	if c.example == nil {
 		return true
 	}
+
 	m := c.typical()
 	if len(c.skippedCalls()) > 0 && len(m.calls) < len(c.example.calls) {
 		return true

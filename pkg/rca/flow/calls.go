@@ -66,6 +66,7 @@ func (x *index) startsTraces(entity string, detached comparison) bool {
 		if op.entity != entity {
 			return false
 		}
+
 		roots := requestTrials(x.requests.get(op), func(r *request) bool { return r.caller == nil && !r.Orphan && !r.logsOnly })
 		return roots.compare(detached.extent()).strength() >= presentStrength
 	})
@@ -84,15 +85,18 @@ func retryTrials(calls []*call) (ts trials) {
 	if !slices.ContainsFunc(calls, (*call).failed) {
 		return callTrials(calls, (*call).failed)
 	}
+
 	for _, c := range calls {
 		attempts.add(site{c.from, c.Name}, c)
 	}
+
 	usual := map[[2]string]int{}
 	for s, group := range attempts.all() {
 		if key := [2]string{s.from.Name, s.name}; !slices.ContainsFunc(group, (*call).failed) {
 			usual[key] = max(usual[key], len(group))
 		}
 	}
+
 	for s, group := range attempts.all() {
 		failed := slices.IndexFunc(group[:len(group)-1], (*call).failed)
 		// An SDK may end an aborted span shortly after the next attempt has started.

@@ -22,6 +22,7 @@ func CompareCohorts(s *evidence.Snapshot, entity string, c series.Cohorts, r evi
 		if !r.Contains(t.Start) {
 			continue
 		}
+
 		p, ok := passageOf(t, entity, c)
 		if !ok {
 			continue
@@ -36,12 +37,14 @@ func CompareCohorts(s *evidence.Snapshot, entity string, c series.Cohorts, r evi
 		if failedAbove(t, p.entry) || logsFailure(s, t, entity, request.Entity) {
 			sample.Value = 1
 		}
+
 		failures = append(failures, sample)
 		if !p.warming && request.Marks == 0 {
 			sample.Value = request.Duration.Seconds()
 			durations = append(durations, sample)
 		}
 	}
+
 	errors := baseline.PeerTest{Effect: series.ErrorEffect(), Events: true}.ComparePeers(failures)
 	latency := baseline.PeerTest{Effect: series.LatencyEffect()}.ComparePeers(durations)
 	duration := func(seconds float64) time.Duration {
@@ -69,6 +72,7 @@ func passageOf(t *evidence.Trace, entity string, c series.Cohorts) (p passage, o
 		if span.Entity != entity || span.Parent >= 0 && t.Spans[span.Parent].Entity == entity {
 			continue
 		}
+
 		since, suspect := c.Suspects[span.Instance]
 		if !suspect && !c.Peers[span.Instance] || t.Start < since {
 			return p, false

@@ -123,6 +123,7 @@ func (d *delay) addExcess(ss samples, fault evidence.Range, limit time.Duration)
 			if d.component != c.latency() {
 				continue
 			}
+
 			byQuery[c.Query] += c.Duration
 			if byQuery[c.Query] > byQuery[d.query] {
 				d.query = c.Query
@@ -139,6 +140,7 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 			transits = append(transits, sample{request: ss[0].request, total: samples(ss).quantile(median), count: 1})
 		}
 	}
+
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
 		shortBaseline := d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
@@ -166,6 +168,7 @@ func assignOwners(delays []*delay) {
 			to.add(d.peer, d)
 		}
 	}
+
 	for entity, outgoing := range from.all() {
 		all := delaysAllEdges(to.get(entity), outgoing)
 		for _, d := range outgoing {
@@ -193,6 +196,7 @@ func delaysAllEdges(incoming, outgoing []*delay) bool {
 	if len(delayed) == 0 || float64(len(delayed)) < commonShare*float64(len(delayed)+len(normal)) {
 		return false
 	}
+
 	largest := slices.MaxFunc(delayed, byExcess)
 	if slices.ContainsFunc(delayed, func(d *delay) bool { return d.kind == symptom.Transit }) {
 		delayed = append(delayed, filter(incoming, (*delay).present)...)
@@ -209,6 +213,7 @@ func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observat
 	for _, d := range delays {
 		byOwner.add(d.owner, d)
 	}
+
 	excess := func(d *delay) float64 { return d.excess }
 	for owner, own := range byOwner.all() {
 		share := sum(own, excess) / sum(delays, excess)
@@ -237,6 +242,7 @@ func (d *delay) observe() symptom.Observation {
 		o.Onset = 0
 		reference = "between other services"
 	}
+
 	o.Statement = fmt.Sprintf("The %s is about %s in %d of %d sampled traces, compared with %s %s.",
 		d.component, formatDuration(d.slow), d.during.hits, d.during.n, formatDuration(d.usual), reference)
 	o.Query = d.query
@@ -261,6 +267,7 @@ func (x *index) delayEpisodes() (episodes []symptom.Episode) {
 			// Transit time hardly depends on the input, so one fast call shows that the link is fast.
 			usual, prior = min(usual, first), tally{n: minTrials, weight: minTrials}
 		}
+
 		for _, r := range ss.above(verySlow(usual)).runsAfter(prior) {
 			if r.lasting() && r.during.ratio() >= switchRatio {
 				episodes = append(episodes, r.episode(c.kind, c.entity, c.peer))

@@ -48,6 +48,7 @@ func selectTraces(s *evidence.Snapshot, w symptom.Window) func(evidence.Time) bo
 	if len(baseline) < minBaselineTraces {
 		return func(t evidence.Time) bool { return t <= w.Fault.End || inBaseline(w, t) }
 	}
+
 	oldest := baseline[max(0, len(baseline)-maxBaselineTraces)].Start
 	return func(t evidence.Time) bool { return w.Fault.Contains(t) || t >= oldest && inBaseline(w, t) }
 }

@@ -28,6 +28,7 @@ func checkSymptoms(t *testing.T, s *evidence.Snapshot, w symptom.Window, want st
 		if len(o.TraceIDs) == 0 && o.Series == nil {
 			t.Errorf("%s of %s has no examples", o.Kind, o.Entity)
 		}
+
 		line := fmt.Sprintln(o.Kind, o.Entity, o.Peer, strings.Join(o.Instances, " "), o.ErrorText)
 		present = append(present, strings.Join(strings.Fields(line), " "))
 	}
@@ -128,10 +129,12 @@ func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
 			tt.before = 8
 			tt.during = 6
 			s := tt.snapshot()
+
 			for _, trace := range s.Traces {
 				for i := range trace.Logs {
 					trace.Logs[i].Span = -1
 				}
+
 				for i := range trace.Spans {
 					trace.Spans[i].Kind = 0
 				}
@@ -267,6 +270,7 @@ func TestSamplingBiasIsNotASymptom(t *testing.T) {
 	}}
 	s := r.snapshot()
 	checkSymptoms(t, s, r.window(), "error_origin ads ads-0 no ad")
+
 	for i := 101; i < len(s.Traces); i += 2 {
 		s.Traces[i].Weight = 19
 	}
@@ -357,6 +361,7 @@ func randomTrace(seed uint64) (t evidence.Trace) {
 			Offset: duration(), Duration: duration(), Critical: duration(),
 		})
 	}
+
 	for range r.IntN(4) {
 		t.Logs = append(t.Logs, evidence.Log{Template: r.IntN(4), Span: r.IntN(len(t.Spans)+1) - 1})
 	}

@@ -17,6 +17,7 @@ func (g *groups[K, V]) at(key K) *[]V {
 		if g.positions == nil {
 			g.positions = map[K]int{}
 		}
+
 		i = len(g.keys)
 		g.positions[key] = i
 		g.keys = append(g.keys, key)

@@ -112,9 +112,11 @@ func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
 	for i := range s.Templates {
 		x.logSteps = append(x.logSteps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})
 	}
+
 	for i := range s.Traces {
 		x.survey(&s.Traces[i])
 	}
+
 	traces := x.includeRejections(s.Traces)
 	for i := range traces {
 		if include(traces[i].Start) {
@@ -128,6 +130,7 @@ func startsRequest(t *evidence.Trace, s *evidence.Span) bool {
 	if s.Parent < 0 {
 		return true
 	}
+
 	parent := &t.Spans[s.Parent]
 	return parent.Entity != s.Entity ||
 		parent.Kind == kindClient && s.Kind == kindServer ||
@@ -144,10 +147,12 @@ func (x *index) survey(t *evidence.Trace) {
 		if !startsRequest(t, s) {
 			continue
 		}
+
 		x.traced[s.Entity] = true
 		if s.Parent < 0 || t.Spans[s.Parent].Peer != s.Entity {
 			continue
 		}
+
 		site := operation{t.Spans[s.Parent].Entity, t.Spans[s.Parent].Name}
 		if callee, ok := x.callSites[site]; !ok {
 			x.callSites[site] = s.Entity
@@ -155,6 +160,7 @@ func (x *index) survey(t *evidence.Trace) {
 			x.callSites[site] = ""
 		}
 	}
+
 	for _, l := range t.Logs {
 		x.lastLog[x.logSteps[l.Template].template.Entity] = t.Start
 	}
@@ -182,8 +188,10 @@ func (x *index) addTrace(t *evidence.Trace) {
 			p = placement{request: r}
 			requests = append(requests, r)
 		}
+
 		places[i] = x.addSpan(p, s)
 	}
+
 	for _, l := range t.Logs {
 		s := &x.logSteps[l.Template]
 		r := requestOfLog(l, s.template.Entity, places, requests)
@@ -191,12 +199,14 @@ func (x *index) addTrace(t *evidence.Trace) {
 			r = &request{Span: &evidence.Span{Entity: s.template.Entity, Offset: l.Offset}, trace: t, logsOnly: true}
 			requests = append(requests, r)
 		}
+
 		r.hasLogs = true
 		r.steps = append(r.steps, occurrence{s, l.Offset})
 		if r.logsOnly {
 			r.Duration = l.Offset - r.Offset
 		}
 	}
+
 	for _, r := range requests {
 		if r.Marks&spanclass.Excluded == 0 {
 			x.addRequest(r)
@@ -212,6 +222,7 @@ func (p placement) link(r *request) {
 	if p.call == nil || p.call.callee != nil {
 		p.call = p.request.addCall(r.Span, r.Entity)
 	}
+
 	r.caller, p.call.callee = p.call, r
 	if !p.call.async() || p.call.peer == "" {
 		p.call.peer = r.Entity
@@ -240,6 +251,7 @@ func (x *index) addSpan(p placement, s *evidence.Span) placement {
 		p.call.critical += s.Critical
 		return p
 	}
+
 	r.critical += s.Critical
 	if s.Failed && (r.failure == nil || hasMessage(s) || s.Error != "" && !hasMessage(r.failure)) {
 		r.failure = s
@@ -257,6 +269,7 @@ func (x *index) peerOf(s *evidence.Span) (peer string, isCall bool) {
 	if s.Peer != "" || s.Connect {
 		return s.Peer, true
 	}
+
 	peer, isCall = x.callSites[operation{s.Entity, s.Name}]
 	return peer, isCall
 }
@@ -275,6 +288,7 @@ func requestOfLog(l evidence.Log, entity string, places []placement, requests []
 	if l.Span >= 0 && places[l.Span].request.Entity == entity {
 		return places[l.Span].request
 	}
+
 	distance := func(r *request) time.Duration { return max(r.Offset-l.Offset, l.Offset-end(r.Span)) }
 	for _, r := range requests {
 		if r.Entity == entity && (closest == nil || distance(r) < distance(closest)) {
@@ -286,6 +300,7 @@ func requestOfLog(l evidence.Log, entity string, places []placement, requests []
 
 func (x *index) addRequest(r *request) {
 	slices.SortStableFunc(r.calls, func(a, b *call) int { return cmp.Compare(a.Offset, b.Offset) })
+
 	for _, c := range r.calls {
 		// Whether a request opens a connection depends on the pool, not on the code path.
 		if c.Connect {

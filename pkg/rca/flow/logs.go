@@ -27,10 +27,12 @@ func observeErrorLogs(s *evidence.Snapshot, w symptom.Window) (observations []sy
 			traffic[series.Entity] = traffic[series.Entity].plus(w, series.Times, series.Values)
 		}
 	}
+
 	windows := totals{}.plus(w, times, slices.Repeat([]float64{1}, len(times)))
 	if windows.before == 0 || windows.during == 0 {
 		return nil
 	}
+
 	for i := range s.Templates {
 		t := &s.Templates[i]
 		if rate := rates[[2]string{t.Entity, t.ID}]; rate != nil && isProblem(t) {
@@ -72,6 +74,7 @@ func observeTemplate(s *evidence.Series, t *evidence.Template, w symptom.Window,
 	if records.during < minTrials || records.during*(1-share) <= minGrowth*records.before*share {
 		return o
 	}
+
 	expected := (records.before + jeffreysPrior) * share / (1 - share)
 	first, _ := s.Bounds(w.Fault)
 	o.Strength = strengthOf(-math.Log10(mathext.RegIncBeta(records.during, records.before+1, share)))

@@ -37,6 +37,7 @@ func (x *index) errorTests() (tests []errorTest) {
 			r.origin = x.originIn(r)
 			byOrigin.add(r.origin.entity, r)
 		}
+
 		for _, entity := range filter(byOrigin.keys, func(entity string) bool { return entity != "" }) {
 			ts := requestTrials(requests, func(r *request) bool { return r.origin.entity == entity })
 			tests = append(tests, errorTest{entity: entity, operation: op, trials: ts})
@@ -62,6 +63,7 @@ func (x *index) originIn(r *request) origin {
 	if i < 0 {
 		return origin{r.Entity, r.errorText()}
 	}
+
 	switch c := r.calls[i]; {
 	case c.abandoned() && float64(c.Duration) < shortTimeoutFactor*float64(x.usualDuration(edge{r.Entity, c.peer})):
 		return origin{r.Entity, c.Error}
@@ -102,6 +104,7 @@ func (x *index) usualDuration(e edge) time.Duration {
 		for _, c := range filter(x.calls.get(e), func(c *call) bool { return !c.Failed }) {
 			successful = append(successful, sample{request: c.from, total: c.Duration, count: 1})
 		}
+
 		x.usualDurations[e] = successful.quantile(median)
 	}
 	return x.usualDurations[e]
@@ -123,6 +126,7 @@ func (c *call) bottleneck() string {
 		if longest.Offset > end(c.Span) || 2*longest.Duration < c.Duration {
 			break
 		}
+
 		c = longest
 	}
 	return c.responsible()
@@ -144,6 +148,7 @@ func (x *index) observeErrorOrigins(w symptom.Window) (observations []symptom.Ob
 	if total == 0 {
 		return nil
 	}
+
 	for entity, tests := range byEntity.all() {
 		r := slices.MaxFunc(tests, func(a, b errorTest) int { return cmp.Compare(a.added(), b.added()) })
 		o := r.observation(symptom.ErrorOrigin, entity, "")
@@ -155,6 +160,7 @@ func (x *index) observeErrorOrigins(w symptom.Window) (observations []symptom.Ob
 		if entity == r.operation.entity {
 			o.Instances = r.confinedTo()
 		}
+
 		observations = append(observations, o)
 	}
 	return x.withAbsent(observations, w, symptom.ErrorOrigin, "No additional errors originate in %s.")
@@ -169,6 +175,7 @@ func (x *index) withAbsent(observations []symptom.Observation, w symptom.Window,
 			seen[observations[i].Entity] = true
 		}
 	}
+
 	for e, calls := range x.calls.all() {
 		c := callTrials(calls, (*call).failed).compare(w.Fault)
 		for _, entity := range []string{e.caller, e.callee} {

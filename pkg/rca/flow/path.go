@@ -43,6 +43,7 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 			}
 		}
 	}
+
 	for _, c := range firstChanges(changes) {
 		observations = append(observations, c.observe(w.Fault, c.source(changes)))
 	}
@@ -55,6 +56,7 @@ func (r *rule) changeIn(fault evidence.Range) (pathChange, bool) {
 	if c.strength() >= presentStrength {
 		return c, c.broken()
 	}
+
 	first := r.trials.hits()[0].time()
 	c.comparison = r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})
 	return c, c.truncated() && c.broken()
@@ -71,6 +73,7 @@ func (x *index) pathEpisodes() (episodes []symptom.Episode) {
 			}
 		}
 	}
+
 	for _, c := range firstChanges(filter(changes, pathChange.harmful)) {
 		episodes = append(episodes, c.episode(symptom.CodePath, c.source(changes), ""))
 	}
@@ -89,6 +92,7 @@ func (c pathChange) truncated() bool {
 	if !c.switched() {
 		return false
 	}
+
 	skipped := c.skippedCalls()
 	return slices.ContainsFunc(skipped, func(o *call) bool { return o.peer != skipped[0].peer })
 }
@@ -104,6 +108,7 @@ func (c pathChange) skippedCalls() []*call {
 	if c.example == nil {
 		return nil
 	}
+
 	m := c.typical()
 	return filter(c.example.calls, func(usual *call) bool { return !usual.Connect && !slices.ContainsFunc(m.calls, usual.sameSite) })
 }
@@ -120,6 +125,7 @@ func (c pathChange) observe(fault evidence.Range, source string) symptom.Observa
 		// A change that ends during the fault explains only a part of it.
 		o.Score *= c.trials.compare(fault).during.ratio()
 	}
+
 	o.Instances, o.Template = c.confinedTo(), c.step.template
 	o.Statement = c.sentence("requests to "+c.operation.String(), c.describe())
 	if source != c.operation.entity {

@@ -38,6 +38,7 @@ func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
 		if slices.ContainsFunc(t.Spans, func(s evidence.Span) bool { return isRejected(&s) }) {
 			out[i].Spans = slices.Clone(t.Spans)
 		}
+
 		for j := range t.Spans {
 			s := &out[i].Spans[j]
 			if entity := x.responder(s); x.rejects[entity] && (isRejected(s) || s.Marks&spanclass.Excluded == 0) {
@@ -49,6 +50,7 @@ func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
 			}
 		}
 	}
+
 	for op, group := range responses.all() {
 		ts := trials(group)
 		for _, r := range ts.runs() {
@@ -82,6 +84,7 @@ func (ts trials) removesRoute(r comparison) bool {
 	for _, t := range r.period[len(r.period)/2:] {
 		succeeds[t.Name] = succeeds[t.Name] || !t.hit
 	}
+
 	onset := r.extent().Start
 	misses := filter(ts, func(t trial) bool { return !t.hit && t.time() <= onset && t.time() > onset.Add(-maxGap) })
 	removed := filter(misses, func(t trial) bool { return !succeeds[t.Name] })

@@ -60,14 +60,17 @@ func (x *index) pathsOf(op operation, requests []*request) *paths {
 			byStep.add(o.step, i)
 		}
 	}
+
 	for s, members := range byStep.all() {
 		if !s.problem && (len(members) < minTrials || len(p.columns) >= maxSteps) {
 			continue
 		}
+
 		c := column{step: s, counts: make([]int32, len(p.members))}
 		for _, i := range members {
 			c.counts[i]++
 		}
+
 		c.support = len(slices.Compact(members))
 		p.columns = append(p.columns, c)
 	}
@@ -85,6 +88,7 @@ func (p *paths) rules() (rules []*rule) {
 			rules = append(rules, p.newRule(column{}, c, func(count int32) bool { return count > repeatFactor*usual }))
 		}
 	}
+
 	branches := p.branches()
 	for _, c := range branches {
 		for _, anchor := range slices.Concat([]column{{}}, branches, p.routes(c, branches)) {
@@ -124,6 +128,7 @@ func (p *paths) routes(c column, branches []column) (anchors []column) {
 	if c.peer == "" || !slices.ContainsFunc(p.members, func(m *request) bool { return len(m.calls) == 0 }) {
 		return nil
 	}
+
 	for _, branch := range branches {
 		anchor := column{counts: make([]int32, len(p.members))}
 		for i, m := range p.members {
@@ -131,6 +136,7 @@ func (p *paths) routes(c column, branches []column) (anchors []column) {
 				anchor.counts[i] = 1
 			}
 		}
+
 		anchors = append(anchors, anchor)
 	}
 	return anchors
@@ -167,6 +173,7 @@ func (r *rule) divergence(m *request) time.Duration {
 		// A log record may carry the later time at which it was collected.
 		return min(m.steps[m.position(r.step)].offset, end(m.Span))
 	}
+
 	skipped := r.example.position(r.step)
 	for _, o := range m.steps {
 		// Logs and spans have clocks of different precision, so their relative order is unreliable.

@@ -63,9 +63,11 @@ func (ts trials) runsAfter(before tally) (runs []comparison) {
 			// A short baseline may underestimate the ratio. Doubling it keeps the cost at n log n.
 			skip = min(r.during.n, before.n)
 		}
+
 		for _, t := range ts[:skip] {
 			before.add(t)
 		}
+
 		ts = ts[skip:]
 	}
 	return runs
@@ -93,6 +95,7 @@ func (ts trials) run(before tally, affected float64) comparison {
 			peak = level
 		}
 	}
+
 	r.during = r.period.tally()
 	return r
 }
@@ -113,6 +116,7 @@ func (ts trials) replacedIn(period evidence.Range) (share, score float64) {
 	if previous.during.n < minTrials {
 		return 1, 0
 	}
+
 	before, during := previous.during, ts.compare(period).during
 	scale := period.Duration().Seconds() / period.Start.Sub(previous.extent().Start).Seconds()
 	expected := scale * (before.weight - before.hitWeight)

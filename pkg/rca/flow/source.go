@@ -26,6 +26,7 @@ func firstChanges(changes []pathChange) (first []pathChange) {
 		}
 	}
 	slices.SortStableFunc(changes, func(a, b pathChange) int { return cmp.Compare(b.significance(), a.significance()) })
+
 	for _, c := range changes {
 		own := filter(c.period.hits(), func(t trial) bool { return origins[t.trace] == t.Entity })
 		duplicate := func(o pathChange) bool { return o.operation == c.operation && o.extent().Overlaps(c.extent()) }
@@ -42,6 +43,7 @@ func (c pathChange) lastAnswer() *request {
 	if len(m.calls) == 0 || len(c.skippedCalls()) == 0 {
 		return nil
 	}
+
 	last := m.calls[len(m.calls)-1]
 	if last.async() || last.Offset >= c.divergence(m) {
 		return nil
@@ -57,10 +59,12 @@ func (c pathChange) source(changes []pathChange) string {
 	if callee == nil {
 		return c.operation.entity
 	}
+
 	stopsThere := func(o pathChange) bool {
 		if o.operation.entity == c.operation.entity || !o.extent().Overlaps(c.extent()) {
 			return false
 		}
+
 		other := o.lastAnswer()
 		return other != nil && other.Entity == callee.Entity
 	}

@@ -80,9 +80,11 @@ func (n *node) serve(t *evidence.Trace, parent int, start time.Duration) time.Du
 		Offset: start, Critical: n.self, Failed: n.err != "", Error: n.err,
 	})
 	n.reject(&t.Spans[i])
+
 	for _, template := range n.logs {
 		t.Logs = append(t.Logs, evidence.Log{Template: template, Span: i, Offset: start})
 	}
+
 	duration := n.self
 	for _, callee := range n.calls {
 		duration += callee.call(t, i, start+duration)
@@ -90,6 +92,7 @@ func (n *node) serve(t *evidence.Trace, parent int, start time.Duration) time.Du
 	if n.handler != "" {
 		t.Spans = append(t.Spans, evidence.Span{Parent: i, Entity: n.entity, Name: n.handler, Offset: start + duration})
 	}
+
 	t.Spans[i].Duration = duration
 	return duration
 }
@@ -148,6 +151,7 @@ func (r recording) snapshot() *evidence.Snapshot {
 		if r.fault != nil && r.window().Fault.Contains(timeOf(i)) {
 			r.fault(s)
 		}
+
 		for _, root := range slices.DeleteFunc([]*node{s.web, s.extra}, func(n *node) bool { return n == nil }) {
 			t := evidence.Trace{ID: strconv.Itoa(i), Start: timeOf(i), Weight: 1}
 			root.serve(&t, -1, 0)

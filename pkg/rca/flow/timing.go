@@ -60,6 +60,7 @@ func (ss samples) quantile(q float64) (value time.Duration) {
 		if rest > 0 {
 			value = s.mean()
 		}
+
 		rest -= weightOf(s.request.trace)
 	}
 	return value
@@ -82,6 +83,7 @@ func (t *timings) record(c component, r *request, d, critical time.Duration) {
 	if n := len(*ss); n == 0 || (*ss)[n-1].request.trace != r.trace {
 		*ss = append(*ss, sample{request: r})
 	}
+
 	last := &(*ss)[len(*ss)-1]
 	last.total += max(0, d)
 	last.critical += critical
@@ -95,6 +97,7 @@ func (x *index) timings() *timings {
 			if !r.logsOnly && r.Marks&spanclass.LongRunning == 0 {
 				t.record(component{symptom.SelfTime, op.entity, "", op.name}, r, r.selfTime(), r.critical)
 			}
+
 			for _, c := range r.calls {
 				if c.Connect && c.responsible() == op.entity {
 					t.record(component{symptom.PoolWait, op.entity, c.peer, op.name}, r, c.Duration, c.critical)
@@ -102,6 +105,7 @@ func (x *index) timings() *timings {
 			}
 		}
 	}
+
 	for e, calls := range x.calls.all() {
 		for _, c := range calls {
 			switch {

@@ -48,6 +48,7 @@ func (ts trials) with(r *request, hit bool) trials {
 	if len(ts) == 0 || ts[len(ts)-1].trace != r.trace {
 		return append(ts, trial{request: r, hit: hit})
 	}
+
 	last := &ts[len(ts)-1]
 	last.repeated = true
 	if hit && !last.hit {
@@ -95,6 +96,7 @@ func (c *tally) add(t trial) {
 	if t.repeated {
 		c.repeated++
 	}
+
 	c.weight += weightOf(t.trace)
 	if t.hit {
 		c.hits++
@@ -110,6 +112,7 @@ func fisher(a, b tally) float64 {
 	if b.hits*a.n <= a.hits*b.n {
 		return 0
 	}
+
 	choose := func(n, k int) float64 { return combin.LogGeneralizedBinomial(float64(n), float64(k)) }
 	hits := a.hits + b.hits
 	first := choose(a.n, a.hits) + choose(b.n, b.hits) - choose(a.n+b.n, hits)
@@ -206,6 +209,7 @@ func (c comparison) confinedTo() (instances []string) {
 			byInstance.add(t.Instance, t)
 		}
 	}
+
 	excess := func(ts trials) float64 { return ts.tally().ratio() - c.before.ratio() }
 	var affected, normal trials
 	overall := excess(c.period)

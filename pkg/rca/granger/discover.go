@@ -31,6 +31,7 @@ func Discover(series [][]float64, maxLag int, falseDiscoveryRate float64) ([]Lin
 	if maxLag < 1 {
 		return nil, ErrTooShort
 	}
+
 	usable, indexes := prepare(series, maxLag)
 	lag, fits := selectLag(usable, maxLag)
 	var links []Link
@@ -43,6 +44,7 @@ func Discover(series [][]float64, maxLag int, falseDiscoveryRate float64) ([]Lin
 			}
 		}
 	}
+
 	for i, q := range AdjustFDR(pValues) {
 		links[i].Q = q
 	}
@@ -74,6 +76,7 @@ func selectLag(series [][]float64, maxLag int) (bestLag int, best []*fit) {
 		if err != nil {
 			break // higher orders are singular too
 		}
+
 		fits, aic := make([]*fit, len(series)), 0.0
 		for i, s := range series {
 			fits[i] = d.fit(s[maxLag:])

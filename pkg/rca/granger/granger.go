@@ -31,6 +31,7 @@ func validate(series [][]float64, lag int) error {
 	if lag < 1 {
 		return fmt.Errorf("lag must be at least 1, got %d", lag)
 	}
+
 	for i, s := range series {
 		if len(s) != len(series[0]) {
 			return fmt.Errorf("series %d must have %d values, got %d", i, len(series[0]), len(s))
@@ -68,11 +69,13 @@ func ADF(x []float64, lags int) (statistic, critical float64, err error) {
 	if err := validate([][]float64{x}, lags+1); err != nil {
 		return 0, 0, err
 	}
+
 	dx := difference(x)
 	d, err := newDesign(append([][]float64{x[lags:len(dx)]}, lagged([][]float64{dx}, lags, lags)...))
 	if err != nil {
 		return 0, 0, err
 	}
+
 	f := d.fit(dx[lags:])
 	r, err := f.test(0, 1)
 	n := float64(len(dx) - lags)

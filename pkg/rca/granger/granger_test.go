@@ -57,17 +57,20 @@ func (r *reference) series(name string) []float64 {
 func TestFTestMatchesReference(t *testing.T) {
 	r := load(t)
 	require.Len(t, r.Tests, 16)
+
 	for _, want := range r.Tests {
 		x, y := r.series(want.Cause), r.series(want.Effect)
 		if want.Differences {
 			x, y = difference(x), difference(y)
 		}
+
 		got, err := testPair(x, y, want.Lag)
 		require.NoError(t, err)
 		require.Equal(t, [2]int{want.DF1, want.DF2}, [2]int{got.DF1, got.DF2})
 		require.InEpsilon(t, want.F, got.F, 1e-9)
 		require.InEpsilon(t, want.P, got.P, 1e-9)
 	}
+
 	for _, want := range r.Tails {
 		require.InEpsilon(t, want.P, upperTail(want.F, want.DF1, want.DF2), 1e-9)
 	}
@@ -76,6 +79,7 @@ func TestFTestMatchesReference(t *testing.T) {
 func TestADFMatchesReference(t *testing.T) {
 	r := load(t)
 	require.NotEmpty(t, r.ADF.Tests)
+
 	for _, want := range r.ADF.Tests {
 		statistic, critical, err := ADF(r.series(want.Series), want.Lags)
 		require.NoError(t, err)
@@ -110,9 +114,11 @@ func TestDegenerateInput(t *testing.T) {
 func TestDiscoverOmitsIndirectAndSpuriousLinks(t *testing.T) {
 	const a, b, c, walk, otherWalk, constant, duplicate = 0, 1, 2, 3, 4, 5, 6
 	random, s := rand.New(rand.NewPCG(1, 2)), make([][]float64, 7)
+
 	for i := range s {
 		s[i] = make([]float64, 400)
 	}
+
 	for i := 2; i < 400; i++ {
 		s[a][i] = random.NormFloat64()
 		s[b][i] = 0.8*s[a][i-2] + random.NormFloat64()
@@ -121,6 +127,7 @@ func TestDiscoverOmitsIndirectAndSpuriousLinks(t *testing.T) {
 		s[otherWalk][i] = s[otherWalk][i-1] + 1 + random.NormFloat64()
 		s[constant][i-2], s[constant][i], s[duplicate][i] = 0.1, 0.1, 2*s[a][i]
 	}
+
 	pairwise, err := testPair(s[a], s[c], 3)
 	require.NoError(t, err)
 	require.Less(t, pairwise.P, 1e-6)
@@ -142,6 +149,7 @@ func testPair(x, y []float64, lag int, conditions ...[]float64) (Result, error) 
 	if err := validate(series, lag); err != nil {
 		return Result{}, err
 	}
+
 	d, err := newDesign(lagged(series, lag, lag))
 	if err != nil {
 		return Result{}, err

@@ -29,6 +29,7 @@ func newDesign(columns [][]float64) (*design, error) {
 	if d.residualDF < 1 {
 		return nil, ErrTooShort
 	}
+
 	d.regressors = mat.NewDense(len(columns), len(columns[0]), nil)
 	for i, c := range columns {
 		d.regressors.SetRow(i, standardize(c))
@@ -47,6 +48,7 @@ func standardize(x []float64) []float64 {
 	if slices.Min(x) == slices.Max(x) {
 		return make([]float64, len(x))
 	}
+
 	x = slices.Clone(x)
 	floats.AddConst(-stat.Mean(x, nil), x)
 	floats.Scale(1/floats.Norm(x, 2), x)
@@ -79,6 +81,7 @@ func (f *fit) test(from, to int) (Result, error) {
 	if scaled.SolveVec(f.inverse.SliceSym(from, to), coefficients) != nil {
 		return Result{}, ErrSingular
 	}
+
 	increase, r := max(0, mat.Dot(coefficients, &scaled)), Result{DF1: to - from, DF2: f.residualDF}
 	switch {
 	case f.rss > exactFit:
@@ -86,6 +89,7 @@ func (f *fit) test(from, to int) (Result, error) {
 	case increase > exactFit:
 		r.F = math.Inf(1)
 	}
+
 	r.P = upperTail(r.F, r.DF1, r.DF2)
 	return r, nil
 }

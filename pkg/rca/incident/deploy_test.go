@@ -43,8 +43,10 @@ func TestSimultaneousDeploysAreSeparateIncidents(t *testing.T) {
 			s.deploy(name, release{"1", 0, start}, release{"2", start, ongoing})
 			want = append(want, name)
 		}
+
 		incidents := s.analyze()
 		checkCauses(t, incidents, want...)
+
 		for _, i := range incidents {
 			require.Equal(t, knowledge.BadDeploy, i.Diagnosis.Causes[0].Kind)
 			require.Equal(t, rank.Likely, i.Diagnosis.Verdict, "no old instance ran at the same time")

@@ -76,11 +76,13 @@ func Find(in Input) []Diagnosed {
 			all = append(all, traced)
 		}
 	}
+
 	f.significant = all.filter(f.isSignificant)
 	groups := f.groupByOnset(slices.DeleteFunc(all, f.isPause))
 	for _, g := range groups {
 		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - episode.Resolution) / 2), End: g.fault.End})
 	}
+
 	groups = slices.DeleteFunc(groups, f.isHarmless)
 	var incidents []Diagnosed
 	for _, g := range f.separate(relevant(groups, in.Snapshot.Range)) {
@@ -88,6 +90,7 @@ func Find(in Input) []Diagnosed {
 			incidents = append(incidents, Diagnosed{f.incident(g), f.diagnosisOf(g)})
 		}
 	}
+
 	incidents = append(incidents, f.lostTelemetry(lost, incidents)...)
 	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
 	return incidents
@@ -173,9 +176,11 @@ func newFinder(in Input) *finder {
 			f.measured[cmp.Or(p.Peer, p.Entity)] = true
 		}
 	}
+
 	for _, e := range s.Edges {
 		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
 	}
+
 	for i := range s.Series {
 		if times := s.Series[i].Times; len(times) > 0 {
 			start, entity := times[0].Add(-episode.Resolution), s.Series[i].Entity
@@ -186,6 +191,7 @@ func newFinder(in Input) *finder {
 	if len(s.Traces) > 0 {
 		f.first = min(f.first, s.Traces[0].Start-1)
 	}
+
 	for _, k := range in.Known {
 		f.abnormal = append(f.abnormal, k.Window.Fault)
 	}
@@ -224,6 +230,7 @@ func (g *group) symptoms() []symptom.Episode {
 			index[key] = len(symptoms)
 			symptoms = append(symptoms, e.Episode)
 		}
+
 		s := &symptoms[index[key]]
 		s.Range.End = max(g.fault.Start, min(g.fault.End, max(s.Range.End, e.Range.End)))
 		s.Range.Start = max(g.fault.Start, min(s.Range.Start, e.Range.Start, s.Range.End))
@@ -242,6 +249,7 @@ func (f *finder) window(fault evidence.Range) symptom.Window {
 			normal[0].Start = max(normal[0].Start, e.Range.Start)
 		}
 	}
+
 	for _, r := range f.abnormal {
 		rest := subtract(normal, evidence.Range{Start: r.Start.Add(-episode.Resolution), End: r.End.Add(2 * episode.Resolution)})
 		if len(rest) > 0 {

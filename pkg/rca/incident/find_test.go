@@ -185,6 +185,7 @@ func TestSilenceIsJudgedByDemand(t *testing.T) {
 				s.Entities = append(s.Entities, evidence.Entity{ID: peer, Kind: evidence.Queue})
 				s.Edges = append(s.Edges, evidence.Edge{Caller: peer, Callee: "api", Async: true})
 			}
+
 			s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: peer, Async: test.queue})
 			s.add(evidence.Series{Entity: "web", Peer: peer, Source: evidence.Spans, Signal: evidence.Errors}, window, test.errors, test.calls)
 			if test.backlogOf != "" {
@@ -197,6 +198,7 @@ func TestSilenceIsJudgedByDemand(t *testing.T) {
 					got = append(got, "lost")
 					continue
 				}
+
 				got = append(got, i.Diagnosis.Causes[0].Entity)
 				if test.queue && i.Diagnosis.Verdict == rank.Confirmed {
 					t.Error("silence confirmed a cause")
@@ -231,6 +233,7 @@ func TestLongOutageKeepsItsOnsetAndBaseline(t *testing.T) {
 				if check(t, found, want); t.Failed() {
 					t.Fatalf("at second %d", end)
 				}
+
 				known = []incident.Known{{Window: found[0].Window, Ongoing: true}}
 			}
 		})
@@ -255,6 +258,7 @@ func TestImpactCountsEachRequestOnce(t *testing.T) {
 		if len(found) != 1 {
 			t.Fatalf("got %d incidents, want 1", len(found))
 		}
+
 		found[0].Impact.Series = nil
 		if got := found[0]; !reflect.DeepEqual(got.Impact, test.impact) || got.Severity != test.severity {
 			t.Errorf("got %s: %v, want %s: %v", got.Severity, got.Impact, test.severity, test.impact)
@@ -327,6 +331,7 @@ func TestTwoSparseSamplesOpenAnIncident(t *testing.T) {
 		s := newSystem(onset + 600)
 		s.gauge("api", "latency_ms", 300, constant(190).with(420, onset, ongoing))
 		s.gauge("web", "latency_ms", 300, constant(90).with(130, onset, ongoing))
+
 		for i := range 100 {
 			s.gauge(fmt.Sprint("service", i), "latency_ms", 300, constant(50))
 		}

@@ -141,6 +141,7 @@ func (f *finder) newGroup(es episodes) *group {
 		// The precise signal has ended, and another one shows the rest of the fault.
 		g.fault.End, g.ongoing = significant.quantile(1, endOf), significant.ongoing()
 	}
+
 	g.fault.End = max(g.fault.End, g.fault.Start.Add(g.step))
 	return g
 }

@@ -43,6 +43,7 @@ func worstSeries(harms []harm, d time.Duration) *evidence.Series {
 	if len(harms) == 0 {
 		return nil
 	}
+
 	level := func(h harm) int { return slices.Index([]Severity{Info, Warning, Critical}, h.severity(d)) }
 	worst := slices.MaxFunc(harms, func(a, b harm) int {
 		return cmp.Or(level(a)-level(b), cmp.Compare(a.failed/a.requests, b.failed/b.requests), cmp.Compare(a.slowdown, b.slowdown))
@@ -61,6 +62,7 @@ func combine(all []*series.Prepared, signal evidence.Signal) *evidence.Series {
 		out.Times = evidence.Union(out.Times, p.Times)
 		interval = min(interval, baseline.Interval(p.Times)*9/10) // excludes the previous point despite jitter
 	}
+
 	for _, t := range out.Times {
 		out.Values = append(out.Values, summarize(all, 0, evidence.Range{Start: t.Add(-max(interval, time.Second)), End: t}).mean)
 	}
@@ -87,12 +89,14 @@ func (f *finder) harmOf(g *group, entity string, w symptom.Window) (harms []harm
 			all[p.Kind] = append(all[p.Kind], p)
 		}
 	}
+
 	hasFailures := slices.ContainsFunc(g.episodes, isFailure)
 	hasDelays := !g.episodes.all(isFailure)
 	for _, operation := range slices.Backward(slices.Sorted(maps.Keys(byOperation))) {
 		if operation == "" && len(harms) > 0 {
 			break
 		}
+
 		h := harm{operation: operation}
 		if hasFailures {
 			h.addFailures(byOperation[operation][symptom.Errors], w)
@@ -145,6 +149,7 @@ func (h *harm) addDelays(latencies []*series.Prepared, w symptom.Window, limit f
 	if usual <= 0 || during.mean < slowFactor*usual || share <= 0 || h.counted && share*h.requests < minAffected {
 		return
 	}
+
 	h.slow = share * h.requests
 	h.latencies = latencies
 	h.slowdown = during.mean / usual
@@ -163,6 +168,7 @@ func (h *harm) setRequests(s summary) {
 func (f *finder) slowShare(entity, operation string, w symptom.Window) float64 {
 	const minSamples, usualQuantile = 20, 0.95
 	var before, during, weights []float64
+
 	for _, t := range f.Snapshot.Traces {
 		i := slices.IndexFunc(t.Spans, func(s evidence.Span) bool { return s.Entity == entity && s.Name == operation && s.Marks == 0 })
 		switch {
@@ -205,6 +211,7 @@ func summarize(all []*series.Prepared, limit float64, ranges ...evidence.Range) 
 					weight = p.Counts[i]
 					s.requests += weight
 				}
+
 				total += weight
 				s.mean += weight * p.Values[i]
 				if p.Values[i] > limit {

@@ -17,6 +17,7 @@ func (s *system) operation(entity, name string, rate float64, errors curve) {
 
 func (s *system) onlyIncident(t *testing.T) incident.Incident {
 	t.Helper()
+
 	found := s.analyze()
 	require.Len(t, found, 1)
 	return found[0].Incident
@@ -66,13 +67,16 @@ func TestLateMessagesBecomeCritical(t *testing.T) {
 func TestSlowRequestsAreCountedInTraces(t *testing.T) {
 	s := newSystem(200)
 	s.chain(constant(10), healthy("web").slow(100, ongoing))
+
 	latency := evidence.Series{Entity: "web", Operation: "GET /", Source: evidence.Spans, Signal: evidence.Latency}
 	s.add(latency, window, constant(0.02).with(0.4, 100, ongoing), constant(50))
+
 	for second := 1; second <= 200; second++ {
 		seconds := s.noisy(constant(0.02))(second)
 		if second > 100 && second%5 == 0 {
 			seconds = 1.92
 		}
+
 		span := evidence.Span{Parent: -1, Entity: "web", Name: "GET /", Kind: 2, Duration: time.Duration(seconds * float64(time.Second))}
 		s.Traces = append(s.Traces, evidence.Trace{Start: at(second), Weight: 10, Spans: []evidence.Span{span}})
 	}
@@ -134,6 +138,7 @@ func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {
 	add("/", "200", constant(6000))
 	add("/pay", "200", constant(20).with(0, 900, ongoing))
 	add("/pay", "500", constant(0).with(20, 900, ongoing))
+
 	found := s.onlyIncident(t)
 	require.Equal(t, incident.Critical, found.Severity)
 	require.InDelta(t, 100, found.Impact.Requests, 0)
@@ -157,6 +162,7 @@ func TestSeriesOfTheImpactCoversAllInstances(t *testing.T) {
 		s.requestMetric(instance, "/pay", "200", constant(100).with(100-failed, 300, ongoing))
 		s.requestMetric(instance, "/pay", "500", constant(0).with(failed, 300, ongoing))
 	}
+
 	ratios := s.onlyIncident(t).Impact.Series.Values
 	require.InDelta(t, 0, ratios[0], 0.001)
 	require.InDelta(t, 0.5, ratios[len(ratios)-1], 0.001)

@@ -87,6 +87,7 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 			inner = append(inner, f.harmOf(g, entity, w)...)
 		}
 	}
+
 	entries = append(entries, f.harmOfQueues(g, w)...)
 	for _, h := range entries {
 		severity = MaxSeverity(severity, h.severity(w.Fault.Duration()))
@@ -96,6 +97,7 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 			impact.Slowed += math.Round(h.slow)
 		}
 	}
+
 	for _, h := range inner {
 		// A proxy has one operation for all routes, so failures that reach it are judged where they
 		// have a route. Those that retries or fallbacks hide from users are not critical.
@@ -105,6 +107,7 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 			severity = MaxSeverity(severity, Warning)
 		}
 	}
+
 	impact.Series = cmp.Or(worstSeries(entries, w.Fault.Duration()), worstSeries(inner, w.Fault.Duration()))
 	return impact, severity
 }
@@ -124,6 +127,7 @@ func (i Impact) String() string {
 	if len(i.Entities) == 1 {
 		affected = "1 service is affected"
 	}
+
 	switch {
 	case i.Failed > 0 && i.Slowed > 0:
 		return fmt.Sprintf("%s; about %.0f of %.0f requests failed and up to %.0f were slow.", affected, i.Failed, i.Requests, i.Slowed)

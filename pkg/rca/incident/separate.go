@@ -40,11 +40,14 @@ func (f *finder) separate(groups []*group) []*group {
 			f.merge(owner, g)
 			continue
 		}
+
 		for _, a := range active {
 			f.handOver(a, g)
 		}
+
 		faults = append(faults, g)
 	}
+
 	for _, g := range faults {
 		faults = append(faults, f.splitSimultaneous(g, faults)...)
 	}
@@ -84,6 +87,7 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 	if len(active) == 0 {
 		return nil
 	}
+
 	latest := active[len(active)-1]
 	if g.trails(latest) {
 		return latest
@@ -92,6 +96,7 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		if f.lastsInto(latest, g) {
 			g.background = evidence.Range{Start: latest.fault.Start, End: g.fault.Start}
 		}
+
 		g.cause = causeOf(f.diagnosisOf(g))
 		return nil
 	}
@@ -173,11 +178,13 @@ func (f *finder) isHidden(g *group, active []*group) bool {
 	if len(distinct) == 0 {
 		return false
 	}
+
 	cause := causeOf(f.diagnoseAgainst(g.opening, background))
 	known := slices.ContainsFunc(active, func(a *group) bool { return f.initialCause(a) == cause })
 	if known || len(distinct.at(cause)) == 0 || !f.isNew(cause, g, active) {
 		return false
 	}
+
 	g.cause, g.background = cause, background
 	return true
 }
@@ -214,6 +221,7 @@ func (f *finder) isReplaced(a, g *group) bool {
 	for _, e := range f.core(a) {
 		kinds[e.Kind] = true
 	}
+
 	own := g.episodes.at(f.initialCause(a)).filter(f.isSignificant)
 	return !f.lastsInto(a, g) && slices.ContainsFunc(own, isLocal) &&
 		!slices.ContainsFunc(own, func(e episode.Episode) bool { return kinds[e.Kind] })
@@ -248,14 +256,17 @@ func (f *finder) handOver(a, g *group) {
 		if core.ongoing() {
 			return
 		}
+
 		end = min(a.fault.End, core.quantile(1, endOf))
 	}
+
 	a.fault.End, a.ongoing = end, false
 	for i := range a.episodes {
 		e := &a.episodes[i]
 		if e.Range.End.Sub(end) > max(propagation, e.Step) {
 			g.episodes = append(g.episodes, *e)
 		}
+
 		e.Range.End, e.Ongoing = min(e.Range.End, end), false
 	}
 }
@@ -273,6 +284,7 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 		if cause == primary || covered || !slices.ContainsFunc(own, f.isDecisive) || len(rest.at(primary)) == 0 {
 			continue
 		}
+
 		part := f.newGroup(own)
 		part.episodes = append(part.episodes, rest.filter(func(e episode.Episode) bool {
 			return location(e) != primary && slices.Contains(d.Causes[0].Affected, location(e))
@@ -299,6 +311,7 @@ func (f *finder) faultsIn(r evidence.Range) []rank.Diagnosis {
 		d = f.Diagnose(f.window(r), f.focus(r), f.usualEntities(r))
 		f.diagnoses[r] = d
 	}
+
 	faults := append([]rank.Diagnosis{d}, d.Concurrent...)
 	faults[0].Concurrent = nil
 	return faults
@@ -313,6 +326,7 @@ func (f *finder) diagnosisOf(g *group) rank.Diagnosis {
 	if g.cause == "" {
 		return f.closestFault(g, g.fault)
 	}
+
 	for _, r := range []evidence.Range{g.fault, g.opening} {
 		for _, d := range f.faultsIn(r) {
 			if causeOf(d) == g.cause {

@@ -19,6 +19,7 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 			symptoms = append(symptoms, e)
 			continue
 		}
+
 		demand := series.DemandOf(f.Snapshot, f.Prepared, e.Entity, e.Range)
 		if demand == series.MetDemand || demand == series.UnknownDemand && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range) {
 			lost = append(lost, e)
@@ -42,9 +43,11 @@ func (f *finder) runsContinuously(id string) bool {
 			if s.Entity == id && (s.Kind == server || s.Kind == consumer) {
 				return true
 			}
+
 			traced = traced || s.Entity == id
 		}
 	}
+
 	isHost := func(e evidence.Entity) bool { return e.ID == id && e.Kind == evidence.Host }
 	hasRequests := func(p series.Prepared) bool {
 		return p.Entity == id && !p.Client && (p.Class == semantics.Traffic || p.Class == semantics.Latency)
@@ -64,6 +67,7 @@ func (f *finder) lostTelemetry(lost episodes, others []Diagnosed) (incidents []D
 		if !g.overlaps(f.Snapshot.Range) {
 			continue
 		}
+
 		i := Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: Info, Episodes: g.symptoms(), TelemetryLost: true}
 		for _, e := range i.Episodes {
 			i.Impact.Entities = append(i.Impact.Entities, e.Entity)

@@ -52,6 +52,7 @@ func (s *system) add(series evidence.Series, step int, value, count curve) {
 			}
 		}
 	}
+
 	s.Series = append(s.Series, series)
 	if i := slices.IndexFunc(s.Entities, func(e evidence.Entity) bool { return e.ID >= series.Entity }); i < 0 {
 		s.Entities = append(s.Entities, evidence.Entity{ID: series.Entity, Kind: evidence.Service})
@@ -143,6 +144,7 @@ func check(t *testing.T, incidents []rca.Incident, want ...outcome) {
 		if i.Ongoing {
 			o.end = ongoing
 		}
+
 		got = append(got, o)
 		for _, other := range incidents {
 			if slices.ContainsFunc(i.Window.Baseline, other.Window.Fault.Overlaps) {
@@ -158,6 +160,7 @@ func check(t *testing.T, incidents []rca.Incident, want ...outcome) {
 // checkCauses compares the first causes of the incidents with a sorted list.
 func checkCauses(t *testing.T, incidents []rca.Incident, want ...string) {
 	t.Helper()
+
 	got := make([]string, len(incidents))
 	for i := range incidents {
 		if causes := incidents[i].Diagnosis.Causes; len(causes) > 0 {

@@ -29,6 +29,7 @@ var builtIn = sync.OnceValue(func() *Base {
 	if err := yaml.Unmarshal([]byte(defaultYAML), b); err != nil {
 		panic(err) // the file is embedded and tested
 	}
+
 	for _, f := range b.Faults {
 		f.setDefaults()
 	}
@@ -85,22 +86,26 @@ func (b *Base) addDocument(file string, root *yaml.Node) (err error) {
 	if err := strictyaml.Decode(root, &document); err != nil {
 		return err
 	}
+
 	for i := range document.Symptoms {
 		if err := b.addSymptom(&document.Symptoms[i]); err != nil {
 			return err
 		}
 	}
+
 	for i := range document.Faults {
 		if err := b.addFault(&document.Faults[i]); err != nil {
 			return err
 		}
 	}
 	maps.Copy(b.Aliases, document.Aliases)
+
 	for _, alias := range slices.Sorted(maps.Keys(b.Aliases)) {
 		if target := b.Aliases[alias]; target == "" || b.Aliases[target] != "" {
 			return strictyaml.Errorf(root, "aliases", "%s must refer to an entity that is not an alias, got %q", alias, target)
 		}
 	}
+
 	b.Metrics, err = b.Metrics.Extend(file, document.Metrics, b.checkState)
 	return err
 }
@@ -113,6 +118,7 @@ func (b *Base) addSymptom(node *yaml.Node) error {
 	if err := validateSymptom(node, s); err != nil {
 		return err
 	}
+
 	s.Description = cmp.Or(s.Description, string(s.Name))
 	b.Symptoms = append(slices.DeleteFunc(b.Symptoms, func(old *Symptom) bool { return old.Name == s.Name }), s)
 	return nil
@@ -137,6 +143,7 @@ func (f *Fault) setDefaults() {
 	if f.Expected == nil {
 		f.Expected = map[symptom.Kind]float64{}
 	}
+
 	for _, name := range slices.Concat(f.Required...) {
 		f.Expected[name] = cmp.Or(f.Expected[name], requiredProbability)
 	}

@@ -57,6 +57,7 @@ func validateFault(node *yaml.Node, f *Fault) error {
 	case f.Induces != "" && f.Induces != EffectLoad && f.Induces != EffectStall:
 		return strictyaml.Errorf(node, "induces", "must be %s or %s, got %q", EffectLoad, EffectStall, f.Induces)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Expected)) {
 		if p := f.Expected[name]; !(p > 0 && p < 1) {
 			return strictyaml.Errorf(node, "expected", "%s must be above 0 and below 1, got %v", name, p)
@@ -76,6 +77,7 @@ func (b *Base) validateReferences(node *yaml.Node, f *Fault) error {
 		return nil
 	}
 	required := slices.Concat(f.Required...)
+
 	for _, name := range f.Contradicting {
 		if slices.Contains(required, name) {
 			return strictyaml.Errorf(node, "contradicting", "%s is also required", name)

@@ -23,6 +23,7 @@ func (a *analysis) compareCallers(callee *node) {
 	if len(affected) != 1 || callee.reportsFault() || a.changedAtOnset(callee) || !callee.has(symptom.ErrorOrigin, symptom.CriticalPath) {
 		return
 	}
+
 	caller := affected[0]
 	hasControl := slices.ContainsFunc(callee.callers, func(n *node) bool { return a.isSpared(n, caller, callee) })
 	origin := callee.find(symptom.ErrorOrigin)
@@ -74,9 +75,11 @@ func (a *analysis) blameCaller(caller, callee *node) {
 			a.addFinding(caller, o)
 		}
 	}
+
 	for _, f := range callee.findings {
 		f.Strength = 0
 	}
+
 	for _, skipped := range caller.callees {
 		if !skipped.has(calleeKinds...) {
 			skipped.dismiss(symptom.Silence) // the requests fail before they call it

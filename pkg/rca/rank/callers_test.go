@@ -42,6 +42,7 @@ func TestCalleeIsComparedAcrossItsCallers(t *testing.T) {
 			require.Empty(t, d.Concurrent)
 		})
 	}
+
 	fewCalls := symptom.Observation{Strength: 0.1, During: 1}
 	d := failing("db").add(symptom.CallErrors, "pay>db", fewCalls).change(evidence.Restart, "api", time.Second, 0).rank()
 	require.Contains(t, d.Symptoms, "db", "the few calls of the other caller fail too")
@@ -52,6 +53,7 @@ func TestDelaysOnTheWayToOneHostAreOneFault(t *testing.T) {
 	for i := range s.snapshot.Entities[4:] {
 		s.snapshot.Entities[4+i].Instances[0].Host = "other-vm"
 	}
+
 	d := s.rank()
 	require.Equal(t, "vm", d.Causes[0].Node)
 	require.NotEqual(t, Confirmed, d.Verdict)

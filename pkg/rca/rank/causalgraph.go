@@ -33,6 +33,7 @@ func newCausalGraph(edges []causalEdge) *causalGraph {
 	slices.Sort(g.names)
 	g.names = slices.Compact(g.names)
 	slices.SortFunc(edges, func(a, b causalEdge) int { return cmp.Compare(a.Strength, b.Strength) })
+
 	for _, e := range edges {
 		cost := hopCost - math.Log(min(e.Strength, 1))
 		g.reversed.SetWeightedEdge(simple.WeightedEdge{F: g.node(e.Effect), T: g.node(e.Cause), W: cost})
@@ -67,6 +68,7 @@ func (g *causalGraph) Causes(effect string) []graphCause {
 	if start == nil {
 		return []graphCause{{Name: effect, Path: []string{effect}, Strength: 1}}
 	}
+
 	shortest := path.DijkstraFrom(start, g.reversed)
 	var causes []graphCause
 	for i, name := range g.names {
@@ -74,11 +76,13 @@ func (g *causalGraph) Causes(effect string) []graphCause {
 		if math.IsInf(shortest.WeightTo(id), 1) {
 			continue
 		}
+
 		c := graphCause{Name: name, Path: []string{name}, Strength: math.Exp(-shortest.WeightTo(id))}
 		for id != start.ID() {
 			id = g.next(&shortest, id)
 			c.Path = append(c.Path, g.names[id])
 		}
+
 		causes = append(causes, c)
 	}
 	slices.SortStableFunc(causes, func(a, b graphCause) int { return cmp.Compare(b.Strength, a.Strength) })

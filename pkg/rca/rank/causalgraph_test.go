@@ -32,16 +32,19 @@ func TestCausesMatchTransitiveClosure(t *testing.T) {
 			edges = append(edges, causalEdge{Cause: strconv.Itoa(a), Effect: strconv.Itoa(b), Strength: strength})
 			closure[a][b] = max(closure[a][b], strength)
 		}
+
 		for k := range n {
 			closure[k][k] = 1
 			for i := range n * n {
 				closure[i/n][i%n] = max(closure[i/n][i%n], closure[i/n][k]*closure[k][i%n])
 			}
 		}
+
 		causes, found := newCausalGraph(edges).Causes("0"), map[string]graphCause{}
 		for _, c := range causes {
 			found[c.Name] = c
 		}
+
 		for i := range n {
 			require.InDelta(t, closure[i][0], found[strconv.Itoa(i)].Strength, 1e-9, "%v", edges)
 		}

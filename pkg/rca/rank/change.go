@@ -45,6 +45,7 @@ func (a *analysis) assessChanges() {
 				latest[n] = a.newRollout(n, c)
 				a.assessRollout(n, latest[n], first[n])
 			}
+
 			assessed.Assessment, assessed.Implicated = latest[n].Assessment, latest[n].Implicated
 			if assessed.Implicated && first[n] == nil {
 				first[n] = latest[n]
@@ -65,6 +66,7 @@ func (a *analysis) assessConfig(n *node, c evidence.Change) Change {
 		n.coincident = true
 		return Change{c, false, assessment + " No other evidence connects them with this change."}
 	}
+
 	assessed := Change{c, coincides, assessment}
 	if coincides {
 		a.addFinding(n, n.coincidence(newConfig, assessed))
@@ -88,12 +90,14 @@ func (a *analysis) assessTiming(n *node, c evidence.Change) (assessment string, 
 	if len(n.present()) == 0 {
 		return n.name() + " has no symptoms.", false
 	}
+
 	onset, resolution := a.onset(n)
 	delay := onset.Sub(c.Time).Round(time.Second)
 	allowed := changeDelay + resolution
 	if delay < -allowed {
 		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.name(), -delay), false
 	}
+
 	subject := "a " + string(c.Kind) + " event"
 	switch c.Kind {
 	case evidence.Config, evidence.Flag:
@@ -141,6 +145,7 @@ func interval(s *evidence.Series) time.Duration {
 	if s == nil || len(s.Times) < 2 {
 		return 0
 	}
+
 	gaps := make([]time.Duration, len(s.Times)-1)
 	for i := range gaps {
 		gaps[i] = s.Times[i+1].Sub(s.Times[i])
@@ -159,9 +164,11 @@ func (a *analysis) reportChanges(cause *node) []Change {
 				c.Assessment += " This change may have caused a separate fault."
 				continue
 			}
+
 			c.Assessment = fmt.Sprintf("This change is close in time, but the fault does not originate in %s.", entity.ServiceName(c.Entity))
 		}
 	}
+
 	distance := func(c Change) time.Duration {
 		if c.Implicated {
 			return -1
@@ -194,6 +201,7 @@ func (n *node) corroborates(c evidence.Change) bool {
 	if n.has(newConfig) || slices.Contains(n.instances(), c.Instance) || n.has(symptom.CodePath) && !n.has(failureKinds...) {
 		return true
 	}
+
 	settings := settingName.FindAllString(c.Description, -1)
 	return slices.ContainsFunc(n.present(), func(f *finding) bool {
 		mentioned := func(name string) bool { return name != n.name() && strings.Contains(f.ErrorText, name) }

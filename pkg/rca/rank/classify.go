@@ -54,6 +54,7 @@ func (t typeModel) classify(n *node) {
 			mechanisms = append(mechanisms, f)
 		}
 	}
+
 	n.mechanism = typeResult{t.base.Fault(knowledge.Unknown), 1}
 	if len(mechanisms) > 0 {
 		n.mechanism = t.mostProbable(n, mechanisms)
@@ -97,8 +98,10 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 		for i, f := range faults {
 			table[i] = expected(f, found.Kind)
 		}
+
 		observed[must(network.Add([]bayesnet.Variable{kind}, table))] = bernoulli(found.Strength)
 	}
+
 	posterior := must(network.Posterior(kind, observed))
 	best := argmax(posterior)
 	return typeResult{faults[best], posterior[best]}
@@ -127,11 +130,13 @@ func (t typeModel) learnedOdds(n *node, f *knowledge.Fault) float64 {
 	if count == 0 {
 		return 1
 	}
+
 	odds := 1 + count/(f.Prior*priorExamples)
 	for _, found := range n.findings {
 		likelihood := func(p []float64) float64 { return p[0]*(1-found.Strength) + p[1]*found.Strength }
 		odds *= likelihood(t.learned(f, found.Kind)) / likelihood(expected(f, found.Kind))
 	}
+
 	limit := math.Pow(maxExampleOdds, count)
 	return max(1/limit, min(odds, limit))
 }
@@ -176,6 +181,7 @@ func normalize(values []float64) []float64 {
 	for _, v := range values {
 		total += v
 	}
+
 	for i := range values {
 		values[i] /= total
 	}

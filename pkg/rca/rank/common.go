@@ -42,10 +42,12 @@ func (a *analysis) addResolver() {
 	if !slices.ContainsFunc(destinations, isOtherName) {
 		return
 	}
+
 	name := "DNS resolver"
 	if match := resolverAddress.FindStringSubmatch(destinations[0].find(dnsErrors).ErrorText); match != nil {
 		name += " " + match[1]
 	}
+
 	resolver := a.addDependency(name, destinations...)
 	for _, n := range destinations {
 		if origin := n.find(symptom.ErrorOrigin); origin.present() {
@@ -64,12 +66,14 @@ func (a *analysis) followConnectionError(n *node) {
 	if n.Kind != evidence.Service || changed || !failedConnection.MatchString(text) {
 		return
 	}
+
 	address := networkAddress.FindString(text[strings.LastIndex(text, "dial")+1:])
 	i := slices.IndexFunc(n.callees, func(callee *node) bool {
 		return callee.has(failureKinds...) || callee.badState() != nil || address != "" && strings.HasSuffix(callee.name(), address)
 	})
 	hasUnidentified := slices.ContainsFunc(n.callees, func(callee *node) bool { return entity.Identified(callee.ID) != callee.ID })
 	var dependency *node
+
 	switch {
 	case i >= 0 && !stopped:
 		return // the causal graph connects them
@@ -84,11 +88,13 @@ func (a *analysis) followConnectionError(n *node) {
 	}
 	a.moveFindings(n, dependency, symptom.Unanswered, symptom.OwnErrors)
 	a.addFinding(dependency, derived(dependency, symptom.ErrorOrigin, "%s fails because it cannot connect to %s.", n.name(), dependency.name()))
+
 	for _, f := range dependency.findings {
 		if f.Entity == dependency.ID || f.Peer == n.ID {
 			f.ErrorText = text
 		}
 	}
+
 	n.victim = true
 	dependency.doubt = "Send the metrics of the server that the error names, to show whether it is down or its address is wrong."
 }
@@ -117,6 +123,7 @@ func (a *analysis) addDependency(id string, callers ...*node) *node {
 	for _, caller := range callers {
 		a.addEdge(caller, n)
 	}
+
 	a.nodes = slices.SortedFunc(maps.Values(a.byID), compareIDs)
 	return n
 }
@@ -140,16 +147,19 @@ func (a *analysis) findFaultyHosts() {
 				residents[i.Host] = append(residents[i.Host], n)
 			}
 		}
+
 		host := common(a.affectedInstances(n), func(i evidence.Instance) string { return i.Host })
 		if host != "" && n.Kind != evidence.Host && n.hasOwnSymptoms() {
 			affected[host] = append(affected[host], n)
 		}
 	}
+
 	for _, host := range slices.Sorted(maps.Keys(affected)) {
 		services := affected[host]
 		if len(services) < minCoincidence || 2*len(services) <= len(residents[host]) {
 			continue
 		}
+
 		healthyElsewhere := slices.ContainsFunc(services, func(n *node) bool {
 			return n.has(someInstances) && slices.ContainsFunc(n.Instances, func(i evidence.Instance) bool { return i.Host != host })
 		})
@@ -168,6 +178,7 @@ func (a *analysis) findFaultyHosts() {
 			}
 			continue
 		}
+
 		for _, n := range services {
 			n.host = host
 			if !healthyElsewhere && !exhausted {

@@ -20,6 +20,7 @@ func TestFailedLookupsOfSeveralNamesAreOneFault(t *testing.T) {
 			s.with(symptom.Errors, caller).with(symptom.CallErrors, caller+">"+callee).
 				add(symptom.ErrorOrigin, callee, symptom.Observation{Strength: 1, Score: 1 / float64(destinations), ErrorText: text})
 		}
+
 		d := s.rank()
 		require.Equal(t, want, label(d))
 		require.Empty(t, d.Concurrent)
@@ -70,6 +71,7 @@ func TestExitPointsToItsDependency(t *testing.T) {
 			s.snapshot.Entities = append(s.snapshot.Entities, evidence.Entity{ID: test.callee, Kind: evidence.External})
 			s.snapshot.Edges = append(s.snapshot.Edges, evidence.Edge{Caller: "pay", Callee: test.callee})
 		}
+
 		d := s.rank()
 		require.Equal(t, test.want, label(d))
 		if test.message == refused {

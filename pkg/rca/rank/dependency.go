@@ -54,6 +54,7 @@ func (a *analysis) attribute(n *node) {
 		all = append(all, a.sampleCalls(n, callee))
 	}
 	slices.SortStableFunc(all, func(x, y *calls) int { return cmp.Compare(x.offset, y.offset) })
+
 	for _, c := range all {
 		callee, isTraced := c.callee, c.callee.Kind == evidence.Service
 		isNewAndFailing := !isTraced && c.before.all > 0 && c.before.called == 0 && callee.has(symptom.ErrorOrigin)
@@ -97,6 +98,7 @@ func (a *analysis) blameNewAddress(n, callee *node) {
 	a.addFinding(n, o)
 	a.addFinding(n, derived(n, newConfig, "%s began to call the new address %s when it was restarted or changed.", n.name(), callee.name()))
 	callee.dismiss(impactKinds...)
+
 	for _, previous := range n.callees {
 		previous.dismiss(symptom.Silence)
 	}
@@ -181,11 +183,13 @@ func (a *analysis) sampleCalls(caller, callee *node) *calls {
 			normal = append(normal, h.duration)
 		}
 	}
+
 	usual := minPoolWait
 	if len(normal) > 0 {
 		slices.Sort(normal)
 		usual = max(usual, normal[int(usualQuantile*float64(len(normal)))])
 	}
+
 	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.duration <= longHoldFactor*usual })
 	return c
 }
@@ -202,6 +206,7 @@ func (c *calls) count(counts *traceCounts, t *evidence.Trace) (called bool) {
 		if !called && counts == &c.before {
 			c.offset += (s.Offset - c.offset) / time.Duration(counts.called+1)
 		}
+
 		called = true
 		if s.Entity == c.caller.ID && s.Error != "" && !s.Failed && !malformedRequest.MatchString(s.Error) {
 			response = s.Error
@@ -272,6 +277,7 @@ func (c *calls) fillsPool() bool {
 	if traffic == nil || !latency.present() || !c.callee.has(symptom.CriticalPath) || c.caller.has(stalls, symptom.CPU) {
 		return false
 	}
+
 	delay := latency.addedSeconds()
 	return c.caller.has(symptom.SelfTime) && delay >= minHang.Seconds() && delay*traffic.Before >= smallPool
 }

@@ -37,6 +37,7 @@ func TestEachFaultyDeployIsAFault(t *testing.T) {
 	})
 	d := s.rank()
 	causes := map[string]bool{}
+
 	for _, fault := range append(d.Concurrent, d) {
 		require.Equal(t, knowledge.BadDeploy, fault.Causes[0].Kind)
 		require.Equal(t, Likely, fault.Verdict, "no old instance ran at the same time")

@@ -37,6 +37,7 @@ func (a *analysis) deriveRetries(n *node) {
 	if n.Kind != evidence.Service || n.find(symptom.Retries) != nil || !n.lacks(symptom.TrafficUp) {
 		return
 	}
+
 	for _, callee := range n.callees {
 		if failed := n.sees(callee, symptom.CallErrors); failed.present() && failed.During > mostCalls && callee.has(symptom.TrafficUp) {
 			o := derived(n, symptom.Retries, "Most calls from %s to %s fail, and their number rose without more requests to %[1]s.", n.name(), callee.name())
@@ -53,6 +54,7 @@ func (a *analysis) deriveAmplification(n *node) {
 	if !retries.present() || a.byID[retries.Peer] == nil {
 		return
 	}
+
 	callee := a.byID[retries.Peer]
 	traffic := callee.find(symptom.TrafficUp)
 	failsFast := callee.has(symptom.OwnErrors) && !callee.has(slowKinds...) && !timeoutText.MatchString(retries.ErrorText)
@@ -60,11 +62,13 @@ func (a *analysis) deriveAmplification(n *node) {
 	if !traffic.present() || n.has(symptom.TrafficUp) {
 		return
 	}
+
 	ordinary := callee.has(symptom.SelfTime, symptom.Latency) && traffic.During < ordinaryAmplification*traffic.Before
 	if failsFast || unavailable || ordinary {
 		callee.dismiss(symptom.TrafficUp) // the load is a result of its fault
 		return
 	}
+
 	o := traffic.Observation
 	o.Kind = amplification
 	o.Entity = n.ID

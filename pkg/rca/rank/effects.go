@@ -22,6 +22,7 @@ func (n *node) discountSideEffects() {
 	if errors.present() && errors.evidence() > delay.evidence() && n.addedSeconds(symptom.SelfTime, symptom.Transit) < minTimeoutSeconds {
 		n.dismiss(symptom.SelfTime, symptom.Transit, symptom.CriticalPath)
 	}
+
 	total := n.addedSeconds(symptom.Latency, symptom.SelfTime, symptom.Transit)
 	if n.lacks(symptom.Latency) {
 		total = max(total, n.addedSeconds(symptom.CallLatency))
@@ -30,6 +31,7 @@ func (n *node) discountSideEffects() {
 		// A request with many calls multiplies the delay of each.
 		total = min(total, path.addedSeconds())
 	}
+
 	for _, f := range n.findings {
 		switch {
 		case f.Kind == symptom.SelfTime, f.Kind == symptom.Transit, f.Kind == symptom.PoolWait:
@@ -56,6 +58,7 @@ func (n *node) idle(silence *finding) bool {
 	if silence.Series != nil && silence.Series.Source == evidence.Metrics || n.has(calleeKinds...) {
 		return false
 	}
+
 	failing := func(caller *node) bool { return caller.has(failureKinds...) }
 	if silence.Series != nil && len(n.callers) > 0 && n.lacks(symptom.CPU) && !slices.ContainsFunc(n.callers, failing) {
 		return true // it still reports its CPU usage

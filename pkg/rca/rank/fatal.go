@@ -31,11 +31,13 @@ func (a *analysis) exitLog(n *node) (text string) {
 	case !n.has(symptom.Unanswered):
 		return ""
 	}
+
 	mostWindows, latest := 0, recent.Start
 	for _, t := range a.snapshot.Templates {
 		if t.Entity != n.ID || t.Severity < severityError {
 			continue
 		}
+
 		i := slices.IndexFunc(a.snapshot.Series, func(s evidence.Series) bool { return s.Entity == t.Entity && s.Name == t.ID })
 		isKnown := func(r evidence.Range) bool {
 			return density(&a.snapshot.Series[i], evidence.Range{Start: r.Start, End: min(r.End, recent.Start)}) > 0
@@ -43,6 +45,7 @@ func (a *analysis) exitLog(n *node) (text string) {
 		if i < 0 || slices.ContainsFunc(a.window.Baseline, isKnown) {
 			continue
 		}
+
 		s := &a.snapshot.Series[i]
 		if from, to := s.Bounds(recent); t.Severity >= severityFatal && to-from > mostWindows {
 			mostWindows, text = to-from, cmp.Or(t.Example, t.Text)

@@ -41,12 +41,14 @@ func TestStoppedServiceQuotesItsLastError(t *testing.T) {
 		if c.kind != unanswered {
 			s.add(c.kind, "pay", symptom.Observation{Strength: 1, Score: 10, Onset: faultStart})
 		}
+
 		for _, r := range c.records {
 			series := evidence.Series{Entity: r.entity, Name: r.text, Signal: evidence.LogRecords}
 			for _, second := range r.seconds {
 				series.Times = append(series.Times, faultStart.Add(time.Duration(second)*time.Second))
 				series.Values = append(series.Values, 0.2)
 			}
+
 			s.snapshot.Series = append(s.snapshot.Series, series)
 			s.snapshot.Templates = append(s.snapshot.Templates, evidence.Template{ID: r.text, Entity: r.entity, Severity: r.severity, Example: r.text})
 		}

@@ -35,6 +35,7 @@ func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
 	for _, n := range order {
 		s.highest.rate = max(s.highest.rate, harms[n].rate)
 	}
+
 	for _, n := range order {
 		h := harms[n]
 		s.slow += h.slow
@@ -45,6 +46,7 @@ func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
 		s.mostTime = max(s.mostTime, h.delay*s.traffic(h))
 		s.mostFailures = max(s.mostFailures, h.failures*s.traffic(h))
 	}
+
 	for _, n := range order {
 		if h := harms[n]; h.failures > 0 && h.usual > 0 && share(h.failures*s.traffic(h), s.mostFailures) == 1 {
 			s.fastest = min(cmp.Or(s.fastest, h.usual), h.usual)
@@ -68,6 +70,7 @@ func (a *analysis) features(explained findingSet) []Features {
 		remaining[n] = n.without(explained)
 		harms[n] = remaining[n].measureHarm()
 	}
+
 	system := summarize(harms, a.candidates)
 	total := system.slow + system.failing + backgroundHarm
 	all := make([]Features, len(a.candidates))
@@ -78,6 +81,7 @@ func (a *analysis) features(explained findingSet) []Features {
 			f[Unharmed] = -1 // it is the cause of another fault
 			continue
 		}
+
 		for _, n := range a.candidates {
 			role, p := roleOf(n, cause)
 			f[ExplainedHarm] += p * harms[n].total() / total
@@ -135,6 +139,7 @@ func (f Features) addSymptoms(n *node, r role, s systemHarm) {
 		if feature == "" || !r.explains(found) || n.victim || n.tracesRefute(found) {
 			continue
 		}
+
 		switch feature {
 		case OwnTime:
 			value *= share(s.slow, s.failing) * share(found.addedSeconds(), s.highest.delay)
@@ -161,6 +166,7 @@ func (f *finding) value() float64 {
 	if f == nil {
 		return 0
 	}
+
 	size := f.Score / (f.Score + halfScore)
 	switch {
 	case f.isShare():

@@ -38,16 +38,19 @@ func (a *analysis) connect() {
 			edges = append(edges, causalEdge{Cause: cause.ID, Effect: effect.ID, Strength: p})
 		}
 	}
+
 	for _, n := range a.nodes {
 		for _, callee := range n.callees {
 			add(callee, n, propagation(callee, n))
 		}
+
 		for _, i := range n.Instances {
 			if host := a.byID[i.Host]; host != nil && host != n {
 				add(host, n, evenOdds*host.exhaustion())
 			}
 		}
 	}
+
 	a.graph = newCausalGraph(edges)
 	a.traced = slices.ContainsFunc(a.candidates, (*node).traced)
 	for _, n := range a.candidates {
@@ -60,9 +63,11 @@ func (a *analysis) connect() {
 				n.inherited = max(n.inherited, n.upstreamOf[cause]*cause.localFault())
 			}
 		}
+
 		for _, c := range a.graph.Causes(n.ID) {
 			n.upstreamOf[a.byID[c.Name]] = max(n.upstreamOf[a.byID[c.Name]], c.Strength)
 		}
+
 		for _, cause := range a.candidates {
 			for _, member := range a.candidates {
 				if member.host != "" && member.host == cause.host {
@@ -87,6 +92,7 @@ func propagation(callee, caller *node) float64 {
 	if caller.harm.rate > 0 {
 		calls = max(1, callee.harm.rate/caller.harm.rate)
 	}
+
 	added := callee.addedSeconds(slowKinds...)
 	delay := callee.find(slowKinds...).strength() * coverage(calls*added, caller.addedSeconds(symptom.Latency))
 	failure := callee.find(failureKinds...).strength() * coverage(calls*callee.harm.failures, caller.harm.failures)
@@ -94,6 +100,7 @@ func propagation(callee, caller *node) float64 {
 	if caller.harm.total() == 0 {
 		return evenOdds * max(delay, failure, wrongResult)
 	}
+
 	timeouts := evenOdds * delay * share(added, shortTimeoutSeconds) * share(callee.harm.slowdown, timeoutSlowdown)
 	explained := caller.harm.slow*max(delay, evenOdds*failure) + caller.harm.failing*max(failure, wrongResult, timeouts)
 	return explained / caller.harm.total()
@@ -115,6 +122,7 @@ func assumedPropagation(cause, n *node) float64 {
 	if n.has(failureKinds...) && n.lacks(slowKinds...) && cause.lacks(failureKinds...) && !cause.has(symptom.CodePath, symptom.ErrorLogs, symptom.Silence) {
 		return 0
 	}
+
 	p := cause.exhaustion()
 	if cause.measured() || cause.has(symptom.Silence, symptom.ErrorLogs) {
 		p = max(p, propagation(cause, n))
@@ -134,6 +142,7 @@ func (n *node) localFault() (strength float64) {
 	if n.victim {
 		return 0
 	}
+
 	for _, f := range n.findings {
 		if f.local() && f.evidence() > 0 && !n.tracesRefute(f) {
 			strength = max(strength, f.Strength)
@@ -192,6 +201,7 @@ func (a *analysis) path(cause *node, affected []*node) []string {
 		if !n.has(impactKinds...) && !n.has(symptom.ErrorLogs) {
 			continue
 		}
+
 		causes := a.graph.Causes(n.ID)
 		i := slices.IndexFunc(causes, func(c graphCause) bool { return c.Name == cause.ID })
 		if i >= 0 && len(causes[i].Path) > len(longest) {

@@ -70,6 +70,7 @@ func (f *finding) breadth() float64 {
 	if f.Series == nil {
 		return 1
 	}
+
 	above := 1 - min(highestQuantile, f.Series.MetricMeaning().Quantile)
 	return min(1, math.Sqrt(2*above))
 }

@@ -47,6 +47,7 @@ func (n *node) health() Health {
 	if impact == nil && warning == nil {
 		return Health{Entity: n.ID, State: Unknown, Unknown: 1, Reason: "There is too little telemetry to compare with a baseline."}
 	}
+
 	p := healthPrior
 	if impact != nil {
 		p.update(impactGivenState, impact.Strength)
@@ -55,6 +56,7 @@ func (n *node) health() Health {
 	if warning != nil {
 		p.update(warningGivenState, warning.Strength)
 	}
+
 	h := Health{Entity: n.ID, State: []State{Healthy, Degraded, Failing}[argmax(p[:])], Healthy: p[0], Degraded: p[1], Failing: p[2]}
 	switch {
 	case h.State == Failing:
@@ -71,6 +73,7 @@ func (p *stateValues) update(likelihood stateValues, present float64) {
 	for i := range p {
 		marginal += p[i] * likelihood[i]
 	}
+
 	for i := range p {
 		p[i] *= present*likelihood[i]/marginal + (1-present)*(1-likelihood[i])/(1-marginal)
 	}

@@ -51,19 +51,23 @@ func (a *analysis) independentFaults() []ranking {
 	if len(a.candidates) == 0 {
 		return nil
 	}
+
 	faults := []ranking{a.locate(nil)}
 	if faults[0][0].negligible() {
 		return nil
 	}
+
 	explained := maps.Clone(faults[0][0].explained)
 	for len(faults) < len(a.candidates) {
 		next := a.locate(explained)
 		if !next[0].independent(explained) && !next[0].disjointFrom(faults) || !next[0].changed() && countUnchanged(faults) >= maxFaults {
 			break
 		}
+
 		faults = append(faults, next)
 		maps.Copy(explained, next[0].explained)
 	}
+
 	for i := range len(faults) - 1 {
 		others := maps.Clone(explained)
 		maps.DeleteFunc(others, func(f *finding, _ bool) bool { return faults[i][0].explained[f] })
@@ -116,6 +120,7 @@ func (h hypothesis) independent(explained findingSet) bool {
 	if !h.connected() && !h.has(symptom.ErrorOrigin) || h.mechanism.fault.Kind == knowledge.Unknown {
 		return false
 	}
+
 	located := slices.ContainsFunc(h.present(), func(f *finding) bool {
 		// Among many simultaneous faults, each has only a small share of the errors.
 		afterChange := h.changed() && f.Kind == symptom.OwnErrors && f.Score >= clearScore
@@ -192,6 +197,7 @@ func (h *hypothesis) explain(n *node, r role) {
 	if r == unrelated {
 		return
 	}
+
 	h.affected = append(h.affected, n)
 	for _, f := range n.findings {
 		if r.explains(f) || n.victim {
@@ -209,9 +215,11 @@ func (a *analysis) restrictCandidates(focus []string) {
 		if n == nil || !n.connected() {
 			return
 		}
+
 		for _, dependency := range append(n.descendants(), n) {
 			related[dependency] = true
 		}
 	}
+
 	a.candidates = slices.DeleteFunc(a.candidates, func(n *node) bool { return n.connected() && !related[n] })
 }

@@ -118,6 +118,7 @@ func featureOf(s *knowledge.Symptom) Feature {
 	case precedence:
 		return Precedence
 	}
+
 	switch {
 	case s.Severity != "":
 		return BadState

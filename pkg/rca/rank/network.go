@@ -73,6 +73,7 @@ func (a *analysis) newCauseNetwork(explained findingSet) *causeNetwork {
 	for _, n := range a.candidates {
 		prior = append(prior, a.prior(n))
 	}
+
 	c := &causeNetwork{symptoms: bayesnet.Evidence{}}
 	c.cause = must(c.Add(nil, [][]float64{normalize(append(prior, 1))}))
 	for _, n := range a.candidates {
@@ -80,6 +81,7 @@ func (a *analysis) newCauseNetwork(explained findingSet) *causeNetwork {
 		for _, cause := range a.candidates {
 			table = append(table, roleDistribution(roleOf(n, cause)))
 		}
+
 		v := must(c.Add([]bayesnet.Variable{c.cause}, append(table, roleDistribution(unrelated, 1))))
 		c.roles = append(c.roles, v)
 		for r := range roleCount {

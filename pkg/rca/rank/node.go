@@ -94,6 +94,7 @@ func (f *finding) evidence() float64 {
 	if f == nil {
 		return 0
 	}
+
 	size := math.Log1p(min(f.Score, maxScore) / noiseScore)
 	if f.isShare() {
 		size = math.Log1p(clearScore/noiseScore) * min(f.Score, 1)
@@ -213,15 +214,18 @@ func (a *analysis) addEntities(observations []symptom.Observation) {
 		n := a.node(e.ID)
 		n.Kind, n.Instances = cmp.Or(e.Kind, n.Kind), e.Instances
 	}
+
 	async := map[[2]string]bool{}
 	for _, e := range a.snapshot.Edges {
 		a.addEdge(a.node(e.Caller), a.node(e.Callee))
 		async[[2]string{e.Caller, e.Callee}] = e.Async
 	}
+
 	callers := map[string]bool{}
 	for _, o := range observations {
 		callers[o.Entity] = callers[o.Entity] || o.Peer != ""
 	}
+
 	for _, o := range observations {
 		subject := a.node(o.Entity)
 		if slices.Contains(calleeKinds, o.Kind) && o.Peer == "" && callers[o.Entity] {
@@ -238,6 +242,7 @@ func (a *analysis) addEntities(observations []symptom.Observation) {
 		}
 		a.addFinding(subject, o)
 	}
+
 	a.nodes = slices.SortedFunc(maps.Values(a.byID), compareIDs)
 	for _, n := range a.nodes {
 		slices.SortFunc(n.callers, compareIDs)
@@ -270,6 +275,7 @@ func (a *analysis) addFinding(n *node, o symptom.Observation) {
 	if a.Knowledge.Symptom(o.Kind) == nil {
 		return
 	}
+
 	f := a.newFinding(o)
 	old := n.find(o.Kind)
 	if old == nil {

@@ -33,14 +33,17 @@ func (a *analysis) derivePrecedence() {
 			tested = append(tested, f)
 		}
 	}
+
 	columns := align(tested, a.window.Fault)
 	if len(columns) < 2 {
 		return
 	}
+
 	links, err := granger.Discover(columns, grangerMaxLag, falseDiscoveryRate)
 	if err != nil {
 		return // series that cannot be tested are no evidence
 	}
+
 	links = slices.DeleteFunc(links, func(l granger.Link) bool { return !owners[l.Cause].canAffect(owners[l.Effect]) })
 	for _, l := range links {
 		n := owners[l.Cause]
@@ -92,11 +95,13 @@ func align(findings []*finding, fault evidence.Range) [][]float64 {
 	if step == 0 {
 		return nil
 	}
+
 	shared.End = min(shared.End, fault.Start.Add(step*grangerMaxPoints/2))
 	points := min(int(shared.Duration()/step), grangerMaxPoints)
 	if points < grangerMinPoints {
 		return nil
 	}
+
 	columns := make([][]float64, len(findings))
 	for i, f := range findings {
 		columns[i] = resample(f.Series, shared.End.Add(-step*time.Duration(points)), step, points)
@@ -114,6 +119,7 @@ func resample(s *evidence.Series, start evidence.Time, step time.Duration, point
 			values[i] = s.Values[max(to-1, 0)]
 			continue
 		}
+
 		for _, v := range s.Values[from:to] {
 			values[i] += v
 		}

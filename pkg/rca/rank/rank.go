@@ -58,6 +58,7 @@ func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observa
 		common.Changes = a.reportChanges(nil)
 		return common
 	}
+
 	d := a.report(common, faults[0])
 	for _, other := range faults[1:] {
 		d.Concurrent = append(d.Concurrent, a.report(common, other))
@@ -70,6 +71,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	if m.Weights == nil {
 		m.Weights = DefaultWeights()
 	}
+
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
 	observations = sanitize(observations)
 	a.addEntities(observations)
@@ -78,6 +80,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a.attributeSymptoms()
 	a.selectCandidates()
 	a.derivePrecedence()
+
 	types := newTypeModel(m)
 	for _, n := range a.candidates {
 		slices.SortFunc(n.findings, compareFindings)
@@ -93,10 +96,12 @@ func (a *analysis) attributeSymptoms() {
 	for _, n := range a.nodes {
 		n.discountSideEffects()
 	}
+
 	for _, n := range a.nodes {
 		a.deriveStalls(n)
 		a.attribute(n)
 	}
+
 	for _, n := range a.nodes {
 		a.deriveRetries(n)
 		a.deriveAmplification(n)
@@ -105,9 +110,11 @@ func (a *analysis) attributeSymptoms() {
 	a.addResolver()
 	a.findFaultyHosts()
 	a.assessChanges()
+
 	for _, n := range a.nodes {
 		a.followConnectionError(n)
 	}
+
 	for _, n := range a.nodes {
 		a.compareCallers(n)
 	}
@@ -118,11 +125,13 @@ func (a *analysis) selectCandidates() {
 	for _, n := range a.nodes {
 		n.harm = n.measureHarm()
 	}
+
 	priority := map[*node]float64{}
 	for _, n := range a.nodes {
 		if f := n.find(symptom.CallLatency, symptom.CallErrors); f.present() && f.describesUnnamedCallee() {
 			n.inherited = f.Strength
 		}
+
 		for _, callee := range n.callees {
 			n.inherited = max(n.inherited, propagation(callee, n))
 		}
@@ -146,6 +155,7 @@ func sanitize(observations []symptom.Observation) []symptom.Observation {
 		return max(-limit, min(v, limit))
 	}
 	observations = slices.Clone(observations)
+
 	for i := range observations {
 		o := &observations[i]
 		o.Strength = max(0, min(bound(o.Strength), 1))

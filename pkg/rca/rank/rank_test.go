@@ -74,6 +74,7 @@ func TestFirstCause(t *testing.T) {
 			d := test.rank()
 			require.Equal(t, test.want, label(d))
 			require.Empty(t, d.Concurrent)
+
 			for _, c := range d.Changes {
 				require.Equal(t, test.name == "deploy" || test.name == "flag", c.Implicated, c.Assessment)
 			}
@@ -166,6 +167,7 @@ func TestUserDefinedType(t *testing.T) {
 symptoms: [{name: expired, text: certificate has expired}]
 faults: [{kind: certificate, title: Expired, required: [[expired]]}]`})
 	require.NoError(t, err)
+
 	for message, want := range map[string]string{"x509: certificate has expired": "pay/certificate", "declined": "pay/errors"} {
 		s := shop().failingPay(message)
 		s.model.Knowledge = base
@@ -183,12 +185,14 @@ func TestLogSeriesPrecedesSpanSeries(t *testing.T) {
 		logs.Values = append(logs.Values, previous)
 		logs.Times = append(logs.Times, faultStart.Add(time.Duration(i)*time.Second))
 	}
+
 	spans.Times = logs.Times
 	s := new(scenario).add(symptom.Errors, "a", symptom.Observation{Strength: 1, Score: 10, Series: spans}).
 		add(symptom.ErrorLogs, "b", symptom.Observation{Strength: 1, Score: 10, Series: logs})
 	d := s.rank()
 	require.Contains(t, d.Symptoms["b"], precedence)
 	require.NotContains(t, d.Symptoms["a"], precedence)
+
 	s.model.Weights = DefaultWeights()
 	delete(s.model.Weights, Precedence)
 	require.NotContains(t, s.rank().Symptoms["b"], precedence)
@@ -226,6 +230,7 @@ func TestInvariantsOnRandomSystems(t *testing.T) {
 				Strength: random.Float64(), Score: 10 / random.Float64(), Before: random.Float64(), During: random.Float64(),
 			})
 		}
+
 		d := s.rank()
 		total, previous := 0.0, 1.0
 		for _, c := range d.Causes {
@@ -236,6 +241,7 @@ func TestInvariantsOnRandomSystems(t *testing.T) {
 			total, previous = total+c.Confidence, c.Confidence
 		}
 		require.LessOrEqual(t, total, 1.0)
+
 		for _, h := range d.Health {
 			require.InDelta(t, 1, h.Healthy+h.Degraded+h.Failing+h.Unknown, 1e-9)
 		}
@@ -270,6 +276,7 @@ func TestHangIsAttributedToDependencyWithoutCompletedCalls(t *testing.T) {
 			if second > 0 {
 				spans = spans[:spansDuringFault]
 			}
+
 			s.snapshot.Traces = append(s.snapshot.Traces, evidence.Trace{Start: faultStart.Add(time.Duration(second) * time.Second), Spans: spans})
 		}
 		require.Equal(t, want, label(s.rank()))
@@ -297,12 +304,14 @@ func TestExtremeValues(t *testing.T) {
 	value := func() float64 { return values[random.IntN(len(values))] }
 	kinds := symptomKinds()
 	subjects := []string{"a", "b", "c", "c>d", "d>c"}
+
 	for range 200 {
 		s := &scenario{}
 		for range random.IntN(60) {
 			s.add(kinds[random.IntN(len(kinds))], subjects[random.IntN(len(subjects))],
 				symptom.Observation{Strength: value(), Score: value(), Before: value(), During: value()})
 		}
+
 		for _, c := range s.rank().Causes {
 			require.InDelta(t, 0.5, c.Confidence, 0.5)
 		}

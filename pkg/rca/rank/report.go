@@ -25,9 +25,11 @@ const (
 // report completes a diagnosis with the causes of one fault.
 func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 	limit := 1.0
+
 	for _, h := range r {
 		d.Candidates = append(d.Candidates, Candidate{Entity: h.ID, Node: h.host, Features: h.features})
 	}
+
 	for i, h := range r[:min(len(r), maxCauses)] {
 		c := a.cause(h)
 		// Doubt about the type lowers the confidence but does not change the order of entities.
@@ -36,6 +38,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 			c.Confidence = min(c.Confidence, circumstantialConfidence)
 			c.NextSteps = append(c.NextSteps, h.expand(check))
 		}
+
 		limit = c.Confidence
 		d.Causes = append(d.Causes, c)
 		if i > 0 && h.probability >= tieRatio*r[0].probability {
@@ -44,6 +47,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 			d.Rejected = append(d.Rejected, Rejection{h.ID, c.Kind, rejectEntity(h, r[0])})
 		}
 	}
+
 	d.Rejected = append(d.Rejected, a.rejectTypes(r[0].node)...)
 	d.Verdict = verdict(&d.Causes[0])
 	d.Changes = a.reportChanges(r[0].node)
@@ -72,6 +76,7 @@ func (a *analysis) cause(h hypothesis) Cause {
 	if fault.Kind == knowledge.BadDeploy && len(h.instancesOf(h.version)) > 0 {
 		c.Instances = nil // they change during the rollout, and the version identifies them
 	}
+
 	findings := slices.Concat(h.defining(h.trigger.fault), h.defining(h.mechanism.fault), h.present(), h.findings[:1])
 	c.ErrorText = cmp.Or(a.exitLog(h.node), a.errorText(findings, c.Path))
 	c.Evidence = distinctFindings(findings)
@@ -84,6 +89,7 @@ func (a *analysis) cause(h hypothesis) Cause {
 		c.Title = cmp.Or(h.expand(state.definition.Title), c.Title)
 		c.NextSteps = slices.Clone(state.definition.NextSteps)
 	}
+
 	c.NextSteps = append(c.NextSteps, fault.NextSteps...)
 	if fault != h.mechanism.fault && fault.Kind != knowledge.BadNode {
 		c.NextSteps = append(c.NextSteps, h.mechanism.fault.NextSteps...)
@@ -91,6 +97,7 @@ func (a *analysis) cause(h hypothesis) Cause {
 	if h.coincident {
 		c.NextSteps = append(c.NextSteps, "Review the configuration or flag change of {entity} that coincides with the fault.")
 	}
+
 	for i, step := range c.NextSteps {
 		c.NextSteps[i] = h.expand(step)
 	}
@@ -121,6 +128,7 @@ func (a *analysis) errorText(findings []*finding, path []string) string {
 			return onlySlow && a.byID[id].has(symptom.OwnErrors) && !timeoutText.MatchString(f.ErrorText)
 		}))
 	}
+
 	text, owner := "", ""
 	for _, f := range findings {
 		if text == "" {
@@ -146,6 +154,7 @@ func distinctFindings(findings []*finding) []symptom.Observation {
 		if f.Kind == symptom.Metric && len(distinct) > 1 {
 			continue // a metric of unknown meaning adds little to other evidence
 		}
+
 		k := key{f.Kind, f.Series != nil}
 		if slices.Contains(slowKinds, f.Kind) {
 			k.subject = symptom.Latency
@@ -174,6 +183,7 @@ func (n *node) expand(text string) string {
 	for _, f := range n.defining(n.mechanism.fault) {
 		peer = cmp.Or(peer, f.Peer)
 	}
+
 	condition := "faulty"
 	if f := n.visibleFinding(); f.present() {
 		condition = f.condition()

@@ -36,6 +36,7 @@ func (a *analysis) newRollout(n *node, c evidence.Change) *rollout {
 			r.Peers[i.ID] = true
 		}
 	}
+
 	for _, o := range a.snapshot.Changes {
 		if r.includes(o) && o.Instance != "" {
 			r.Suspects[o.Instance] = o.Time // an instance can be upgraded in place
@@ -50,6 +51,7 @@ func (r *rollout) includes(c evidence.Change) bool {
 	if r == nil || c.Kind != evidence.Deploy || c.Entity != r.Entity {
 		return false
 	}
+
 	_, started := r.Suspects[c.Instance]
 	return c.Version == r.Version && c.Version != "" || started && r.Instance == "" && c.Time.Sub(r.Time) < series.MaxRollout
 }
@@ -61,6 +63,7 @@ func (a *analysis) assessRollout(n *node, r, first *rollout) {
 		r.Assessment = "This change reverts a deploy after the symptoms began."
 		return
 	}
+
 	version := cmp.Or(r.Version, "unknown")
 	d := a.compareVersions(n, r)
 	switch {
@@ -83,11 +86,13 @@ func (a *analysis) assessRollout(n *node, r, first *rollout) {
 		if d.Outcome == baseline.Worse {
 			o = derived(n, newVersion, "%s", r.Assessment)
 			o.Onset = max(r.Time, a.window.Fault.Start)
+
 			for _, caller := range n.callers {
 				// Only the caller shows the wrong results of n.
 				caller.victim = caller.victim || !n.has(impactKinds...)
 			}
 		}
+
 		n.findings = slices.DeleteFunc(n.findings, func(f *finding) bool { return f.Kind == newVersion })
 		n.version = r.Version
 		a.addFinding(n, o)
@@ -100,6 +105,7 @@ func (a *analysis) compareVersions(n *node, r *rollout) series.Difference {
 	if confined == nil || len(r.Suspects) == 0 || n.has(symptom.Silence) {
 		return d
 	}
+
 	isOld := func(id string) bool { return r.Suspects[id] == 0 }
 	onlyNew := !slices.ContainsFunc(confined.Instances, isOld)
 	unaffected := series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: r.Peers}
@@ -108,6 +114,7 @@ func (a *analysis) compareVersions(n *node, r *rollout) series.Difference {
 			unaffected.Suspects[i.ID] = r.Suspects[i.ID]
 		}
 	}
+
 	switch {
 	case !onlyNew && d.Outcome != baseline.Worse, onlyNew && a.compareCohorts(n, unaffected).Outcome == baseline.Alike:
 		// The fault is in some instances, whatever their version.
@@ -127,6 +134,7 @@ func (a *analysis) compareCohorts(n *node, c series.Cohorts) (best series.Differ
 	if len(c.Suspects) == 0 || len(c.Peers) == 0 || len(n.present()) == 0 && !callerHas(impactKinds...) && !callerHas(symptom.ErrorLogs) {
 		return best
 	}
+
 	own, traced := series.CompareCohorts(a.snapshot, n.ID, c, a.window.Fault), flow.CompareCohorts(a.snapshot, n.ID, c, a.window.Fault)
 	for _, d := range slices.Concat(own, traced) {
 		harmsCaller := d.Outcome == baseline.Worse && slices.Contains(traced, d) && callerHas(family(d.Kind)...)
@@ -149,6 +157,7 @@ func (a *analysis) continuesAfter(n *node, r *rollout, healthy string) bool {
 	if len(measured) == 0 || len(r.Suspects) == 0 {
 		return false
 	}
+
 	main := measured[max(0, slices.IndexFunc(measured, (*finding).local))]
 	after := evidence.Range{Start: max(r.Time, a.window.Fault.Start), End: a.window.Fault.End}
 	for _, c := range a.snapshot.Changes {
@@ -158,6 +167,7 @@ func (a *analysis) continuesAfter(n *node, r *rollout, healthy string) bool {
 			after.End = min(after.End, c.Time)
 		}
 	}
+
 	for _, i := range n.Instances {
 		if r.Peers[i.ID] && i.Version != healthy {
 			after.Start = max(after.Start, i.Seen.End)
@@ -169,6 +179,7 @@ func (a *analysis) continuesAfter(n *node, r *rollout, healthy string) bool {
 	if after.Duration() < minRemainingPoints*step {
 		return false
 	}
+
 	own := *a.snapshot
 	own.Series = slices.DeleteFunc(slices.Clone(own.Series), func(s evidence.Series) bool { return s.Entity != n.ID })
 	return slices.ContainsFunc(series.Observe(&own, symptom.Window{Fault: after, Baseline: a.window.Baseline}), func(o symptom.Observation) bool {

@@ -31,10 +31,12 @@ func shop() *scenario {
 		s.snapshot.Entities = append(s.snapshot.Entities, evidence.Entity{ID: id, Kind: evidence.Service, Instances: []evidence.Instance{
 			{ID: id + "-0", Version: "1", Host: "node-0", Seen: seen}, {ID: id + "-1", Version: "1", Host: "node-1", Seen: seen},
 		}})
+
 		for _, kind := range []symptom.Kind{symptom.Latency, symptom.Errors, symptom.SelfTime, symptom.CPU, symptom.Retries} {
 			s.add(kind, id, symptom.Observation{})
 		}
 	}
+
 	s.snapshot.Entities = append(s.snapshot.Entities, evidence.Entity{ID: "db", Kind: evidence.Database})
 	s.snapshot.Edges = []evidence.Edge{{Caller: "web", Callee: "api"}, {Caller: "api", Callee: "db"}, {Caller: "api", Callee: "pay"}}
 	return s
@@ -47,6 +49,7 @@ func (s *scenario) add(kind symptom.Kind, subjects string, o symptom.Observation
 		if kind == symptom.CriticalPath || kind == symptom.ErrorOrigin || kind == symptom.OwnErrors {
 			o.TraceIDs = []string{"trace"}
 		}
+
 		o.Entity, o.Peer, _ = strings.Cut(subject, ">")
 		s.observations = append(s.observations, o)
 	}

@@ -23,6 +23,7 @@ func (a *analysis) matchTexts(observations []symptom.Observation) {
 			a.matchText(o)
 		}
 	}
+
 	for _, c := range a.snapshot.Changes {
 		if c.Reason != "" && a.window.Fault.Overlaps(evidence.Range{Start: c.Time, End: c.Time.Add(changeDelay)}) {
 			a.matchText(symptom.Observation{Entity: c.Entity, Onset: c.Time, ErrorText: strings.TrimSpace(c.Reason + " " + c.Description)})
@@ -36,6 +37,7 @@ func (a *analysis) matchTemplates() {
 	for i, t := range a.snapshot.Templates {
 		templates[[2]string{t.Entity, t.ID}] = &a.snapshot.Templates[i]
 	}
+
 	for i := range a.snapshot.Series {
 		s := &a.snapshot.Series[i]
 		t := templates[[2]string{s.Entity, s.Name}]
@@ -67,6 +69,7 @@ func (a *analysis) matchText(source symptom.Observation) {
 		if n == nil || definition.Text == nil || definition.Severity != "" || !definition.Text.MatchString(source.ErrorText) {
 			continue
 		}
+
 		o := derived(n, definition.Name, "%s reports %s.", n.name(), definition.Description)
 		o.ErrorText = source.ErrorText
 		o.Template = source.Template
@@ -92,10 +95,12 @@ func (a *analysis) addLoggedEdges(observations []symptom.Observation) {
 			words[n] = append(words[n], hostWord.FindAllString(text, -1)...)
 		}
 	}
+
 	for _, callee := range a.nodes {
 		if len(words) == 0 || !callee.has(symptom.ErrorLogs) && !callee.has(impactKinds...) {
 			continue
 		}
+
 		name := strings.ToLower(callee.name())
 		for _, caller := range a.nodes {
 			if slices.Contains(words[caller], name) {

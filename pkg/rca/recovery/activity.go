@@ -27,6 +27,7 @@ func (c *checker) silences(entity string) (all []*measure) {
 				m.points = append(m.points, point{t, max(0, t.Sub(own[next-1])-usual).Seconds(), 1})
 			}
 		}
+
 		all = append(all, m)
 	}
 	return all

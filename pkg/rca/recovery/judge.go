@@ -66,6 +66,7 @@ func newReference(m *measure, s baseline.Shift, during points) reference {
 	if m.Class == semantics.CPU {
 		tolerance = normalShare * shift // usage per instance depends on their number
 	}
+
 	r.normal = r.baseline + min(max(r.noise, tolerance), noiseShare*shift)
 	r.abnormal = max(r.normal, r.baseline+abnormalShare*shift)
 	r.intermittent = 3*during.above(r.abnormal) < 2*len(during)
@@ -85,6 +86,7 @@ func byClarity(a, b reference) int {
 		order := []evidence.Source{evidence.Logs, evidence.Metrics, evidence.Spans}
 		return cmp.Compare(slices.Index(order, a.Source), slices.Index(order, b.Source))
 	}
+
 	clarity := func(r reference) float64 {
 		return (r.during - r.baseline) * math.Sqrt(r.events) / max(r.noise, r.effect)
 	}
@@ -97,6 +99,7 @@ func (r reference) forRegression() reference {
 	if r.Ratio {
 		r.normal = min(r.normal, (1+r.baseline)/2)
 	}
+
 	r.abnormal = r.normal
 	r.required = 0
 	r.intermittent = false
@@ -110,6 +113,7 @@ func (c *checker) judge(s Subject, r reference) Signal {
 	if len(recent) == 0 || c.isStale(recent[len(recent)-1].time, r.step) {
 		return signal
 	}
+
 	period := r.latest(recent, c.StableFor)
 	signal.Current = r.original(period.mean())
 	switch covered := period.extent(r.step); {
@@ -159,6 +163,7 @@ func (r reference) isAbnormal(ps points) bool {
 	if len(ps) < n {
 		return false
 	}
+
 	exceeds := func(ps points) bool { return len(ps) > 0 && ps.mean() > r.abnormal+r.strayError(ps) }
 	last, half := ps[len(ps)-n:], len(ps)/2
 	return last.above(r.abnormal) == n && exceeds(last) || r.intermittent && exceeds(ps[:half]) && exceeds(ps[half:])
@@ -170,14 +175,17 @@ func (r reference) hasWorsened(before, after points, change evidence.Time) bool 
 	if len(before) == 0 || len(after) < pausePoints {
 		return false
 	}
+
 	last := after[len(after)-pausePoints:]
 	if r.counted && last.weight() < minRequests || r.Class != semantics.Errors && last[0].time.Sub(change) <= series.WarmUp {
 		return false
 	}
+
 	worst := r.abnormal
 	for end := min(len(before), pausePoints); end <= len(before); end++ {
 		worst = max(worst, before[max(0, end-pausePoints):end].mean())
 	}
+
 	limit := r.baseline + worsenedFactor*(worst-r.baseline)
 	if r.Ratio {
 		limit = min(limit, 1-(1-worst)/worsenedFactor)

@@ -81,6 +81,7 @@ func (m *measure) sample(ranges ...evidence.Range) (merged points) {
 		if !m.counted {
 			p = point{end, slices.MaxFunc(rest[from:], byValue).value, 1}
 		}
+
 		merged = append(merged, p)
 		rest = rest[:from]
 	}
@@ -96,16 +97,19 @@ func (c *checker) measures(s Subject) (all []*measure) {
 	case symptom.ErrorLogs:
 		return c.errorLogs(s.Entity)
 	}
+
 	groups := map[string][]*series.Prepared{}
 	for _, p := range c.prepared[s] {
 		if p.Source == evidence.Spans && p.Instance != "" {
 			continue // the series of the entity includes these requests
 		}
+
 		attributes := maps.Clone(p.Attributes)
 		maps.DeleteFunc(attributes, func(key, _ string) bool { return processAttribute.MatchString(key) })
 		key := fmt.Sprintf("%q %q %q %q", p.Signal, p.Name, p.Operation, attributes)
 		groups[key] = append(groups[key], p)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(groups)) {
 		all = append(all,
 			pool(groups[key], func(p *series.Prepared) []float64 { return p.Values }),
@@ -122,6 +126,7 @@ func pool(group []*series.Prepared, column func(*series.Prepared) []float64) *me
 	if m.Ratio {
 		m.Unit = "1"
 	}
+
 	for _, p := range group {
 		if len(column(p)) > 0 {
 			m.add(p.Track(column(p), m.Harmful))
@@ -140,6 +145,7 @@ func (m *measure) add(t *baseline.Track) {
 		if len(t.Counts) > 0 {
 			weight = t.Counts[i]
 		}
+
 		m.points = append(m.points, point{t.Times[i], v, weight})
 	}
 }

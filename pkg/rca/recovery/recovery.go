@@ -108,6 +108,7 @@ func Check(in Input) Result {
 	if len(in.Window.Baseline) == 0 {
 		return Result{} // the incident consists of bad states
 	}
+
 	c := newChecker(in)
 	signals := slices.Concat(c.inSeries(isImpact), c.inTraces(isStructural))
 	if len(signals) == 0 {
@@ -135,6 +136,7 @@ func newChecker(in Input) *checker {
 	if in.Since.Sub(in.Window.Fault.Start) >= time.Minute { // enough to measure the fault before the action
 		c.Window.Fault.End = min(in.Window.Fault.End, in.Since)
 	}
+
 	prepared := series.Prepare(in.Snapshot)
 	for i := range prepared {
 		p := &prepared[i]
@@ -182,11 +184,13 @@ func (c *checker) regressions(signals []Signal) (found []Signal) {
 	for _, s := range signals {
 		checked[s.Subject] = true
 	}
+
 	for _, s := range c.Subjects {
 		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
 			if checked[s] || slices.Contains(c.Shared, s.Entity) {
 				continue
 			}
+
 			checked[s] = true
 			for _, r := range c.references(s) {
 				if signal := c.judge(s, r.forRegression()); signal.State == NotRecovered {
@@ -210,6 +214,7 @@ func (c *checker) hasTraffic(entity string, source evidence.Source, r evidence.R
 	const minShare = 0.2
 	var usual, faulty, current float64
 	baseline := c.Window.Baseline[len(c.Window.Baseline)-1]
+
 	for _, p := range c.prepared[Subject{Kind: symptom.TrafficUp, Entity: entity}] {
 		// Sources have different export intervals, so another one may have no point in r.
 		if !p.Client && (p.Source == source || p.Source == evidence.Spans) {

@@ -132,6 +132,7 @@ func TestWorsened(t *testing.T) {
 			require.Equal(t, want, Check(in).Worsened(), name)
 		}
 	}
+
 	warmUp := slow(levels(0.02, 0.3, 0.3).with(2, end-45, end))
 	warmUp.Since = at(end - 45)
 	require.False(t, Check(warmUp).Worsened())
@@ -214,6 +215,7 @@ func TestNoiseDoesNotReverseTheResult(t *testing.T) {
 		return func(second int) float64 { return c(second) * math.Exp(0.4*random.NormFloat64()) }
 	}
 	recovered := 0
+
 	for range 100 {
 		require.NotEqual(t, Recovered, Check(slow(noisy(levels(0.1, 0.5, 0.5)))).State)
 		state := Check(slow(noisy(levels(0.1, 0.5, 0.1)))).State

@@ -54,6 +54,7 @@ func (v *vocabulary) guess(s Series, labels map[string]string) *Meaning {
 	if rest, ok := strings.CutPrefix(s.Name, s.Service); ok && strings.IndexAny(rest, "._-/:") == 0 && v.classOf(split(rest)) != Unknown {
 		m.Metric = rest
 	}
+
 	name := split(m.Metric)
 	all := slices.Clone(name)
 	hasRegion := false
@@ -61,11 +62,13 @@ func (v *vocabulary) guess(s Series, labels map[string]string) *Meaning {
 		if split(key).has(v.Qualifiers) {
 			all = append(all, split(labels[key])...)
 		}
+
 		hasRegion = hasRegion || split(key).has(v.Regions)
 		failed, known := v.outcome(split(key), labels[key])
 		m.Failed = m.Failed || failed
 		m.HasOutcome = m.HasOutcome || known
 	}
+
 	m.Class = v.classOf(name)
 	if m.Class == Unknown {
 		m.Class = v.classOf(all)
@@ -80,6 +83,7 @@ func (v *vocabulary) guess(s Series, labels map[string]string) *Meaning {
 	if m.Class == Latency {
 		m.Quantile = all.quantile()
 	}
+
 	m.Sum = m.Class == Memory && hasRegion
 	return m
 }
@@ -94,6 +98,7 @@ func (m *Meaning) refine(rules []wordRule, name, all words) {
 		if len(r.Of) > 0 && !slices.Contains(r.Of, m.Class) || !r.matches(w) {
 			continue
 		}
+
 		m.Harmful = cmp.Or(m.Harmful, r.Harmful)
 		m.Unit = cmp.Or(m.Unit, r.Unit)
 		m.MinChange = cmp.Or(m.MinChange, r.MinChange)

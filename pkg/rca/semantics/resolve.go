@@ -41,6 +41,7 @@ func (t *Table) Resolve(s Series) *Meaning {
 	if s.Unit != "" && s.Unit != "1" || m.Unit == "" {
 		m.Unit = s.Unit
 	}
+
 	m.Counter = m.Counter || strings.HasSuffix(s.Name, "_total")
 	m.Harmful = cmp.Or(m.Harmful, t.words.Harmful[m.Class])
 	return m
@@ -52,6 +53,7 @@ func (t *Table) lookup(name string) (*rule, string) {
 	if r := cmp.Or(t.rules[name], t.rules[name+"_total"]); r != nil {
 		return r, name
 	}
+
 	base := name
 	for _, suffix := range []string{"_bucket", "_sum", "_count", "_total"} {
 		base = strings.TrimSuffix(base, suffix)
@@ -67,6 +69,7 @@ func (t *Table) lookup(name string) (*rule, string) {
 			return r, base
 		}
 	}
+
 	for i := len(name) - 1; i > 0; i-- {
 		if name[i] != '_' {
 			continue
@@ -107,6 +110,7 @@ func (r *rule) meaning(name string, labels map[string]string) *Meaning {
 		m.Class = Ignored
 		return m
 	}
+
 	m.States = slices.DeleteFunc(slices.Clone(r.States), func(s *State) bool { return s.Where.count(labels) < len(s.Where) })
 	return m
 }

@@ -130,6 +130,7 @@ func TestRealExportersAreMapped(t *testing.T) {
 	f, err := os.Open("testdata/exporters.txt")
 	require.NoError(t, err)
 	defer f.Close()
+
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		assert.False(t, resolve(lines.Text()).Guessed(), lines.Text())
 	}

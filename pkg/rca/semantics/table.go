@@ -40,6 +40,7 @@ var builtIn = sync.OnceValue(func() *Table {
 		if _, err := t.add(document.Source, document.Metrics); err != nil {
 			panic(fmt.Errorf("%s: %w", path, err))
 		}
+
 		t.words = cmp.Or(document.Words, t.words)
 	}
 	return t
@@ -78,12 +79,14 @@ func (p *Patterns) UnmarshalYAML(node *yaml.Node) error {
 	if err := node.Decode(&texts); err != nil {
 		return err
 	}
+
 	*p = Patterns{}
 	for label, text := range texts {
 		pattern, err := regexp.Compile("^(?s:" + text + ")$")
 		if err != nil {
 			return fmt.Errorf("%s: %w", label, err)
 		}
+
 		(*p)[Normalize(label)] = pattern
 	}
 	return nil
@@ -119,6 +122,7 @@ func (t *Table) Extend(source string, entries []yaml.Node, checkSymptom func(nam
 			if err := cmp.Or(checkSymptom(s.Symptom), checkSymptom(cmp.Or(s.During, s.Symptom))); err != nil {
 				return nil, strictyaml.Errorf(&entries[i], "states", "%w", err)
 			}
+
 			for _, name := range append([]string{s.Of, s.Unless}, s.Unchanged...) {
 				if other := extended.rules[Normalize(name)]; name != "" && (other == nil || other.Class == Ignored) {
 					return nil, strictyaml.Errorf(&entries[i], "states", "metric %q must be listed and not ignored", name)
@@ -138,14 +142,17 @@ func (t *Table) add(source string, entries []yaml.Node) (rules []*rule, err erro
 		if err := r.validate(&entries[i]); err != nil {
 			return nil, err
 		}
+
 		for pair := range slices.Chunk(entries[i].Content, 2) {
 			if slices.Contains([]string{"subject", "failed", "ignore", "states"}, pair[0].Value) {
 				r.description = append(r.description, pair[0].Value+": "+oneLine(pair[1]))
 			}
 		}
+
 		for _, name := range r.Names {
 			t.rules[Normalize(name)] = r
 		}
+
 		rules = append(rules, r)
 	}
 	return rules, nil
@@ -158,6 +165,7 @@ func oneLine(node *yaml.Node) string {
 	for _, child := range node.Content {
 		parts = append(parts, oneLine(child))
 	}
+
 	switch node.Kind {
 	case yaml.SequenceNode:
 		return "[" + strings.Join(parts, ", ") + "]"
@@ -180,6 +188,7 @@ func (r *rule) validate(node *yaml.Node) error {
 			return strictyaml.Errorf(node, "names", "must be exact, or end with _* for the class ignored, got %q", name)
 		}
 	}
+
 	switch {
 	case len(r.Names) == 0:
 		return strictyaml.Errorf(node, "names", "must not be empty")

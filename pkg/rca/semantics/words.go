@@ -43,6 +43,7 @@ func (w words) has(terms string) bool {
 	if len(w) == 0 {
 		return false
 	}
+
 	for term := range strings.FieldsSeq(terms) {
 		first, second, pair := strings.Cut(term, "+")
 		if w.contains(first) && (!pair || w.contains(second)) {
@@ -69,6 +70,7 @@ func (w words) quantile() float64 {
 		case "max", "maximum", "p100":
 			return 1
 		}
+
 		digits := strings.TrimSuffix(strings.TrimPrefix(word, "p"), "th")
 		if q, err := strconv.ParseFloat("0."+digits, 64); err == nil && q >= 0.5 && q < 1 {
 			return q

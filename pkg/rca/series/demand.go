@@ -39,6 +39,7 @@ func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r eviden
 	targets := targetsOf(s, entity)
 	var calls, failed, messages float64
 	demand := UnknownDemand
+
 	for _, p := range pointers(prepared) {
 		kind, isTarget := targets[p.Peer]
 		if !isTarget || !p.Ratio || len(p.Counts) == 0 || p.Signal == evidence.ConnectErrors {
@@ -47,6 +48,7 @@ func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r eviden
 		if kind != evidence.Host {
 			demand = NoDemand
 		}
+
 		for i, to := p.Bounds(r); i < to; i++ {
 			if kind == evidence.Queue {
 				messages += p.Counts[i]
@@ -56,6 +58,7 @@ func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r eviden
 			}
 		}
 	}
+
 	switch {
 	case messages >= minCalls && hasNoBacklog(s, prepared, targets, r, messages):
 		return MetDemand
@@ -78,6 +81,7 @@ func hasNoBacklog(s *evidence.Snapshot, prepared []Prepared, targets map[string]
 		if p.Class != semantics.Lag {
 			continue
 		}
+
 		concernsTarget := targets[p.Entity] == evidence.Queue || namesQueue(p, targets) || slices.ContainsFunc(s.Edges, isBroker)
 		if from, to := p.Bounds(r); from < to && concernsTarget {
 			measured = true

@@ -57,13 +57,16 @@ func (p *Prepared) Track(column []float64, direction semantics.Direction) *basel
 		for i, v := range column {
 			column[i] = 1 / max(v, floor)
 		}
+
 		effect.Increase = 0
 	}
+
 	counts := p.Counts
 	if p.Ratio && p.load != nil && p.Instance != "" {
 		// Replicas divide the requests among many series, some of which have a few failures by chance.
 		counts = p.estimatedRequests()
 	}
+
 	t := baseline.NewTrack(p.Times, column, counts, effect)
 	t.Events = p.Ratio && len(counts) > 0
 	return t
@@ -78,9 +81,11 @@ func setEffects(prepared []Prepared) {
 			levels[p.Name] = append(levels[p.Name], baseline.Median(p.Values[:min(initialPoints, (len(p.Values)+1)/2)]))
 		}
 	}
+
 	for _, all := range levels {
 		slices.Sort(all)
 	}
+
 	for _, p := range pointers(prepared) {
 		p.Effect = p.effect(levels[p.Name])
 		p.Effect.Increase = max(p.Effect.Increase, p.MinChange)
@@ -96,6 +101,7 @@ func (p *Prepared) effect(peers []float64) baseline.Effect {
 		median = baseline.Quantile(peers, 0.5)
 		usual = max(0, baseline.Quantile(peers, 0.75))
 	}
+
 	effect := func(factor, increase float64, d time.Duration) baseline.Effect {
 		return baseline.Effect{Factor: factor, Increase: increase, Duration: d}
 	}

@@ -56,6 +56,7 @@ func linkPredecessors(prepared []Prepared) {
 		k := [2]string{p.Entity, p.Instance}
 		starts[k] = min(cmp.Or(starts[k], p.Times[0]), p.Times[0])
 	}
+
 	start := func(p *Prepared) evidence.Time { return starts[[2]string{p.Entity, p.Instance}] }
 	for _, group := range byMeasure(pointers(prepared)) {
 		oldest := slices.MinFunc(group, func(a, b *Prepared) int { return cmp.Compare(a.Times[0], b.Times[0]) })
@@ -66,6 +67,7 @@ func linkPredecessors(prepared []Prepared) {
 		if len(young) == 0 {
 			continue
 		}
+
 		predecessor := oldest
 		for _, p := range group {
 			isShort := len(predecessor.Times) <= baseline.MinPoints
@@ -73,6 +75,7 @@ func linkPredecessors(prepared []Prepared) {
 				predecessor = p
 			}
 		}
+
 		for _, p := range young {
 			p.Started, p.predecessor = start(p), predecessor
 		}
@@ -97,6 +100,7 @@ func (o *observer) testSettled(p, reference *Prepared) (result, bool) {
 	if !ok || p.Started == 0 || !p.warmsUp(p.Started, o.window.Fault.Start) {
 		return r, ok
 	}
+
 	later := *o
 	later.window.Fault.Start = p.Started.Add(p.WarmUp()) - 1
 	settled, ok := later.test(p, reference, p.Harmful)
@@ -128,6 +132,7 @@ func CompareCohorts(snapshot *evidence.Snapshot, entity string, c Cohorts, r evi
 			own.Series = append(own.Series, *s)
 		}
 	}
+
 	compared := []semantics.Class{semantics.Errors, semantics.Latency, semantics.CPU, semantics.Memory}
 	for _, group := range byMeasure(pointers(Prepare(&own))) {
 		if p := group[0]; slices.Contains(compared, p.Class) && p.Harmful == semantics.Up {
@@ -149,16 +154,19 @@ func (c Cohorts) compare(group []*Prepared, r evidence.Range) baseline.Contrast 
 		if !suspect && !c.Peers[p.Instance] {
 			continue
 		}
+
 		t := p.Track(p.Values, p.Harmful)
 		test.Effect, test.Step = t.Effect, max(test.Step, min(t.Step, baseline.Staleness))
 		for i, at := range t.Times {
 			if !r.Contains(at) || at < since || p.warmsUp(max(since, p.Started), at) {
 				continue
 			}
+
 			s := baseline.Sample{Time: at, Value: max(0, t.Values[i]), Weight: 1, Suspect: suspect}
 			if len(t.Counts) > 0 {
 				s.Weight = t.Counts[i]
 			}
+
 			samples = append(samples, s)
 		}
 	}
@@ -173,6 +181,7 @@ func affectedInstances(results []result, fault evidence.Range) (affected []strin
 	if len(results) < 2 {
 		return nil
 	}
+
 	worst := representative(results)
 	if worst.Strength < present {
 		return nil
@@ -189,6 +198,7 @@ func affectedInstances(results []result, fault evidence.Range) (affected []strin
 			peers[r.Instance] = true
 		}
 	}
+
 	for _, p := range deviating {
 		c := Cohorts{Suspects: map[string]evidence.Time{p.Instance: 0}, Peers: peers}
 		if c.compare(append(normal, p), fault).Outcome == baseline.Worse {

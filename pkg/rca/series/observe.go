@@ -28,6 +28,7 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
 		o.clocks[source] = snapshot.Windows("", source)
 	}
+
 	groups := groupBy(pointers(prepared), (*Prepared).topic)
 	var observations []symptom.Observation
 	for _, group := range groups {
@@ -124,6 +125,7 @@ func discountTails(results []result) []result {
 	if len(results) == 0 {
 		return nil
 	}
+
 	typical := slices.MinFunc(results, func(a, b result) int { return cmp.Or(cmp.Compare(a.Quantile, b.Quantile), byStrength(b, a)) })
 	for i, r := range results {
 		if r.Quantile > max(0.5, typical.Quantile) {
@@ -148,6 +150,7 @@ func (o *observer) reference(p *Prepared, group []*Prepared) *Prepared {
 	if most > baseline.MinCompared {
 		return best
 	}
+
 	for _, other := range group {
 		if n := pointsIn(&other.Series, o.window.Baseline...); n > most && p.sameMeasure(other) {
 			best, most = other, n
@@ -163,10 +166,12 @@ func (o *observer) test(p, reference *Prepared, direction semantics.Direction) (
 		down, _ := o.test(p, reference, semantics.Down)
 		return slices.MaxFunc([]result{up, down}, byStrength), ok
 	}
+
 	load := 1.0
 	if p.scalesWithLoad() && direction == semantics.Up {
 		load += o.growth[p.Entity]
 	}
+
 	joined := p.joined(reference, o.window)
 	testColumn := func(column []float64, quantile float64) (result, bool) {
 		s, ok := joined.Track(column, direction).Compare(o.window.Fault, load)
@@ -182,6 +187,7 @@ func (o *observer) test(p, reference *Prepared, direction semantics.Direction) (
 			// Usage cannot rise beyond a limit, so reaching it is a symptom however noisy the baseline is.
 			s.Strength = max(s.Strength, min(1, (s.During-limit)/(p.Capacity-limit)))
 		}
+
 		s.Strength *= p.Support(o.window.Fault)
 		if math.Abs(s.During-s.Before) < p.MinChange || p.hasSpareCPU(s.Before, s.During) {
 			s.Strength = 0
@@ -224,6 +230,7 @@ func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 			j.P50 = append(j.P50, s.P50[from:to]...)
 		}
 	}
+
 	for _, r := range w.Baseline {
 		add(reference, r)
 	}
@@ -247,6 +254,7 @@ func representative(results []result) result {
 	const margin = 0.15
 	best := slices.MaxFunc(results, byStrength)
 	threshold := best.Strength - margin
+
 	for _, r := range results {
 		if r.Strength >= threshold && cmp.Or(cmp.Compare(best.narrowness(), r.narrowness()), cmp.Compare(r.Score, best.Score)) > 0 {
 			best = r
@@ -300,6 +308,7 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 			i, index[k] = len(groups), len(groups)
 			groups = append(groups, nil)
 		}
+
 		groups[i] = append(groups[i], item)
 	}
 	return groups

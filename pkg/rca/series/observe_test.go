@@ -60,6 +60,7 @@ func ofInstance(s evidence.Series, instance string, from, to int) evidence.Serie
 
 func observe(t *testing.T, kind symptom.Kind, all ...evidence.Series) symptom.Observation {
 	t.Helper()
+
 	for _, o := range Observe(&evidence.Snapshot{Series: all}, testWindow()) {
 		if o.Kind == kind && o.Entity == "api" {
 			return o

@@ -50,6 +50,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 			prepared = append(prepared, fromSpans(s))
 			continue
 		}
+
 		switch p := fromMetric(s); {
 		case p.Class == semantics.Ignored, p.Class == semantics.Status:
 		case p.Sum && len(p.Counts) == 0:
@@ -60,15 +61,19 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 			prepared = append(prepared, p)
 		}
 	}
+
 	prepared = slices.Concat(prepared, combineRequests(requests), sumParts(parts))
 	removePlaceholders(prepared)
+
 	for i := range prepared {
 		p := &prepared[i]
 		if p.Class == semantics.Availability {
 			p.toErrorRatio()
 		}
+
 		p.Kind = cmp.Or(p.Kind, p.kind())
 	}
+
 	prepared = withoutSharedNodes(prepared, snapshot.Entities)
 	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
 	deriveErrorRatios(prepared)
@@ -93,6 +98,7 @@ func fromSpans(s *evidence.Series) Prepared {
 	default:
 		p.Class, p.Unit = semantics.Latency, seconds
 	}
+
 	switch s.Signal {
 	case evidence.OwnErrors:
 		p.Kind = symptom.OwnErrors
@@ -132,6 +138,7 @@ func fromMetric(s *evidence.Series) Prepared {
 		p.Capacity = 100
 		p.MinChange *= 100
 	}
+
 	switch {
 	case p.Class == semantics.Latency && semantics.SecondsPer(p.Unit) > 0:
 		p.rescale(semantics.SecondsPer(p.Unit), seconds)
@@ -178,6 +185,7 @@ var classKinds = map[semantics.Class]symptom.Kind{
 func (p *Prepared) isCumulative() bool {
 	const minRisesPerReset = 10
 	rises, resets := 0, 0
+
 	for i := 1; i < len(p.Values) && p.Guessed(); i++ {
 		switch {
 		case p.Values[i] > p.Values[i-1]:
@@ -196,6 +204,7 @@ func (p *Prepared) differentiate() {
 	for i := 1; i < len(rates); i++ {
 		rates[i] = (p.Values[i] - p.Values[i-1]) / p.Times[i].Sub(p.Times[i-1]).Seconds()
 	}
+
 	p.Values, p.Rate = rates, true
 	p.filter(func(i int) bool { return i > 0 && rates[i] >= 0 })
 }
@@ -206,6 +215,7 @@ func (p *Prepared) rescale(factor float64, unit string) {
 	if factor == 1 {
 		return
 	}
+
 	for _, column := range []*[]float64{&p.Values, &p.P50, &p.P90} {
 		*column = slices.Clone(*column)
 		for i := range *column {
@@ -222,6 +232,7 @@ func (p *Prepared) filter(keep func(i int) bool) {
 			kept = append(kept, i)
 		}
 	}
+
 	p.Times = pick(p.Times, kept)
 	p.Values = pick(p.Values, kept)
 	p.Counts = pick(p.Counts, kept)
@@ -232,6 +243,7 @@ func pick[T any](column []T, indexes []int) []T {
 	if len(column) == 0 {
 		return nil
 	}
+
 	picked := make([]T, len(indexes))
 	for i, index := range indexes {
 		picked[i] = column[index]
@@ -246,10 +258,12 @@ func (p *Prepared) toErrorRatio() {
 	if slices.ContainsFunc(p.Values, func(v float64) bool { return v > 2 }) {
 		full = 100
 	}
+
 	ratios := make([]float64, len(p.Values))
 	for i, v := range p.Values {
 		ratios[i] = min(1, max(0, 1-v/full))
 	}
+
 	p.Values = ratios
 	p.Unit = ""
 	p.Class = semantics.Errors
@@ -289,6 +303,7 @@ func removePlaceholders(prepared []Prepared) {
 		if p.Signal != "" || !slices.Contains(p.Values, 0) {
 			continue
 		}
+
 		switch p.Class {
 		case semantics.Latency:
 			p.filter(func(i int) bool { return p.Values[i] != 0 })
@@ -312,11 +327,13 @@ func withoutSharedNodes(prepared []Prepared, entities []evidence.Entity) []Prepa
 		class  semantics.Class
 	}
 	own := make(map[resource]bool)
+
 	for i := range prepared {
 		if p := &prepared[i]; p.Scope == "" {
 			own[resource{p.Entity, p.Class}] = true
 		}
 	}
+
 	hosts := make(map[string]bool)
 	for _, e := range entities {
 		hosts[e.ID] = e.Kind == evidence.Host

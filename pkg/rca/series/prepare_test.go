@@ -44,6 +44,7 @@ func TestPrepare(t *testing.T) {
 		return s
 	}
 	histogram := []evidence.Series{status("200", 1000, 3, 1), status("404", 1000, 1, 1), status("503", 3000, 0, 2)}
+
 	for name, test := range map[string]struct {
 		series []evidence.Series
 		kind   symptom.Kind

@@ -21,6 +21,7 @@ func deriveErrorRatios(prepared []Prepared) {
 				requests[i] = load.eventsAt(p)
 			}
 		}
+
 		ratios := areRatios(group, requests)
 		whole := !slices.ContainsFunc(group, func(p *Prepared) bool { return slices.ContainsFunc(p.Values, isFractional) })
 		for i, p := range group {
@@ -45,6 +46,7 @@ func (p *Prepared) eventsAt(other *Prepared) []float64 {
 		if p.Times[at] != t {
 			return nil
 		}
+
 		events[i] = p.Values[at] * periods
 	}
 	return events
@@ -59,6 +61,7 @@ func areRatios(group []*Prepared, requests [][]float64) bool {
 		if p.Rate || slices.Max(p.Values) > 1 {
 			return false
 		}
+
 		for j, n := range requests[i] {
 			switch failed := p.Values[j] * n; {
 			case !isFractional(p.Values[j]):
@@ -84,6 +87,7 @@ func (p *Prepared) divideBy(requests []float64) {
 			ratios[i] = min(1, failed/requests[i])
 		}
 	}
+
 	p.Values = ratios
 	p.Unit = ""
 	p.Rate = false

@@ -47,6 +47,7 @@ func byOperation(group []*Prepared) (all []Prepared) {
 	if len(operations) < 2 {
 		return nil
 	}
+
 	for _, members := range operations {
 		t := sumRequests(members)
 		for _, p := range t.outcomes(members) {
@@ -85,6 +86,7 @@ func combinedMedians(group []*Prepared, total *Prepared) []float64 {
 		if len(p.P50) == 0 || len(p.Counts) == 0 {
 			return nil
 		}
+
 		for i, t := range p.Times {
 			if at, ok := slices.BinarySearch(total.Times, t); ok {
 				medians[at] *= math.Pow(max(0, p.P50[i]), p.Counts[i]/total.Counts[at])
@@ -107,6 +109,7 @@ func sumRequests(group []*Prepared) requestTotals {
 	for i := range group {
 		t.times = evidence.Union(t.times, group[i].Times)
 	}
+
 	t.intervalSeconds = baseline.Interval(t.times).Seconds()
 	n := len(t.times)
 	t.requests = make([]float64, n)
@@ -135,6 +138,7 @@ func (t *requestTotals) add(p *Prepared) {
 		default:
 			t.duration[at] += value * t.intervalSeconds
 		}
+
 		t.requests[at] += requests
 		if p.Failed {
 			t.failed[at] += requests
@@ -167,6 +171,7 @@ func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
 	p.Attributes = nil
 	p.Harmful, p.Rate = semantics.Up, false
 	p.filter(func(i int) bool { return t.requests[i] > 0 })
+
 	for i := range p.Values {
 		p.Values[i] /= p.Counts[i]
 	}

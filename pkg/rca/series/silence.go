@@ -54,6 +54,7 @@ func (o *observer) observeSilence(snapshot *evidence.Snapshot, prepared []Prepar
 	if snapshot.Complete != 0 {
 		fault.End = min(fault.End, snapshot.Complete)
 	}
+
 	items := slices.DeleteFunc(pointers(snapshot.Series), func(s *evidence.Series) bool {
 		return s.Signal != evidence.Items || len(s.Times) == 0
 	})
@@ -72,6 +73,7 @@ func (o *observer) observeSilence(snapshot *evidence.Snapshot, prepared []Prepar
 				silent, g = instances, longest
 			}
 		}
+
 		observations = append(observations, g.observation(silent))
 	}
 	return observations
@@ -84,16 +86,19 @@ func (o *observer) silentInstances(snapshot *evidence.Snapshot, items []*evidenc
 	for i, instance := range instances {
 		starts[i] = timesOf(instance)[0]
 	}
+
 	for i, instance := range instances {
 		g, ok := o.longestGap(instance, fault)
 		if !ok || g.length < silentGaps || instance[0].Instance == "" {
 			continue
 		}
+
 		step := baseline.Interval(timesOf(instance))
 		replacement := evidence.Range{Start: max(starts[i].Add(step), g.Start.Add(-maxSilenceLead)), End: g.Start.Add(2 * step)}
 		if slices.ContainsFunc(starts, replacement.Contains) || endedInRollout(snapshot, instance[0], g.Start) {
 			continue
 		}
+
 		silent = append(silent, instance[0].Instance)
 		if g.length > longest.length {
 			longest = g
@@ -111,6 +116,7 @@ func endedInRollout(snapshot *evidence.Snapshot, s *evidence.Series, end evidenc
 		if at < 0 {
 			continue
 		}
+
 		old := e.Instances[at]
 		return slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool {
 			return i.Version != old.Version && i.Seen.Start > old.Seen.Start && i.Seen.End > end && end.Sub(i.Seen.Start).Abs() <= MaxRollout
@@ -137,6 +143,7 @@ func (o *observer) longestGap(items []*evidence.Series, fault evidence.Range) (g
 			g.Range = r
 		}
 	}
+
 	for _, ofSource := range groupBy(items, func(s *evidence.Series) evidence.Source { return s.Source }) {
 		c := o.clocks[ofSource[0].Source]
 		if usual := o.usualTicks(timesOf(ofSource), c); usual > 0 {

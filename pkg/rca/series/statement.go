@@ -18,10 +18,12 @@ func (r result) statement(instances []string) string {
 	if r.Name != "" && r.Kind != symptom.Metric {
 		subject += " (" + r.Name + ")"
 	}
+
 	before, during := r.format(r.Before), r.format(r.During)
 	if r.Strength < present {
 		return fmt.Sprintf("%s was %s, compared with %s before.", subject, during, before)
 	}
+
 	verb := "rose"
 	if r.During < r.Before {
 		verb = "fell"
@@ -62,6 +64,7 @@ func (p *Prepared) quantity() string {
 	case p.Harmful == semantics.Down:
 		return "spare capacity"
 	}
+
 	switch p.Kind {
 	case symptom.Errors, symptom.CallErrors:
 		return "error rate"
@@ -101,6 +104,7 @@ func (p *Prepared) format(v float64) string {
 	if p.Rate {
 		suffix = "/s"
 	}
+
 	switch {
 	case p.Ratio:
 		return formatNumber(100*v) + "%"

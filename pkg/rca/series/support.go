@@ -26,15 +26,18 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 	if p.load == nil || p.Class == semantics.Errors && !p.Ratio {
 		return 1
 	}
+
 	from, to := p.load.Bounds(r)
 	if from == to {
 		return 1
 	}
+
 	rate := stat.Mean(p.load.Values[from:to], nil)
 	// Very slow requests complete late or not at all, so the traffic before r shows how many were made.
 	if before := stat.Mean(p.load.Values[max(0, 2*from-to):from+1], nil); before > baseline.GrossFactor*rate {
 		rate = before
 	}
+
 	requests := rate * p.periodsPerPoint() * float64(pointsIn(&p.Series, r))
 	return min(baseline.Exceeds(requests, minRequests), baseline.Exceeds(requests*p.decidingShare(r), minEvents))
 }
@@ -74,6 +77,7 @@ func (p *Prepared) ErrorRatio(value float64, r evidence.Range) (float64, bool) {
 	if p.Class != semantics.Errors || p.load == nil || p.Unit != p.load.Unit || p.PerSecond {
 		return 0, false
 	}
+
 	from, to := p.load.Bounds(r)
 	requests := stat.Mean(p.load.Values[from:to], nil)
 	return value / requests, requests > 0

@@ -16,6 +16,7 @@ func (o *observer) observeTraffic(group []*Prepared) []symptom.Observation {
 	if total == nil {
 		return nil
 	}
+
 	up, ok := o.test(total, total, semantics.Up)
 	if !ok {
 		return nil
@@ -23,6 +24,7 @@ func (o *observer) observeTraffic(group []*Prepared) []symptom.Observation {
 	if up.Before > 0 {
 		o.growth[total.Entity] = up.Strength * max(0, up.During/up.Before-1)
 	}
+
 	down, _ := o.test(total, total, semantics.Down)
 	decrease := down.observation(nil)
 	decrease.Kind = symptom.TrafficDown
@@ -41,6 +43,7 @@ func (o *observer) totalTraffic(group []*Prepared) *Prepared {
 	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Source == evidence.Spans }); i >= 0 {
 		return withZeros(group[i], o.clocks[evidence.Spans])
 	}
+
 	longest := slices.MaxFunc(group, func(a, b *Prepared) int { return cmp.Compare(len(a.Times), len(b.Times)) })
 	return sum(slices.DeleteFunc(group, func(p *Prepared) bool { return p.Name != longest.Name }))
 }
@@ -62,10 +65,12 @@ func sum(parts []*Prepared) *Prepared {
 	if len(parts) == 1 {
 		return parts[0]
 	}
+
 	total := *parts[0]
 	for _, p := range parts[1:] {
 		total.Times = evidence.Union(total.Times, p.Times)
 	}
+
 	total.Values = make([]float64, len(total.Times))
 	total.Counts = nil
 	total.P50 = nil

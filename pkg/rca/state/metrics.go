@@ -34,6 +34,7 @@ func inMetrics(s *evidence.Snapshot) (periods []Period) {
 		if metric.Signal != "" || len(metric.Times) == 0 {
 			continue
 		}
+
 		meaning := metric.MetricMeaning()
 		key := metricKey{metric.Entity, metric.Instance, meaning.Metric}
 		byMetric[key] = append(byMetric[key], metric)
@@ -41,6 +42,7 @@ func inMetrics(s *evidence.Snapshot) (periods []Period) {
 			tested = append(tested, metric)
 		}
 	}
+
 	for _, metric := range tested {
 		for _, state := range metric.MetricMeaning().States {
 			t := test{State: state, metric: metric}
@@ -51,10 +53,12 @@ func inMetrics(s *evidence.Snapshot) (periods []Period) {
 			if slices.ContainsFunc(siblings(state.Unless), func(s *evidence.Series) bool { return !slices.Contains(s.Values, 0) }) {
 				continue
 			}
+
 			t.totals = siblings(state.Of)
 			for _, name := range state.Unchanged {
 				t.progress = append(t.progress, siblings(name)...)
 			}
+
 			periods = append(periods, t.periods(min(s.Range.End, max(s.Complete, s.Range.Start)))...)
 		}
 	}
@@ -99,6 +103,7 @@ func (t test) periods(end evidence.Time) (periods []Period) {
 		if t.metric.Instance != "" {
 			p.Instances = []string{t.metric.Instance}
 		}
+
 		periods = append(periods, p)
 	}
 	return periods
@@ -168,6 +173,7 @@ func (t test) secondsLeft(i int) float64 {
 		if from < 0 || s.Values[from] <= s.Values[to] {
 			return math.Inf(1)
 		}
+
 		decline = min(decline, (s.Values[from]-s.Values[to])/s.Times[to].Sub(s.Times[from]).Seconds())
 		to = from
 	}
@@ -179,10 +185,12 @@ func (t test) statement(i int) string {
 	for _, key := range slices.Sorted(maps.Keys(t.metric.Attributes)) {
 		labels = append(labels, fmt.Sprintf("%s=%q", key, t.metric.Attributes[key]))
 	}
+
 	name := t.metric.Name
 	if len(labels) > 0 {
 		name += "{" + strings.Join(labels, ", ") + "}"
 	}
+
 	switch v := t.value(i); {
 	case t.ZeroWithin > 0:
 		return fmt.Sprintf("At its present rate, %s reaches zero in %.0f min.", name, t.secondsLeft(i)/60)

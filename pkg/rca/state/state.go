@@ -72,6 +72,7 @@ func runs(times []evidence.Time, minLength time.Duration, ends func(previous, ne
 		if t.Sub(times[first]) >= minLength {
 			ranges = append(ranges, evidence.Range{Start: times[first] - 1, End: t})
 		}
+
 		first = i + 1
 	}
 	return ranges
@@ -83,16 +84,20 @@ func inTexts(s *evidence.Snapshot, base *knowledge.Base) (periods []Period) {
 		if definition.Text == nil || definition.Severity == "" {
 			continue
 		}
+
 		for _, m := range matches(s, definition) {
 			slices.Sort(m.times)
+
 			for _, r := range runs(m.times, definition.For, func(_, _ evidence.Time) bool { return false }) {
 				if definition.Every > 0 && r.Duration() > time.Duration(m.occurrences(r))*definition.Every {
 					continue
 				}
+
 				p := Period{Observation: m.Observation, Range: r, Ongoing: s.Range.End.Sub(r.End) <= MaxPause}
 				if p.Ongoing {
 					p.Range.End = max(r.End, s.Range.End)
 				}
+
 				periods = append(periods, p)
 			}
 		}
@@ -120,23 +125,27 @@ func matches(s *evidence.Snapshot, definition *knowledge.Symptom) (found []*matc
 		if c.Reason == "" || !definition.Text.MatchString(c.Reason+" "+c.Description) {
 			continue
 		}
+
 		key := [2]string{c.Entity, c.Instance}
 		if byInstance[key] == nil {
 			byInstance[key] = &match{Observation: symptom.Observation{Kind: definition.Name, Entity: c.Entity}, counts: map[evidence.Time]int64{}}
 			found = append(found, byInstance[key])
 		}
+
 		m := byInstance[key]
 		m.Statement = "Kubernetes repeats the event " + c.Reason + "."
 		m.ErrorText = c.Description
 		m.times = append(m.times, c.Time)
 		m.counts[c.Time] = c.Count
 	}
+
 	for i := range s.Templates {
 		t := &s.Templates[i]
 		text := cmp.Or(t.Example, t.Text)
 		if !definition.Text.MatchString(text) {
 			continue
 		}
+
 		m := &match{Observation: symptom.Observation{
 			Kind: definition.Name, Entity: t.Entity, Template: t, ErrorText: text, Statement: "Its logs report it.",
 		}}
@@ -145,6 +154,7 @@ func matches(s *evidence.Snapshot, definition *knowledge.Symptom) (found []*matc
 				m.times = append(m.times, rate.Times...)
 			}
 		}
+
 		found = append(found, m)
 	}
 	return found

@@ -22,6 +22,7 @@ func Hash(e *remediationv1.AuditEntry) string {
 	} {
 		b = append(binary.BigEndian.AppendUint64(b, uint64(len(field))), field...)
 	}
+
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }

@@ -31,10 +31,12 @@ func TestVerify(t *testing.T) {
 	require.NoError(t, Verify(new(page)))
 	require.NoError(t, verify(func(*page) {}))
 	require.NoError(t, verify(func(p *page) { p.FirstSequence, p.Entries = 2, p.Entries[:2] }), "retention")
+
 	for i := range 3 {
 		require.Error(t, verify(func(p *page) { p.Entries = slices.Delete(p.Entries, i, i+1) }))
 		require.Error(t, verify(func(p *page) { e := p.Entries[i]; e.Actor = "bob"; e.Hash = Hash(e) }))
 	}
+
 	fields := new(remediationv1.AuditEntry).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		require.Error(t, verify(func(p *page) { p.Entries[1].ProtoReflect().Clear(fields.Get(i)) }), fields.Get(i).Name())

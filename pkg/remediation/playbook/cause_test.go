@@ -10,6 +10,7 @@ import (
 
 func TestFeedbackSelectsCause(t *testing.T) {
 	require.Nil(t, CauseOf(nil))
+
 	i := &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{ServiceId: "web", Tied: true}, {ServiceId: "cart", FaultType: "bad_deploy", Version: "2", Tied: true}}}
 	require.Equal(t, "web", CauseOf(i).GetServiceId())
 	i.Feedback = &diagnosisv1.Feedback{ServiceId: "cart", FaultType: "bad_deploy"}

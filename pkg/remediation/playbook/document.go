@@ -42,11 +42,13 @@ func parseDocument(f File) *document {
 		d.problems = []problem{{line: 1, text: fmt.Sprintf("file exceeds %d bytes", maxFileBytes)}}
 		return d
 	}
+
 	root, value, err := parseYAML(f.Text)
 	if err != nil {
 		d.problems = yamlProblems(f.Text, err)
 		return d
 	}
+
 	d.root = root
 	var violation *jsonschema.ValidationError
 	if errors.As(compiledSchema().Validate(value), &violation) {
@@ -107,6 +109,7 @@ func (d *document) entries() iter.Seq2[location, entry] {
 		if d.root == nil || d.root.Decode(&file) != nil || len(file.Playbooks) > maxPlaybooks {
 			return // already reported
 		}
+
 		for i, node := range file.Playbooks {
 			at := location{doc: d}.to("playbooks", i)
 			if at.hasProblem() {
@@ -198,6 +201,7 @@ func (l location) line() int {
 		if value == nil {
 			break
 		}
+
 		node, line = value, start.Line
 	}
 	return line

@@ -28,6 +28,7 @@ func compileExpression(source string, src ottlexpr.Source) (expression, any, err
 	if err != nil {
 		return expression{}, nil, fmt.Errorf(`%w; write OTTL instead of CEL, such as HasPrefix(cause.service, "a")`, err)
 	}
+
 	e := expression{source, program}
 	example, _ := e.run(facts{}) // an index may be out of bounds
 	return e, example, nil
@@ -66,10 +67,12 @@ func compileCondition(source string, customFaultTypes []string) (expression, err
 	if err != nil {
 		return e, err
 	}
+
 	faultTypes := slices.Clone(customFaultTypes)
 	for _, f := range knowledge.Default().Faults {
 		faultTypes = append(faultTypes, string(f.Kind))
 	}
+
 	enums := map[string][]string{"fault_type": faultTypes, "mechanism": faultTypes, "verdict": {"inconclusive", "likely", "confirmed"}}
 	for _, m := range enumComparison.FindAllStringSubmatch(source, -1) {
 		field, value := m[1]+m[4], m[2]+m[3]

@@ -16,6 +16,7 @@ func Read(path string) ([]File, error) {
 	if path == "" {
 		return nil, nil
 	}
+
 	names, err := fileNames(path)
 	if err != nil {
 		return nil, err
@@ -23,6 +24,7 @@ func Read(path string) ([]File, error) {
 	if len(names) > maxPlaybooks {
 		return nil, fmt.Errorf("%s: must have at most %d playbook files, got %d", path, maxPlaybooks, len(names))
 	}
+
 	files := make([]File, len(names))
 	for i, name := range names {
 		if files[i], err = readFile(name); err != nil {
@@ -57,6 +59,7 @@ func readFile(name string) (File, error) {
 		return File{}, err
 	}
 	defer f.Close()
+
 	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1)) // Parse rejects the excess
 	return File{Name: name, Text: text}, err
 }

@@ -55,11 +55,13 @@ func Parse(files []File, builtIn ...File) (*Set, error) {
 			for at, e := range d.entries() {
 				l.add(at, e)
 			}
+
 			errs = append(errs, d.err())
 		}
 		if err := errors.Join(errs...); err != nil {
 			return nil, err
 		}
+
 		set.playbooks = slices.Concat(l.rules, l.base)
 	}
 	return set, nil
@@ -139,6 +141,7 @@ func (l *layer) configure(at location, e entry, r *rule) {
 	if e.When != "" {
 		condition, err := compileCondition(e.When, r.selector.CustomFaultTypes)
 		at.to("when").report(err)
+
 		r.when = append(r.when, condition)
 	}
 	if text, ok := e.Verify["stable_for"]; ok {
@@ -165,6 +168,7 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 		parameters = map[string]any{"service": "${cause.service_id}", "ratio": 1, "for": "10m"}
 	}
 	maps.Copy(parameters, given)
+
 	for name, value := range parameters {
 		if data, ok := value.(map[string]any); ok {
 			for key, value := range data {
@@ -174,6 +178,7 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 			}
 			continue
 		}
+
 		compile := compileTemplate
 		switch {
 		case IsURL(name):
@@ -181,6 +186,7 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 		case name == "for":
 			parseDuration(at.to(name), fmt.Sprint(value), time.Minute, 24*time.Hour)
 		}
+
 		t, err := compile(fmt.Sprint(value))
 		at.to(name).report(err)
 		s.parameters[name] = t

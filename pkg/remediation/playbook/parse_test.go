@@ -85,6 +85,7 @@ func TestDirectoryReportsErrorsOfAllFiles(t *testing.T) {
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
+
 	files, err := Read(dir)
 	require.NoError(t, err)
 	_, err = Parse(files)
@@ -95,6 +96,7 @@ func TestDirectoryReportsErrorsOfAllFiles(t *testing.T) {
 	require.True(t, Equal(first, files[:1]))
 	first[0].Text[0]++
 	require.False(t, Equal(first, files[:1]))
+
 	_, err = Read(filepath.Join(dir, "missing"))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -105,6 +107,7 @@ func TestSchemaAgreesWithGoTypes(t *testing.T) {
 	properties := func(name string) []string {
 		return slices.Collect(maps.Keys(c.MustCompile(schemaURL + "#/$defs/" + name).Properties))
 	}
+
 	for name, typ := range map[string]reflect.Type{"playbook": reflect.TypeFor[entry](), "match": reflect.TypeFor[selector]()} {
 		var fields []string
 		for _, f := range reflect.VisibleFields(typ) {
@@ -112,6 +115,7 @@ func TestSchemaAgreesWithGoTypes(t *testing.T) {
 		}
 		require.ElementsMatch(t, fields, properties(name))
 	}
+
 	words := func(enum map[int32]string, prefix string) (out []string) {
 		for n, name := range enum {
 			if n != 0 {
@@ -132,8 +136,10 @@ func TestSchemaAgreesWithGoTypes(t *testing.T) {
 func TestDocumentedExamplesAreValid(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/how-to/playbooks.md")
 	require.NoError(t, err)
+
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1)
 	require.NotEmpty(t, examples)
+
 	for _, example := range examples {
 		_, err := parse(example[1])
 		require.NoError(t, err)

@@ -104,6 +104,7 @@ func (s *Set) Explain(tenant string, incident *diagnosisv1.Incident, cause *diag
 	if cause == nil {
 		skip = "the incident has no cause"
 	}
+
 	out := make([]Match, len(s.playbooks))
 	for i, r := range s.playbooks {
 		switch {
@@ -114,6 +115,7 @@ func (s *Set) Explain(tenant string, incident *diagnosisv1.Incident, cause *diag
 		default:
 			out[i] = r.evaluate(f)
 		}
+
 		out[i].Playbook = r.Playbook
 		if err := out[i].Err; err != nil {
 			out[i].Reason, skip = err.Error(), "matching stopped at "+r.Name
@@ -127,15 +129,18 @@ func (r *rule) evaluate(f facts) Match {
 	if len(unmet) > 0 {
 		return Match{Reason: strings.Join(unmet, "; ")}
 	}
+
 	for _, e := range r.when {
 		value, err := e.evaluate(f)
 		if err != nil {
 			return Match{Err: fmt.Errorf("when: %w", err)}
 		}
+
 		reason := fmt.Sprintf("`%s` is %s", strings.Join(strings.Fields(e.source), " "), value)
 		if value != "true" {
 			return Match{Reason: reason}
 		}
+
 		met = append(met, reason)
 	}
 	if len(r.steps) == 0 {
@@ -144,6 +149,7 @@ func (r *rule) evaluate(f facts) Match {
 	if len(met) == 0 {
 		met = []string{"the playbook has no conditions"}
 	}
+
 	steps, err := r.expand(f)
 	if err != nil {
 		return Match{Err: err}
@@ -154,10 +160,13 @@ func (r *rule) evaluate(f facts) Match {
 func (r *rule) digest() string {
 	h := sha256.New()
 	fmt.Fprintln(h, r.stableFor, r.timeout)
+
 	for _, s := range r.steps {
 		fmt.Fprintln(h, s.kind)
+
 		for _, name := range slices.Sorted(maps.Keys(s.parameters)) {
 			fmt.Fprintf(h, "%q %q\n", name, s.parameters[name].literals)
+
 			for _, e := range s.parameters[name].expressions {
 				fmt.Fprintf(h, "%q\n", e.source)
 			}
@@ -175,6 +184,7 @@ func (r *rule) expand(f facts) ([]*remediationv1.Step, error) {
 			if err != nil {
 				return nil, fmt.Errorf("steps[%d]: %s: %w", i, name, err)
 			}
+
 			steps[i].Parameters[name] = value
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 func mustParse(t *testing.T, playbooks string) *Set {
 	t.Helper()
+
 	set, err := parse("playbooks: [" + playbooks + "]")
 	require.NoError(t, err)
 	return set
@@ -40,15 +41,18 @@ func TestDefaultsFixOnlyFittingFaultTypes(t *testing.T) {
 		knowledge.Memory: restart, knowledge.Down: restart, knowledge.CPU: scale, knowledge.Overload: scale, knowledge.ConsumerLag: scale,
 	}
 	set := mustParse(t, "")
+
 	for _, f := range knowledge.Default().Faults {
 		c := cause(f.Kind)
 		require.Equal(t, want[f.Kind], fixes(set.Match("acme", nil, c)), f.Kind)
 		c.Tied = true
 		require.Empty(t, set.Match("acme", nil, c))
 	}
+
 	for _, p := range set.Playbooks() {
 		require.Equal(t, remediationv1.Mode_MODE_APPROVAL, p.Mode)
 	}
+
 	boost := set.Match("acme", nil, cause(knowledge.SlowDependency))[0]
 	require.Equal(t, map[string]string{"service": "cart,namespace=shop", "ratio": "1", "for": "10m"}, boost.Steps[0].GetParameters())
 	require.Empty(t, mustParse(t, "{name: any, steps: [{restart: {}}]}").Match("acme", nil, nil))
@@ -91,6 +95,7 @@ func TestReplaceAdjustAndDisableDefaults(t *testing.T) {
 - {name: scale-saturated-service, match: {fault_types: [bad_deploy]}, steps: [{scale: {add: 2}}]}
 `)}}, File{"demo", []byte("playbooks: [{name: demo, steps: [{restart: {}}]}]")})
 	require.NoError(t, err)
+
 	matches := set.Match("acme", nil, cause(knowledge.BadDeploy))
 	require.Equal(t, []string{"scale-saturated-service", "demo", "rollback-bad-deploy"}, fixes(matches))
 	require.Equal(t, map[string]string{"add": "2"}, matches[0].Steps[0].GetParameters())

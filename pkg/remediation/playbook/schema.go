@@ -44,16 +44,19 @@ func (d *document) reportViolations(c *jsonschema.Compiler, e *jsonschema.Valida
 		}
 		return
 	}
+
 	at, schema := location{d, e.InstanceLocation}, c.MustCompile(e.SchemaURL)
 	unknown, ok := e.ErrorKind.(*kind.AdditionalProperties)
 	if !ok {
 		at.errorf("%s", describeViolation(e, schema))
 		return
 	}
+
 	hint := "the action has no parameters"
 	if len(schema.Properties) > 0 {
 		hint = "the fields are " + strings.Join(slices.Sorted(maps.Keys(schema.Properties)), ", ")
 	}
+
 	for _, name := range unknown.Properties {
 		at.to(name).errorf("unknown field; %s", hint)
 	}

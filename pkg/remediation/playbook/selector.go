@@ -82,6 +82,7 @@ func (s selector) evaluate(f facts) (met, unmet []string) {
 				return
 			}
 		}
+
 		unmet = append(unmet, fmt.Sprintf("%s is %s, not %s", name, values[0], strings.Join(allowed, " or ")))
 	}
 

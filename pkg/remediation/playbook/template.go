@@ -30,6 +30,7 @@ func compileTemplate(text string) (template, error) {
 		if !found {
 			return t, nil
 		}
+
 		source, after, closed := strings.Cut(rest, "}")
 		if closed && source == "" {
 			return t, errors.New("${} must contain an expression")
@@ -37,6 +38,7 @@ func compileTemplate(text string) (template, error) {
 		if !closed {
 			return t, errors.New("${ has no closing }")
 		}
+
 		e, example, err := compileExpression(source, ottlexpr.Source{Value: source})
 		if err != nil {
 			return t, err
@@ -44,6 +46,7 @@ func compileTemplate(text string) (template, error) {
 		if _, err := formatValue(example); example != nil && err != nil {
 			return t, fmt.Errorf("${%s} %w", source, err)
 		}
+
 		t.expressions = append(t.expressions, e)
 		text = after
 	}
@@ -56,6 +59,7 @@ func compileURL(text string) (template, error) {
 	if err != nil {
 		return t, err
 	}
+
 	t.isURL = true
 	sample := strings.Join(t.literals, "x")
 	if u, err := url.Parse(sample); err != nil || u.Hostname() == "" || strings.ContainsAny(sample, " #") {
@@ -67,6 +71,7 @@ func compileURL(text string) (template, error) {
 func (t template) expand(f facts) (string, error) {
 	var b strings.Builder
 	b.WriteString(t.literals[0])
+
 	for i, e := range t.expressions {
 		value, err := e.evaluate(f)
 		if err == nil && t.isURL {

@@ -28,6 +28,7 @@ import (
 // newClient disables connection pooling so that no connection outlives the test.
 func newClient(t *testing.T, address string) *api.Client {
 	t.Helper()
+
 	cfg := api.DefaultNonPooledConfig()
 	cfg.Address = address
 	client, err := api.NewClient(cfg)
@@ -41,6 +42,7 @@ func startConsul(t *testing.T) *api.Client {
 	binary := testenv.Program(t, cmp.Or(os.Getenv("TRIFLOW_CONSUL"), "consul"))
 	ports, err := loopback.Ports(4)
 	require.NoError(t, err)
+
 	cmd := exec.Command(binary, "agent", "-dev", "-node", "test", "-log-level", "err",
 		"-bind", "127.0.0.1", "-client", "127.0.0.1", "-http-port", ports[0], "-server-port", ports[1],
 		"-serf-lan-port", ports[2], "-serf-wan-port", ports[3], "-dns-port", "-1", "-grpc-port", "-1")
@@ -57,10 +59,12 @@ func startConsul(t *testing.T) *api.Client {
 	client := newClient(t, "127.0.0.1:"+ports[0])
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		if leader, err := client.Status().Leader(); err == nil && leader != "" {
 			return client
 		}
+
 		select {
 		case <-tick.C:
 		case <-t.Context().Done():
@@ -90,6 +94,7 @@ type instance struct {
 
 func startFake(t *testing.T) (*fakeAgent, *api.Client) {
 	t.Helper()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &fakeAgent{ctx: ctx, index: 10, services: make(map[string]*instance), changed: make(chan struct{})}
 	mux := http.NewServeMux()
@@ -117,11 +122,13 @@ func (f *fakeAgent) register(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprint(err), http.StatusBadRequest)
 		return
 	}
+
 	interval, err := time.ParseDuration(in.registration.Check.Interval)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	ctx, stop := context.WithCancel(f.ctx)
 	in.stop = stop
 	f.change(func() { f.services[in.registration.ID] = in })
@@ -134,14 +141,17 @@ func (f *fakeAgent) check(ctx context.Context, in *instance, interval time.Durat
 		return
 	}
 	defer func() { _ = conn.Close() }()
+
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	for {
 		r, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
 		passing := err == nil && r.GetStatus() == healthpb.HealthCheckResponse_SERVING
 		if passing != in.passing && ctx.Err() == nil {
 			f.change(func() { in.passing = passing })
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -166,6 +176,7 @@ func (f *fakeAgent) health(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	f.queries = append(f.queries, index)
 	f.mu.Unlock()
+
 	for {
 		f.mu.Lock()
 		changed, down, now := f.changed, f.down, f.index
@@ -188,6 +199,7 @@ func (f *fakeAgent) health(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(entries) // a failure surfaces in the client
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-r.Context().Done():

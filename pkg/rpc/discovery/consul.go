@@ -49,6 +49,7 @@ func (b consulBuilder) Build(target resolver.Target, cc resolver.ClientConn, _ r
 	if name == "" {
 		return nil, errors.New("target has no service name; expected consul:///name")
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &consulResolver{
 		health: b.client.Health(), log: b.log.With("service.name", name), name: name, cc: cc,
@@ -96,6 +97,7 @@ func (w *consulResolver) run(ctx context.Context) {
 			if unreachable {
 				w.log.Info("Consul is reachable again")
 			}
+
 			unreachable = false
 			retry.Reset()
 			w.publish(addresses)
@@ -104,6 +106,7 @@ func (w *consulResolver) run(ctx context.Context) {
 		if !unreachable {
 			w.log.Warn("Consul is unreachable", "error", err, "instances_kept", len(w.last))
 		}
+
 		unreachable = true
 		w.index = 0 // a different agent may serve the next query
 		if !w.resolved {
@@ -119,18 +122,22 @@ func (w *consulResolver) run(ctx context.Context) {
 func (w *consulResolver) query(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, waitTime+responseGrace)
 	defer cancel()
+
 	q := &api.QueryOptions{WaitIndex: w.index, WaitTime: waitTime}
 	entries, meta, err := w.health.Service(w.name, "", true, q.WithContext(ctx))
 	if err != nil {
 		return nil, err
 	}
+
 	w.index = nextIndex(w.index, meta.LastIndex)
 	addresses := make([]string, 0, len(entries))
+
 	for _, e := range entries {
 		host := e.Service.Address
 		if host == "" {
 			host = e.Node.Address
 		}
+
 		addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(e.Service.Port)))
 	}
 	slices.Sort(addresses)
@@ -151,6 +158,7 @@ func (w *consulResolver) publish(addresses []string) {
 	if w.resolved && slices.Equal(addresses, w.last) {
 		return
 	}
+
 	w.resolved, w.last = true, addresses
 	// If the balancer rejects the addresses, the watch will deliver the next update anyway.
 	_ = w.cc.UpdateState(state(addresses))

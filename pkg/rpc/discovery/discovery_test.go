@@ -32,11 +32,14 @@ type testService struct {
 
 func startService(t *testing.T) testService {
 	t.Helper()
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	s := testService{address: l.Addr().String(), port: l.Addr().(*net.TCPAddr).Port, health: health.NewServer()}
 	server := grpc.NewServer()
 	healthpb.RegisterHealthServer(server, s.health)
+
 	ended := make(chan error)
 	go func() { ended <- server.Serve(l) }()
 	t.Cleanup(func() { server.Stop(); require.NoError(t, <-ended) })
@@ -73,6 +76,7 @@ func (c *recordingConn) NewAddress([]resolver.Address)                        {}
 func (c *recordingConn) ParseServiceConfig(string) *serviceconfig.ParseResult { return nil }
 func target(t *testing.T, raw string) resolver.Target {
 	t.Helper()
+
 	u, err := url.Parse(raw)
 	require.NoError(t, err)
 	return resolver.Target{URL: *u}
@@ -80,6 +84,7 @@ func target(t *testing.T, raw string) resolver.Target {
 
 func watch(t *testing.T, client *api.Client) *recordingConn {
 	t.Helper()
+
 	l := &recordingConn{states: make(chan []string, 100), errors: make(chan error, 100)}
 	r, err := discovery.NewConsulBuilder(client, nil).Build(target(t, "consul:///shop"), l, resolver.BuildOptions{})
 	require.NoError(t, err)
@@ -91,11 +96,13 @@ func watch(t *testing.T, client *api.Client) *recordingConn {
 // await waits until exactly these instances are resolved.
 func (c *recordingConn) await(t *testing.T, services ...testService) {
 	t.Helper()
+
 	want := make([]string, 0)
 	for _, s := range services {
 		want = append(want, s.address)
 	}
 	slices.Sort(want)
+
 	for {
 		select {
 		case got := <-c.states:
@@ -168,6 +175,7 @@ func testDialByServiceName(t *testing.T, client *api.Client) {
 
 func (c *recordingConn) awaitSome(t *testing.T) {
 	t.Helper()
+
 	for len(<-c.states) == 0 {
 		require.NoError(t, t.Context().Err())
 	}
@@ -191,6 +199,7 @@ func TestAddressesAreKeptWhileAgentIsDown(t *testing.T) {
 func TestInitialFailureIsReported(t *testing.T) {
 	f, client := startFake(t)
 	f.change(func() { f.down = true })
+
 	l := watch(t, client)
 	require.ErrorContains(t, <-l.errors, "No cluster leader")
 	f.change(func() { f.down = false })
@@ -209,6 +218,7 @@ func TestDecreasingIndexResetsWatch(t *testing.T) {
 	f.mu.Lock()
 	require.Equal(t, []uint64{0, 3}, f.queries[n:n+2])
 	f.mu.Unlock()
+
 	other := startService(t)
 	other.register(t, client)
 	l.await(t, s, other)
@@ -220,16 +230,20 @@ func (f *fakeAgent) awaitQueries(t *testing.T, n int) int {
 	f.mu.Lock()
 	want := len(f.queries) + n
 	f.mu.Unlock()
+
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		f.mu.Lock()
 		have, open := len(f.queries), len(f.queries) > 0 && f.queries[len(f.queries)-1] == f.index
 		f.mu.Unlock()
+
 		hasEnough := n > 0 && have >= want
 		if hasEnough || open {
 			return have
 		}
+
 		select {
 		case <-tick.C:
 		case <-t.Context().Done():

@@ -42,12 +42,14 @@ func Watch(target string, builders ...resolver.Builder) (*Members, error) {
 	if builder == nil {
 		return nil, fmt.Errorf("target %q has an unsupported scheme; use for example dns:///host:port", target)
 	}
+
 	m := &Members{changed: make(chan struct{})}
 	var err error
 	m.resolver, err = builder.Build(resolver.Target{URL: *u}, (*membersConn)(m), resolver.BuildOptions{DisableServiceConfig: true})
 	if err != nil {
 		return nil, fmt.Errorf("target %q: %w", target, err)
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	m.stop = stop
 	m.wg.Go(func() {
@@ -64,6 +66,7 @@ func findBuilder(target string, builders []resolver.Builder) (*url.URL, resolver
 	if err != nil {
 		return nil, nil
 	}
+
 	for _, b := range builders {
 		if b.Scheme() == u.Scheme {
 			return u, b
@@ -104,6 +107,7 @@ func (m *membersConn) UpdateState(s resolver.State) error {
 			addresses = append(addresses, a.Addr)
 		}
 	}
+
 	addresses = preferIPv4(addresses)
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)

@@ -23,17 +23,20 @@ func TestMembersTrackUpdates(t *testing.T) {
 	require.Equal(t, []string{"a:1", "b:1"}, addresses)
 
 	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}}})
+
 	select {
 	case <-changed:
 		require.Fail(t, "unexpected notification for unchanged addresses")
 	default:
 	}
 	r.UpdateState(resolver.State{Endpoints: []resolver.Endpoint{{Addresses: []resolver.Address{{Addr: "c:1"}}}}})
+
 	select {
 	case <-changed:
 	case <-time.After(10 * time.Second):
 		require.Fail(t, "no change notification")
 	}
+
 	addresses, _ = m.Addresses()
 	require.Equal(t, []string{"c:1"}, addresses)
 
@@ -57,6 +60,7 @@ func TestWatchTargetSchemes(t *testing.T) {
 			m, err := discovery.Watch(target, discovery.NewStaticBuilder())
 			require.NoError(t, err)
 			defer func() { require.NoError(t, m.Close()) }()
+
 			addresses, changed := m.Addresses()
 			for len(addresses) == 0 {
 				<-changed
@@ -65,6 +69,7 @@ func TestWatchTargetSchemes(t *testing.T) {
 			require.Equal(t, want, addresses)
 		})
 	}
+
 	_, err := discovery.Watch("nowhere:///x")
 	require.ErrorContains(t, err, `"nowhere:///x" has an unsupported scheme`)
 	_, err = discovery.Watch("static:///x", discovery.NewStaticBuilder())

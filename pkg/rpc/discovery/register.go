@@ -50,6 +50,7 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 	if err := r.validate(); err != nil {
 		return nil, fmt.Errorf("register %s: %w", r.ID, err)
 	}
+
 	err = client.Agent().ServiceRegisterOpts(&api.AgentServiceRegistration{
 		ID: r.ID, Name: r.Name, Address: r.Address, Port: r.Port, Meta: r.Meta,
 		Check: &api.AgentServiceCheck{

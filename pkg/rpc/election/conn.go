@@ -53,6 +53,7 @@ func NewConn(opts ConnOptions) *Conn {
 // Run reads the lease every second, from the first call until ctx is done. It returns nil.
 func (c *Conn) Run(ctx context.Context) error {
 	defer c.connect("")
+
 	select {
 	case <-c.used:
 	case <-ctx.Done():
@@ -76,6 +77,7 @@ func (c *Conn) connect(address string) {
 	if old != nil && old.address == address {
 		return
 	}
+
 	next := &target{peer: peer{address: address, conn: c.opts.Discovered, close: func() error { return nil }}}
 	if address != "" {
 		var err error
@@ -85,6 +87,7 @@ func (c *Conn) connect(address string) {
 		}
 		c.opts.Log.Info("using the active instance", "peer", c.opts.Service, "server.address", address)
 	}
+
 	next.replaced, next.cancel = context.WithCancel(context.Background())
 	c.target.Store(next)
 	if old != nil {

@@ -75,6 +75,7 @@ func (i *instance) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRe
 	if i.holder != in.GetHolder() && time.Now().Before(i.expiry) {
 		return nil, status.Error(codes.Aborted, "held")
 	}
+
 	i.holder, i.expiry = in.GetHolder(), time.Now().Add(in.GetTtl().AsDuration())
 	return &samplingv1.AcquireLeaseResponse{}, nil
 }
@@ -158,6 +159,7 @@ func (i *instance) start() *instance {
 			i.t.Error(err)
 		}
 	})
+
 	i.stop = func() { cancel(); server.Stop(); wg.Wait() }
 	i.t.Cleanup(i.stop)
 	advance(0)
@@ -253,8 +255,10 @@ func TestConnFollowsTheHolder(t *testing.T) {
 		a, b, client := c.instance("a").start(), c.instance("b").start(), c.instance("client")
 		discovered, closeDiscovered, _ := c.dial("a")
 		defer closeDiscovered()
+
 		conn := NewConn(ConnOptions{Client: client, Log: a.lease.Log, Service: "diagnosis", Discovered: discovered, Dial: c.dial})
 		go func() { _ = conn.Run(t.Context()) }()
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		require.Equal(t, "a/shop/1", call(ctx, conn))
@@ -276,6 +280,7 @@ func TestExclusive(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		a, b := c.instance("a"), c.instance("b")
 		require.NoError(t, a.lease.AcquireExclusive(t.Context()))
+
 		kept := make(chan error, 1)
 		go func() { kept <- a.lease.KeepExclusive(t.Context()) }()
 		require.ErrorIs(t, b.lease.AcquireExclusive(t.Context()), ErrDuplicate)

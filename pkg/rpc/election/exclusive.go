@@ -35,6 +35,7 @@ func (l *Lease) AcquireExclusive(ctx context.Context) error {
 		if renewals == minRenewals {
 			return fmt.Errorf("%w (%s)", ErrDuplicate, other.GetHolder())
 		}
+
 		last = other
 		_ = ctxtime.Sleep(ctx, interval) // the next call fails if ctx is done
 	}

@@ -27,6 +27,7 @@ func (r *Replica) Register(s grpc.ServiceRegistrar) {
 		for _, m := range api.Methods {
 			desc.Methods = append(desc.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: r.handler(api.ServiceName, m)})
 		}
+
 		for _, stream := range api.Streams {
 			stream.Handler = r.streamHandler(api.ServiceName, stream.Handler)
 			desc.Streams = append(desc.Streams, stream)
@@ -63,6 +64,7 @@ func (r *Replica) handler(service string, m grpc.MethodDesc) grpc.MethodHandler 
 		if holder == nil || len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) > 0 {
 			return nil, unavailable()
 		}
+
 		in := new(emptypb.Empty) // retains the whole message as unknown fields
 		if err := decode(in); err != nil {
 			return nil, err
@@ -78,6 +80,7 @@ func forward(ctx context.Context, conn grpc.ClientConnInterface, method string, 
 	out := new(emptypb.Empty)
 	var header metadata.MD
 	err := conn.Invoke(metadata.NewOutgoingContext(ctx, md), method, in, out, grpc.Header(&header))
+
 	switch {
 	case status.Code(err) == codes.Canceled && ctx.Err() == nil: // the holder has changed
 		return nil, unavailable()

@@ -76,6 +76,7 @@ func callContext(ctx context.Context) (context.Context, context.CancelFunc) {
 func (l *Lease) acquire(ctx context.Context) (other *samplingv1.Lease, err error) {
 	ctx, cancel := callContext(ctx)
 	defer cancel()
+
 	for {
 		_, err := l.Client.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: l.Service, Holder: l.holder(), Ttl: durationpb.New(ttl)})
 		if err == nil {
@@ -103,10 +104,12 @@ func (l *Lease) other(ctx context.Context) (*samplingv1.Lease, error) {
 func lookup(ctx context.Context, client Client, service string) (*samplingv1.Lease, error) {
 	ctx, cancel := callContext(ctx)
 	defer cancel()
+
 	list, err := client.ListLeases(ctx, &samplingv1.ListLeasesRequest{Prefix: service})
 	if err != nil {
 		return nil, fmt.Errorf("read lease from sampling: %w", err)
 	}
+
 	for _, held := range list.GetLeases() {
 		if held.GetName() == service {
 			return held, nil
@@ -119,6 +122,7 @@ func lookup(ctx context.Context, client Client, service string) (*samplingv1.Lea
 func (l *Lease) release(ctx context.Context) {
 	ctx, cancel := callContext(context.WithoutCancel(ctx))
 	defer cancel()
+
 	_, _ = l.Client.ReleaseLease(ctx, &samplingv1.ReleaseLeaseRequest{Name: l.Service, Holder: l.holder()})
 }
 
@@ -145,6 +149,7 @@ func (l *Lease) hold(ctx context.Context, requested time.Time, run func(context.
 	t := &term{now: l.Now}
 	t.Context, t.cancel = context.WithCancelCause(ctx)
 	defer t.cancel(nil)
+
 	end := requested.Add(validity)
 	t.end.Store(&end)
 	timer := time.AfterFunc(end.Sub(l.Now()), func() { t.cancel(errExpired) })
@@ -170,6 +175,7 @@ func (l *Lease) hold(ctx context.Context, requested time.Time, run func(context.
 			}
 		}
 	})
+
 	err := run(t)
 	stop()
 	renewal.Wait()

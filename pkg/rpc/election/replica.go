@@ -90,10 +90,12 @@ func (r *Replica) IsActive() bool {
 // service fails.
 func (r *Replica) Run(ctx context.Context) error {
 	defer func() { _ = r.follow("") }()
+
 	for ctx.Err() == nil {
 		if err := r.attempt(ctx); err != nil {
 			return err
 		}
+
 		_ = ctxtime.Sleep(ctx, interval)
 	}
 	return nil
@@ -114,6 +116,7 @@ func (r *Replica) attempt(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	requested := l.Now()
 	other, err := l.acquire(ctx)
 	switch {
@@ -148,6 +151,7 @@ func (c resignable) Err() error {
 func (r *Replica) serve(term context.Context) error {
 	ctx, resign := context.WithCancelCause(term)
 	defer resign(nil)
+
 	service, err := r.opts.Open(ctx, resign)
 	if err != nil {
 		if !r.opts.Retryable(err) && term.Err() == nil {
@@ -156,13 +160,16 @@ func (r *Replica) serve(term context.Context) error {
 		r.setReady(err)
 		return nil
 	}
+
 	a := &active{ctx: resignable{ctx, term}, handlers: map[string]any{}}
 	service.Register(a)
 	r.setActive(a)
 	r.setReady(nil)
 	r.opts.Log.Info("instance is active")
+
 	err = service.Run(a.ctx)
 	r.setActive(nil)
+
 	cause := context.Cause(ctx)
 	switch {
 	case cause == nil || errors.Is(cause, context.Canceled):
@@ -177,6 +184,7 @@ func (r *Replica) serve(term context.Context) error {
 func (r *Replica) setActive(a *active) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.active = a
 }
 

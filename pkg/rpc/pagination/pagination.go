@@ -50,6 +50,7 @@ func Encode(filter proto.Message, cursor string) string {
 	if cursor == "" {
 		return ""
 	}
+
 	b := binary.BigEndian.AppendUint64(nil, hashFilter(filter))
 	return base64.RawURLEncoding.EncodeToString(append(b, cursor...))
 }
@@ -59,6 +60,7 @@ func Decode(filter proto.Message, token string) (string, error) {
 	if token == "" {
 		return "", nil
 	}
+
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(b) <= 8 || binary.BigEndian.Uint64(b) != hashFilter(filter) {
 		return "", ErrInvalidToken
@@ -70,11 +72,13 @@ func Decode(filter proto.Message, token string) (string, error) {
 func hashFilter(filter proto.Message) uint64 {
 	m := proto.Clone(filter)
 	r := m.ProtoReflect()
+
 	for _, name := range []protoreflect.Name{"page_size", "page_token"} {
 		if f := r.Descriptor().Fields().ByName(name); f != nil {
 			r.Clear(f)
 		}
 	}
+
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return 0

@@ -16,6 +16,7 @@ func TestSize(t *testing.T) {
 	n, err = pagination.Size(200, 20, 200)
 	require.NoError(t, err)
 	require.Equal(t, 200, n)
+
 	_, err = pagination.Size(201, 20, 200)
 	require.EqualError(t, err, "must be between 1 and 200, got 201")
 	_, err = pagination.Size(-1, 20, 200)
@@ -32,6 +33,7 @@ func TestTokenIsBoundToFilter(t *testing.T) {
 
 	_, err = pagination.Decode(&logsv1.SearchLogsRequest{Service: "stock"}, token)
 	require.ErrorIs(t, err, pagination.ErrInvalidToken)
+
 	for _, bad := range []string{"x", "!", token[:8], token + "="} {
 		_, err = pagination.Decode(first, bad)
 		require.ErrorIs(t, err, pagination.ErrInvalidToken, bad)
@@ -40,6 +42,7 @@ func TestTokenIsBoundToFilter(t *testing.T) {
 
 func TestEmptyCursor(t *testing.T) {
 	require.Empty(t, pagination.Encode(&logsv1.SearchLogsRequest{}, ""))
+
 	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{}, "")
 	require.NoError(t, err)
 	require.Empty(t, cursor)

@@ -30,10 +30,12 @@ type Bus struct {
 func (b *Bus) Publish(_ context.Context, c Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for w, watched := range b.watchers {
 		if c.Tenant != watched && c != (Change{}) {
 			continue
 		}
+
 		select {
 		case w <- c:
 		default:
@@ -50,6 +52,7 @@ func (b *Bus) Watch(ctx context.Context) <-chan Change {
 	if b.watchers == nil {
 		b.watchers = make(map[chan Change]string)
 	}
+
 	b.watchers[w] = tenant.FromContext(ctx)
 	b.mu.Unlock()
 	context.AfterFunc(ctx, func() {

@@ -23,6 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func next(t *testing.T, w <-chan pubsub.Change) pubsub.Change {
 	t.Helper()
+
 	select {
 	case c := <-w:
 		return c
@@ -40,6 +41,7 @@ func TestAllWatchersAreNotified(t *testing.T) {
 	require.Equal(t, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"}, next(t, a))
 	require.Equal(t, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"}, next(t, b))
 	cancel()
+
 	_, open := <-a
 	require.False(t, open)
 }
@@ -58,6 +60,7 @@ func TestSlowWatcherGetsResync(t *testing.T) {
 	var bus pubsub.Bus
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	w := bus.Watch(ctx)
 	for i := range 100 {
 		bus.Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: fmt.Sprint(i)})
@@ -81,6 +84,7 @@ func startRedis(t *testing.T, port string) func() {
 func TestIntegrationRedisDeliversAndResyncs(t *testing.T) {
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
+
 	port := ports[0]
 	address := net.JoinHostPort("127.0.0.1", port)
 	stop := startRedis(t, port)
@@ -92,14 +96,17 @@ func TestIntegrationRedisDeliversAndResyncs(t *testing.T) {
 	for i := range buses {
 		rdb := redis.NewClient(&redis.Options{Addr: address, DialTimeout: time.Second})
 		defer rdb.Close()
+
 		buses[i] = pubsub.NewRedis(rdb, slog.New(slog.DiscardHandler))
 		watches[i] = buses[i].Watch(ctx)
 		go func() { ended <- buses[i].Run(ctx) }()
 	}
+
 	for _, w := range watches {
 		require.Equal(t, pubsub.Change{}, next(t, w), "expected the zero Change after connecting")
 	}
 	buses[0].Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"})
+
 	for _, w := range watches {
 		require.Equal(t, "1", next(t, w).ID)
 	}
@@ -113,10 +120,12 @@ func TestIntegrationRedisDeliversAndResyncs(t *testing.T) {
 		require.Equal(t, pubsub.Change{}, next(t, w))
 	}
 	buses[1].Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "3"})
+
 	for _, w := range watches {
 		require.Equal(t, "3", next(t, w).ID)
 	}
 	cancel()
+
 	for range buses {
 		require.NoError(t, <-ended)
 	}

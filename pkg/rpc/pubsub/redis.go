@@ -66,6 +66,7 @@ func (r *Redis) publishRemote(ctx context.Context, c Change) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	return r.rdb.Publish(ctx, channel, body).Err()
@@ -79,6 +80,7 @@ func (r *Redis) Run(ctx context.Context) error {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	sending.Go(func() { r.send(ctx) })
+
 	retry := backoff.NewExponentialBackOff()
 	retry.MaxInterval = 5 * time.Second
 	for ctx.Err() == nil {
@@ -87,6 +89,7 @@ func (r *Redis) Run(ctx context.Context) error {
 			break
 		}
 		r.log.Warn("Redis subscription failed; the web UI falls back to polling", "error", err)
+
 		_ = ctxtime.Sleep(ctx, retry.NextBackOff()) // the loop checks ctx
 	}
 	return nil
@@ -101,6 +104,7 @@ func (r *Redis) listen(ctx context.Context, onConnect func()) error {
 	}
 	onConnect()
 	r.bus.Publish(ctx, Change{}) // changes may have been missed while disconnected
+
 	for {
 		m, err := sub.ReceiveMessage(ctx)
 		if err != nil {

@@ -95,6 +95,7 @@ func (c *Controller) Add(r Report, now time.Time) bool {
 	if !c.Demand.Add(r, now) {
 		return false
 	}
+
 	rates := c.nodes[r.Node].rates
 	for i := range rates { // the reported traffic was sampled with the active thresholds
 		rates[i].kept = Amount{}.plus(rates[i].amount, c.active.Lookup(rates[i].estimate.key).Probability())
@@ -110,10 +111,12 @@ func (c *Controller) Step(budgets []Budget, now time.Time) Thresholds {
 	if !c.update(now) {
 		return nil
 	}
+
 	next, significant, urgent := Thresholds{}, false, false
 	if now.Sub(c.started) < warmUp {
 		maps.Copy(next, c.active)
 	}
+
 	keys := c.byPolicy()
 	for _, b := range budgets {
 		b.Target = c.adjustTarget(b, keys, elapsed)
@@ -137,6 +140,7 @@ func (c *Controller) computeThresholds(b Budget, keys map[string][]*estimate, no
 			if part[j] < want {
 				p = max(part[j]/want, threshold.MinProbability)
 			}
+
 			t, err := threshold.FromProbability(p, precision)
 			if err != nil { // the estimate is NaN; keep the active threshold
 				t = old
@@ -144,6 +148,7 @@ func (c *Controller) computeThresholds(b Budget, keys map[string][]*estimate, no
 			if now.Sub(c.started) < warmUp {
 				t = max(t, old)
 			}
+
 			next[e.key] = t
 			p, q := t.Probability(), old.Probability()
 			kept, before, moved = kept+want*p, before+want*q, moved+want*math.Abs(p-q)
@@ -162,10 +167,12 @@ func (c *Controller) adjustTarget(b Budget, keys map[string][]*estimate, seconds
 			all, kept = all+b.Unit.Value(e.current.amount), kept+b.Unit.Value(e.current.kept)
 		}
 	}
+
 	target := b.Target
 	if b.Unit == Ratio {
 		target *= all
 	}
+
 	limit := target * maxDebt.Seconds()
 	credit := c.credit[b.Name] + (min(target, all)-kept)*seconds
 	c.credit[b.Name] = max(-limit, min(limit, credit))
@@ -186,6 +193,7 @@ func (b Budget) allocate(keys map[string][]*estimate) [][]float64 {
 			target -= floor
 		}
 	}
+
 	parts := make([][]float64, len(b.Policies))
 	for i, amount := range waterFill(target, policies) {
 		parts[i] = waterFill(amount, claims[i])

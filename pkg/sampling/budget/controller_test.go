@@ -49,6 +49,7 @@ func poisson(r *rand.Rand, n float64) int {
 	if n > 50 {
 		return int(math.Round(n + math.Sqrt(n)*r.NormFloat64()))
 	}
+
 	count, p := 0, r.Float64()
 	for limit := math.Exp(-n); p > limit; count++ {
 		p *= r.Float64()
@@ -68,6 +69,7 @@ func (s *simulation) run(seconds int) {
 				s.generate(p.Name)
 			}
 		}
+
 		for n := range s.nodes {
 			if (s.second+n)%reportEvery == 0 { // stagger the reports
 				s.report(n)
@@ -86,6 +88,7 @@ func (s *simulation) generate(policy string) {
 		if k.Policy != policy {
 			continue
 		}
+
 		each := s.rates[k]
 		t := s.active.Lookup(k)
 		p := t.Probability()
@@ -169,6 +172,7 @@ func TestPoliciesShareByWeight(t *testing.T) {
 	for i := range 20 {
 		w.rates[Key{"a", fmt.Sprint(i)}] = Amount{Traces: 50} // more keys must not increase the policy's share
 	}
+
 	w.rates[Key{"b", ""}] = Amount{Traces: 500}
 	w.run(600) // repay the initial overspend
 	w.run(1000)
@@ -213,15 +217,18 @@ func TestAdjustedCountsAreUnbiased(t *testing.T) {
 			w.rates[Key{"b", ""}] = Amount{Traces: 150 / float64(1+step)}
 			w.run(40)
 		}
+
 		for k, n := range w.truth {
 			deviation[k] = append(deviation[k], w.estimated[k]/n-1)
 		}
 	}
+
 	for k, all := range deviation {
 		var sum, squares float64
 		for _, o := range all {
 			sum, squares = sum+o, squares+o*o
 		}
+
 		mean := sum / seeds
 		require.Less(t, math.Abs(mean), .01, "%v", k)
 		require.Less(t, math.Abs(mean), 4*math.Sqrt(squares/seeds/seeds)+1e-12, "%v", k)
@@ -241,6 +248,7 @@ func TestNewControllerResumesFromActiveThresholds(t *testing.T) {
 		require.GreaterOrEqual(t, w.active.Lookup(Key{"a", ""}), before.Lookup(Key{"a", ""}))
 		require.GreaterOrEqual(t, w.active.Lookup(Key{"b", ""}), before.Lookup(Key{"b", ""}))
 	}
+
 	w.rates[Key{"a", ""}] = Amount{Traces: 50}
 	w.run(60)
 	require.Zero(t, w.active.Lookup(Key{"a", ""}), "thresholds may fall after the warm-up")

@@ -165,6 +165,7 @@ func (d *Demand) Repeat(r Report, now time.Time) bool {
 		r.Traffic = nil
 		return d.Add(r, now)
 	}
+
 	rates := n.rates
 	n.rates = nil
 	r.Traffic = nil
@@ -182,6 +183,7 @@ func (d *Demand) NodeShare(name string, now time.Time) float64 {
 			continue
 		}
 		nodes++
+
 		for i := range n.rates {
 			all += n.rates[i].amount.Traces
 			if other == name {
@@ -250,6 +252,7 @@ func (d *Demand) update(now time.Time) bool {
 	for _, e := range d.keys {
 		e.current = rate{}
 	}
+
 	reported := false
 	for name, n := range d.nodes {
 		if age := now.Sub(n.lastReport); age > 2*idleTimeout {
@@ -259,17 +262,21 @@ func (d *Demand) update(now time.Time) bool {
 			n.rates = nil
 			continue
 		}
+
 		reported = true
+
 		for _, r := range n.rates {
 			r.estimate.current = r.estimate.current.plus(r, 1)
 			r.estimate.lastSeen = now
 		}
 	}
+
 	elapsed := max(0, now.Sub(d.updated).Seconds())
 	d.updated = now
 	if !reported {
 		return false
 	}
+
 	for k, e := range d.keys {
 		e.smooth(elapsed)
 		if now.Sub(e.lastSeen) > idleTimeout {
@@ -288,6 +295,7 @@ func (e *estimate) smooth(seconds float64) {
 	if e.fresh || deviation*deviation > resetDeviations*resetDeviations*max(e.current.variance, e.mean.variance) {
 		alpha = 1
 	}
+
 	e.fresh = false
 	e.mean = rate{}.plus(e.mean, 1-alpha).plus(e.current, alpha)
 }

@@ -73,6 +73,7 @@ func TestStaleNodesAreExcluded(t *testing.T) {
 	d.Add(report("b", 1, 500, "k"), start)
 	require.True(t, d.update(start))
 	require.InDelta(t, 150, d.rate("k"), 1e-9)
+
 	now := start
 	for i := range 4 {
 		now = now.Add(10 * time.Second)
@@ -108,10 +109,12 @@ func TestKeyOverflowAndExpiry(t *testing.T) {
 	}
 	require.Len(t, d.keys, MaxKeys+1)
 	require.Equal(t, []string{"p"}, d.Overflowed())
+
 	r := report("b", 1, 10, "x", "y", strings.Repeat("z", maxKeyBytes+1))
 	d.Add(r, start)
 	require.True(t, d.update(start))
 	require.InDelta(t, 4, d.rate(OverflowKey), 1e-9)
+
 	later := start.Add(idleTimeout + time.Second)
 	d.Add(report("a", 10_000, 10, "0"), later)
 	require.True(t, d.update(later))

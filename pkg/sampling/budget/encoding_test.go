@@ -16,6 +16,7 @@ func FuzzThresholdsRoundTrip(f *testing.F) {
 		if read == nil {
 			return
 		}
+
 		for k, v := range read {
 			require.Less(t, v, threshold.Threshold(1<<56), "%v", k)
 		}

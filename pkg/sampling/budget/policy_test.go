@@ -31,13 +31,16 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 	shared := []budget.Budget{{Target: target, Policies: []budget.Policy{{Name: "slow", Weight: 2}, {Name: "rest", Weight: 1}}}}
 	kinds := map[string]policy.Trace{}
 	names := []string{"web", "cart", "pay", "thin"}
+
 	for _, service := range names {
 		kind, violations := policy.FromFacts(&samplingv1.TraceFacts{
 			TraceId: "0123456789abcdef0080000000000000", RootService: service, Services: []string{service}, RootDuration: durationpb.New(1), SpanCount: 3,
 		})
 		require.Empty(t, violations)
+
 		kinds[service] = kind
 	}
+
 	truth, estimate, squares := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	var steadyKept float64 // traces kept after the thresholds converged
 	for seed := range uint64(seeds) {
@@ -47,6 +50,7 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 		var states [nodes]policy.State
 		compiled, violations := policy.Compile(set)
 		require.Empty(t, violations)
+
 		actual, estimated := map[string]float64{}, map[string]float64{}
 		for second := range seconds {
 			now = now.Add(time.Second)
@@ -63,10 +67,12 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 						} else if random.IntN(4) == 0 { // head-sampled at 1/2
 							one.Incoming = 1 << 55
 						}
+
 						one.Randomness = threshold.Randomness(uint64(one.Incoming) + random.Uint64N(1<<56-uint64(one.Incoming)))
 						batch, services = append(batch, one), append(services, service)
 					}
 				}
+
 				for i, o := range compiled.Evaluate(&states[n], now, batch) {
 					actual[services[i]] += batch[i].Incoming.AdjustedCount()
 					if o.Keep {
@@ -88,20 +94,25 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 			}
 			if next := controller.Step(shared, now); next != nil {
 				controller.SetActive(next, now)
+
 				set.Thresholds = nil
 				for _, k := range next.Keys() {
 					set.Thresholds = append(set.Thresholds, &samplingv1.KeyThreshold{Policy: k.Policy, Key: k.Key, Threshold: next[k].String()})
 				}
+
 				compiled, _ = policy.Compile(set)
 			}
 		}
+
 		set.Thresholds = nil
+
 		for service, n := range actual {
 			truth[service] += n
 			estimate[service] += estimated[service]
 			squares[service] += math.Pow(estimated[service]-n, 2)
 		}
 	}
+
 	for service, n := range truth {
 		require.InDelta(t, n, estimate[service], 4*math.Sqrt(squares[service])+1e-6, service)
 		t.Logf("%s: bias %.3f %%, standard error %.3f %%", service, 100*(estimate[service]/n-1), 100*math.Sqrt(squares[service])/n)

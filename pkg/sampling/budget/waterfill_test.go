@@ -24,6 +24,7 @@ func bisectFill(amount float64, claims []claim) []float64 {
 			high = (low + high) / 2
 		}
 	}
+
 	shares, _ := at(low)
 	return shares
 }

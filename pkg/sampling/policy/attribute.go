@@ -37,6 +37,7 @@ func (c *compiler) attribute(path string, r *samplingv1.AttributeRule, sc scope)
 		if a.values == nil {
 			a.values = make(map[string]struct{}, len(r.GetValues()))
 		}
+
 		a.values[v] = struct{}{}
 	}
 	c.patterns(path+".patterns", a, r.GetPatterns())
@@ -55,6 +56,7 @@ func (c *compiler) attribute(path string, r *samplingv1.AttributeRule, sc scope)
 	if _, known := samplingv1.AttributeType_name[int32(a.readAs)]; !known {
 		c.errorf(path+".read_as", "%v, want STRING, INT or BOOL", a.readAs)
 	}
+
 	found := a.matchTrace
 	if sc == spanScope {
 		found = func(t *Trace, at int) bool {
@@ -73,17 +75,20 @@ func (c *compiler) patterns(path string, a *attributeMatcher, patterns []string)
 		c.errorf(path, "%d expressions, want at most %d", n, maxPatterns)
 		return
 	}
+
 	for i, p := range patterns {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		if n := len(p); n < 1 || n > maxPatternBytes {
 			c.errorf(at, "%d bytes, want 1 to %d", n, maxPatternBytes)
 			continue
 		}
+
 		re, err := regexp.Compile(p)
 		if err != nil {
 			c.errorf(at, "%v", err)
 			continue
 		}
+
 		a.patterns = append(a.patterns, re)
 	}
 }
@@ -111,6 +116,7 @@ func (a *attributeMatcher) matchResource(v *otlp.Traces, s *otlp.Span) bool {
 	if a.source != samplingv1.AttributeSource_ATTRIBUTE_SOURCE_UNSPECIFIED && a.source != samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE {
 		return false
 	}
+
 	value, ok := v.ResourceAttr(s.Resource, a.key)
 	return ok && a.matchValue(value)
 }
@@ -209,6 +215,7 @@ func (a *attributeMatcher) number(v otlp.Value, text []byte) (float64, bool) {
 	if v.Kind() != otlp.ValueString || len(text) > maxNumberLen {
 		return 0, false
 	}
+
 	f, err := strconv.ParseFloat(string(text), 64)
 	return f, err == nil
 }

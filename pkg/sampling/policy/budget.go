@@ -42,6 +42,7 @@ func (tb *tokenBucket) allow(b *budgetLimit, share float64, now time.Time, match
 		tb.spent -= b.Target * matched
 		return max(burstTraces-tb.spent, b.Target)
 	}
+
 	rate := b.Target * share
 	if passed := now.Sub(tb.updated); passed > 0 {
 		tb.spent = max(0, tb.spent-rate*passed.Seconds())
@@ -120,6 +121,7 @@ func (st *State) keyOf(p *policy, t *Trace) *keyState {
 	if k, known := st.keys[budget.Key{Policy: p.name, Key: string(st.keyBuf)}]; known {
 		return k
 	}
+
 	name := budget.Key{Policy: p.name, Key: string(st.keyBuf)}
 	if st.counts[p.name] >= budget.MaxKeys {
 		name.Key = budget.OverflowKey
@@ -127,6 +129,7 @@ func (st *State) keyOf(p *policy, t *Trace) *keyState {
 			return st.keys[name]
 		}
 	}
+
 	k := &keyState{threshold: st.set.thresholds.Lookup(name)}
 	st.keys[name] = k
 	st.counts[p.name]++
@@ -142,6 +145,7 @@ func (st *State) Traffic() []*samplingv1.KeyTraffic {
 			st.counts[name.Policy]--
 			continue
 		}
+
 		list = append(list, &samplingv1.KeyTraffic{Policy: name.Policy, Key: name.Key, Traces: k.traces, Spans: k.spans, Bytes: k.bytes})
 		k.traces, k.spans, k.bytes = 0, 0, 0
 	}

@@ -50,6 +50,7 @@ func (c *compiler) rule(path string, m proto.Message, sc scope) predicate {
 		c.errorf(path, "rule is missing or unknown")
 		return nil
 	}
+
 	path += "." + name
 	switch r := rule.(type) {
 	case *samplingv1.StatusRule:
@@ -117,6 +118,7 @@ func (c *compiler) list(path, kind string, r *samplingv1.ConditionList, sc scope
 		return nil
 	}
 	defer func() { c.depth-- }()
+
 	within := sc
 	switch r.GetScope() {
 	case samplingv1.Scope_SCOPE_UNSPECIFIED:
@@ -127,10 +129,12 @@ func (c *compiler) list(path, kind string, r *samplingv1.ConditionList, sc scope
 	default:
 		c.errorf(path+".scope", "%v, want TRACE, SPAN or ROOT", r.GetScope())
 	}
+
 	predicates := make([]predicate, len(r.GetConditions()))
 	for i, condition := range r.GetConditions() {
 		predicates[i] = c.rule(fmt.Sprintf("%s.conditions[%d]", path, i), condition, within)
 	}
+
 	matches := combine(kind, predicates)
 	switch r.GetScope() {
 	case samplingv1.Scope_SCOPE_SPAN:
@@ -167,6 +171,7 @@ func (c *compiler) status(path string, codes []samplingv1.StatusCode, sc scope) 
 			c.errorf(fmt.Sprintf("%s[%d]", path, i), "%v, want UNSET, OK or ERROR", code)
 			continue
 		}
+
 		wanted[code-1] = true
 	}
 	if sc == spanScope {
@@ -188,6 +193,7 @@ func (c *compiler) latency(path string, r *samplingv1.LatencyRule, sc scope) pre
 			c.errorf(path+".max", "%v, want more than min (%v)", highest, lowest)
 		}
 	}
+
 	inRange := func(d time.Duration) bool { return d >= lowest && (d < highest || r.GetMax() == nil) }
 	if sc == spanScope {
 		return func(t *Trace, at int) bool {
@@ -195,6 +201,7 @@ func (c *compiler) latency(path string, r *samplingv1.LatencyRule, sc scope) pre
 			return inRange(elapsed(s.Start, s.End))
 		}
 	}
+
 	switch r.GetMeasure() {
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_UNSPECIFIED, samplingv1.LatencyMeasure_LATENCY_MEASURE_ROOT:
 		return func(t *Trace, _ int) bool { return inRange(t.Root) }

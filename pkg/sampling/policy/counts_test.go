@@ -40,6 +40,7 @@ func (s *shop) draw(rng *rand.Rand) (policy.Trace, string) {
 	} else if u > 0.8 {
 		kind = 1
 	}
+
 	t, class := s.kinds[kind], s.class[kind]
 	t.Root = time.Duration(rng.ExpFloat64() * float64(400*time.Millisecond))
 	if rng.Float64() < 0.05 {
@@ -48,6 +49,7 @@ func (s *shop) draw(rng *rand.Rand) (policy.Trace, string) {
 	if rng.Float64() < 0.3 { // sampled upstream at 25%
 		t.Incoming, class = 3<<54, class+" sampled"
 	}
+
 	t.Randomness = threshold.Randomness(uint64(t.Incoming) + rng.Uint64N(1<<56-uint64(t.Incoming)))
 	return t, class
 }
@@ -83,6 +85,7 @@ func TestAdjustedCountsAreUnbiased(t *testing.T) {
 	var m policy.State
 	all, squares, variance := newEstimates(), 0.0, 0.0
 	const seeds = 1000
+
 	for range seeds {
 		one := newEstimates()
 		for range 100 {
@@ -91,9 +94,11 @@ func TestAdjustedCountsAreUnbiased(t *testing.T) {
 			one.add(class, &tr, o)
 			all.add(class, &tr, o)
 		}
+
 		squares += math.Pow(one.estimate["all"]-one.truth["all"], 2)
 		variance += one.variance["all"]
 	}
+
 	for class, want := range all.truth {
 		require.InDelta(t, want, all.estimate[class], 4*math.Sqrt(all.variance[class])+1e-6, class)
 	}
@@ -126,10 +131,12 @@ func TestCountsAreUnbiasedUnderChangingLoad(t *testing.T) {
 			if second > 20 && second < 40 {
 				load = 600
 			}
+
 			batch, classes := make([]policy.Trace, load), make([]string, load)
 			for i := range batch {
 				batch[i], classes[i] = shop.draw(rng)
 			}
+
 			for i, o := range set.Evaluate(&state, testTime.Add(time.Duration(second)*time.Second), batch) {
 				one.add(classes[i], &batch[i], o)
 				all.add(classes[i], &batch[i], o)
@@ -142,10 +149,12 @@ func TestCountsAreUnbiasedUnderChangingLoad(t *testing.T) {
 				set = compile(t, m)
 			}
 		}
+
 		for class := range one.truth {
 			squares[class] += math.Pow(one.estimate[class]-one.truth[class], 2)
 		}
 	}
+
 	for class, want := range all.truth {
 		// Runs are independent, although the limiter correlates the traces within a run.
 		require.InDelta(t, want, all.estimate[class], 4*math.Sqrt(squares[class])+1e-6, class)

@@ -14,6 +14,7 @@ func (s *Set) EvaluateEarly(t *Trace, now time.Time) (o Outcome, decided bool) {
 	if t.Incoming != 0 || !s.CanDecideEarly(now) {
 		return Outcome{}, false
 	}
+
 	for i := range s.policies {
 		if p := &s.policies[i]; p.decidesEarly && p.applies(t, now) {
 			return s.outcome(t, verdict{policy: i}), true
@@ -32,6 +33,7 @@ func (s *Set) CanDecideEarly(now time.Time) (ok bool) {
 		if p.drop {
 			return false
 		}
+
 		ok = ok || p.decidesEarly
 	}
 	return ok

@@ -13,6 +13,7 @@ import (
 
 func readSet(t *testing.T, text string) *policy.Set {
 	t.Helper()
+
 	m, err := policy.Read([]byte("policies:\n" + text))
 	require.NoError(t, err)
 	return compile(t, m)
@@ -70,6 +71,7 @@ func TestEarlyOutcomeMatchesFinalOutcome(t *testing.T) {
 				status: tracev1.Status_StatusCode(random.IntN(3)), attributes: map[string]any{"tier": some("gold", "free")},
 			}
 		}
+
 		part, complete := trace(t, spans[:1+random.IntN(len(spans))]...), trace(t, spans...)
 		early, decided := set.EvaluateEarly(&part, testTime)
 		if seen[decided]++; decided {

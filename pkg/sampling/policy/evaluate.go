@@ -71,6 +71,7 @@ func (s *Set) Evaluate(m *State, now time.Time, traces []Trace) []Outcome {
 			m.applyBudget(b, now, traces)
 		}
 	}
+
 	for i := range traces {
 		m.outcomes = append(m.outcomes, s.outcome(&traces[i], m.verdicts[i]))
 	}
@@ -82,6 +83,7 @@ func (st *State) use(s *Set) {
 	if st.set == s {
 		return
 	}
+
 	buckets := make([]tokenBucket, len(s.budgets))
 	for i, b := range s.budgets {
 		for j := range st.buckets {
@@ -90,10 +92,12 @@ func (st *State) use(s *Set) {
 			}
 		}
 	}
+
 	st.set, st.buckets = s, buckets
 	if st.keys == nil {
 		st.keys, st.counts = map[budget.Key]*keyState{}, map[string]int{}
 	}
+
 	for name, k := range st.keys {
 		k.threshold = s.thresholds.Lookup(name)
 	}
@@ -123,7 +127,9 @@ func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
 		if !p.applies(t, now) {
 			continue
 		}
+
 		matched = true
+
 		switch {
 		case p.drop:
 			m.claims = m.claims[:before]
@@ -142,10 +148,12 @@ func (s *Set) outcome(t *Trace, v verdict) Outcome {
 	if v.policy == none {
 		return Outcome{Reason: "no policy matches"}
 	}
+
 	p := &s.policies[v.policy]
 	if v.drop {
 		return Outcome{Policy: p.name, Reason: p.reasons.dropped}
 	}
+
 	o := Outcome{Matched: true, Policy: p.name, Threshold: max(v.threshold, t.Incoming)}
 	o.Keep = o.Threshold.Keeps(t.Randomness)
 	o.Reason = p.reasons.pick(o.Keep, t.Incoming != 0 && t.Incoming >= v.threshold)

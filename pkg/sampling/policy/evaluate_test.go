@@ -115,6 +115,7 @@ func TestBudgetLimitsBurst(t *testing.T) {
 			})
 			var m policy.State
 			kept, estimate := 0, 0.0
+
 			for _, o := range set.Evaluate(&m, testTime, uniformTraces(t, 1000, "shop")) {
 				if o.Keep {
 					kept, estimate = kept+1, estimate+o.Threshold.AdjustedCount()
@@ -122,6 +123,7 @@ func TestBudgetLimitsBurst(t *testing.T) {
 			}
 			require.Equal(t, c.kept, kept, "ten seconds' worth")
 			require.InEpsilon(t, 1000, estimate, 0.02)
+
 			kept = 0
 			for i := range 100 {
 				for _, o := range set.Evaluate(&m, testTime.Add(time.Duration(i)*time.Second), uniformTraces(t, 1000, "shop")) {
@@ -191,8 +193,10 @@ func TestKeysAreBounded(t *testing.T) {
 		one[0] = trace(t, span{service: fmt.Sprint("service-", i)})
 		set.Evaluate(&m, testTime, one)
 	}
+
 	all := m.Traffic()
 	require.Len(t, all, 501)
+
 	for _, k := range all {
 		if k.GetKey() == budget.OverflowKey {
 			require.Equal(t, 200.0, k.GetTraces())
@@ -272,10 +276,12 @@ func BenchmarkEvaluate(b *testing.B) {
 			"http.request.method": "GET", "http.route": "/cart", "http.response.status_code": 200, "server.address": "cart.example", "tier": "bronze",
 		}}
 	}
+
 	traces := make([]policy.Trace, 512)
 	for i := range traces {
 		traces[i] = trace(b, spans...)
 	}
+
 	slow := latency(&samplingv1.LatencyRule{Min: seconds(1)})
 	tier := attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"gold"}, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN})
 	rest := budgeted(always("rest"), "b", "service", "operation")
@@ -288,6 +294,7 @@ func BenchmarkEvaluate(b *testing.B) {
 			compiled := compile(b, set)
 			var m policy.State
 			b.ReportAllocs()
+
 			now := testTime
 			for b.Loop() {
 				now = now.Add(time.Second)

@@ -38,6 +38,7 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
 	}
 	trace, err := id.ParseTrace(m.GetTraceId())
 	check("trace_id", err)
+
 	t := Trace{
 		ID: trace, Status: uint8(max(m.GetStatus()-1, 0)),
 		Root: m.GetRootDuration().AsDuration(), Range: m.GetRangeDuration().AsDuration(),
@@ -56,6 +57,7 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
 			upstream.Threshold = incoming
 		}
 	}
+
 	t.Incoming, t.Randomness = upstream.Resolve(trace)
 	bound := func(path string, n, upper int) {
 		if n > upper {
@@ -64,6 +66,7 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
 	}
 	bound("services", len(m.GetServices()), maxFacts)
 	bound("attributes", len(m.GetAttributes()), maxFacts)
+
 	for i, a := range m.GetAttributes()[:min(len(m.GetAttributes()), maxFacts)] {
 		bound(fmt.Sprintf("attributes[%d].values", i), len(a.GetValues()), maxFactValues)
 	}
@@ -152,6 +155,7 @@ func (s *syntheticSpans) span(i int, service string) *tracev1.ResourceSpans {
 	if i == 0 {
 		span.Status = &tracev1.Status{Code: tracev1.Status_StatusCode(max(s.facts.GetStatus()-1, 0))}
 	}
+
 	for _, a := range s.facts.GetAttributes() {
 		if i < len(a.GetValues()) {
 			span.Attributes = append(span.Attributes, text(a.GetKey(), a.GetValues()[i]))

@@ -21,6 +21,7 @@ func Read(b []byte) (*samplingv1.PolicySet, error) {
 	if protojson.Unmarshal(b, m) == nil { // the YAML parser rejects some valid JSON
 		return m, nil
 	}
+
 	m = &samplingv1.PolicySet{}
 	var text yaml.Node
 	if err := yaml.Unmarshal(b, &text); err != nil {
@@ -33,6 +34,7 @@ func Read(b []byte) (*samplingv1.PolicySet, error) {
 	if err := text.Decode(&tree); err != nil {
 		return nil, fmt.Errorf("read policies: %w", err)
 	}
+
 	plain, err := json.Marshal(tree)
 	if err != nil {
 		return nil, fmt.Errorf("read policies: %w", err)
@@ -111,6 +113,7 @@ func toProtoJSON(n *yaml.Node, field protoreflect.FieldDescriptor) error {
 		if err != nil {
 			return fmt.Errorf("line %d: %s: %q, want a duration such as 200ms", n.Line, field.Name(), n.Value)
 		}
+
 		n.Value, n.Tag = strconv.FormatFloat(d.Seconds(), 'f', -1, 64)+"s", "!!str"
 	}
 	return nil

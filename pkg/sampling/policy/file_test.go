@@ -17,15 +17,18 @@ func TestReadYAMLAndJSON(t *testing.T) {
 	} {
 		m, err := policy.Read([]byte(text))
 		require.NoError(t, err)
+
 		r := m.GetPolicies()[0].GetAnyOf().GetConditions()[0].GetLatency()
 		require.Equal(t, 1500*time.Microsecond, r.GetMin().AsDuration())
 		require.Equal(t, time.Minute, r.GetMax().AsDuration())
+
 		b, err := policy.Write(m)
 		require.NoError(t, err)
 		again, err := policy.Read(b)
 		require.NoError(t, err)
 		require.True(t, proto.Equal(m, again))
 	}
+
 	for text, want := range map[string]string{
 		"policies: [{nam: a}]": "nam", "a: [": "read policies: yaml", "{1: 2}": "read policies", "policies: [{latency: {min: soon}}]": "soon",
 	} {
@@ -40,6 +43,7 @@ func TestReadShortEnumsAndUnquotedStrings(t *testing.T) {
 		{"name": "b", "latency": {"measure": "LATENCY_MEASURE_CRITICAL_PATH", "min": "1s"}},
 		{"name": "c", "allOf": {"scope": "SCOPE_SPAN", "conditions": [{"attribute": {"key": "v", "values": ["1.10", "true"], "source": "ATTRIBUTE_SOURCE_EVENT"}}]}}]}`))
 	require.NoError(t, err)
+
 	short := `policies:
   - {name: a, status: {codes: [error, Unset]}}
   - {name: b, latency: {measure: critical_path, min: 1s}}
@@ -54,6 +58,7 @@ func TestReadShortEnumsAndUnquotedStrings(t *testing.T) {
 	text, err := policy.Write(want)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "[error, unset]", "Write must use short enum names")
+
 	for rule, wantErr := range map[string]string{
 		"status: {codes: [eror]}": `codes: "eror", want unset, ok, error`,
 		"status: {codes: error}":  "codes: error, want a list such as [error]",
@@ -72,6 +77,7 @@ func FuzzReadWriteRoundTrip(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		text, err := policy.Write(m)
 		require.NoError(t, err)
 		again, err := policy.Read(text)

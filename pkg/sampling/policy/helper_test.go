@@ -45,6 +45,7 @@ type span struct {
 // trace encodes and scans spans to build a Trace.
 func trace(t testing.TB, spans ...span) policy.Trace {
 	t.Helper()
+
 	data := &tracev1.TracesData{}
 	for i, s := range spans {
 		out := &tracev1.Span{
@@ -62,10 +63,12 @@ func trace(t testing.TB, spans ...span) policy.Trace {
 		if s.link != nil {
 			out.Links = []*tracev1.Span_Link{{TraceId: out.GetTraceId(), SpanId: spanID(1), Attributes: attributes(s.link)}}
 		}
+
 		resource := map[string]any{"service.name": s.service}
 		for k, v := range s.resource {
 			resource[k] = v
 		}
+
 		data.ResourceSpans = append(data.ResourceSpans, &tracev1.ResourceSpans{
 			Resource: &resourcev1.Resource{Attributes: attributes(resource)},
 			ScopeSpans: []*tracev1.ScopeSpans{{
@@ -73,6 +76,7 @@ func trace(t testing.TB, spans ...span) policy.Trace {
 			}},
 		})
 	}
+
 	b, err := proto.Marshal(data)
 	require.NoError(t, err)
 	var view otlp.Traces
@@ -114,6 +118,7 @@ func anyValue(v any) *commonv1.AnyValue {
 
 func compile(t testing.TB, m *samplingv1.PolicySet) *policy.Set {
 	t.Helper()
+
 	s, errs := policy.Compile(m)
 	require.Empty(t, errs)
 	return s
@@ -128,6 +133,7 @@ func facts(t testing.TB, m *samplingv1.TraceFacts) policy.Trace {
 	if m.GetTraceId() == "" {
 		m.TraceId, m.Randomness = traceID, cmp.Or(m.GetRandomness(), randomness)
 	}
+
 	tr, errs := policy.FromFacts(m)
 	require.Empty(t, errs)
 	return tr

@@ -77,12 +77,14 @@ func (p *policy) appendKey(dst []byte, t *Trace) []byte {
 	if len(p.keys) == 0 {
 		return dst
 	}
+
 	root := t.Spans.Root()
 	var v *otlp.Traces
 	var s *otlp.Span
 	if root >= 0 {
 		v, s = t.Spans.At(root)
 	}
+
 	for i, f := range p.keys {
 		if i > 0 {
 			dst = append(dst, separator)
@@ -90,6 +92,7 @@ func (p *policy) appendKey(dst []byte, t *Trace) []byte {
 		if root < 0 {
 			continue
 		}
+
 		switch f.source {
 		case keyService:
 			name := t.Spans.Service(root)

@@ -29,10 +29,12 @@ func (c *compiler) ottlCondition(path string, r *samplingv1.OttlConditionRule, s
 		c.errorf(path, "%d span and spanevent conditions, want 1 to %d", n, maxConditions)
 		return nil
 	}
+
 	compile := func(context string, conditions []string) *ottlexpr.Program {
 		if len(conditions) == 0 {
 			return nil
 		}
+
 		p, err := ottlexpr.Compile(ottlexpr.Source{Conditions: conditions, ErrorMode: r.GetErrorMode()}, context)
 		if err != nil {
 			c.errorf(path+"."+context, "%v", err)
@@ -49,6 +51,7 @@ func (c *compiler) ottlCondition(path string, r *samplingv1.OttlConditionRule, s
 		if t.decoded.matches(onSpan, item) {
 			return true
 		}
+
 		for _, event := range item.Data.(ptrace.Span).Events().All() {
 			item.Event = event
 			if t.decoded.matches(onEvent, item) {
@@ -65,6 +68,7 @@ func (t *Trace) decode(i int) *ottlexpr.Item {
 		steps := min(minSteps+int64(max(t.Bytes, 0)), maxSteps)
 		t.decoded = &decodedTrace{meter: ottlexpr.NewMeter(steps, nil, ""), spans: make([]ottlexpr.Item, t.Spans.Len())}
 	}
+
 	d := t.decoded
 	if d.err == nil && d.spans[i].Data == nil {
 		d.spans[i], d.err = d.decodeSpan(t.Spans.At(i))
@@ -82,10 +86,12 @@ func (d *decodedTrace) decodeSpan(view *otlp.Traces, span *otlp.Span) (ottlexpr.
 	if !d.meter.Charge(len(encoded) / ottlexpr.BytesPerStep) {
 		return ottlexpr.Item{}, ottlexpr.ErrLimit
 	}
+
 	request, err := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(encoded)
 	if err != nil {
 		return ottlexpr.Item{}, errors.Join(ottlexpr.ErrLimit, err) // the result is unknown, as at a limit
 	}
+
 	resource := request.ResourceSpans().At(0)
 	scope := resource.ScopeSpans().At(0)
 	return ottlexpr.Item{Resource: resource, Scope: scope, Data: scope.Spans().At(0), SizeBytes: int(span.Raw.Len)}, nil
@@ -95,6 +101,7 @@ func (d *decodedTrace) matches(p *ottlexpr.Program, item *ottlexpr.Item) bool {
 	if p == nil || d.err != nil {
 		return false
 	}
+
 	result, err := p.Run(d.meter, item)
 	d.err = err
 	return err == nil && result == true
@@ -107,6 +114,7 @@ func (p *policy) selects(t *Trace) bool {
 	if t.decoded == nil || t.decoded.err == nil {
 		return matched
 	}
+
 	overLimit := errors.Is(t.decoded.err, ottlexpr.ErrLimit)
 	t.decoded.err = nil
 	return overLimit && !p.drop

@@ -16,6 +16,7 @@ func Line(b []byte, path string) int {
 	if yaml.Unmarshal(b, &root) != nil || len(root.Content) == 0 {
 		return 0
 	}
+
 	n, line := root.Content[0], root.Content[0].Line
 	for path != "" {
 		i := 0
@@ -29,6 +30,7 @@ func Line(b []byte, path string) int {
 		if i == len(children) {
 			break
 		}
+
 		n, line = children[i].value, children[i].begin.Line
 	}
 	return line
@@ -68,6 +70,7 @@ func withSourceLine(b, json []byte, err error) error {
 	if found == nil || yaml.Unmarshal(json, &root) != nil || len(root.Content) == 0 {
 		return err
 	}
+
 	column, _ := strconv.Atoi(found[1])
 	path, n := "", root.Content[0]
 	for n != nil {
@@ -78,6 +81,7 @@ func withSourceLine(b, json []byte, err error) error {
 				next, name = c.value, c.name
 			}
 		}
+
 		n, path = next, strings.Trim(path+"."+name, ".")
 	}
 	return fmt.Errorf("line %d: %s", Line(b, path), err.Error()[len(found[0]):])

@@ -42,6 +42,7 @@ func explain(p *samplingv1.Policy) reasons {
 	if p.GetService() != "" {
 		subject += " with a span of service " + truncate(p.GetService(), maxValueLen)
 	}
+
 	subject = truncate(subject, maxRuleLen)
 	if p.GetDrop() {
 		return reasons{dropped: fmt.Sprintf("policy %s drops %s", p.GetName(), subject)}
@@ -49,12 +50,14 @@ func explain(p *samplingv1.Policy) reasons {
 	if r := p.GetProbabilistic(); r != nil {
 		subject = percent(r.GetRatio()) + " of " + subject
 	}
+
 	switch share := p.GetShare().(type) {
 	case *samplingv1.Policy_Ratio:
 		subject = percent(share.Ratio) + " of " + subject
 	case *samplingv1.Policy_Budget:
 		subject = "a budget-limited share of " + subject
 	}
+
 	reason := fmt.Sprintf("policy %s keeps %s", p.GetName(), subject)
 	return reasons{
 		kept:         reason,
@@ -98,6 +101,7 @@ func describe(m proto.Message) string {
 		for i, c := range r.GetConditions() {
 			parts[i] = describe(c)
 		}
+
 		switch name {
 		case "any_of":
 			return strings.Join(parts, " or ")
@@ -117,6 +121,7 @@ func describeLatency(r *samplingv1.LatencyRule) string {
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH:
 		subject = "whose critical path takes"
 	}
+
 	text := fmt.Sprintf("%s at least %v", subject, r.GetMin().AsDuration())
 	if r.GetMax() != nil {
 		text += fmt.Sprintf(" and less than %v", r.GetMax().AsDuration().Round(time.Microsecond))
@@ -129,6 +134,7 @@ func describeAttribute(r *samplingv1.AttributeRule) string {
 	if r.GetInvert() {
 		with = "without "
 	}
+
 	with += truncate(r.GetKey(), maxValueLen)
 	wanted := append(append([]string(nil), r.GetValues()...), r.GetPatterns()...)
 	if r.Min != nil {
@@ -137,6 +143,7 @@ func describeAttribute(r *samplingv1.AttributeRule) string {
 	if r.Max != nil {
 		wanted = append(wanted, fmt.Sprintf("≤ %v", r.GetMax()))
 	}
+
 	switch len(wanted) {
 	case 0:
 		return with

@@ -23,6 +23,7 @@ func TestInvertedRuleIsStable(t *testing.T) {
 	set := compile(t, setOf(others, probabilistic("base", 0.5)))
 	gold, plain := trace(t, span{attributes: map[string]any{"tier": "gold"}}), trace(t, span{})
 	gold.Randomness, plain.Randomness = 0, 0
+
 	for range 3 {
 		require.False(t, evaluate(set, gold).Keep, "an inverted rule must not veto other policies")
 		require.Equal(t, "base", evaluate(set, gold).Policy)
@@ -89,6 +90,7 @@ func TestBudgetIsFullyUsedAndAdmitsLargeTraces(t *testing.T) {
 	})
 	var m policy.State
 	kept := 0
+
 	for _, o := range set.Evaluate(&m, testTime, uniformTraces(t, 500, "shop")) { // without errors, the second policy gets the entire budget
 		if o.Keep {
 			kept++

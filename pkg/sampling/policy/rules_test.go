@@ -217,6 +217,7 @@ func TestStoredCELDropsNoTraces(t *testing.T) {
 	} {
 		m, err := policy.Read([]byte(text))
 		require.NoError(t, err)
+
 		set, errs := policy.Compile(m)
 		require.Len(t, errs, 1)
 		o := evaluate(set, trace(t, order...))

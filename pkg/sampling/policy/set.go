@@ -60,6 +60,7 @@ func Validate(m *samplingv1.PolicySet) []FieldError {
 func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	s, c := &Set{}, &compiler{}
 	own := &samplingv1.PolicySet{Budgets: m.GetBudgets()}
+
 	for _, p := range m.GetPolicies() {
 		if !IsBoost(p) {
 			own.Policies = append(own.Policies, p)
@@ -170,6 +171,7 @@ func (c *compiler) unique(names map[string]int, list string, i int, name string)
 		c.errorf(fmt.Sprintf("%s[%d].name", list, i), "%q is already used by %s[%d]", name, list, first)
 		return
 	}
+
 	names[name] = i
 }
 
@@ -178,6 +180,7 @@ func (c *compiler) budgets(list []*samplingv1.Budget) []budgetLimit {
 		c.errorf("budgets", "%d budgets, want at most %d", n, maxBudgets)
 		return nil
 	}
+
 	compiled, names := make([]budgetLimit, len(list)), map[string]int{}
 	for i, m := range list {
 		path := fmt.Sprintf("budgets[%d]", i)
@@ -188,6 +191,7 @@ func (c *compiler) budgets(list []*samplingv1.Budget) []budgetLimit {
 			c.errorf(path, "target is missing or unknown")
 			continue
 		}
+
 		b := budgetLimit{Budget: budget.FromProto(m), burst: defaultBurst}
 		upper, bounds := math.MaxFloat64, "more than 0 and finite"
 		if b.Unit == budget.Ratio {
@@ -202,6 +206,7 @@ func (c *compiler) budgets(list []*samplingv1.Budget) []budgetLimit {
 				c.errorf(path+".burst", "%v, must be positive and requires a per-second limit", b.burst)
 			}
 		}
+
 		compiled[i] = b
 	}
 	return compiled
@@ -261,6 +266,7 @@ func AttributeKeys(m *samplingv1.PolicySet) []string {
 	}
 	for _, p := range m.GetPolicies() {
 		collect(p)
+
 		for _, f := range p.GetKeyFields() {
 			if source, attr, ok := strings.Cut(f, "."); ok && (source == "span" || source == "resource") {
 				keys = append(keys, attr)

@@ -63,11 +63,13 @@ func Summarize(trace id.Trace, spans Spans) Trace {
 		if s.Start != 0 && (t.Start == 0 || s.Start < t.Start) {
 			t.Start = s.Start
 		}
+
 		end = max(end, s.End)
 		if s.TraceState.Len > 0 {
 			upstream.Add(v.BytesOf(s.TraceState))
 		}
 	}
+
 	t.Incoming, t.Randomness = upstream.Resolve(trace)
 	if t.Start != 0 {
 		t.Range = elapsed(t.Start, end)

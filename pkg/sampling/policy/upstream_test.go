@@ -39,10 +39,12 @@ func sampleBehind(t *testing.T, passes upstreamSampler, th string, policies ...s
 			traces = append(traces, facts(t, &samplingv1.TraceFacts{TraceId: candidate.String(), IncomingThreshold: th, SpanCount: 1}))
 		}
 	}
+
 	kept, estimated = make([]float64, len(policies)), make([]float64, len(policies))
 	for i, text := range policies {
 		set, err := policy.Read([]byte(text))
 		require.NoError(t, err)
+
 		for _, o := range compile(t, set).Evaluate(new(policy.State), testTime, traces) {
 			if o.Keep {
 				kept[i], estimated[i] = kept[i]+1, estimated[i]+o.Threshold.AdjustedCount()

@@ -21,6 +21,7 @@ func TestValidationErrors(t *testing.T) {
 	for range 9 {
 		deep = `{"allOf": {"conditions": [` + deep + `]}}`
 	}
+
 	for text, want := range map[string]string{
 		`{"policies": [{"always": {}}]}`:                                                     "policies[0].name: 0 characters, want 1 to 64",
 		`{"policies": [{"name": "Upper case", "always": {}}]}`:                               `policies[0].name: "Upper case", want only a-z, 0-9, '-', '_', '.' and '/'`,
@@ -84,6 +85,7 @@ func TestSetLimits(t *testing.T) {
 	require.Equal(t, []policy.FieldError{{Path: "policies", Text: "101 policies, want at most 100"}}, policy.Validate(&many))
 	many.Policies = many.Policies[:100]
 	require.Empty(t, policy.Validate(&many))
+
 	large := setOf(attribute(&samplingv1.AttributeRule{Key: "k", Values: []string{strings.Repeat("v", 256<<10)}}))
 	require.ErrorContains(t, fmt.Errorf("%v", policy.Validate(large)), "want at most 262144")
 	large.Policies[0].GetAttribute().Values = make([]string, 1001)
@@ -103,12 +105,14 @@ func FuzzCompile(f *testing.F) {
 		require.NoError(f, err)
 		f.Add(b)
 	}
+
 	tr := trace(f, order...)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var m samplingv1.PolicySet
 		if proto.Unmarshal(b, &m) != nil {
 			return
 		}
+
 		set, _ := policy.Compile(&m)
 		evaluate(set, tr)
 	})

@@ -33,6 +33,7 @@ func Parse(s string) (Threshold, error) {
 	if len(s) == 0 || len(s) > Digits {
 		return 0, fmt.Errorf("%d characters, want 1 to %d hex digits", len(s), Digits)
 	}
+
 	v, err := parseHex(s)
 	if err != nil {
 		return 0, err
@@ -49,6 +50,7 @@ func FromProbability(p float64, precision int) (Threshold, error) {
 	if precision < 1 || precision > Digits {
 		return 0, fmt.Errorf("precision %d, want 1 to %d", precision, Digits)
 	}
+
 	t := space - uint64(math.Round(p*space))
 	digits := min(precision+leadingF(t), Digits)
 	drop := hexBits * (Digits - digits)
@@ -64,6 +66,7 @@ func (t Threshold) append(dst []byte) []byte {
 	if t == 0 {
 		return append(dst, '0')
 	}
+
 	for rest := uint64(t) << (64 - hexBits*Digits); rest != 0; rest <<= hexBits {
 		dst = append(dst, hexDigits[rest>>(64-hexBits)])
 	}
@@ -84,6 +87,7 @@ func (t Threshold) Multiply(other Threshold) Threshold {
 	if t == 0 || other == 0 {
 		return max(t, other)
 	}
+
 	product, _ := FromProbability(max(t.Probability()*other.Probability(), MinProbability), DefaultPrecision) // in range
 	return max(product, t, other)
 }
@@ -93,6 +97,7 @@ func ParseRandomness(s string) (Randomness, error) {
 	if len(s) != Digits {
 		return 0, fmt.Errorf("%d characters, want %d hex digits", len(s), Digits)
 	}
+
 	v, err := parseHex(s)
 	return Randomness(v), err
 }
@@ -110,6 +115,7 @@ func (r Randomness) Follow(t Threshold, kept bool) Randomness {
 	if kept {
 		from, width = uint64(t), space-uint64(t)
 	}
+
 	high, low := bits.Mul64(uint64(r), width)
 	return Randomness(from + (high<<8 | low>>56))
 }

@@ -50,6 +50,7 @@ func TestFromProbabilityRejectsOutOfRange(t *testing.T) {
 		_, err := threshold.FromProbability(p, 4)
 		require.ErrorContains(t, err, "want 2^-56 to 1", "p = %v", p)
 	}
+
 	for _, precision := range []int{0, 15} {
 		_, err := threshold.FromProbability(0.5, precision)
 		require.ErrorContains(t, err, "want 1 to 14")
@@ -82,6 +83,7 @@ func TestParseRejectsInvalidHex(t *testing.T) {
 		_, err := threshold.Parse(s)
 		require.Error(t, err, "th:%s", s)
 	}
+
 	for _, s := range []string{"", "6e6d1a75832a2", "6e6d1a75832a2ff", "6E6d1a75832a2f", "6e6d1a75832a2g"} {
 		_, err := threshold.ParseRandomness(s)
 		require.Error(t, err, "rv:%s", s)
@@ -113,6 +115,7 @@ func FuzzThresholdRoundTrip(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		again, err := threshold.Parse(th.String())
 		require.NoError(t, err)
 		require.Equal(t, th, again)
@@ -153,6 +156,7 @@ func TestFollowIsConsistentAndUniform(t *testing.T) {
 			require.Equal(t, kept, leader.Keeps(r))
 			found[uint64(r)*bins>>56]++
 		}
+
 		for _, n := range found { // 5 standard deviations
 			require.InDelta(t, draws/bins, n, 5*math.Sqrt(draws/bins))
 		}

@@ -56,16 +56,19 @@ func AppendState(dst, tracestate []byte, s State) []byte {
 			s.Threshold = max(s.Threshold, own.Threshold)
 		}
 	}
+
 	dst = s.Threshold.append(append(dst, "ot=th:"...))
 	if s.HasRandomness {
 		dst = s.Randomness.append(append(dst, ";rv:"...))
 	}
+
 	ot := otMember(tracestate)
 	for key, value := range fields(ot) {
 		if string(key) != "th" && !(s.HasRandomness && string(key) == "rv") {
 			dst = append(append(append(append(dst, ';'), key...), ':'), value...)
 		}
 	}
+
 	members := 1
 	for m := range list(tracestate, ',') {
 		if _, ok := bytes.CutPrefix(m, []byte("ot=")); !ok && members < maxMembers {

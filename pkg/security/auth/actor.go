@@ -33,6 +33,7 @@ func Actor(ctx context.Context) string { return Author(ctx, "") }
 func Author(ctx context.Context, claimed string) string {
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	names := append(outgoing.Get(actorKey), metadata.ValueFromIncomingContext(ctx, actorKey)...)
+
 	switch {
 	case len(names) > 0 && names[0] != "":
 		return names[0]

@@ -50,12 +50,14 @@ func New(cfg Config, deps Deps) (*Authenticator, error) {
 	if cfg == (Config{}) {
 		return nil, nil
 	}
+
 	c := &Authenticator{now: deps.Now}
 	var err error
 	if c.rejected, err = deps.Meter.Int64Counter("triflow.auth.rejected", metric.WithUnit("{request}"),
 		metric.WithDescription("Requests rejected by authentication or authorization, by reason.")); err != nil {
 		return nil, fmt.Errorf("create metric: %w", err)
 	}
+
 	warn := func(name string) func(error) {
 		return func(err error) {
 			deps.Log.Error("reload failed; keeping the previous configuration", "config", name, "error", err)
@@ -177,6 +179,7 @@ func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, requ
 	if !a.RequiresToken() {
 		return requestedTenant, nil
 	}
+
 	caller, err := a.AuthorizeRequest(ctx, authorization, requestedTenant, Send)
 	return caller.Tenant, err
 }
@@ -187,6 +190,7 @@ func (a *Authenticator) SenderTenant(ctx context.Context, authorization, request
 	if err != nil {
 		return "", err
 	}
+
 	id = cmp.Or(id, tenant.Default)
 	if err := tenant.Validate(id); err != nil {
 		return "", &Error{"tenant", codes.InvalidArgument, err.Error()}

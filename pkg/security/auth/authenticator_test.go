@@ -131,10 +131,12 @@ func TestTokenDeterminesTenant(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "acme", tenant)
 	}
+
 	for _, requested := range []string{"other", "ACME", "acme ", "default"} {
 		_, err := c.AuthorizeSender(t.Context(), "Bearer "+shopToken, requested)
 		require.Equal(t, codes.PermissionDenied, status.Code(err), requested)
 	}
+
 	for _, token := range []string{grafanaToken, adminToken} {
 		_, err := c.AuthorizeSender(t.Context(), "Bearer "+token, "")
 		require.Equal(t, codes.PermissionDenied, status.Code(err))
@@ -184,6 +186,7 @@ func TestAuthFileReload(t *testing.T) {
 		log := new(logCounter)
 		c, err := auth.New(auth.Config{File: path}, deps(log))
 		require.NoError(t, err)
+
 		accepts := func(token string) bool {
 			_, err := c.Authenticate(t.Context(), "Bearer "+token)
 			return err == nil
@@ -214,6 +217,7 @@ func dial(t *testing.T, c *auth.Authenticator, cfg *tls.Config) (*tls.Connection
 	l, err := c.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
+
 	done := make(chan error, 1)
 	go func() {
 		conn, err := l.Accept()
@@ -223,13 +227,16 @@ func dial(t *testing.T, c *auth.Authenticator, cfg *tls.Config) (*tls.Connection
 		}
 		done <- err
 	}()
+
 	conn, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(t, err)
+
 	tlsConn := tls.Client(conn, cfg)
 	state := new(tls.ConnectionState)
 	if err = tlsConn.HandshakeContext(t.Context()); err == nil {
 		*state = tlsConn.ConnectionState()
 	}
+
 	_ = tlsConn.Close()
 	if serverErr := <-done; serverErr != nil {
 		return nil, serverErr
@@ -241,11 +248,14 @@ func TestCertificateReload(t *testing.T) {
 	dir := t.TempDir()
 	a := testca.New(t, "acme")
 	a.Issue(dir, "first")
+
 	log := new(logCounter)
 	c, err := auth.New(auth.Config{CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}, deps(log))
 	require.NoError(t, err)
+
 	trust := x509.NewCertPool()
 	trust.AddCert(a.Cert)
+
 	serverName := func() string {
 		state, err := dial(t, c, &tls.Config{RootCAs: trust, ServerName: "127.0.0.1", NextProtos: []string{"http/1.1", "h2"}})
 		require.NoError(t, err)
@@ -271,15 +281,19 @@ func TestClientCertificateIsRequired(t *testing.T) {
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), ClientCAFile: filepath.Join(dir, "ca.pem"),
 	}, deps(slog.DiscardHandler))
 	require.NoError(t, err)
+
 	trust := x509.NewCertPool()
 	trust.AddCert(a.Cert)
+
 	for name, ca := range map[string]*testca.Authority{"none": nil, "untrusted": other, "trusted": a} {
 		cfg := &tls.Config{RootCAs: trust, ServerName: "127.0.0.1"}
 		if ca != nil {
 			pair, err := tls.X509KeyPair(ca.Sign("client"))
 			require.NoError(t, err)
+
 			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		}
+
 		_, err := dial(t, c, cfg)
 		require.Equal(t, ca == a, err == nil, "%s: %v", name, err)
 	}

@@ -16,6 +16,7 @@ func unverifiedIssuer(token string) string {
 	if !found {
 		return ""
 	}
+
 	text, err := base64.RawURLEncoding.DecodeString(payload)
 	if err != nil {
 		return ""
@@ -61,6 +62,7 @@ func lookupClaim(claims map[string]any, name string) any {
 	if v, ok := claims[name]; ok {
 		return v
 	}
+
 	first, rest, _ := strings.Cut(name, ".")
 	nested, ok := claims[first].(map[string]any)
 	if !ok {

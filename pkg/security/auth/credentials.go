@@ -54,6 +54,7 @@ func (s secretSource) load(read reload.ReadFunc, deps Deps) (string, error) {
 		}
 		return strings.TrimSpace(string(content)), nil
 	}
+
 	value, ok := deps.LookupEnv(s.Env)
 	if !ok {
 		return "", fmt.Errorf("env: %s is not set", s.Env)
@@ -156,12 +157,14 @@ func (c *credentials) warnUnreadable(log *slog.Logger) {
 	if len(c.issuers) > 0 {
 		return // an issuer may authenticate the readers
 	}
+
 	roles := make(map[string]Role)
 	for _, tokens := range c.tokens {
 		for _, t := range tokens {
 			roles[t.Tenant] |= t.Role
 		}
 	}
+
 	for name, role := range roles {
 		if !role.Includes(Read) && roles[tenant.Default].Includes(Read) {
 			log.Warn("no token can read the data of this tenant; set tenant on a read or operate token", "tenant", name)
@@ -177,16 +180,19 @@ func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error 
 	case err != nil:
 		return fmt.Errorf("role: %w", err)
 	}
+
 	e.Tenant = cmp.Or(e.Tenant, tenant.Default)
 	if err := tenant.Validate(e.Tenant); err != nil {
 		return err
 	}
+
 	c.multiTenant = c.multiTenant || e.Tenant != tenant.Default
 	for _, pattern := range e.AgentDocuments {
 		if _, err := path.Match(pattern, ""); err != nil || !strings.HasPrefix(pattern, "agent.") {
 			return fmt.Errorf("agent_documents must be names or patterns such as agent.otelcol or agent.*, got %q", pattern)
 		}
 	}
+
 	d, err := e.digest(read, deps)
 	if err != nil {
 		return err
@@ -194,10 +200,12 @@ func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error 
 	if _, err := c.lookup(d); err == nil {
 		return fmt.Errorf("name: %s uses the same token as another entry", e.Name)
 	}
+
 	key, err := newCookieKey(d[:], "static token")
 	if err != nil {
 		return err
 	}
+
 	prefix, caller := [4]byte(d[:]), Caller{Name: e.Name, Role: role, Tenant: e.Tenant, AgentDocuments: e.AgentDocuments}
 	c.tokens[prefix] = append(c.tokens[prefix], staticToken{d, caller, key})
 	c.cookieKeys[key.id] = key

@@ -98,17 +98,21 @@ func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error)
 	case c.RoleClaim == "" || len(c.Roles) == 0:
 		return nil, errors.New("role_claim and roles are required")
 	}
+
 	for value, name := range c.Roles {
 		role, err := ParseRole(name)
 		if err != nil {
 			return nil, fmt.Errorf("roles[%q]: %w", value, err)
 		}
+
 		i.roles[value] = role
 	}
+
 	caPool, err := certificate.LoadCAPool(read, c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
+
 	i.caPool = caPool
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: caPool}
 	i.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, DisableKeepAlives: true, ForceAttemptHTTP2: true}
@@ -151,12 +155,15 @@ func (i *issuer) authenticate(ctx context.Context, d digest, token string) (Call
 	if i.inCooldown() {
 		return Caller{}, errIssuerUnavailable
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, issuerTimeout)
 	defer cancel()
+
 	metadata, err := i.discover(ctx)
 	if err != nil {
 		return Caller{}, err
 	}
+
 	idToken, err := i.verify(ctx, metadata.verifier, token)
 	if err != nil {
 		return Caller{}, err
@@ -165,12 +172,14 @@ func (i *issuer) authenticate(ctx context.Context, d digest, token string) (Call
 	if err := idToken.Claims(&claims); err != nil {
 		return Caller{}, errInvalidToken
 	}
+
 	caller := i.caller(idToken.Subject, claims)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if len(i.cache) >= maxCachedTokens {
 		clear(i.cache) // evicted tokens are verified again
 	}
+
 	i.cache[d] = cachedCaller{caller, idToken.Expiry}
 	return caller, nil
 }
@@ -206,6 +215,7 @@ func (i *issuer) discover(ctx context.Context) (*discovered, error) {
 	if i.inCooldown() {
 		return nil, errIssuerUnavailable
 	}
+
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, i.client), i.URL)
 	if err != nil {
 		return nil, i.unavailable(err)
@@ -216,6 +226,7 @@ func (i *issuer) discover(ctx context.Context) (*discovered, error) {
 	if err := provider.Claims(&metadata); err != nil {
 		return nil, i.unavailable(err)
 	}
+
 	keys := oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), i.client), metadata.Keys)
 	verifier := func(audience string) *oidc.IDTokenVerifier {
 		return oidc.NewVerifier(i.URL, fetchErrorKeySet{keys}, &oidc.Config{ClientID: audience, SupportedSigningAlgs: signingAlgorithms, Now: i.now})
@@ -265,6 +276,7 @@ func (t *rateLimitedTransport) RoundTrip(r *http.Request) (*http.Response, error
 	if !t.limit.Allow() {
 		return nil, errors.New("issuer request rate limit exceeded")
 	}
+
 	resp, err := t.next.RoundTrip(r)
 	if err == nil && resp.StatusCode >= http.StatusBadRequest {
 		return nil, errors.Join(fmt.Errorf("issuer returned %s", resp.Status), resp.Body.Close())

@@ -50,16 +50,19 @@ func (i *issuer) rotate() {
 	require.Eventually(i.t, func() bool {
 		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("oidc.(*RemoteKeySet)"))
 	}, time.Minute, time.Millisecond)
+
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(i.t, err)
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	i.keys = []ed25519.PrivateKey{key}
 }
 
 func (i *issuer) setDown(down bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	i.down = down
 }
 
@@ -94,6 +97,7 @@ func (i *issuer) signed(alg string, overrides map[string]any, sign func([]byte) 
 		"iss": i.url, "aud": "triflow", "sub": "17", "exp": time.Now().Add(time.Hour).Unix(), "groups": []string{"all", "sre"}, "tenant": "acme",
 	}
 	maps.Copy(claims, overrides)
+
 	part := func(v any) string {
 		b, err := json.Marshal(v)
 		require.NoError(i.t, err)
@@ -201,6 +205,7 @@ func TestKeyFetchesAreRateLimited(t *testing.T) {
 	i, other := newIssuer(t), newIssuer(t)
 	c := withIssuer(t, i, "groups")
 	start := time.Now()
+
 	for n := range 200 {
 		_, err := c.Authenticate(t.Context(), "Bearer "+other.token(map[string]any{"iss": i.url, "sub": strconv.Itoa(n)}))
 		require.Error(t, err)

@@ -162,12 +162,15 @@ func (a *Authenticator) BeginLogin(ctx context.Context, issuerURL, returnTo stri
 	if l == nil {
 		return Login{}, loginError("sign-in is not configured for this issuer")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, issuerTimeout)
 	defer cancel()
+
 	d, err := l.cookieKey.issuer.discover(ctx)
 	if err != nil {
 		return Login{}, err
 	}
+
 	data := loginData{
 		Expiry: a.now().Add(LoginTimeout).Unix(), State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), ReturnTo: returnTo,
 	}
@@ -176,6 +179,7 @@ func (a *Authenticator) BeginLogin(ctx context.Context, issuerURL, returnTo stri
 		data.ReturnTo = ""
 		cookie = l.cookieKey.encrypt(purposeLogin, data)
 	}
+
 	request := l.oauthConfig(d).AuthCodeURL(data.State, oidc.Nonce(data.Nonce), oauth2.S256ChallengeOption(data.Verifier))
 	return Login{Provider: l.Provider, URL: request, State: data.State, Cookie: cookie}, nil
 }
@@ -234,6 +238,7 @@ func (l *login) exchange(ctx context.Context, data loginData, callback url.Value
 
 	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, l.client), exchangeTimeout)
 	defer cancel()
+
 	d, err := i.discover(ctx)
 	if err != nil {
 		return "", nil, err

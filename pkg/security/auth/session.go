@@ -58,10 +58,12 @@ func newCookieKey(secret []byte, scope string) (*cookieKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("derive cookie key: %w", err)
 	}
+
 	block, err := aes.NewCipher(derived[:keyBytes])
 	if err != nil {
 		return nil, fmt.Errorf("create cookie cipher: %w", err)
 	}
+
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
 		return nil, fmt.Errorf("create cookie cipher: %w", err)
@@ -84,6 +86,7 @@ func (c *credentials) decrypt(purpose, cookie string, data any) *cookieKey {
 	if key == nil || err != nil {
 		return nil
 	}
+
 	plaintext, err := key.aead.Open(nil, nil, ciphertext, []byte(purpose))
 	if err != nil || json.Unmarshal(plaintext, data) != nil {
 		return nil
@@ -104,6 +107,7 @@ func (a *Authenticator) NewSession(ctx context.Context, authorization string) (S
 	if _, err := a.AuthorizeRequest(ctx, authorization, "", Read); err != nil {
 		return Session{}, err
 	}
+
 	token := BearerToken(authorization)
 	static, err := a.credentials.Get().lookup(sha256.Sum256([]byte(token)))
 	if err != nil {
@@ -125,6 +129,7 @@ func (a *Authenticator) AuthenticateSession(ctx context.Context, cookie string) 
 	case key.issuer != nil:
 		return Caller{Name: data.Name, Role: key.issuer.role(data.RoleValues), Tenant: data.Tenant}, nil
 	}
+
 	static, err := creds.lookup(sha256.Sum256([]byte(data.Token)))
 	if err != nil {
 		return Caller{}, a.countRejection(ctx, errInvalidSession)

@@ -33,6 +33,7 @@ func (f Files) Load(configure func(c *tls.Config, caPool *x509.CertPool), warn f
 			if err != nil {
 				return nil, err
 			}
+
 			c.Certificates = []tls.Certificate{pair}
 		}
 		configure(c, caPool)
@@ -45,10 +46,12 @@ func LoadCAPool(read reload.ReadFunc, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
+
 	text, err := read(path)
 	if err != nil {
 		return nil, err
 	}
+
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s contains no PEM certificates", path)
@@ -61,6 +64,7 @@ func (f Files) loadKeyPair(read reload.ReadFunc) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+
 	key, err := read(f.Key)
 	if err != nil {
 		return tls.Certificate{}, err

@@ -30,6 +30,7 @@ func LoadPeerTLS(f Files, warn func(error)) (*PeerTLS, error) {
 	if f.CA == "" || f.Cert == "" || f.Key == "" {
 		return nil, fmt.Errorf("CA, certificate and key files must be set together, got %q, %q and %q", f.CA, f.Cert, f.Key)
 	}
+
 	config, err := f.Load(func(c *tls.Config, caPool *x509.CertPool) {
 		c.ServerName, c.RootCAs, c.ClientCAs = PeerName, caPool, caPool
 		c.ClientAuth, c.VerifyConnection = tls.RequireAndVerifyClientCert, verifyPeerName

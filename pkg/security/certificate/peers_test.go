@@ -31,12 +31,16 @@ func newPeer(t *testing.T, ca *testca.Authority, name string) *certificate.PeerT
 // long as a TLS record header, so a TLS server rejects plaintext without waiting for more.
 func roundTrip(t *testing.T, a, b *certificate.PeerTLS) error {
 	t.Helper()
+
 	l, err := b.Listen("127.0.0.1:0")
 	require.NoError(t, err)
+
 	served := make(chan error, 1)
 	go func() { served <- echoOnce(l) }()
+
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
+
 	c, err := a.Dial(ctx, l.Addr().String())
 	if err == nil {
 		buf := make([]byte, 5)
@@ -44,6 +48,7 @@ func roundTrip(t *testing.T, a, b *certificate.PeerTLS) error {
 		if _, err = c.Write([]byte("hello")); err == nil {
 			_, err = c.Read(buf)
 		}
+
 		_ = c.Close() // may already be closed by the peer
 	}
 	require.NoError(t, l.Close())
@@ -62,10 +67,12 @@ func echoOnce(l net.Listener) error {
 	if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		return err
 	}
+
 	buf := make([]byte, 5)
 	if _, err := c.Read(buf); err != nil {
 		return err
 	}
+
 	_, err = c.Write(buf)
 	return err
 }
@@ -74,6 +81,7 @@ func TestPeersVerifyNameAndCA(t *testing.T) {
 	ours, theirs := testca.New(t, "ours"), testca.New(t, "theirs")
 	one, other := newPeer(t, ours, certificate.PeerName), newPeer(t, ours, certificate.PeerName)
 	require.NoError(t, roundTrip(t, one, other))
+
 	for name, untrusted := range map[string]*certificate.PeerTLS{
 		"wrong CA": newPeer(t, theirs, certificate.PeerName), "wrong name": newPeer(t, ours, "shop"), "plaintext": nil,
 	} {
@@ -89,6 +97,7 @@ func TestNoFilesMeansPlaintext(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, p)
 	require.NoError(t, roundTrip(t, p, p))
+
 	_, err = certificate.LoadPeerTLS(certificate.Files{CA: "ca.pem"}, nil)
 	require.ErrorContains(t, err, `must be set together, got "ca.pem", "" and ""`)
 }

@@ -26,6 +26,7 @@ func request(method, local, host string) *http.Request {
 func TestCheckHost(t *testing.T) {
 	var log strings.Builder
 	guard := origin.NewGuard([]string{"Triflow.Example"}, slog.New(slog.NewTextHandler(&log, nil)))
+
 	for host, allowed := range map[string]bool{
 		"127.0.0.1:8080": true, "[::1]:8080": true, "[::1]": true, "192.0.2.1": true, "LocalHost:1": true, "localhost.": true,
 		"ui.localhost:8080": true, "": true, "triflow.example:443": true, "triflow.example.": true,
@@ -58,6 +59,7 @@ func TestHandlerRejectsCrossOriginChanges(t *testing.T) {
 
 func TestValidateHosts(t *testing.T) {
 	require.NoError(t, origin.ValidateHosts([]string{"*", "host.docker.internal"}))
+
 	for _, name := range []string{"", "https://a.example", "a.example:8080", "*.example"} {
 		require.ErrorContains(t, origin.ValidateHosts([]string{name}), "allowed-hosts must be")
 	}

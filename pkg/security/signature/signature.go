@@ -60,6 +60,7 @@ func Verify(h http.Header, key Key, now time.Time, body []byte) error {
 	if err != nil || now.Sub(time.Unix(seconds, 0)).Abs() > tolerance {
 		return fmt.Errorf("header %s must be within %v of the current time", HeaderTimestamp, tolerance)
 	}
+
 	want := []byte(compute(h, key, body))
 	for got := range strings.FieldsSeq(h.Get(HeaderSignature)) {
 		if len(key) > 0 && hmac.Equal([]byte(got), want) {

@@ -12,6 +12,7 @@ func TestSignMatchesOpenSSL(t *testing.T) {
 	for _, secret := range []string{"secret", "whsec_c2VjcmV0"} {
 		key, err := ParseKey(secret)
 		require.NoError(t, err)
+
 		h := http.Header{}
 		Sign(h, key, "m1", time.Unix(1700000000, 0), []byte("{}"))
 		// printf 'm1.1700000000.{}' | openssl dgst -sha256 -hmac secret -binary | base64
@@ -29,6 +30,7 @@ func TestParseKeyRejectsInvalidSecrets(t *testing.T) {
 func TestVerify(t *testing.T) {
 	h, key, now, body := http.Header{}, Key("secret"), time.Unix(1700000000, 0), []byte("{}")
 	Sign(h, key, "m1", now, body)
+
 	with := func(name, value string) http.Header {
 		changed := h.Clone()
 		changed.Set(name, value)

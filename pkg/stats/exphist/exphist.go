@@ -56,6 +56,7 @@ func (h *Histogram[C]) Add(ns uint64, n C) {
 		h.Zero += n
 		return
 	}
+
 	i := Index(ns, h.Scale)
 	if j := uint(i - h.First); j < uint(len(h.Buckets)) {
 		h.Buckets[j] += n
@@ -77,6 +78,7 @@ func (h *Histogram[C]) AddBucket(i int, n C) {
 	} else if extra := i - h.First + 1 - len(h.Buckets); extra > 0 {
 		h.Buckets = append(h.Buckets, make([]C, extra)...)
 	}
+
 	h.Buckets[i-h.First] += n
 }
 
@@ -89,9 +91,11 @@ func (h *Histogram[C]) Merge(o *Histogram[C]) {
 	if len(h.Buckets) == 0 {
 		h.Scale = o.Scale
 	}
+
 	for h.Scale > o.Scale {
 		h.Downscale()
 	}
+
 	for i, n := range o.Buckets {
 		h.AddBucket((o.First+i)>>(o.Scale-h.Scale), n)
 	}

@@ -27,6 +27,7 @@ func TestAtRankErrorBound(t *testing.T) {
 			h.Add(v, 1)
 		}
 		slices.Sort(values)
+
 		for i, v := range values {
 			require.InDelta(t, float64(v), h.AtRank(float64(i+1)), 0.011*float64(v))
 		}

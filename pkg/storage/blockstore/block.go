@@ -19,6 +19,7 @@ type block struct {
 func (st *Store) openBlock(p Location) *block {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	b, err := st.block(p)
 	if err != nil {
 		st.report(err)
@@ -32,6 +33,7 @@ func (st *Store) block(p Location) (*block, error) {
 	if st.tail.contains(p) {
 		return st.tail.block(nil), nil
 	}
+
 	s, offset := st.segment(p.Segment), p.Offset
 	if next := st.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
 		s, offset = next, fileHeaderSize
@@ -39,10 +41,12 @@ func (st *Store) block(p Location) (*block, error) {
 	if s == nil {
 		return nil, ErrDropped
 	}
+
 	h, err := s.block(offset)
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := s.entries(h)
 	return &block{segment: s, header: *h, entries: found}, err
 }
@@ -61,21 +65,25 @@ func (b *block) decompress() error {
 	if b.data != nil {
 		return nil
 	}
+
 	raw, err := b.segment.body(&b.header)
 	if err != nil {
 		return err
 	}
+
 	data, errLengths := make([][]byte, len(b.entries)), b.segment.corruption(b.header.Offset, "chunk lengths do not match the block size")
 	for i := range b.entries {
 		n := int(b.entries[i].length)
 		if n > len(raw) {
 			return errLengths
 		}
+
 		data[i], raw = raw[:n:n], raw[n:]
 	}
 	if len(raw) > 0 {
 		return errLengths
 	}
+
 	b.data = data
 	return nil
 }

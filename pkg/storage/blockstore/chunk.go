@@ -44,6 +44,7 @@ func (c *Chunk) AppendTo(dst []byte) []byte {
 	} else {
 		dst = binary.AppendUvarint(dst, uint64(len(c.Terms))+1)
 	}
+
 	for _, t := range c.Terms {
 		dst = binary.LittleEndian.AppendUint64(dst, t)
 	}
@@ -58,6 +59,7 @@ func ParseChunk(b []byte) (c Chunk, err error) {
 	if len(b) < len(c.ID) {
 		return c, ErrCorruptChunk
 	}
+
 	r := codec.Reader{Buf: b[copy(c.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
 	c.Start, c.Duration = r.Varint(), r.Varint()
 	terms := r.Uvarint()
@@ -67,6 +69,7 @@ func ParseChunk(b []byte) (c Chunk, err error) {
 	if terms > 0 {
 		c.Terms = make([]uint64, terms-1)
 	}
+
 	for i := range c.Terms {
 		c.Terms[i] = binary.LittleEndian.Uint64(r.Next(8))
 	}

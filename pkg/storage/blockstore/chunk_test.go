@@ -16,6 +16,7 @@ func TestChunkEncodingRoundTrip(t *testing.T) {
 		if rapid.Bool().Draw(t, "known") {
 			p.Terms = append([]uint64{}, rapid.SliceOf(rapid.Uint64()).Draw(t, "terms")...)
 		}
+
 		p.Data = rapid.SliceOfN(rapid.Byte(), 1, -1).Draw(t, "data")
 		b := p.AppendTo(nil)
 		got, err := blockstore.ParseChunk(b)

@@ -15,6 +15,7 @@ import (
 func TestConcurrentReadWriteAndDrop(t *testing.T) {
 	store, err := blockstore.Open(blockstore.Options{FS: vfs.Default, Dir: t.TempDir(), SegmentBytes: 1000, BlockBytes: 10}, blockstore.End{}, nil)
 	require.NoError(t, err)
+
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 3 {
@@ -25,6 +26,7 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 					return
 				default:
 				}
+
 				_, _, err := store.Search(blockstore.Query{MaxStart: 999, Limit: 5, ScanLimit: 99}, func(h *blockstore.Hit) (bool, error) {
 					data, err := h.Data()
 					return string(data) == "data", err
@@ -41,6 +43,7 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range 300 {
 		d, err := store.Write(time.Unix(1, 0), []blockstore.Chunk{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
 		require.NoError(t, err)
@@ -68,6 +71,7 @@ func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 					if seen[h.Start] {
 						t.Error("seen twice", h.Start)
 					}
+
 					seen[h.Start] = true
 					return true, nil
 				})
@@ -83,6 +87,7 @@ func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range int64(chunks) {
 		d, err := store.Write(time.Unix(1, 0), []blockstore.Chunk{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
 		require.NoError(t, err)
@@ -99,6 +104,7 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, segment, index []byte, end uint64) {
 		fs := vfs.NewMem()
 		require.NoError(t, fs.MkdirAll("a", 0o755))
+
 		for name, content := range map[string][]byte{"a/0000000000000001.segment": segment, "a/0000000000000001.index": index} {
 			file, err := fs.Create(name, vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
@@ -106,6 +112,7 @@ func FuzzOpen(f *testing.F) {
 			require.NoError(t, err)
 			require.NoError(t, file.Close())
 		}
+
 		for _, last := range []uint64{1, 2} {
 			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, blockstore.End{Segment: last, Offset: end % 10_000}, nil)
 			if err == nil {

@@ -28,6 +28,7 @@ func populatedStore(t *testing.T) (*vfs.MemFS, []storedChunk, blockstore.End) {
 				ID: idOf(n), Start: int64(n), Terms: []uint64{termOf(uint64(n))}, Data: []byte(strings.Repeat(fmt.Sprint(n, " "), 30)),
 			})
 		}
+
 		d, err := store.Write(time.Unix(1, 0), batch)
 		require.NoError(t, err)
 		store.Commit(d)
@@ -44,9 +45,11 @@ func flipBit(t *testing.T, fs vfs.FS, name string, at int64) {
 	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
 	defer f.Close()
+
 	b := make([]byte, 1)
 	_, err = f.ReadAt(b, at)
 	require.NoError(t, err)
+
 	b[0] ^= 1 << (at % 8)
 	_, err = f.WriteAt(b, at)
 	require.NoError(t, err)
@@ -58,6 +61,7 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 	names, err := fs.List("a")
 	require.NoError(t, err)
 	require.Greater(t, len(names), 4)
+
 	lostOnce := false
 	for _, name := range names {
 		info, err := fs.Stat("a/" + name)
@@ -68,9 +72,11 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				at = max(at, info.Size()-40)
 			}
 			flipBit(t, fs, "a/"+name, at)
+
 			reported := 0
 			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500, OnCorruption: func(*blockstore.CorruptionError) { reported++ }}, end, nil)
 			require.NoError(t, err)
+
 			lost := 0
 			for _, p := range all {
 				hits, next, err := store.Search(blockstore.Query{MaxStart: 99, MaxDuration: 1, Terms: p.Terms, Limit: 5, ScanLimit: 99}, func(h *blockstore.Hit) (bool, error) {
@@ -78,6 +84,7 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				})
 				require.NoError(t, err)
 				require.Nil(t, next)
+
 				data, err := store.Read(p.location)
 				if err != nil {
 					require.True(t, blockstore.IsLost(err), err)
@@ -86,6 +93,7 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				}
 				require.Equal(t, string(p.Data), string(data))
 				require.Len(t, hits, 1)
+
 				found, ok := store.Find(p.ID)
 				require.True(t, ok)
 				require.Equal(t, p.location, found.Location)
@@ -98,6 +106,7 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				flipBit(t, fs, "a/"+name, at)
 				continue
 			}
+
 			store, err = blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500}, end, nil) // rebuilds the index
 			require.NoError(t, err)
 			require.NoError(t, store.Close())
@@ -114,6 +123,7 @@ func TestUnknownVersionIsRejected(t *testing.T) {
 		_, err = f.Write(blockstore.EncodeSegmentHeader(version, 1))
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
+
 		_, err = blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, end, nil)
 		require.ErrorContains(t, err, fmt.Sprintf("unsupported block store format version %d, expected 2", version))
 	}

@@ -19,6 +19,7 @@ type faultyFS struct {
 func (ff *faultyFS) step() bool {
 	ff.mu.Lock()
 	defer ff.mu.Unlock()
+
 	ff.fail = max(ff.fail-1, -1)
 	return ff.fail != 0
 }

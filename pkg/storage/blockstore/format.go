@@ -104,6 +104,7 @@ func decodeHeader(b []byte, v any, size, checksumEnd int) bool {
 	if len(b) < size || binary.LittleEndian.Uint32(b[checksumEnd-4:]) != headerChecksum(b[:size], checksumEnd) {
 		return false
 	}
+
 	_, err := binary.Decode(b[:size], binary.LittleEndian, v)
 	return err == nil
 }

@@ -37,23 +37,28 @@ func (x *index) find(s *segment, t id.Trace) (Entry, bool, error) {
 	if term := termOf(t); !mayContain(x.ids.line(term), term) {
 		return Entry{}, false, nil
 	}
+
 	page := sort.Search(len(x.first), func(i int) bool { return x.first[i].Compare(t) > 0 }) - 1
 	if page < 0 {
 		return Entry{}, false, nil
 	}
+
 	b := make([]byte, pageSize)
 	if n, err := x.file.ReadAt(b, x.idPagesOffset+int64(page)*pageSize); n < pageSize {
 		return Entry{}, false, errors.Join(s.corruption(0, "truncated index"), err)
 	}
+
 	count := int(binary.LittleEndian.Uint32(b[4:]))
 	if binary.LittleEndian.Uint32(b) != checksum(b[4:]) || count > pageRecords {
 		return Entry{}, false, s.corruption(0, "index checksum mismatch")
 	}
+
 	record := func(i int) []byte { return b[8+i*recordSize:][:recordSize] }
 	i := sort.Search(count, func(i int) bool { return id.Trace(record(i)).Compare(t) >= 0 })
 	if i == count || id.Trace(record(i)) != t {
 		return Entry{}, false, nil
 	}
+
 	at := binary.LittleEndian.Uint64(record(i)[24:])
 	f := Entry{Position: Position{ID: t, Start: int64(binary.LittleEndian.Uint64(record(i)[16:]))}, Location: s.location(at & maxOffset)}
 	f.Location.Index = uint32(at >> 40)
@@ -76,18 +81,23 @@ func (s *segment) encodeIndex() []byte {
 		b = append(b, make([]byte, blockHeaderSize)...)
 		encodeHeader(b[len(b)-blockHeaderSize:], &s.blocks[i], blockHeaderSize, blockChecksumEnd)
 	}
+
 	for _, t := range ids {
 		bloom.add(termOf(t))
 	}
+
 	b = append(b, bloom...)
 	for i := 0; i < len(ids); i += pageRecords {
 		b = append(b, ids[i][:]...)
 	}
+
 	for _, page := range p.pages {
 		b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, page.first), page.end)
 	}
+
 	h.ResidentChecksum = checksum(b[fileHeaderSize:])
 	encodeHeader(b, &h, fileHeaderSize, fileChecksumEnd)
+
 	for page := range slices.Chunk(ids, pageRecords) {
 		start := len(b)
 		b = binary.LittleEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(len(page)))
@@ -97,9 +107,11 @@ func (s *segment) encodeIndex() []byte {
 			if f.Location.Segment != s.number {
 				offset = fileHeaderSize
 			}
+
 			b = binary.LittleEndian.AppendUint64(append(b, t[:]...), uint64(f.Start))
 			b = binary.LittleEndian.AppendUint64(b, offset|uint64(f.Location.Index)<<40)
 		}
+
 		b = append(b, make([]byte, start+pageSize-len(b))...)
 		binary.LittleEndian.PutUint32(b[start:], checksum(b[start+4:]))
 	}
@@ -121,6 +133,7 @@ func (s *segment) loadIndex(file vfs.File) error {
 	if h.Version != version {
 		return fmt.Errorf("unsupported index format version %d, expected %d", h.Version, version)
 	}
+
 	headers, lines, pages := int(h.Blocks)*blockHeaderSize, int(h.BloomLines)*lineSize, int(h.IDPages)*16
 	b = make([]byte, headers+lines+pages+int(h.PostingsPages)*postingsEntrySize)
 	if _, err := file.ReadAt(b, fileHeaderSize); err != nil {
@@ -129,21 +142,26 @@ func (s *segment) loadIndex(file vfs.File) error {
 	if checksum(b) != h.ResidentChecksum {
 		return errCorruptIndex
 	}
+
 	s.blocks, s.bounds = make([]blockHeader, h.Blocks), emptyBounds()
 	for i := range s.blocks {
 		if !decodeHeader(b[i*blockHeaderSize:], &s.blocks[i], blockHeaderSize, blockChecksumEnd) {
 			return errCorruptIndex
 		}
+
 		s.bounds = s.bounds.union(s.blocks[i].bounds)
 	}
+
 	x := &index{file: file, ids: bloomFilter(slices.Clone(b[headers : headers+lines])), idPagesOffset: fileHeaderSize + int64(len(b))}
 	x.postingsOffset = x.idPagesOffset + int64(h.IDPages)*pageSize
 	for b := b[headers+lines:][:pages]; len(b) > 0; b = b[16:] {
 		x.first = append(x.first, id.Trace(b))
 	}
+
 	for b := b[headers+lines+pages:]; len(b) > 0; b = b[postingsEntrySize:] {
 		x.postingsPages = append(x.postingsPages, struct{ first, end uint32 }{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])})
 	}
+
 	s.index, s.newest, s.fingerprints, s.end = x, nil, nil, h.End
 	return nil
 }

@@ -73,6 +73,7 @@ func (m *model) write() {
 	if rapid.IntRange(0, 4).Draw(m.t, "commit") == 0 {
 		return // simulate a failure to persist End
 	}
+
 	m.end = d.End
 	if d.Flushed {
 		m.unflushed = nil
@@ -80,6 +81,7 @@ func (m *model) write() {
 		m.unflushed = append(m.unflushed, all...)
 	}
 	m.store.Commit(d)
+
 	for i := range all {
 		m.chunks = append(m.chunks, storedChunk{all[i], d.Locations[i]})
 	}
@@ -91,10 +93,12 @@ func (m *model) drop() {
 	removeDropped := func() {
 		m.chunks = slices.DeleteFunc(m.chunks, func(p storedChunk) bool { return dropped[p.location] })
 	}
+
 	for _, f := range m.store.BlockEntries(oldest.Number, oldest.Blocks) {
 		dropped[f.Location], m.unflushed = true, nil
 	}
 	removeDropped()
+
 	for i := range oldest.Blocks {
 		for _, f := range m.store.BlockEntries(oldest.Number, i) {
 			dropped[f.Location] = true
@@ -129,6 +133,7 @@ func (m *model) check() {
 		require.Equal(m.t, string(p.Data), string(data))
 		newest[p.ID] = p
 	}
+
 	for n := range byte(11) {
 		found, ok := m.store.Find(idOf(n))
 		want, exists := newest[idOf(n)]
@@ -147,13 +152,16 @@ func (m *model) search() {
 		MinStart: bound("from", -6, 10), MaxStart: bound("until", 5, 21), MinDuration: bound("at least", 0, 5), MaxDuration: bound("at most", 4, 10),
 		Limit: rapid.IntRange(1, 5).Draw(m.t, "limit"), ScanLimit: rapid.IntRange(1, 20).Draw(m.t, "scan limit"),
 	}
+
 	for range rapid.IntRange(0, 2).Draw(m.t, "terms") {
 		q.Terms = append(q.Terms, termOf(rapid.Uint64Range(0, 11).Draw(m.t, "term")))
 	}
+
 	at := make(map[blockstore.Location]storedChunk)
 	for _, p := range m.chunks {
 		at[p.location] = p
 	}
+
 	matches := func(p storedChunk) bool {
 		newest, _ := m.store.Find(p.ID)
 		missing := slices.ContainsFunc(q.Terms, func(t uint64) bool { return p.Terms != nil && !slices.Contains(p.Terms, t) })
@@ -170,6 +178,7 @@ func (m *model) search() {
 	slices.SortFunc(want, func(a, b blockstore.Position) int {
 		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
 	})
+
 	for {
 		hits, next, err := m.store.Search(q, func(h *blockstore.Hit) (bool, error) {
 			data, err := h.Data()
@@ -179,6 +188,7 @@ func (m *model) search() {
 		})
 		require.NoError(m.t, err)
 		require.LessOrEqual(m.t, len(hits), q.Limit)
+
 		for _, h := range hits {
 			got = append(got, h.Position)
 		}
@@ -216,6 +226,7 @@ func (m *model) searchParts(q blockstore.Query) {
 		}
 	}
 	slices.SortFunc(want, func(a, b blockstore.Position) int { return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID)) })
+
 	for {
 		hits, next, err := m.store.SearchParts(q, func(h *blockstore.Hit, emit func(blockstore.Position)) (int, error) {
 			parts := partsOf(h.Location, h.Start, h.Duration)
@@ -228,6 +239,7 @@ func (m *model) searchParts(q blockstore.Query) {
 		})
 		require.NoError(m.t, err)
 		require.LessOrEqual(m.t, len(hits), q.Limit)
+
 		for _, h := range hits {
 			got = append(got, h.Position)
 		}
@@ -248,6 +260,7 @@ func (m *model) scanBlocks(q blockstore.Query, matches func(storedChunk) bool) {
 			return nil
 		}))
 	}
+
 	for _, p := range m.chunks {
 		startMatches := p.Start >= q.MinStart && p.Start <= q.MaxStart
 		durationMatches := p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration

@@ -52,8 +52,10 @@ func buildPostings(lists [][]uint32) *postings {
 			for ; at < len(fingerprints) && fingerprints[at]>>24 == upper; at++ {
 				pairs = append(pairs, uint64(fingerprints[at])<<32|uint64(block))
 			}
+
 			next[block] = at
 		}
+
 		scratch = slices.Grow(scratch[:0], len(pairs))[:len(pairs)]
 		radixSort(pairs, scratch, 32)
 		part = pairs
@@ -78,6 +80,7 @@ func (p *postings) appendRecord(pairs []uint64, blocks int) {
 		p.pages, p.last = append(p.pages, struct{ first, end uint32 }{first: fp}), fp
 		p.bytes = append(p.bytes, 0, 0, 0, 0)
 	}
+
 	p.bytes = binary.AppendUvarint(binary.AppendUvarint(p.bytes, uint64(fp-p.last)), uint64(len(pairs)))
 	p.last = fp
 	if len(pairs) >= (blocks+7)/8 {
@@ -88,6 +91,7 @@ func (p *postings) appendRecord(pairs []uint64, blocks int) {
 		}
 		return
 	}
+
 	last := uint32(0)
 	for _, pair := range pairs {
 		p.bytes = binary.AppendUvarint(p.bytes, uint64(uint32(pair)-last))
@@ -109,6 +113,7 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 	if i < 0 {
 		return nil
 	}
+
 	begin := x.postingsPages.offset(i)
 	b := make([]byte, x.postingsPages[i].end-begin)
 	if n, err := x.file.ReadAt(b, x.postingsOffset+int64(begin)); n < len(b) {
@@ -117,6 +122,7 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 	if len(b) < 4 || binary.LittleEndian.Uint32(b) != checksum(b[4:]) {
 		return s.corruption(0, "index checksum mismatch")
 	}
+
 	r, bits := codec.Reader{Buf: b[4:]}, (len(s.blocks)+7)/8
 	for at := x.postingsPages[i].first; len(r.Buf) > 0 && at <= fp; {
 		at += uint32(r.Uvarint())
@@ -129,6 +135,7 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 			}
 			continue
 		}
+
 		for block := 0; n > 0; n-- {
 			if block += int(r.Uvarint()); wanted && block < len(s.blocks) {
 				to.add(block)

@@ -21,16 +21,19 @@ func TestPostingsLookup(t *testing.T) {
 			slices.Sort(fingerprints)
 			lists = append(lists, slices.Compact(fingerprints))
 		}
+
 		p := buildPostings(lists)
 		file, err := vfs.NewMem().Create("index", vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
 		_, err = file.Write(append([]byte("before"), p.bytes...))
 		require.NoError(t, err)
+
 		x, s := &index{file: file, postingsPages: p.pages, postingsOffset: 6}, &segment{blocks: make([]blockHeader, len(lists))}
 		for n := range uint32(302) {
 			m := n * (spread/300 + 1)
 			found := newBlockSet(len(lists))
 			require.NoError(t, x.lookupTerm(s, m, found))
+
 			for block, fingerprints := range lists {
 				require.Equal(t, slices.Contains(fingerprints, m), found.has(block), "fingerprint %d, block %d", m, block)
 			}

@@ -29,6 +29,7 @@ func (r *recentBlocks) decompress(b *block) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.blocks[r.next], r.next = weak.Make(b), (r.next+1)%maxRecentBlocks
 	return nil
 }
@@ -37,6 +38,7 @@ func (r *recentBlocks) decompress(b *block) error {
 func (r *recentBlocks) find(b *block) [][]byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, p := range r.blocks {
 		if other := p.Value(); other != nil && other.segment == b.segment && other.header == b.header {
 			return other.data

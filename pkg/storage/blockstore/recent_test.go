@@ -21,12 +21,14 @@ func TestReadReusesDecompressedBlock(t *testing.T) {
 	for n := range byte(chunks) {
 		batch = append(batch, blockstore.Chunk{ID: idOf(n + 1), Data: bytes.Repeat([]byte{n}, blockBytes/chunks)})
 	}
+
 	written, err := store.Write(time.Unix(1, 0), batch)
 	require.NoError(t, err)
 	store.Commit(written)
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
+
 	for range 2 {
 		for i, p := range written.Locations {
 			data, err := store.Read(p)

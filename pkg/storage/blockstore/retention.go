@@ -26,6 +26,7 @@ func (st *Store) Oldest() (SegmentInfo, bool) {
 	if len(st.segments) == 0 {
 		return SegmentInfo{}, false
 	}
+
 	s := st.segments[0]
 	out := SegmentInfo{Number: s.number, Written: s.lastWriteTime(), Blocks: len(s.blocks), MaxEnd: s.bounds.maxEnd()}
 	if len(st.segments) == 1 {
@@ -42,6 +43,7 @@ func (st *Store) Oldest() (SegmentInfo, bool) {
 func (st *Store) BlockEntries(segment uint64, block int) []Entry {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	s := st.segment(segment)
 	switch {
 	case s == nil:
@@ -67,12 +69,14 @@ func (st *Store) DropOldest() error {
 	if len(st.segments) == 1 {
 		st.tail = tail{}
 	}
+
 	s := st.segments[0]
 	for _, kind := range []string{"index", "segment"} {
 		if err := st.opt.FS.Remove(st.path(s.number, kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("drop segment %d: %w", s.number, err)
 		}
 	}
+
 	st.segments = append([]*segment(nil), st.segments[1:]...)
 	return errors.Join(s.close(), syncDir(st.opt.FS, st.opt.Dir))
 }

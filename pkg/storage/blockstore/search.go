@@ -98,16 +98,19 @@ func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error))
 			st.expandSegment(q, c.Location, &queue)
 			continue
 		}
+
 		b := c.block
 		if b == nil {
 			if b = st.openBlock(c.Location); b == nil {
 				continue
 			}
 		}
+
 		for _, f := range b.entries {
 			if !q.matches(&f) {
 				continue
 			}
+
 			scanned, err := visit(&Hit{Entry: f, store: st, block: b}, func(p Position) {
 				f.Position = p
 				heap.Push(&queue, candidate{Entry: f})
@@ -115,6 +118,7 @@ func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error))
 			if err != nil && !IsLost(err) {
 				return nil, nil, err
 			}
+
 			work += scanned
 		}
 	}
@@ -142,6 +146,7 @@ func (st *Store) ScanBlock(q *Query, at Location, visit func(*Hit) error) error 
 	if b == nil {
 		return nil
 	}
+
 	for _, f := range b.entries {
 		if !q.matches(&f) {
 			continue
@@ -165,6 +170,7 @@ func (st *Store) SplitPoints(n int) (starts []int64) {
 		}
 	}
 	slices.Sort(all)
+
 	for i := n - 1; i > 0 && len(all) > 0; i-- {
 		starts = append(starts, all[len(all)*i/n])
 	}
@@ -236,10 +242,12 @@ func (st *Store) candidates(q *Query) candidateHeap {
 func (st *Store) expandSegment(q *Query, end Location, f *candidateHeap) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	s := st.segment(end.Segment)
 	if s == nil {
 		return
 	}
+
 	matching := st.matchingBlocks(s, q.Terms)
 	for i := range s.blocks {
 		if h := &s.blocks[i]; h.Offset < end.Offset && matching.has(i) && q.overlaps(&h.bounds) {

@@ -66,6 +66,7 @@ func (s *segment) add(h *blockHeader, found []Entry, fingerprints []uint32) {
 	for _, f := range found {
 		s.newest[f.ID] = f
 	}
+
 	s.end = h.Offset + uint64(h.size())
 }
 
@@ -100,6 +101,7 @@ func (s *segment) readInto(b []byte, offset uint64) ([]byte, error) {
 	if s.file == nil {
 		return nil, ErrDropped
 	}
+
 	got, err := s.file.ReadAt(b, int64(offset))
 	if got == len(b) {
 		return b, nil
@@ -118,6 +120,7 @@ func (s *segment) entries(h *blockHeader) ([]Entry, error) {
 	if checksum(b[blockHeaderSize:]) != h.EntriesChecksum {
 		return nil, s.corruption(h.Offset, "entries checksum mismatch")
 	}
+
 	found := make([]Entry, h.Count)
 	for i := range found {
 		found[i] = parseEntry(s.location(h.Offset), b, i)
@@ -130,6 +133,7 @@ func (s *segment) readFingerprints(h *blockHeader) ([]uint32, error) {
 	if h.TermsSize == 0 {
 		return nil, nil
 	}
+
 	b, err := s.read(h.Offset+uint64(h.termsOffset()), int(h.TermsSize))
 	if err != nil {
 		return nil, err
@@ -148,6 +152,7 @@ func (s *segment) readBody(h *blockHeader, use func(compressed []byte) error) er
 		buf = new([]byte)
 	}
 	defer s.bodies.Put(buf)
+
 	*buf = slices.Grow((*buf)[:0], int(h.CompressedSize))
 	b, err := s.readInto((*buf)[:h.CompressedSize], h.Offset+uint64(h.bodyOffset()))
 	switch {
@@ -186,6 +191,7 @@ func (s *segment) scan(end uint64, report func(error)) error {
 			if corruptStart == 0 {
 				corruptStart = at
 			}
+
 			at += align
 			continue
 		}
@@ -202,6 +208,7 @@ func (s *segment) scan(end uint64, report func(error)) error {
 			fingerprints, err := s.readFingerprints(h)
 			if err != nil { // the block must then match every term
 				report(err)
+
 				h.TermsCorrupt = 1
 			}
 

@@ -58,6 +58,7 @@ func Open(opt Options, end End, unflushed []Chunk) (*Store, error) {
 	if opt.BlockBytes == 0 {
 		opt.BlockBytes = 256 << 10
 	}
+
 	st := &Store{opt: opt, reported: make(map[CorruptionError]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
 	if err := opt.FS.MkdirAll(opt.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create block store directory: %w", err)
@@ -65,6 +66,7 @@ func Open(opt Options, end End, unflushed []Chunk) (*Store, error) {
 	if err := syncDir(opt.FS, opt.FS.PathDir(opt.Dir)); err != nil {
 		return nil, fmt.Errorf("sync block store directory: %w", err)
 	}
+
 	numbers, err := st.cleanDir(end)
 	if err != nil {
 		return nil, err
@@ -122,6 +124,7 @@ func (st *Store) load(s *segment, end uint64, last bool) (previous uint64, err e
 	if s.file, err = st.opt.FS.OpenReadWrite(st.path(s.number, "segment"), vfs.WriteCategoryUnspecified); err != nil {
 		return 0, err
 	}
+
 	h, b := fileHeader{}, make([]byte, fileHeaderSize)
 	if _, err := s.file.ReadAt(b, 0); err != nil || !decodeHeader(b, &h, fileHeaderSize, fileChecksumEnd) || h.Magic != segmentMagic {
 		st.report(s.corruption(0, "invalid segment header"))
@@ -134,11 +137,13 @@ func (st *Store) load(s *segment, end uint64, last bool) (previous uint64, err e
 		st.writer.failed = h.Version != version // do not append after a corrupt header
 		return h.Previous, s.scan(end, st.report)
 	}
+
 	file, err := st.opt.FS.Open(st.path(s.number, "index"))
 	if err == nil {
 		if err = s.loadIndex(file); err == nil {
 			return h.Previous, nil
 		}
+
 		err = errors.Join(err, file.Close())
 	}
 	st.report(s.corruption(0, "rebuilding index: "+err.Error()))
@@ -147,6 +152,7 @@ func (st *Store) load(s *segment, end uint64, last bool) (previous uint64, err e
 		if err != nil {
 			return 0, err
 		}
+
 		end = uint64(info.Size())
 	}
 	if err := s.scan(end, st.report); err != nil {
@@ -163,6 +169,7 @@ func (st *Store) Close() error {
 	for _, s := range st.segments {
 		errs = append(errs, s.close())
 	}
+
 	st.segments = nil
 	return errors.Join(errs...)
 }
@@ -182,6 +189,7 @@ func (s *segment) close() (err error) {
 func (st *Store) Size() (bytes uint64) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	for _, s := range st.segments {
 		bytes += s.end
 	}
@@ -192,11 +200,13 @@ func (st *Store) Size() (bytes uint64) {
 func (st *Store) Find(t id.Trace) (Entry, bool) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	for _, f := range slices.Backward(st.tail.entries) {
 		if f.ID == t {
 			return f, true
 		}
 	}
+
 	for _, s := range slices.Backward(st.segments) {
 		f, ok := s.newest[t]
 		if s.index != nil {
@@ -224,6 +234,7 @@ func (st *Store) findByScan(s *segment, t id.Trace) (Entry, bool) {
 	for i := len(s.blocks) - 1; i >= 0; i-- {
 		found, err := s.entries(&s.blocks[i])
 		st.report(err)
+
 		for _, f := range slices.Backward(found) {
 			if f.ID == t {
 				return f, true
@@ -238,6 +249,7 @@ func (st *Store) findByScan(s *segment, t id.Trace) (Entry, bool) {
 func (st *Store) Read(p Location) ([]byte, error) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	b, err := st.block(p)
 	if err == nil {
 		err = st.recent.decompress(b)
@@ -256,6 +268,7 @@ func (st *Store) Read(p Location) ([]byte, error) {
 func (st *Store) Verify(p Location) error {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
+
 	b, err := st.block(p)
 	if err == nil && b.data == nil {
 		err = b.segment.readBody(&b.header, nil)

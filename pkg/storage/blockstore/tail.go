@@ -15,6 +15,7 @@ func (t *tail) add(at Location, chunks []Chunk) {
 	if len(t.chunks) == 0 {
 		t.start = at
 	}
+
 	for _, p := range chunks {
 		at := t.start
 		at.Index = uint32(len(t.chunks))

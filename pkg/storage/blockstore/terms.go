@@ -22,6 +22,7 @@ func (w *writer) collectFingerprints(chunks []Chunk) []uint32 {
 		if chunks[i].Terms == nil {
 			return nil
 		}
+
 		for _, t := range chunks[i].Terms {
 			if fp := fingerprint(t); recent[fp%uint32(len(recent))] != fp {
 				recent[fp%uint32(len(recent))] = fp
@@ -29,6 +30,7 @@ func (w *writer) collectFingerprints(chunks []Chunk) []uint32 {
 			}
 		}
 	}
+
 	w.scratch = slices.Grow(w.scratch[:0], len(w.fingerprints))[:len(w.fingerprints)]
 	radixSort(w.fingerprints, w.scratch, 0)
 	return append([]uint32{}, slices.Compact(w.fingerprints)...)
@@ -42,16 +44,19 @@ func radixSort[T uint32 | uint64](values, scratch []T, lowBit uint) {
 		for _, v := range values {
 			next[byte(v>>shift)]++
 		}
+
 		at := uint32(0)
 		for i, n := range next {
 			next[i] = at
 			at += n
 		}
+
 		for _, v := range values {
 			to := &next[byte(v>>shift)]
 			scratch[*to] = v
 			*to++
 		}
+
 		values, scratch = scratch, values
 	}
 }
@@ -102,6 +107,7 @@ func (st *Store) matchingBlocks(s *segment, terms []uint64) blockSet {
 			unindexed.add(i)
 		}
 	}
+
 	for _, t := range terms {
 		found := slices.Clone(unindexed)
 		if err := s.lookupTerm(fingerprint(t), found); err != nil {
@@ -118,6 +124,7 @@ func (s *segment) lookupTerm(fp uint32, to blockSet) error {
 	if s.index != nil {
 		return s.index.lookupTerm(s, fp, to)
 	}
+
 	for i, fingerprints := range s.fingerprints {
 		if _, ok := slices.BinarySearch(fingerprints, fp); ok {
 			to.add(i)

@@ -49,18 +49,22 @@ func (st *Store) Write(now time.Time, chunks []Chunk) (*PendingWrite, error) {
 		if n := len(chunks[i].Data); n > MaxChunkBytes {
 			return nil, fmt.Errorf("chunk %s has %d bytes, exceeding the limit of %d", chunks[i].ID, n, MaxChunkBytes)
 		}
+
 		bytes += len(chunks[i].Data)
 	}
+
 	flush := len(chunks) > 0 && bytes >= st.opt.BlockBytes
 	s, err := st.activeSegment(len(chunks) > 0, flush)
 	if s == nil || err != nil {
 		return &PendingWrite{End: End{Segment: st.writer.next - 1}}, err
 	}
+
 	d := &PendingWrite{segment: s, End: End{s.number, s.end}, Flushed: flush}
 	if !flush {
 		d.buffer(s.location(s.end), len(st.tail.chunks), chunks)
 		return d, nil
 	}
+
 	w := &st.writer
 	w.out = w.out[:0]
 	w.appendBlocks(d, now, append(slices.Clip(st.tail.chunks), chunks...), len(st.tail.chunks), bytes)
@@ -100,6 +104,7 @@ func (w *writer) appendBlocks(d *PendingWrite, now time.Time, chunks []Chunk, un
 			if n > 0 && !fits {
 				break
 			}
+
 			raw += len(chunks[n].Data)
 			n++
 		}
@@ -122,14 +127,17 @@ func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 		h.bounds = h.union(bounds{p.Start, p.Start, p.Duration, p.Duration})
 		w.out = appendEntry(w.out, p)
 	}
+
 	raw := chunks[0].Data // avoid copying a single, possibly large chunk
 	if len(chunks) > 1 {
 		w.raw = w.raw[:0]
 		for i := range chunks {
 			w.raw = append(w.raw, chunks[i].Data...)
 		}
+
 		raw = w.raw
 	}
+
 	h.EntriesChecksum = checksum(w.out[start+blockHeaderSize:])
 	w.pad(start)
 	at, fingerprints := len(w.out), w.collectFingerprints(chunks)
@@ -137,10 +145,12 @@ func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 		w.out = appendFingerprints(w.out, fingerprints)
 		h.TermsSize, h.TermsChecksum = uint32(len(w.out)-at), checksum(w.out[at:])
 	}
+
 	at = len(w.out)
 	if needed := at + s2.MaxEncodedLen(len(raw)); cap(w.out) < needed {
 		w.out = append(make([]byte, 0, max(needed, 2*cap(w.out))), w.out...)
 	}
+
 	compressed := s2.Encode(w.out[at:cap(w.out)], raw)
 	w.out = w.out[:at+len(compressed)]
 	h.RawSize, h.CompressedSize, h.BodyChecksum = uint32(len(raw)), uint32(len(compressed)), checksum(compressed)
@@ -152,6 +162,7 @@ func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 		found[i] = parseEntry(d.segment.location(h.Offset), w.out[start:], i)
 		d.Locations = append(d.Locations, found[i].Location)
 	}
+
 	d.blocks, d.entries, d.fingerprints = append(d.blocks, h), append(d.entries, found), append(d.fingerprints, fingerprints)
 	d.End.Offset += uint64(h.size())
 }
@@ -169,6 +180,7 @@ func (st *Store) Commit(d *PendingWrite) {
 	if d.Flushed {
 		st.tail = tail{}
 	}
+
 	for i := range d.blocks {
 		d.segment.add(&d.blocks[i], d.entries[i], d.fingerprints[i])
 	}
@@ -233,6 +245,7 @@ func (st *Store) create(number, previous uint64) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := make([]byte, fileHeaderSize)
 	encodeHeader(b, &fileHeader{Magic: segmentMagic, Version: version, Number: number, Previous: previous}, fileHeaderSize, fileChecksumEnd)
 	if _, err = file.WriteAt(b, 0); err == nil {
@@ -272,6 +285,7 @@ func (st *Store) seal(s *segment) error {
 	if err != nil {
 		return fmt.Errorf("write index of segment %d: %w", s.number, err)
 	}
+
 	file, err := st.opt.FS.Open(name)
 	if err != nil {
 		return fmt.Errorf("open index of segment %d: %w", s.number, err)

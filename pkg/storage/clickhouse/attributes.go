@@ -58,6 +58,7 @@ func (w *attributeWriter) append(keyValues [][]byte) {
 		if !bytes.Equal(w.restored, encoded) {
 			w.appendEntry(key, typeEncoded, encoded)
 		}
+
 		hasNested = hasNested || kind == otlp.ValueArray || kind == otlp.ValueMap
 	}
 	if hasNested {
@@ -83,6 +84,7 @@ func (w *attributeWriter) appendNested(keyValues [][]byte) {
 		if seen[string(key)] {
 			continue
 		}
+
 		seen[string(key)] = true
 		addElements(key, value)
 		filter.Nested(key, value, func(path []byte, v otlp.Value) {
@@ -117,6 +119,7 @@ func readAttributes(r *codec.Reader) (keyValues [][]byte) {
 func appendKeyValue(dst, key []byte, kind otlp.ValueKind, text []byte) []byte {
 	var buf [128]byte // avoids an allocation for short values
 	value, number := buf[:0], protowire.Number(kind)
+
 	switch kind {
 	case otlp.ValueString:
 		value = protowire.AppendBytes(protowire.AppendTag(value, number, protowire.BytesType), text)

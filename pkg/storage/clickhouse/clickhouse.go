@@ -81,6 +81,7 @@ func parseURL(text string) (*clickhouse.Options, error) {
 		query.Set("secure", "true")
 		u.RawQuery = query.Encode()
 	}
+
 	options, err := clickhouse.ParseDSN(u.String())
 	if err != nil {
 		return nil, fmt.Errorf("clickhouse: %w", err)

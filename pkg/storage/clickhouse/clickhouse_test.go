@@ -22,6 +22,7 @@ func TestOpenValidatesConfig(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "hunter2")
 	}
+
 	db, err := clickhouse.Open(clickhouse.Config{URL: "https://db:8443/triflow"})
 	require.NoError(t, err)
 	require.NoError(t, db.Close())
@@ -38,6 +39,7 @@ func TestIntegrationCreateTableSurvivesOutage(t *testing.T) {
 	server.SetReachable(false)
 	require.Error(t, db.CreateTable(t.Context(), table))
 	server.SetReachable(true)
+
 	for range 2 {
 		require.NoError(t, db.CreateTable(t.Context(), table))
 		require.NoError(t, db.Exec(t.Context(), "INSERT INTO rows VALUES ('a', 1)"))
@@ -52,6 +54,7 @@ func TestIntegrationClusterStatementsParse(t *testing.T) {
 	db := clickhousetest.New(t).Open(t)
 	statements := clickhouse.ClusterStatements("main", table)
 	require.Len(t, statements, 2)
+
 	for i, engine := range []string{"ReplicatedReplacingMergeTree(Version)", "Distributed('main', 'triflow', 'rows_local', cityHash64(Key))"} {
 		var formatted string
 		require.NoError(t, db.QueryRow(t.Context(), "SELECT formatQuerySingleLine(?)", statements[i]).Scan(&formatted))
@@ -63,6 +66,7 @@ func TestIntegrationClusterStatementsParse(t *testing.T) {
 func TestIntegrationNewerFormatIsRefused(t *testing.T) {
 	db := clickhousetest.New(t).Open(t)
 	require.NoError(t, db.CheckFormat(t.Context()))
+
 	marker := table
 	marker.Name = "triflow_format_1000"
 	require.NoError(t, db.CreateTable(t.Context(), marker))

@@ -73,6 +73,7 @@ func (c *Column) appendBytes(b []byte) {
 			c.index[string(b)] = position
 			c.data = codec.AppendBytes(c.data, b)
 		}
+
 		c.positions = append(c.positions, position)
 	}
 }
@@ -96,6 +97,7 @@ func (c *Column) encode(b *chproto.Buffer) {
 		return
 	}
 	b.PutRaw(c.data)
+
 	for _, element := range c.elements {
 		element.encode(b)
 	}
@@ -107,6 +109,7 @@ func (c *Column) encodeDictionary(b *chproto.Buffer) {
 	if c.rows == 0 {
 		return
 	}
+
 	key := chproto.KeyUInt32
 	if len(c.index) <= math.MaxUint8 {
 		key = chproto.KeyUInt8
@@ -115,6 +118,7 @@ func (c *Column) encodeDictionary(b *chproto.Buffer) {
 	b.PutInt64(int64(len(c.index)))
 	b.PutRaw(c.data)
 	b.PutInt64(int64(c.rows))
+
 	for _, position := range c.positions {
 		if key == chproto.KeyUInt8 {
 			b.PutUInt8(uint8(position))
@@ -193,10 +197,12 @@ func (db *DB) Insert(ctx context.Context, table string, columns Columns) error {
 	if columns[0].rows == 0 {
 		return nil
 	}
+
 	types := make([]clickhouse.ColumnNameAndType, len(columns)) // saves a query over HTTP
 	for i, c := range columns {
 		types[i] = clickhouse.ColumnNameAndType{Name: c.name, Type: c.kind}
 	}
+
 	batch, err := db.PrepareBatch(clickhouse.Context(ctx, clickhouse.WithColumnNamesAndTypes(types)), "INSERT INTO "+table+" ("+columns.Names()+")")
 	if err != nil {
 		return fmt.Errorf("insert into %s: %w", table, err)

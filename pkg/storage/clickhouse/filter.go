@@ -93,6 +93,7 @@ func (c *FilterColumns) matchField(f filter.Field, texts []string, test func(kin
 	if f.Scope != filter.Unscoped {
 		return c.Attributes[f.Scope].match(f.Key, texts, test)
 	}
+
 	matches := Or()
 	for _, scope := range slices.Backward(c.Unscoped) {
 		column := c.Attributes[scope]

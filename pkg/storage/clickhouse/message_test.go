@@ -92,10 +92,12 @@ func store(t *testing.T, requests [][]byte) (*ch.DB, *ch.Field) {
 	request := ch.Request(ch.Message(2, "Span",
 		ch.Bytes(2, "SpanId FixedString(8)"), ch.Bytes(5, "Name String"), ch.Varint(6, "Kind"), ch.Scalar(7, protowire.Fixed64Type, "Start UInt64"),
 		ch.Attributes(9, "SpanAttributes"), ch.Repeated(11, "Events", ch.Attributes(3, "Attributes")), ch.Message(15, "Status", ch.Varint(3, "Code"))))
+
 	for i, b := range requests {
 		number.Append(int64(i))
 		request.Append(b)
 	}
+
 	columns := slices.Concat(number, request.Columns())
 	require.NoError(t, db.CreateTable(t.Context(), ch.Table{Name: "spans", Columns: columns.Definition(), Clauses: "ORDER BY N"}))
 	require.NoError(t, db.Insert(t.Context(), "spans", columns))
@@ -134,6 +136,7 @@ func TestIntegrationFiltersAgreeWithEvaluator(t *testing.T) {
 		requests = append(requests,
 			encode(t, attribute("v", 500), nil, &tracev1.Span{Attributes: list}), encode(t, list, attribute("v", "x"), &tracev1.Span{}), encode(t, nil, list, &tracev1.Span{}))
 	}
+
 	db, _ := store(t, requests)
 	columns := ch.FilterColumns{
 		Attributes: map[filter.Scope]ch.AttributeColumn{
@@ -149,6 +152,7 @@ func TestIntegrationFiltersAgreeWithEvaluator(t *testing.T) {
 	} {
 		e, err := filter.Parse(otlp.SignalTraces, text)
 		require.NoError(t, err, text)
+
 		want, got := []string{}, []int64{}
 		describe := func(n int64) string { return fmt.Sprint(n, attributeLists()[n/3]) }
 		for i, request := range requests {

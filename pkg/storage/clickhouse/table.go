@@ -41,6 +41,7 @@ func (db *DB) CreateTable(ctx context.Context, t Table) error {
 	if err := db.CheckFormat(ctx); err != nil {
 		return err
 	}
+
 	for _, statement := range db.createStatements(t) {
 		if err := db.Exec(ctx, statement); err != nil {
 			return fmt.Errorf("create table %s: %w", t.Name, err)
@@ -89,6 +90,7 @@ func (db *DB) checkLayout(ctx context.Context) error {
 	if err != nil || len(tables) == 0 {
 		return err
 	}
+
 	for _, name := range tables {
 		name = "`" + db.database + "`." + name
 		statements = append(statements, "DROP TABLE "+db.onCluster(name)+" SYNC;")
@@ -108,6 +110,7 @@ func (db *DB) CreateTelemetryTable(ctx context.Context, t Table, written string,
 	if err := db.checkLayout(ctx); err != nil {
 		return err
 	}
+
 	ttl := fmt.Sprintf("TTL %s + toIntervalSecond(%d)", written, int64((retention+time.Second-1)/time.Second))
 	// With partitions by the time of the write, wrong timestamps can neither shorten the retention nor
 	// spread an insert over too many partitions.

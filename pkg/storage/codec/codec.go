@@ -56,6 +56,7 @@ func (r *Reader) longUvarint() uint64 {
 		r.Buf, r.Failed = nil, true
 		return 0
 	}
+
 	r.Buf = r.Buf[n:]
 	return v
 }
@@ -67,6 +68,7 @@ func (r *Reader) Varint() int64 {
 		r.Buf, r.Failed = nil, true
 		return 0
 	}
+
 	r.Buf = r.Buf[n:]
 	return v
 }
@@ -80,6 +82,7 @@ func (r *Reader) Next(n uint64) []byte {
 		r.Buf, r.Failed = nil, true
 		return nil
 	}
+
 	t := r.Buf[:n:n]
 	r.Buf = r.Buf[n:]
 	return t
@@ -94,6 +97,7 @@ func (r *Reader) Byte() uint8 {
 		r.Failed = true
 		return 0
 	}
+
 	f := r.Buf[0]
 	r.Buf = r.Buf[1:]
 	return f

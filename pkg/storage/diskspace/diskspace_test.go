@@ -21,9 +21,11 @@ func TestRejectsBelowHeadroomWithHysteresis(t *testing.T) {
 	free = 7
 	require.EqualError(t, m.Err(), "disk is full: 7 MiB of 64 MiB are free, 8 MiB are required", "before the next poll")
 	m.poll()
+
 	free = 8
 	m.poll()
 	require.ErrorIs(t, m.Err(), ErrFull)
+
 	free = 9
 	m.poll()
 	require.NoError(t, m.Err())
@@ -33,6 +35,7 @@ func TestBallastIsReleasedAndRestored(t *testing.T) {
 	free := int64(32)
 	m := monitorOf(t.TempDir(), &free)
 	free = 0
+
 	for range releasePolls {
 		require.FileExists(t, m.ballast)
 		m.poll()
@@ -42,6 +45,7 @@ func TestBallastIsReleasedAndRestored(t *testing.T) {
 	free = 12
 	m.poll()
 	require.ErrorIs(t, m.Err(), ErrFull, "no room for both headroom and ballast")
+
 	free = 13
 	m.poll()
 	require.NoError(t, m.Err())

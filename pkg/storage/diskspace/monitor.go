@@ -57,6 +57,7 @@ func (m *Monitor) Err() error {
 	if err := m.full.Load(); err != nil {
 		return *err
 	}
+
 	u := m.stat()
 	return u.require(u.HeadroomBytes())
 }
@@ -67,6 +68,7 @@ func (m *Monitor) poll() {
 	if info, err := os.Stat(m.ballast); err == nil {
 		missingBallast = max(0, missingBallast-info.Size())
 	}
+
 	required := u.HeadroomBytes() + missingBallast
 	if wasFull {
 		required += u.HeadroomBytes() / 8 // hysteresis
@@ -79,6 +81,7 @@ func (m *Monitor) poll() {
 		m.releaseBallastIfExhausted(u)
 		return
 	}
+
 	m.exhaustedPolls = 0
 	if missingBallast > 0 {
 		if err := m.createBallast(u.ballastBytes()); err != nil {

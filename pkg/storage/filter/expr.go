@@ -73,6 +73,7 @@ func combine[T interface {
 			all = append(all, e)
 		}
 	}
+
 	switch len(all) {
 	case 0:
 		return nil
@@ -97,6 +98,7 @@ func NewRegexp(f Field, pattern string) (Regexp, error) {
 	if err != nil {
 		return Regexp{}, err
 	}
+
 	prefix, _ := plain.LiteralPrefix()
 	anchored, err := regexp.Compile("^(?s:" + pattern + ")$")
 	return Regexp{Field: f, pattern: pattern, prefix: prefix, anchored: anchored}, err

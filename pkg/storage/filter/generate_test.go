@@ -34,6 +34,7 @@ func drawValue(t *rapid.T, depth int) *commonv1.AnyValue {
 		for range rapid.IntRange(0, 3).Draw(t, "elements") {
 			array.Values = append(array.Values, drawValue(t, depth+1))
 		}
+
 		v.Value = &commonv1.AnyValue_ArrayValue{ArrayValue: array}
 	case kind == 3:
 		v.Value = &commonv1.AnyValue_DoubleValue{DoubleValue: genDouble.Draw(t, "double")}
@@ -77,6 +78,7 @@ func drawItem(t *rapid.T, signal otlp.Signal) *decodedItem {
 		}
 		return item
 	}
+
 	item.span = &tracev1.Span{
 		TraceId: drawID(t, 16, 1), SpanId: drawID(t, 8, 1), ParentSpanId: drawID(t, 8, 0), TraceState: genString.Draw(t, "state"),
 		Name: genString.Draw(t, "name"), Kind: tracev1.Span_SpanKind(rapid.IntRange(0, 6).Draw(t, "kind")),
@@ -86,9 +88,11 @@ func drawItem(t *rapid.T, signal otlp.Signal) *decodedItem {
 	for range rapid.IntRange(0, 2).Draw(t, "events") {
 		item.span.Events = append(item.span.Events, &tracev1.Span_Event{Name: genString.Draw(t, "event"), TimeUnixNano: genTime.Draw(t, "time"), Attributes: drawAttributes(t)})
 	}
+
 	for range rapid.IntRange(0, 2).Draw(t, "links") {
 		item.span.Links = append(item.span.Links, &tracev1.Span_Link{TraceId: drawID(t, 16, 1), SpanId: drawID(t, 8, 1), Attributes: drawAttributes(t)})
 	}
+
 	item.service = genString.Draw(t, "service")
 	item.trace = Trace{Duration: 2, RootName: genString.Draw(t, "root"), RootService: genString.Draw(t, "root service")}
 	return item
@@ -104,10 +108,12 @@ func drawExpr(t *rapid.T, signal otlp.Signal, depth int) Expr {
 	case kind == 6:
 		return Not{drawExpr(t, signal, depth+1)}
 	}
+
 	f := Field{Scope: rapid.SampledFrom(scopes[signal]).Draw(t, "scope"), Key: genKey.Draw(t, "key")}
 	if rapid.IntRange(0, 2).Draw(t, "intrinsic") == 2 {
 		f = Field{Intrinsic: rapid.SampledFrom(intrinsics[signal]).Draw(t, "name")}
 	}
+
 	switch kind := rapid.IntRange(0, 5).Draw(t, "condition"); {
 	case kind == 4:
 		return Exists{f}
@@ -116,6 +122,7 @@ func drawExpr(t *rapid.T, signal otlp.Signal, depth int) Expr {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.Negated = rapid.Bool().Draw(t, "negated")
 		return r
 	}
@@ -129,6 +136,7 @@ func drawComparison(t *rapid.T, f Field) Comparison {
 			types = append(types, typ)
 		}
 	}
+
 	v := Value{Type: rapid.SampledFrom(types).Draw(t, "type")}
 	ops := []Op{Equal, NotEqual, Less, LessOrEqual, Greater, GreaterOrEqual}
 	switch v.Type {

@@ -141,6 +141,7 @@ func matchText(v otlp.Value, text string) bool {
 	if hasText(v, text) {
 		return true
 	}
+
 	for element := range v.Elements {
 		if hasText(element, text) {
 			return true

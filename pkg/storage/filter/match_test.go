@@ -46,6 +46,7 @@ func (d *decodedItem) holds(e Expr) bool {
 			return ok && slices.Equal(re.FindStringIndex(s), []int{0, len(s)}) != e.Negated
 		})
 	}
+
 	c := e.(Comparison)
 	if c.Value.Type == TypeText {
 		return slices.ContainsFunc(withElements(d.attributes(c.Field.Scope, c.Field.Key)), func(v *commonv1.AnyValue) bool { return encode(v).Text() == c.Value.Str })
@@ -122,15 +123,18 @@ func (d *decodedItem) attributes(scope Scope, key string) (all []*commonv1.AnyVa
 	for _, e := range d.span.GetEvents() {
 		lists["event"] = append(lists["event"], e.GetAttributes())
 	}
+
 	for _, l := range d.span.GetLinks() {
 		lists["link"] = append(lists["link"], l.GetAttributes())
 	}
+
 	order := []Scope{scope}
 	if scope == "" && d.span != nil {
 		order = []Scope{"span", "resource", "event"}
 	} else if scope == "" {
 		order = []Scope{"log", "resource", "instrumentation"}
 	}
+
 	for ; len(all) == 0 && len(order) > 0; order = order[1:] {
 		for _, list := range lists[order[0]] {
 			for i, a := range list {
@@ -148,9 +152,11 @@ func valuesAt(path, key string, v *commonv1.AnyValue) (all []*commonv1.AnyValue)
 	if key == path {
 		return []*commonv1.AnyValue{v}
 	}
+
 	for _, element := range v.GetArrayValue().GetValues() {
 		all = append(all, valuesAt(path, key, element)...)
 	}
+
 	for _, entry := range v.GetKvlistValue().GetValues() {
 		all = append(all, valuesAt(path, key+"."+entry.GetKey(), entry.GetValue())...)
 	}
@@ -174,10 +180,12 @@ func (d *decodedItem) intrinsic(name Intrinsic) []any {
 	if start > 0 {
 		all["duration"][0] = max(0, int64(s.GetEndTimeUnixNano())-start)
 	}
+
 	for _, e := range s.GetEvents() {
 		all["event:name"] = append(all["event:name"], e.GetName())
 		all["event:timeSinceStart"] = append(all["event:timeSinceStart"], int64(e.GetTimeUnixNano())-start)
 	}
+
 	for _, l := range s.GetLinks() {
 		all["link:traceID"] = append(all["link:traceID"], hex.EncodeToString(l.GetTraceId()))
 		all["link:spanID"] = append(all["link:spanID"], hex.EncodeToString(l.GetSpanId()))
@@ -205,6 +213,7 @@ func (d *decodedItem) encodedSpan(t require.TestingT) *Span {
 		{}, {Resource: d.resource, ScopeSpans: []*tracev1.ScopeSpans{{}, {}, {Scope: d.scope, Spans: []*tracev1.Span{d.span}}}},
 	}})
 	require.NoError(t, err)
+
 	v := new(otlp.Traces)
 	require.NoError(t, v.Scan(b, otlp.LevelFields))
 	return &Span{Traces: v, Span: &v.Spans[0], Service: d.service, Trace: &d.trace}
@@ -215,6 +224,7 @@ func (d *decodedItem) encodedRecord(t require.TestingT) *Record {
 		{}, {Resource: d.resource, ScopeLogs: []*logsv1.ScopeLogs{{}, {}, {Scope: d.scope, LogRecords: []*logsv1.LogRecord{d.record}}}},
 	}})
 	require.NoError(t, err)
+
 	v := new(otlp.Logs)
 	require.NoError(t, v.Scan(b, otlp.LevelFraming))
 	return &Record{Logs: v, Record: &v.Records[0], Severity: int32(v.Records[0].Severity), Service: d.service}
@@ -230,9 +240,11 @@ func checkFilters(t *rapid.T, signal otlp.Signal, item *decodedItem, encoded []b
 		require.Equal(t, e, parsed)
 		want := item.holds(e)
 		require.Equal(t, want, match(e), "%s", e)
+
 		for _, text := range Substrings(e) {
 			require.True(t, !want || strings.Contains(string(encoded), text), "%s: %q", e, text)
 		}
+
 		for _, term := range Terms(e) {
 			if !want || term.Intrinsic != "" {
 				continue

@@ -16,6 +16,7 @@ func Nested(key []byte, v otlp.Value, visit func(path []byte, v otlp.Value)) {
 	for element := range v.Elements {
 		Nested(key, element, visit)
 	}
+
 	for name, entry := range v.Map().All {
 		if len(key)+len(name) < maxPathBytes {
 			path := slices.Concat(key, []byte("."), name)
@@ -31,6 +32,7 @@ func findAttribute[T any](get func(T, string) (otlp.Value, bool), owner T, key s
 	if v, ok := get(owner, key); ok {
 		present, found = true, test(attributeValue(v))
 	}
+
 	for i := 0; i < len(key) && !found; i++ {
 		if key[i] != '.' {
 			continue

@@ -72,6 +72,7 @@ func (p *Parser) Fail(at, format string, args ...any) {
 		position := utf8.RuneCountInString(p.text[:len(p.text)-len(at)]) + 1
 		p.err = &SyntaxError{Position: position, Message: fmt.Sprintf(format, args...)}
 	}
+
 	p.rest = ""
 }
 
@@ -120,6 +121,7 @@ func Depth(e Expr) (n int) {
 	case Not:
 		operands = []Expr{e.Expr}
 	}
+
 	for _, operand := range operands {
 		n = max(n, 1+Depth(operand))
 	}
@@ -137,12 +139,14 @@ func (p *Parser) operand() Expr {
 	case p.Accept("("):
 		return p.parenthesized()
 	}
+
 	f := p.Field()
 	if negated := p.Accept("!~"); negated || p.Accept("=~") {
 		r := p.regexp(f)
 		r.Negated = negated
 		return r
 	}
+
 	op := p.Op()
 	if op == "" {
 		p.Fail(p.rest, "want one of = != < <= > >= =~ !~ after %s", f)
@@ -155,6 +159,7 @@ func (p *Parser) parenthesized() Expr {
 	if p.nesting++; p.nesting > MaxDepth {
 		p.Fail(p.rest, "conditions are nested more than %d deep", MaxDepth)
 	}
+
 	e := p.Expr()
 	if p.nesting--; !p.Accept(")") {
 		p.Fail(p.rest, "want &&, || or )")
@@ -176,6 +181,7 @@ func (p *Parser) regexp(f Field) Regexp {
 	case !accepts(f, v.Type):
 		p.Fail(at, "%s is not a valid value for %s", v, f)
 	}
+
 	r.Text = v.Type == TypeText
 	return r
 }
@@ -268,6 +274,7 @@ func (p *Parser) Word() string {
 			return out.String()
 		default:
 			out.WriteRune(r)
+
 			p.rest = p.rest[size:]
 		}
 	}
@@ -284,6 +291,7 @@ func (p *Parser) quoted() string {
 	if err != nil {
 		p.Fail(p.rest, "unterminated string or invalid escape")
 	}
+
 	text, _ := strconv.Unquote(quote) // validated by QuotedPrefix
 	p.rest = p.rest[len(quote):]
 	return text
@@ -294,6 +302,7 @@ func (p *Parser) Value() Value {
 	if p.atQuote() {
 		return String(p.quoted())
 	}
+
 	at := p.rest
 	word := p.Word()
 	switch {
@@ -317,6 +326,7 @@ func (p *Parser) Value() Value {
 	if x, err := strconv.ParseFloat(word, 64); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return Value{Type: TypeDouble, Double: x}
 	}
+
 	d, err := time.ParseDuration(word)
 	if err != nil {
 		p.Fail(at, "%q, want a quoted string, a number, a duration such as 20ms, true, false, nil, a status or a span kind", word)

@@ -47,6 +47,7 @@ func TestParseErrors(t *testing.T) {
 		_, err := Parse(otlp.SignalTraces, text)
 		require.ErrorContains(t, err, want, text)
 	}
+
 	for _, text := range []string{`span.a=1`, `duration>1s`, `event.name="a"`} {
 		_, err := Parse(otlp.SignalLogs, text)
 		require.ErrorContains(t, err, "is not supported; fields are log.…", text)
@@ -74,6 +75,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil || len(e.String()) > MaxLength {
 			return
 		}
+
 		again, err := Parse(otlp.SignalTraces, e.String())
 		require.NoError(t, err)
 		require.Equal(t, e.String(), again.String())

@@ -195,6 +195,7 @@ func bytesField(message []byte, field protowire.Number) (value []byte) {
 			_, _, tagSize := protowire.ConsumeTag(message)
 			value, _ = protowire.ConsumeBytes(message[tagSize:])
 		}
+
 		message = message[size:]
 	}
 	return value

@@ -88,8 +88,10 @@ func IndexTexts(key []byte, v otlp.Value, buf *[]byte, add func(key, text []byte
 		add(key, text)
 		return
 	}
+
 	index := func(path []byte, v otlp.Value) {
 		indexValue(path, v, buf, add)
+
 		for element := range v.Elements {
 			indexValue(path, element, buf, add)
 		}

@@ -8,6 +8,7 @@ func (g *Group) Durations() iter.Seq2[int, float64] {
 		if g.durations.Zero > 0 && !yield(0, g.durations.Zero) {
 			return
 		}
+
 		for i, w := range g.durations.Buckets {
 			if w > 0 && !yield(g.durations.First+i+bucketOffset, w) {
 				return

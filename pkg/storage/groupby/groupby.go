@@ -34,6 +34,7 @@ func (g *Group) add(s *Sample) {
 	if s.Failed {
 		g.Failed += s.Weight
 	}
+
 	g.Max = max(g.Max, s.Duration)
 	g.durations.Scale = exphist.MaxScale
 	g.durations.Add(s.Duration, s.Weight)
@@ -56,6 +57,7 @@ func (g *Group) AddBucket(bucket int, weight float64) bool {
 	if bucket < 0 || bucket > exphist.Index(math.MaxUint64, exphist.MaxScale)+bucketOffset {
 		return false
 	}
+
 	g.durations.Scale = exphist.MaxScale
 	if bucket == 0 {
 		g.durations.Zero += weight
@@ -96,6 +98,7 @@ func (t *Table) group(key string) *Group {
 	if len(t.groups) == t.limit {
 		return &t.other
 	}
+
 	g := new(Group)
 	t.groups[key] = g
 	return g
@@ -131,6 +134,7 @@ type Row struct {
 func (t *Table) Top(n int) (rows []Row, other Group) {
 	rows = t.rows()
 	other.merge(&t.other)
+
 	for _, r := range rows[min(n, len(rows)):] {
 		other.merge(r.Group)
 	}

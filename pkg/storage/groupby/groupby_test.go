@@ -27,10 +27,12 @@ var keyedSamples = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) keyedSample {
 // quantile returns the exact weighted quantile.
 func quantile(all []keyedSample, q float64) float64 {
 	slices.SortFunc(all, func(a, b keyedSample) int { return cmp.Compare(a.Duration, b.Duration) })
+
 	total := 0.0
 	for _, s := range all {
 		total += s.Weight
 	}
+
 	left := q * total
 	for _, s := range all {
 		if left -= s.Weight; left <= 0 {
@@ -52,8 +54,10 @@ func TestGroupsMatchWeightedSamples(t *testing.T) {
 		rows, other := parts[0].Top(9)
 		require.Len(t, rows, len(want))
 		require.Zero(t, other.Kept)
+
 		for i, r := range rows {
 			require.True(t, i == 0 || rows[i-1].Count >= r.Count)
+
 			count, failed := 0.0, 0.0
 			for _, s := range want[r.Key] {
 				count += s.Weight
@@ -66,6 +70,7 @@ func TestGroupsMatchWeightedSamples(t *testing.T) {
 			for bucket, weight := range r.Durations() {
 				require.True(t, rebuilt.AddBucket(bucket, weight))
 			}
+
 			for _, q := range []float64{0.01, 0.5, 0.9, 1} {
 				exact := quantile(want[r.Key], q)
 				require.InDelta(t, exact, r.Quantile(q), exact/65+1e-9)
@@ -80,6 +85,7 @@ func TestExcessGroupsOverflow(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "a", "d"} {
 		table.Add([]byte(key), &groupby.Sample{Weight: 2, Duration: 5})
 	}
+
 	more := groupby.New(2)
 	more.Add([]byte("e"), &groupby.Sample{Weight: 3, Duration: 7, Failed: true})
 	table.Merge(more)

@@ -33,6 +33,7 @@ func Parallel(ctx context.Context, parts, limit int, newWorker func(*Table) func
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
+
 	for _, t := range tables[1:] {
 		tables[0].Merge(t)
 	}

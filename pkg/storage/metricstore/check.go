@@ -34,6 +34,7 @@ func CheckBlock(dir string) error {
 		return err
 	}
 	defer q.Close()
+
 	ctx := context.Background()
 	names, _, err := q.LabelNames(ctx, nil)
 	if err != nil {
@@ -79,13 +80,16 @@ func CheckWAL(dir string) error {
 		return err
 	}
 	defer segments.Close()
+
 	r := wlog.NewReader(segments)
 	for r.Next() { //nolint:revive // reading verifies the checksums
 	}
+
 	corruption, ok := errors.AsType[*wlog.CorruptionErr](r.Err())
 	if !ok || filepath.Base(dir) != walDir {
 		return r.Err()
 	}
+
 	_, last, _ := wlog.Segments(dir) // listed above
 	if info, err := os.Stat(wlog.SegmentName(dir, last)); err == nil && corruption.Segment == last && corruption.Offset >= info.Size() {
 		return nil

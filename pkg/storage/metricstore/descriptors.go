@@ -24,14 +24,17 @@ func (x *transaction) describe(p *translate.Point) {
 	if old == nil && len(t.descriptors) >= maxFamilies {
 		return
 	}
+
 	d := p.Describe(old)
 	if d == old {
 		return
 	}
+
 	value, err := json.Marshal(d)
 	if x.check(err) && x.check(x.store.kv.Set(append(tenantKey(keyDescriptor, t.name), p.Name()...), value, pebble.NoSync)) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
+
 		t.descriptors[p.Name()] = d
 	}
 }
@@ -49,6 +52,7 @@ func (s *Store) loadDescriptors(t *tenantStore) error {
 func (t *tenantStore) descriptor(name string) (d *translate.Descriptor, suffix string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, suffix := range []string{"", "_bucket", "_count", "_sum"} {
 		if family, ok := strings.CutSuffix(name, suffix); ok && t.descriptors[family] != nil {
 			return t.descriptors[family], suffix
@@ -72,6 +76,7 @@ func (t *tenantStore) federatedDescriptor(ls labels.Labels) (d *translate.Descri
 	name = strings.TrimSuffix(name, suffix)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	count := t.descriptors[name+"_count"]
 	switch {
 	case count == nil || count.Type != model.MetricTypeGauge || t.descriptors[name+"_sum"] == nil:
@@ -93,21 +98,25 @@ func (s *Store) MetricMatchers(ctx context.Context, service string, names []stri
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for family, d := range t.descriptors {
 		if !slices.Contains(names, d.Name) {
 			continue
 		}
+
 		matchers := []*labels.Matcher{
 			labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel, regexp.QuoteMeta(family)+"(|_bucket|_count|_sum)"),
 		}
 		if service != "" {
 			matchers = append(matchers, &labels.Matcher{Name: "service_name", Value: service})
 		}
+
 		for key, label := range d.Labels {
 			if value := attributes[key]; value != "" {
 				matchers = append(matchers, &labels.Matcher{Name: label, Value: value})
 			}
 		}
+
 		sets = append(sets, matchers)
 	}
 	return sets

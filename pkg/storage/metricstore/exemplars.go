@@ -72,6 +72,7 @@ func matchesAny(sets [][]*labels.Matcher, series labels.Labels) bool {
 // and distinct. It modifies all.
 func MergeExemplars(all []exemplar.QueryResult) (merged []exemplar.QueryResult) {
 	slices.SortFunc(all, func(a, b exemplar.QueryResult) int { return labels.Compare(a.SeriesLabels, b.SeriesLabels) })
+
 	for _, r := range all {
 		if last := len(merged) - 1; last >= 0 && labels.Equal(merged[last].SeriesLabels, r.SeriesLabels) {
 			merged[last].Exemplars = append(merged[last].Exemplars, r.Exemplars...)
@@ -79,6 +80,7 @@ func MergeExemplars(all []exemplar.QueryResult) (merged []exemplar.QueryResult) 
 			merged = append(merged, r)
 		}
 	}
+
 	for i, r := range merged {
 		slices.SortFunc(r.Exemplars, exemplar.Compare)
 		merged[i].Exemplars = slices.CompactFunc(r.Exemplars, func(a, b exemplar.Exemplar) bool { return exemplar.Compare(a, b) == 0 })

@@ -101,6 +101,7 @@ func (h *harness) text(query string, at time.Duration) string {
 	q, err := h.InstantQuery(h.ctx, query, baseTime.Add(at), 0)
 	require.NoError(h.t, err)
 	defer q.Close()
+
 	result := q.Exec(h.ctx)
 	require.NoError(h.t, result.Err, query)
 	return result.String()
@@ -111,6 +112,7 @@ func (h *harness) expect(query string, at time.Duration, want ...float64) {
 	q, err := h.InstantQuery(h.ctx, query, baseTime.Add(at), 0)
 	require.NoError(h.t, err)
 	defer q.Close()
+
 	vector, err := q.Exec(h.ctx).Vector()
 	require.NoError(h.t, err, query)
 	var got []float64
@@ -138,6 +140,7 @@ func (h *harness) exemplars(query string) (ids []string) {
 	require.NoError(h.t, err)
 	found, err := h.Exemplars(h.ctx, expr, time.Time{}, time.Time{})
 	require.NoError(h.t, err)
+
 	for _, series := range found {
 		for _, e := range series.Exemplars {
 			ids = append(ids, e.Labels.Get("trace_id"))

@@ -62,6 +62,7 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 			x.rows = x.tenant.derived.Begin(x.batch)
 			x.relabel(in.GetRelabels())
 		}
+
 		spans, logs := updates.Windows{}, updates.Windows{}
 		for _, series := range in.GetSeries() {
 			ls := labelcodec.Read(&codec.Reader{Buf: series.GetLabels()})
@@ -196,6 +197,7 @@ func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*
 			for _, increment := range increments {
 				values += 1 + len(increment.GetDistribution().GetBucketCounts())
 			}
+
 			switch {
 			case ctx.Err() != nil:
 				return ctx.Err()
@@ -232,6 +234,7 @@ func (s DerivedSeries) sumIntervals(q IncrementQuery) (sums []*anomalyv1.Increme
 				sums, sum = append(sums, toIncrement(sum)), pointdb.Point{}
 			}
 		}
+
 		sum.Time = p.Time
 		sum.Add(p.Value)
 	}
@@ -246,6 +249,7 @@ func toIncrement(p pointdb.Point) *anomalyv1.Increment {
 	if p.H == nil {
 		return out
 	}
+
 	h := p.H.Compact(0)
 	indexes, next := make([]int32, 0, len(h.PositiveBuckets)), int32(0)
 	for _, span := range h.PositiveSpans {
@@ -255,6 +259,7 @@ func toIncrement(p pointdb.Point) *anomalyv1.Increment {
 			next++
 		}
 	}
+
 	out.Distribution = &anomalyv1.Distribution{Sum: h.Sum, ZeroCount: h.ZeroCount, BucketIndexes: indexes, BucketCounts: h.PositiveBuckets}
 	return out
 }

@@ -46,6 +46,7 @@ func newLimiter(maxSeries int) *limiter {
 		if c == classMetrics {
 			n = maxSeries
 		}
+
 		l.pools[c] = fairshare.New(n)
 		l.capacity += n
 	}
@@ -69,6 +70,7 @@ func (l *limiter) release(o owner, series int) {
 func (s *Store) NumSeries() (n int64) {
 	s.limits.mu.Lock()
 	defer s.limits.mu.Unlock()
+
 	for _, p := range s.limits.pools {
 		n += int64(p.Used())
 	}

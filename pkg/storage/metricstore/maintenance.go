@@ -32,11 +32,13 @@ func (s *Store) maintenanceLoop(ctx context.Context) {
 func (s *Store) maintain(ctx context.Context) error {
 	s.maintainMu.Lock()
 	defer s.maintainMu.Unlock()
+
 	now, tenants := s.opts.Now(), s.allTenants()
 	limit, err := s.fairSize(tenants)
 	if err != nil {
 		return err
 	}
+
 	for _, t := range tenants {
 		err = errors.Join(err, s.trim(t, now, limit))
 		if ctx.Err() == nil && diskspace.CheckWritable(s.opts.Dir) == nil {
@@ -57,6 +59,7 @@ func (s *Store) fairSize(tenants []*tenantStore) (pointdb.Size, error) {
 			if err != nil {
 				return pointdb.Size{}, err
 			}
+
 			bytes, series = append(bytes, size.Bytes), append(series, size.Series)
 		}
 	}
@@ -69,6 +72,7 @@ func (s *Store) fairSize(tenants []*tenantStore) (pointdb.Size, error) {
 func (s *Store) trim(t *tenantStore, now time.Time, limit pointdb.Size) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	idle := now.Add(-min(activePeriod, s.opts.Retention)).UnixMilli()
 	t.streams.DeleteFunc(func(st *stream) bool {
 		if st.lastWrite >= idle {
@@ -77,6 +81,7 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit pointdb.Size) error {
 		s.limits.release(st.owner.Value(), len(st.series))
 		return true
 	})
+
 	cutoff := now.Add(-s.opts.Retention).UnixMilli()
 	if err := errors.Join(t.points.Trim(cutoff, limit), t.derived.Trim(cutoff, limit)); err != nil {
 		return err

@@ -32,6 +32,7 @@ func TestSamplesDoNotDependOnDelivery(t *testing.T) {
 				b.sum("c", cumulative, origin, e.at, float64(e.total)).histograms("c", cumulative, origin, e.at, e.total)
 				series = append(series, spans(service, origin+(e.at-origin).Truncate(time.Minute), float64(e.n)))
 			}
+
 			counts := h.write(b)
 			require.EqualValues(r, b.DataPointCount(), counts[Stored]+counts[Duplicate], counts)
 			if increments {
@@ -41,12 +42,14 @@ func TestSamplesDoNotDependOnDelivery(t *testing.T) {
 		var events []event
 		last := event{at: origin}
 		gaps := rapid.SampledFrom([]time.Duration{time.Millisecond, 7 * time.Second, 4 * time.Minute, 70 * time.Minute})
+
 		for _, gap := range rapid.SliceOfN(gaps, 1, 6).Draw(r, "gaps") {
 			n := rapid.Uint64Range(1, 9).Draw(r, "n")
 			last = event{last.at, last.at + gap, n, last.total + n}
 			events = append(events, last)
 		}
 		send(ordered, events, true)
+
 		for chunk := range slices.Chunk(rapid.Permutation(events).Draw(r, "order"), rapid.IntRange(1, 4).Draw(r, "batch")) {
 			send(shuffled, chunk, true)
 			if rapid.IntRange(0, 15).Draw(r, "restart") == 15 {
@@ -56,8 +59,10 @@ func TestSamplesDoNotDependOnDelivery(t *testing.T) {
 				send(shuffled, events[:rapid.IntRange(1, len(events)).Draw(r, "retried")], false)
 			}
 		}
+
 		all := fmt.Sprintf(`{service_id=%q}[12h]`, service)
 		require.Equal(r, ordered.text(all, last.at), shuffled.text(all, last.at))
+
 		for _, query := range []string{"c_total", "d_classic_count", "histogram_count(d_native)", "histogram_count(span_seconds)"} {
 			shuffled.expect(fmt.Sprintf("%s and on (service_id) gauge{job=%q}", query, service), last.at, float64(last.total))
 		}
@@ -90,6 +95,7 @@ func TestRateIncludesInitialValue(t *testing.T) {
 	b.sum("queued", cumulative, 0, time.Minute, 25).last().Sum().SetIsMonotonic(false)
 	h.write(b)
 	h.add(spans("a", 30*time.Second, 25))
+
 	for _, query := range []string{
 		"increase(sent_total[5m])", "increase(added_total[5m])", "min_over_time(queued[5m])", "histogram_count(increase(span_seconds[5m]))",
 	} {
@@ -122,6 +128,7 @@ func TestReadIncrements(t *testing.T) {
 	wide.Increments[0].Distribution = &anomalyv1.Distribution{Sum: 2, ZeroCount: 1, BucketIndexes: []int32{-53, -52, 15}, BucketCounts: []float64{0.5, 0.5, 1}}
 	h.add(spans("a", 0, 100), spans("a", 5*time.Second, 1), wide, spans("a", 65*time.Second, 2), spans("b", time.Minute, 1), spans("a", 1e6, 1))
 	require.Equal(t, Counts{Stored: 5, Invalid: 1}, h.ledger().SpanIncrements)
+
 	base := baseTime.UnixMilli()
 
 	minutes := h.read(`{service_id="a"}`, 0, day, time.Minute)[0].GetIncrements()

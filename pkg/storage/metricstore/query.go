@@ -83,6 +83,7 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 		hints := &storage.SelectHints{Start: start, End: end, Func: LabelsOnly, Limit: sel.Limit + 1}
 		sets = append(sets, q.Select(ctx, true, hints, m...))
 	}
+
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
 	for set.Next() && len(found) <= sel.Limit {
 		found = append(found, set.At().Labels())
@@ -90,6 +91,7 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 	if err := set.Err(); err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
+
 	found, warnings = truncate(found, sel.Limit, set.Warnings())
 	return found, warnings, nil
 }
@@ -118,6 +120,7 @@ func (s *Store) list(ctx context.Context, sel Selection, read func(storage.Queri
 	if len(sel.Matchers) == 0 {
 		sel.Matchers = [][]*labels.Matcher{nil}
 	}
+
 	all, annos := make(map[string]struct{}), annotations.New()
 	for _, m := range sel.Matchers {
 		found, more, err := read(q, &storage.LabelHints{Limit: sel.Limit + 1}, m)
@@ -125,10 +128,12 @@ func (s *Store) list(ctx context.Context, sel Selection, read func(storage.Queri
 			return nil, nil, fmt.Errorf("read labels: %w", err)
 		}
 		annos.Merge(more)
+
 		for _, text := range found {
 			all[strings.Clone(text)] = struct{}{} // text may be memory-mapped until q is closed
 		}
 	}
+
 	sorted, warnings := truncate(slices.Sorted(maps.Keys(all)), sel.Limit, *annos)
 	return sorted, warnings, nil
 }
@@ -148,10 +153,12 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 	if len(selectors) == 0 {
 		return nil, nil
 	}
+
 	q, err := s.source(ctx).ExemplarQuerier(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read exemplars: %w", err)
 	}
+
 	start, end := millisRange(from, to)
 	return q.Select(start, end, selectors...)
 }

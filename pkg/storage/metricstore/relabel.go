@@ -13,10 +13,12 @@ func (x *transaction) relabel(relabels []*anomalyv1.Relabel) {
 	if len(relabels) == 0 {
 		return
 	}
+
 	r, err := x.tenant.derived.NewReader()
 	if !x.check(err) {
 		return
 	}
+
 	for _, in := range relabels {
 		for _, from := range x.tenant.derived.Select(Selector(in.GetName(), in.GetLabel(), in.GetFrom())...) {
 			to := labels.NewBuilder(from.Labels).Set(in.GetLabel(), in.GetTo()).Labels()

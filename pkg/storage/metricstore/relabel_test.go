@@ -19,11 +19,13 @@ func TestRelabelMovesHistoryOnce(t *testing.T) {
 			})
 		}
 	}
+
 	before := h.ledger()
 	for range 2 {
 		require.NoError(t, h.AddIncrements(h.ctx, &anomalyv1.AddIncrementsRequest{Source: "logs", Sequence: 1, Relabels: []*anomalyv1.Relabel{
 			{Name: "lines_total", Label: "id", From: "b", To: "c"}, {Name: "lines_total", Label: "id", From: "a", To: "b"},
 		}}))
+
 		totals := map[string]float64{}
 		for _, s := range h.read("lines_total", -3*day, day, 0) {
 			totals[s.GetLabels()["id"]] = s.GetIncrements()[0].GetCount()

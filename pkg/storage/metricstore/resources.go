@@ -37,6 +37,7 @@ func (c *resourceCounts) add(p *translate.Point, st *stream) {
 		if c.points[w] == nil {
 			c.points[w] = new(float64)
 		}
+
 		c.window, c.count = w, c.points[w]
 	}
 	*c.count++

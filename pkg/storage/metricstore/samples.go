@@ -49,6 +49,7 @@ func (w *sampleWriter) writeStart(st *stream, start, at int64, values []pointdb.
 
 	st.start = start
 	zeros := make([]pointdb.Value, len(values))
+
 	for i, v := range values {
 		zeros[i] = v.Zero()
 	}
@@ -66,6 +67,7 @@ func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value
 	for _, v := range values {
 		w.buf = v.Append(w.buf)
 	}
+
 	hash := xxhash.Sum64(w.buf)
 	if at == st.newest && at != 0 {
 		if hash == st.newestHash {
@@ -73,12 +75,14 @@ func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value
 		}
 		return pointdb.Conflict
 	}
+
 	inOrder := w.appender != nil && at > st.newest
 	if inOrder && st.newest == 0 && at <= w.tenant.samples.replayed {
 		// The appender would not report a duplicate of the last sample before the restart.
 		_, found := w.firstSample(st.series[0].labels, at, at)
 		inOrder = !found
 	}
+
 	for i, v := range values {
 		if inOrder && w.tryAppend(&st.series[i], at, v) {
 			st.oldest = min(st.oldest, at)
@@ -98,6 +102,7 @@ func (w *sampleWriter) prepare() {
 			w.appender = db.AppenderV2(context.Background())
 		}
 	}
+
 	w.prepared = true
 }
 
@@ -141,11 +146,13 @@ func (w *sampleWriter) firstSample(ls labels.Labels, mint, maxt int64) (p pointd
 	ls.Range(func(l labels.Label) {
 		matchers = append(matchers, &labels.Matcher{Type: labels.MatchEqual, Name: l.Name, Value: l.Value})
 	})
+
 	set := q.Select(context.Background(), false, nil, matchers...)
 	for set.Next() {
 		if !labels.Equal(set.At().Labels(), ls) {
 			continue // the series has additional labels
 		}
+
 		it := set.At().Iterator(nil)
 		for first := range pointdb.Samples(it, mint-1, maxt) {
 			return first, true
@@ -167,6 +174,7 @@ func (w *sampleWriter) commitSamples() {
 	} else {
 		err = w.appender.Commit()
 	}
+
 	w.err = errors.Join(w.err, err)
 	w.appender = nil
 	w.prepared = w.err != nil

@@ -37,6 +37,7 @@ func (s *Store) SetLogPosition(position []byte) error {
 		return err
 	}
 	defer s.calls.Done()
+
 	batch := s.kv.NewBatch()
 	defer batch.Close()
 	if err := setJSON(batch, tenantKey(keyLogPosition, ""), position); err != nil {
@@ -51,6 +52,7 @@ func (s *Store) LogPosition() (position []byte, err error) {
 		return nil, err
 	}
 	defer s.calls.Done()
+
 	_, err = s.getJSON(tenantKey(keyLogPosition, ""), &position)
 	return position, err
 }
@@ -74,6 +76,7 @@ func (s *Store) WriteSnapshot(w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("create snapshot of the metric store: %w", err)
 	}
+
 	archive := tar.NewWriter(w)
 	for _, f := range files {
 		if err := archive.WriteHeader(&tar.Header{Name: filepath.ToSlash(f.name), Size: f.sizeBytes, Mode: 0o600}); err != nil {
@@ -97,6 +100,7 @@ func (s *Store) openSnapshot() (files []snapshotFile, err error) {
 	defer s.maintainMu.Unlock()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	checkpoint := filepath.Join(s.opts.Dir, "checkpoint")
 	if err := os.RemoveAll(checkpoint); err != nil {
 		return nil, err
@@ -105,6 +109,7 @@ func (s *Store) openSnapshot() (files []snapshotFile, err error) {
 	if err := s.kv.Checkpoint(filepath.Join(checkpoint, pointsDir), pebble.WithFlushedWAL()); err != nil {
 		return nil, err
 	}
+
 	add := func(root, dir string) error {
 		return fs.WalkDir(os.DirFS(root), dir, func(name string, d fs.DirEntry, err error) error {
 			switch {
@@ -115,10 +120,12 @@ func (s *Store) openSnapshot() (files []snapshotFile, err error) {
 			case err != nil || d.IsDir():
 				return err
 			}
+
 			info, err := d.Info()
 			if err != nil {
 				return err
 			}
+
 			f, err := os.Open(filepath.Join(root, name))
 			if err == nil {
 				files = append(files, snapshotFile{f, name, info.Size()})
@@ -162,14 +169,17 @@ func extract(dir string, archive *tar.Reader) error {
 		if !filepath.IsLocal(header.Name) {
 			return fmt.Errorf("invalid file name %q", header.Name)
 		}
+
 		path := filepath.Join(dir, header.Name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 			return err
 		}
+
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return err
 		}
+
 		_, err = io.Copy(f, archive)
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
@@ -183,6 +193,7 @@ func syncTree(dir string) error {
 		if err != nil {
 			return err
 		}
+
 		f, err := os.Open(path)
 		if err != nil {
 			return err

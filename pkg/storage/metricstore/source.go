@@ -60,6 +60,7 @@ func (s storedSource) Querier(mint, maxt int64) (storage.Querier, error) {
 			if err != nil {
 				return nil, errors.Join(err, merge().Close())
 			}
+
 			parts = append(parts, q)
 		}
 	}
@@ -74,6 +75,7 @@ func (s storedSource) Families() (all []Family) {
 	if t := s.store.tenant(s.tenant); t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
+
 		for name, m := range t.families {
 			all = append(all, Family{name, m})
 		}
@@ -122,6 +124,7 @@ func (q streamQuerier) Select(ctx context.Context, _ bool, hints *storage.Select
 	if err := set.Err(); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
+
 	all := make([]storage.Series, len(short))
 	for i, s := range short {
 		all[i] = s

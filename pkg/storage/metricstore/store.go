@@ -74,6 +74,7 @@ func Open(o Options) (*Store, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+
 	o.Log = slog.New(warnHandler{o.Log.Handler()})
 	s := &Store{
 		opts: o, parser: parser.NewParser(parser.Options{}), limits: newLimiter(o.MaxSeries),
@@ -82,6 +83,7 @@ func Open(o Options) (*Store, error) {
 	if err := s.openFiles(); err != nil {
 		return nil, fmt.Errorf("open metric store in %s: %w", o.Dir, err)
 	}
+
 	s.engine = promql.NewEngine(promql.EngineOpts{
 		Logger: o.Log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
 		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
@@ -168,6 +170,7 @@ func (s *Store) syncLoop() {
 			s.opts.Log.Error("failed to sync the metric store", "error", err)
 			continue
 		}
+
 		for _, done := range group {
 			done()
 		}
@@ -181,6 +184,7 @@ func (s *Store) sync() error { return s.kv.LogData(nil, pebble.Sync) }
 func (s *Store) syncSamples() error {
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
+
 	for _, t := range s.allTenants() {
 		if err := t.samples.sync(); err != nil {
 			return fmt.Errorf("sync TSDB: %w", err)

@@ -40,9 +40,11 @@ func TestTenantLimits(t *testing.T) {
 	h := newHarness(t, 100)
 	b := newBatch().gauge("g", 0, 1, nil)
 	h.write(b)
+
 	for i := range maxTenants - 2 {
 		h.tenants[fmt.Sprint(i)] = h.tenants[tenant.Default]
 	}
+
 	h.ctx = tenant.NewContext(t.Context(), "last")
 	h.write(b)
 	h.expect("g", 0, 1)
@@ -58,8 +60,10 @@ func TestTenantLimits(t *testing.T) {
 func TestSyncedWritesSurviveCrash(t *testing.T) {
 	h := newHarness(t, 100)
 	h.add(spans("a", 0, 1))
+
 	b := newBatch().gauge("g", 0, 1, nil).gauge("g", -time.Second, 2, nil).histograms("h", delta, -time.Minute, 0, 1)
 	h.write(b)
+
 	synced := make(chan struct{})
 	h.AfterSync(func() { close(synced) })
 	<-synced
@@ -82,6 +86,7 @@ func TestFailedWriteCanBeRetried(t *testing.T) {
 	h := newHarness(t, 100)
 	h.write(newBatch().gauge("g", 0, 1, nil))
 	require.NoError(t, h.tenant(tenant.Default).samples.db.Load().Head().Close()) // makes WAL writes fail
+
 	b := newBatch().gauge("g", time.Second, 2, nil).gauge("new", 0, 3, nil).sum("d", delta, 0, 0, 4)
 	h.position++
 	_, err := h.deliver(b)
@@ -121,6 +126,7 @@ func TestFloodDoesNotLockOutOthers(t *testing.T) {
 	}
 	require.Equal(t, Counts{Stored: 80, SeriesLimit: 120}, flood(0))
 	require.Equal(t, Counts{Stored: 2}, h.write(newBatch().histograms("h", cumulative, 0, 0, 1)))
+
 	for i := range 20 {
 		h.add(spans(fmt.Sprint(i), 0, 1))
 	}
@@ -136,6 +142,7 @@ func TestRetentionCountsFromTheWrite(t *testing.T) {
 	h := newHarness(t, 100)
 	epoch := time.Unix(5, 0).Sub(baseTime)
 	origins := []time.Duration{-1500 * day, 0, -day, epoch} // a recording, live data, backfill, a wrong clock
+
 	for _, origin := range origins {
 		for at := origin; at < origin+5*time.Hour; at += time.Hour {
 			require.Equal(t, Counts{Stored: 1}, h.write(newBatch().gauge("g", at, 1, nil)))
@@ -146,6 +153,7 @@ func TestRetentionCountsFromTheWrite(t *testing.T) {
 	require.NotEmpty(t, h.tenant(tenant.Default).samples.db.Load().Blocks())
 	h.wait(20 * time.Hour)
 	h.restart()
+
 	for _, origin := range origins {
 		h.expect("count_over_time(g[6h])", origin+5*time.Hour, 5)
 		require.Len(t, h.read("span_seconds", origin-time.Minute, origin, 0), 1)
@@ -211,6 +219,7 @@ func TestSnapshotExcludesConcurrentWritesAndCompaction(t *testing.T) {
 func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
 	h := newHarness(t, 100)
 	h.add(spans("a", -day, 1), spans("a", 0, 1))
+
 	for at := time.Duration(0); at < 3*day; at += day {
 		b := batchOf(nil)
 		for i := range 5000 {
@@ -239,9 +248,11 @@ func TestListSeriesAndLabels(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"results truncated due to limit"}, warnings)
 	require.Len(t, found, 2)
+
 	names, _, err := h.LabelNames(h.ctx, Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
 	require.Equal(t, []string{"__name__", "a"}, names)
+
 	none, _, err := h.LabelNames(h.ctx, Selection{Start: baseTime.Add(5 * time.Hour), Limit: 10})
 	require.NoError(t, err)
 	require.Empty(t, none)
@@ -251,9 +262,11 @@ func TestQueryCancellation(t *testing.T) {
 	h := newHarness(t, 100)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	q, err := h.InstantQuery(ctx, "vector(1)", baseTime, 0)
 	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
+
 		err = q.Exec(ctx).Err
 	}
 	require.ErrorContains(t, err, "cancel")
@@ -267,6 +280,7 @@ func BenchmarkWrite(b *testing.B) {
 			for i := range metrics {
 				request.sum(fmt.Sprint("http.server.m", i), temporality, 0, 0, float64(i))
 			}
+
 			for at := time.Second; b.Loop(); at += time.Second {
 				for _, m := range request.scope.Metrics().All() {
 					m.Sum().DataPoints().At(0).SetTimestamp(stamp(at))
@@ -285,6 +299,7 @@ func BenchmarkReadIncrements(b *testing.B) {
 		week.Increments = append(week.Increments, spans("a", at, 1).Increments...)
 	}
 	h.add(week)
+
 	for b.Loop() {
 		h.read("span_seconds", time.Minute, 7*day, 0)
 	}

@@ -51,6 +51,7 @@ func (t *tenantStore) newStreamRef(ls labels.Labels, delta bool) *StreamRef {
 	if d.Kind == otlp.MetricNone {
 		return nil
 	}
+
 	id, _ := ls.HashWithoutLabels(nil, d.BoundLabel())
 	_, rest := d.Attributes(ls)
 	r := translate.Entities(rest)
@@ -164,6 +165,7 @@ func (r *StreamRef) matchers() (sets [][]*labels.Matcher) {
 	if r.IsDistribution() {
 		names = []string{r.Family, r.Family + "_bucket", r.Family + "_count", r.Family + "_sum"}
 	}
+
 	for _, name := range names {
 		sets = append(sets, append([]*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}, common...))
 	}

@@ -65,10 +65,12 @@ func (s *Store) selectStreams(ctx context.Context, r *streamReader, read func(*s
 		return err
 	}
 	defer s.calls.Done()
+
 	r.tenant = s.tenant(tenant.FromContext(ctx))
 	if r.tenant == nil {
 		return nil
 	}
+
 	samples, err := r.tenant.samples.Querier(r.Start-r.lookback, r.End)
 	if err != nil {
 		return err
@@ -78,6 +80,7 @@ func (s *Store) selectStreams(ctx context.Context, r *streamReader, read func(*s
 		return err
 	}
 	defer func() { err = errors.Join(err, r.rows.Close()) }()
+
 	r.streams = map[uint64]*storedStream{}
 	r.resources = map[uint64]*entity.Resource{}
 	if err := r.selectSeries(ctx, samples); err != nil {
@@ -131,10 +134,12 @@ func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier
 	if sets == nil {
 		sets = [][]*labels.Matcher{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
 	}
+
 	for _, matchers := range sets {
 		if r.truncated {
 			break
 		}
+
 		set := samples.Select(ctx, false, nil, matchers...)
 		for !r.truncated && set.Next() {
 			series := set.At()
@@ -238,6 +243,7 @@ func (r *streamReader) readStream(stored *storedStream) (restore.Columns, error)
 	if temporality != translate.Instant {
 		from -= r.lookback
 	}
+
 	points, err := r.readPoints(stored, from)
 	return restore.ToColumns(points, temporality, r.Start), err
 }
@@ -259,8 +265,10 @@ func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, er
 			r.appendRows(*series.rows, from)
 			slices.SortStableFunc(r.points[first:], func(a, b pointdb.Point) int { return cmp.Compare(a.Time, b.Time) })
 		}
+
 		parts[part] = r.points[first:]
 	}
+
 	r.joined = restore.Join(r.joined[:0], parts, stored.isDelta())
 	return r.joined, nil
 }
@@ -270,6 +278,7 @@ func (r *streamReader) appendRows(s pointdb.Series, from int64) {
 		if p.H != nil {
 			p.H = p.H.Copy()
 		}
+
 		r.points = append(r.points, p)
 	}
 }

@@ -18,11 +18,13 @@ import (
 func (h *harness) streams(after time.Duration) map[string]Stream {
 	found, _, err := h.ReadStreams(h.ctx, StreamQuery{Start: baseTime.Add(after).UnixMilli(), End: baseTime.Add(day).UnixMilli(), Limit: 100})
 	require.NoError(h.t, err)
+
 	byName := map[string]Stream{}
 	for _, s := range found {
 		for i := range s.Times {
 			s.Times[i] = (s.Times[i] - baseTime.UnixMilli()) / 1000
 		}
+
 		byName[s.Name] = s
 	}
 	require.Len(h.t, byName, len(found))
@@ -47,8 +49,10 @@ func TestReadStreamsRestoresOTLPAfterReorderingAndRestart(t *testing.T) {
 		Resource: &entity.Resource{Service: entity.Service{Name: "cart"}, Instance: "c1"},
 		Columns:  restore.Columns{Times: times, Values: []float64{2, 3}},
 	}, got["Queue.Wait"])
+
 	for _, name := range []string{"total", "delta"} {
 		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true}, got[name].Columns)
+
 		for suffix, p90 := range map[string]float64{".classic": 1.9, ".native": math.Exp2(0.9)} {
 			require.Equal(t, []float64{1.5, 1.5}, got[name+suffix].Values)
 			require.Equal(t, []float64{3, 5}, got[name+suffix].Counts)
@@ -69,6 +73,7 @@ func TestReadStreamsRestoresFederatedDistributions(t *testing.T) {
 		b.gauge("gc", at, 7, attrs{"quantile": "0.9"}).gauge("gc_count", at, i, nil).gauge("gc_sum", at, i*3, nil)
 		h.write(b.gauge("thread_count", at, 5, nil))
 	}
+
 	got := h.streams(0)
 	require.Len(t, got, 3)
 	require.Equal(t, restore.Columns{Times: []int64{2}, Values: []float64{1.2}, Counts: []float64{10}, P50: []float64{1.5}, P90: []float64{1.9}}, got["wait"].Columns)
@@ -96,6 +101,7 @@ func TestUpdatesSurviveRestartWithEarlierClock(t *testing.T) {
 	h.restart()
 	h.elapsed.Store(int64(-time.Hour))
 	h.add(spans("cart", time.Minute, 1))
+
 	window := func(end time.Duration, revision uint64) updates.Log {
 		at := baseTime.Add(end).UnixMilli()
 		return updates.Log{{Range: updates.Range{Start: at - 5000, End: at}, Revision: revision}}

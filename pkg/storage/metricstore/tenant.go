@@ -110,6 +110,7 @@ func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.tenants[name] = t
 	return t, nil
 }
@@ -122,6 +123,7 @@ func (s *Store) loadTenants() error {
 		if err != nil {
 			return err
 		}
+
 		t.lastWrite, t.exemplars = state.Varint(), state.Uvarint()
 		return errors.Join(s.loadDescriptors(t), s.loadUpdates(t))
 	})
@@ -159,6 +161,7 @@ func (s *Store) prepareTSDB(t *tenantStore) error {
 	if t.samples.db.Load() != nil {
 		return nil
 	}
+
 	open := 0
 	for _, other := range s.allTenants() {
 		if other.samples.db.Load() != nil {

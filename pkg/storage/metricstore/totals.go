@@ -25,10 +25,12 @@ func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view 
 		return err
 	}
 	defer s.calls.Done()
+
 	t := s.tenant(tenant.FromContext(ctx))
 	if t == nil {
 		return view(nil)
 	}
+
 	r, err := t.derived.NewReader()
 	if err != nil {
 		return err

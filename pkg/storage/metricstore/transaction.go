@@ -66,6 +66,7 @@ func (s *Store) update(ctx context.Context, d delivery, apply func(*transaction)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	name := tenant.FromContext(ctx)
 	x := &transaction{store: s, batch: s.kv.NewIndexedBatch(), now: s.writeTime(ctx).UnixMilli()}
 	defer x.batch.Close()
@@ -144,6 +145,7 @@ func (x *transaction) admit(id uint64, c class, service, metric string, n int) *
 	if !x.store.limits.acquire(o, n) {
 		return nil
 	}
+
 	st := &stream{owner: unique.Make(o), series: make([]streamSeries, n), lastWrite: x.now}
 	x.tenant.streams.Add(id, st)
 	return st

@@ -101,11 +101,13 @@ func (d *sampleDB) sync() error {
 	if !d.unsynced.Swap(false) {
 		return nil
 	}
+
 	dir := filepath.Join(d.dir, walDir)
 	first, last, err := wlog.Segments(dir)
 	if err != nil {
 		return ignoreNotExist(err)
 	}
+
 	next := int(d.nextSegment.Swap(int64(last + 1)))
 	var paths []string
 	for i := max(first, min(next-1, last)); i <= last; i++ {
@@ -114,11 +116,13 @@ func (d *sampleDB) sync() error {
 	if next != last+1 { // the segment is new, and its directories may be
 		paths = append(paths, dir, d.dir, filepath.Dir(d.dir), d.opts.Dir)
 	}
+
 	for _, path := range paths {
 		f, openErr := os.Open(path)
 		if openErr == nil {
 			err = errors.Join(err, f.Sync(), f.Close())
 		}
+
 		err = errors.Join(err, ignoreNotExist(openErr))
 	}
 	return err
@@ -162,6 +166,7 @@ func (d *sampleDB) reopen() error {
 // Querier implements storage.Queryable.
 func (d *sampleDB) Querier(mint, maxt int64) (q storage.Querier, err error) {
 	d.inUse.RLock()
+
 	switch db := d.db.Load(); {
 	case db != nil:
 		q, err = db.Querier(mint, maxt)
@@ -181,6 +186,7 @@ func (d *sampleDB) Querier(mint, maxt int64) (q storage.Querier, err error) {
 func (d *sampleDB) compact(ctx context.Context) error {
 	d.inUse.RLock()
 	defer d.inUse.RUnlock()
+
 	db := d.db.Load()
 	if db == nil || d.damaged.Load() {
 		return nil
@@ -221,6 +227,7 @@ func (d *sampleDB) trimIdle(now time.Time) error {
 		}
 		return db.CompactHead(tsdb.NewRangeHead(head, head.MinTime(), head.MaxTime()))
 	}
+
 	switch blocks := db.Blocks(); len(d.expiredBlocks(blocks)) {
 	case len(blocks):
 		return d.remove() // without blocks, reopening would restore expired samples from the WAL

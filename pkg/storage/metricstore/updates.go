@@ -18,6 +18,7 @@ type UpdateLogs map[evidencev1.Source]updates.Log
 func (s *Store) Updates() (logs map[string]UpdateLogs, revision uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	logs = make(map[string]UpdateLogs, len(s.tenants))
 	for name, t := range s.tenants {
 		logs[name] = t.updates
@@ -41,6 +42,7 @@ func (x *transaction) recordUpdate(source evidencev1.Source, ranges []updates.Ra
 	if x.updates == nil {
 		x.updates, x.revision = maps.Clone(x.tenant.updates), max(x.store.revision+1, uint64(x.now)*1000)
 	}
+
 	x.updates[source] = x.updates[source].With(x.revision, ranges...)
 	var value []byte
 	for _, e := range x.updates[source] {
@@ -54,6 +56,7 @@ func (x *transaction) publishUpdates() {
 	if x.updates != nil {
 		x.store.mu.Lock()
 		defer x.store.mu.Unlock()
+
 		x.tenant.updates, x.store.revision = x.updates, x.revision
 	}
 }

@@ -37,8 +37,10 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 	if b.Written != nil {
 		*b.Written = Written{Points: b.Written.Points[:0]}
 	}
+
 	err := s.update(ctx, delivery{keyPosition, b.Sender, b.Position}, func(x *transaction) {
 		counts.add(Invalid, b.Undecodable)
+
 		switch {
 		case b.Metrics == nil:
 		case x.tenant == nil:
@@ -46,6 +48,7 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 		default:
 			x.writePoints(b, counts)
 		}
+
 		for outcome, n := range counts {
 			x.ledger.Points[outcome] += n
 		}
@@ -110,6 +113,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 	case p.Time > w.latest:
 		return Future
 	}
+
 	st := w.activeStream(p.Stream)
 	if st == nil {
 		if p.Name() == "" {
@@ -118,6 +122,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 		if st = w.admit(p.Stream, classMetrics, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
 			return SeriesLimit
 		}
+
 		for i, ls := range p.Labels() {
 			st.series[i].labels = ls
 		}
@@ -125,8 +130,10 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 		w.describe(p)
 		st.exporter = p.Exporter()
 	}
+
 	outcome := w.writeValues(st, p)
 	w.writeTargetInfo(p)
+
 	switch outcome {
 	case pointdb.Duplicate:
 		return Duplicate
@@ -134,6 +141,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 		return Conflict
 	}
 	w.report(st, p, int64(p.Time/1e6), p.Values)
+
 	for i, e := range p.Exemplars {
 		w.addExemplar(st.series[i].labels, e)
 	}
@@ -165,16 +173,19 @@ func (w *pointWriter) writeTargetInfo(p *translate.Point) {
 	if !r.HasInfo || sample == w.lastInfo {
 		return
 	}
+
 	w.lastInfo = sample
 	if w.described[sample] {
 		return
 	}
+
 	w.described[sample] = true
 	st := w.activeStream(r.ID)
 	if st == nil {
 		if st = w.admit(r.ID, classMetrics, r.Service(), translate.TargetInfo, 1); st == nil {
 			return
 		}
+
 		st.series[0].labels = r.InfoLabels()
 		w.tenant.setFamily(translate.TargetInfo, metadata.Metadata{Type: model.MetricTypeGauge, Help: "Target metadata"})
 	}

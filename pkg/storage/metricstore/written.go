@@ -47,16 +47,19 @@ func (w *pointWriter) report(st *stream, p *translate.Point, at int64, values []
 	if st.conversion == nil {
 		st.conversion = w.newConversion(st, p)
 	}
+
 	c := st.conversion
 	if c.ref == nil {
 		w.written.Undescribed++
 		return
 	}
+
 	point := restore.FromOTLP(p, at, values)
 	out := WrittenPoint{Stream: c.ref, Finite: point.IsFinite(), previous: c.converter.Last()}
 	if out.Finite && at > c.converter.Last() {
 		out.Sample, out.HasSample = c.converter.Next(point)
 	}
+
 	out.Time = at
 	w.written.Points = append(w.written.Points, out)
 }

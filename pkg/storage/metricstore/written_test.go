@@ -40,15 +40,18 @@ func randomExports(random *rand.Rand) (all []batch) {
 		case 1:
 			total = 0 // without a new start time
 		}
+
 		added := random.Uint64N(5)
 		total += added
 		value := float64(total)
 		if random.IntN(10) == 0 {
 			value = math.NaN()
 		}
+
 		b := newBatch().gauge("level", at, value, nil).sum("total", cumulative, start, at, value).sum("delta", delta, at-step, at, float64(added))
 		all = append(all, b.histograms("total", cumulative, start, at, total).histograms("delta", delta, at-step, at, added))
 	}
+
 	for range 3 {
 		i, j := random.IntN(len(all)), random.IntN(len(all))
 		all[i], all[j] = all[j], all[i]
@@ -68,11 +71,13 @@ func TestWrittenSamplesEqualThoseThatAreRead(t *testing.T) {
 			var written Written
 			_, err := h.Write(h.ctx, Batch{Metrics: metricdatatest.FromPdata(b.Metrics), Received: baseTime.Add(day), Written: &written})
 			require.NoError(t, err)
+
 			unread := map[*streamFollower]bool{}
 			for _, p := range written.Points {
 				if followers[p.Stream.ID] == nil {
 					followers[p.Stream.ID] = &streamFollower{ref: p.Stream}
 				}
+
 				f := followers[p.Stream.ID]
 				switch {
 				case !p.Finite:
@@ -83,8 +88,10 @@ func TestWrittenSamplesEqualThoseThatAreRead(t *testing.T) {
 					f.samples = append(f.samples, p.Sample)
 					followed++
 				}
+
 				f.last = max(f.last, p.Time)
 			}
+
 			for _, f := range followers {
 				stored := h.readSamples(f.ref)
 				if unread[f] {

@@ -36,6 +36,7 @@ func Check(dir string) error {
 	if err := checkSynced(dir, syncedManifest); err != nil {
 		return err
 	}
+
 	listener := &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}} // the read returns the error
 	db, err := pebble.Open(dir, &pebble.Options{ReadOnly: true, Lock: lock, Logger: silentLogger{}, EventListener: listener})
 	if logs, _ := fs.Glob(os.DirFS(dir), "*.log"); len(logs) == 0 && errors.Is(err, pebble.ErrDBDoesNotExist) {

@@ -28,6 +28,7 @@ func populate(t *testing.T) (dir string) {
 func newestFile(t *testing.T, dir, pattern string) (path string, data []byte) {
 	paths, err := filepath.Glob(filepath.Join(dir, pattern))
 	require.NoError(t, err)
+
 	path = slices.Max(paths)
 	data, err = os.ReadFile(path)
 	require.NoError(t, err)
@@ -52,6 +53,7 @@ func TestCheckFindsEveryChangeThatLosesData(t *testing.T) {
 						require.NotEqual(t, ".synced-wal", pattern, "the data is intact")
 						return
 					}
+
 					db, err := Open(vfs.Default, dir, &pebble.Options{ReadOnly: true})
 					require.NoError(t, err)
 					defer db.Close()
@@ -75,6 +77,7 @@ func TestDamageInOpenDatabaseIsMarked(t *testing.T) {
 	dir := populate(t)
 	path, data := newestFile(t, dir, "*.sst")
 	require.NoError(t, os.WriteFile(path, flipped(data, 3), 0o600))
+
 	db, err := Open(vfs.Default, dir, &pebble.Options{DisableAutomaticCompactions: true})
 	require.NoError(t, err)
 	_, _, err = db.Get([]byte("a"))

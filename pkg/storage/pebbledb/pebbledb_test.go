@@ -31,6 +31,7 @@ func (f fullFile) Write(b []byte) (int, error) {
 	if !f.fs.full.Load() {
 		return f.File.Write(b)
 	}
+
 	n, _ := f.File.Write(b[:len(b)/2])
 	select {
 	case f.fs.failed <- struct{}{}:
@@ -41,6 +42,7 @@ func (f fullFile) Write(b []byte) (int, error) {
 
 func requireValue(t *testing.T, db *pebble.DB, key, want string) {
 	t.Helper()
+
 	got, closer, err := db.Get([]byte(key))
 	require.NoError(t, err)
 	defer closer.Close()
@@ -54,6 +56,7 @@ func TestCommitWaitsForSpace(t *testing.T) {
 	require.NoError(t, db.Set([]byte("a"), []byte("before"), pebble.Sync))
 
 	fs.full.Store(true)
+
 	committed := make(chan error, 1)
 	go func() { committed <- db.Set([]byte("b"), []byte("during"), pebble.Sync) }()
 	<-fs.failed

@@ -49,6 +49,7 @@ func (f *logFile) Write(b []byte) (int, error) {
 	if err := f.fs.beforeWrite(); err != nil {
 		return 0, err
 	}
+
 	f.sizeBytes += len(b)
 	f.sum = crc32.Update(f.sum, crc32.IEEETable, b)
 	return f.File.Write(b)

@@ -101,6 +101,7 @@ func (p *parser) compareString(i filter.Intrinsic, op string, value operand) ter
 	case isPattern:
 		return term{expr: p.regexp(f, value.at, pattern)}
 	}
+
 	text := literal(value.text)
 	t := term{field: string(i), value: text}
 	switch i {
@@ -126,6 +127,7 @@ func (p *parser) compareString(i filter.Intrinsic, op string, value operand) ter
 			p.Fail(value.at, `put an operation that contains a space in quotes, as in operation="GET /cart"`)
 		}
 	}
+
 	t.expr = comparison(i, filter.Equal, filter.String(text))
 	return t
 }
@@ -142,6 +144,7 @@ func (p *parser) compareKeyword(i filter.Intrinsic, key operand, op string, valu
 		kind, _ := filter.Keyword(word)
 		return term{expr: comparison(i, filter.Equal, kind), field: string(i), value: word}
 	}
+
 	failed, _ := filter.Keyword("error")
 	return term{expr: comparison(filter.Status, filter.Equal, failed), negated: word != valid[0]}
 }
@@ -209,6 +212,7 @@ func (p *parser) attribute(key operand) []filter.Field {
 	if key.quoted || rest == "" {
 		return []filter.Field{unscoped}
 	}
+
 	switch traces := p.signal == otlp.SignalTraces; {
 	case scoped.Scope == filter.Unscoped, scoped.Scope == filter.ScopeResource, traces && scoped.Scope == filter.ScopeSpan:
 		return []filter.Field{scoped}
@@ -262,6 +266,7 @@ func (p *parser) regexp(f filter.Field, at, pattern string) filter.Regexp {
 	if err != nil {
 		p.Fail(at, "%v", err)
 	}
+
 	r.Text = f.Intrinsic == ""
 	return r
 }
@@ -291,6 +296,7 @@ func (p *parser) text(value operand) term {
 	if !hasWildcard(value.text) {
 		t.field, t.value = string(textField), literal(value.text)
 	}
+
 	r := p.regexp(filter.Field{Intrinsic: filter.Body}, value.at, containing(value.text))
 	var alternatives []filter.Expr
 	for _, r.Field = range textFields[p.signal] {
@@ -299,6 +305,7 @@ func (p *parser) text(value operand) term {
 	if trace, err := id.ParseTrace(value.text); err == nil && len(value.text) == 2*len(trace) {
 		alternatives, t.field = append(alternatives, comparison(filter.TraceID, filter.Equal, filter.String(trace.String()))), ""
 	}
+
 	t.expr = filter.AnyOf(alternatives...)
 	return t
 }

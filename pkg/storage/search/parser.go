@@ -45,6 +45,7 @@ func parse(signal otlp.Signal, text string) (*parser, []term) {
 	if p.Rest() == "" {
 		return p, nil
 	}
+
 	terms := p.disjunction()
 	if p.Rest() != "" {
 		p.Fail(p.Rest(), "unexpected closing parenthesis")
@@ -62,6 +63,7 @@ func (p *parser) disjunction() []term {
 		if !more {
 			return []term{{at: at, expr: filter.AnyOf(operands...), anySpan: anySpan}}
 		}
+
 		terms = p.conjunction()
 	}
 	return terms
@@ -110,6 +112,7 @@ func (p *parser) unary() []term {
 		p.Fail(at, "conditions are nested more than %d deep", maxNesting)
 	}
 	defer func() { p.nesting-- }()
+
 	switch {
 	case p.acceptKeyword("NOT"), negationPrefix.MatchString(p.Rest()) && p.Accept(at[:1]):
 		terms := p.unary()
@@ -117,6 +120,7 @@ func (p *parser) unary() []term {
 		if len(terms) > 1 || t.topLevel != "" {
 			t = p.combine(terms, "negated")
 		}
+
 		t.at, t.negated = at, !t.negated
 		return []term{t}
 	case p.Accept("("):
@@ -141,6 +145,7 @@ func (p *parser) spanset(at string) term {
 	if p.signal == otlp.SignalLogs {
 		p.Fail(at, `LogQL is not supported; write conditions without braces, as in service=cart "timeout"`)
 	}
+
 	t := term{at: at, anySpan: true, expr: filter.Exists{Field: filter.Field{Intrinsic: filter.Name}}}
 	if !p.Accept("}") {
 		if t.expr = p.Expr(); !p.Accept("}") {
@@ -172,6 +177,7 @@ func (p *parser) term() term {
 	if p.atKeyword("AND") || p.atKeyword("OR") {
 		p.Fail(at, "want a condition before AND or OR; put the word in quotes to search for it")
 	}
+
 	key, quoted := p.token(wordPattern)
 	if key == "" && p.hasPrefix("|") {
 		p.Fail(at, "pipelines are not supported; separate conditions with spaces")

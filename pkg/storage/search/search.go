@@ -91,6 +91,7 @@ func scopeNegations(terms []term) []term {
 			selectsSpan = true
 		}
 	}
+
 	for i, t := range terms {
 		switch onService := usesOnly(t.expr, isService); {
 		case !t.negated || t.anySpan:
@@ -151,6 +152,7 @@ func ParseLogs(text string) (Logs, error) {
 		if seen[t.field] && t.field != "" && t.field != string(textField) {
 			p.Fail(t.at, "a record has only one value for this field; use OR to select several")
 		}
+
 		seen[t.field] = true
 		switch filter.Intrinsic(t.field) { // the values have been validated
 		case filter.LogService:
@@ -167,6 +169,7 @@ func ParseLogs(text string) (Logs, error) {
 				out.Text = strings.ToLower(t.value)
 			}
 		}
+
 		out.Filters, out.MinSeverity = append(out.Filters, t.expr), max(out.MinSeverity, minSeverity(t.expr))
 	}
 	if err := p.Err(); err != nil {

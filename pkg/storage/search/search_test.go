@@ -59,6 +59,7 @@ func TestParseLogs(t *testing.T) {
 	} {
 		s, err := ParseLogs(text)
 		require.NoError(t, err, text)
+
 		got := fmt.Sprintf("%q %d %q %v", s.Service, s.MinSeverity, s.Text, s.Filters)
 		assert.Equal(t, want, textSearch.ReplaceAllString(got, "text($1)"), text)
 	}
@@ -99,6 +100,7 @@ func TestErrorsHavePositions(t *testing.T) {
 		_, err := ParseTraces(text)
 		assert.ErrorContains(t, err, want, text)
 	}
+
 	for text, want := range map[string]string{
 		`{service_name="cart"} |= "x"`: "character 1: LogQL is not supported",
 		`severity=loud`:                "character 10: severity must be",
@@ -123,6 +125,7 @@ func FuzzFiltersRoundTrip(f *testing.F) {
 				if len(e.String()) > filter.MaxLength {
 					continue
 				}
+
 				parsed, err := filter.Parse(signal, e.String())
 				require.NoError(t, err, e.String())
 				require.Equal(t, e.String(), parsed.String())

@@ -28,11 +28,13 @@ func (s BackupSet) Export() (all []*backupv1.Table, err error) {
 	for name, t := range s {
 		tenants := append(t.Tenants(), tenant.Default)
 		slices.Sort(tenants)
+
 		for _, id := range slices.Compact(tenants) {
 			exported, err := t.export(name, id)
 			if err != nil {
 				return nil, fmt.Errorf("export %s of tenant %s: %w", name, id, err)
 			}
+
 			all = append(all, exported)
 		}
 	}
@@ -66,10 +68,12 @@ func (t *Table[T]) export(name, tenant string) (*backupv1.Table, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	data, err := proto.Marshal(&backupv1.Rows{Rows: rows})
 	if err != nil {
 		return nil, err
 	}
+
 	checkpoint, err := t.Checkpoint(tenant)
 	return &backupv1.Table{Name: name, Tenant: tenant, Rows: zstd.EncodeTo(nil, data), Checkpoint: checkpoint}, err
 }
@@ -83,6 +87,7 @@ func (t *Table[T]) restore(from *backupv1.Table, edit func(proto.Message)) error
 	if err != nil {
 		return err
 	}
+
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(decoded.GetRows())), restoreBatchRows) {
 		rows := map[string]T{}
 		for _, id := range ids {

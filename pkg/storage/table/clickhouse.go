@@ -48,12 +48,15 @@ func (r *remote) open() error {
 	if err := r.create(); err != nil {
 		return r.wrap("create", err)
 	}
+
 	ctx, cancel := r.context(context.Background(), copyTimeout)
 	defer cancel()
+
 	latest, err := r.latestEpoch(ctx)
 	if err != nil {
 		return err
 	}
+
 	r.epoch = latest + 1 + uint64(rand.Uint32()) // concurrent claims must differ
 	if err := r.commit(map[string]change{keyClaimed: {deleted: true}}); err != nil {
 		return err
@@ -80,6 +83,7 @@ func (r *remote) create() error {
 	if err := r.DB.QueryRow(ctx, "EXISTS TABLE "+r.name).Scan(&exists); err != nil || exists == 1 {
 		return err
 	}
+
 	ctx, cancel = r.context(context.Background(), copyTimeout)
 	defer cancel()
 	return r.DB.CreateTable(ctx, clickhouse.Table{
@@ -102,12 +106,14 @@ func (r *remote) commit(changes map[string]change) error {
 	if len(changes) == 0 || r.superseded != nil {
 		return r.superseded
 	}
+
 	ctx, cancel := r.context(context.Background(), statementTimeout)
 	defer cancel()
 	r.sequence++
 	if err := r.insert(ctx, changes); err != nil {
 		return r.wrap("write", err)
 	}
+
 	latest, err := r.latestEpoch(ctx)
 	if err == nil && latest > r.epoch {
 		r.superseded = fmt.Errorf("%w %s", ErrSuperseded, r.name)
@@ -123,6 +129,7 @@ func (r *remote) insert(ctx context.Context, changes map[string]change) error {
 		return err
 	}
 	defer batch.Close()
+
 	for key, c := range changes {
 		if err := batch.Append(r.epoch, key, r.sequence, c.deleted, string(c.value)); err != nil {
 			return err

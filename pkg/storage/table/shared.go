@@ -54,18 +54,22 @@ func openStore(shared *Shared, name, dir string) (store, error) {
 	if shared == nil {
 		return openLocal(dir, nil)
 	}
+
 	r := &remote{Shared: shared, name: name}
 	if err := r.open(); err != nil {
 		return nil, err
 	}
+
 	dir += ".cache"
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("open table %s: %w", name, err)
 	}
+
 	s, err := openLocal(dir, r)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
 	s.stopWorkers = func() {
@@ -88,6 +92,7 @@ func (s *pebbleStore) commitShared(batch *pebble.Batch) error {
 	if err := s.revert(); err != nil {
 		return err
 	}
+
 	changes := map[string]change{}
 	for r := batch.Reader(); ; {
 		kind, key, value, ok, err := r.Next()
@@ -97,8 +102,10 @@ func (s *pebbleStore) commitShared(batch *pebble.Batch) error {
 		if !ok {
 			break
 		}
+
 		changes[string(key)] = change{value: value, deleted: kind == pebble.InternalKeyKindDelete}
 	}
+
 	err := s.remote.commit(changes)
 	if err == nil {
 		err = batch.Commit(pebble.NoSync)
@@ -120,8 +127,10 @@ func (s *pebbleStore) revert() error {
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return err
 		}
+
 		changes[key] = change{value: value, deleted: err != nil}
 	}
+
 	err := s.remote.commit(changes)
 	if err == nil {
 		s.uncertain = nil

@@ -43,8 +43,10 @@ func TestIntegrationLateWriteOfPredecessorHasNoEffect(t *testing.T) {
 	old := open(10)
 	put(t, old, "a", "old")
 	put(t, old, "b", "kept")
+
 	successor := open(10)
 	put(t, successor, "a", "new")
+
 	late := map[string]*diagnosisv1.Incident{"a": {Title: "late"}, "b": nil, "c": {Title: "late"}}
 	require.ErrorIs(t, old.Commit("shop", late, []byte("late")), table.ErrSuperseded)
 	require.Len(t, superseded, 1)
@@ -53,6 +55,7 @@ func TestIntegrationLateWriteOfPredecessorHasNoEffect(t *testing.T) {
 
 	// A process that crashed while it copied the rows.
 	require.NoError(t, shared.DB.Exec(t.Context(), "INSERT INTO incidents SELECT max(epoch) + 1, '#claimed', 1, true, '' FROM incidents"))
+
 	third := open(10)
 	defer third.Close()
 	require.Equal(t, []string{"kept", "new"}, list(t, third))
@@ -106,6 +109,7 @@ func TestIntegrationCommitWithLostResponseIsReverted(t *testing.T) {
 		conn.loseNext.Store(true)
 		require.Error(t, tb.Commit("shop", map[string]*diagnosisv1.Incident{"a": {Title: "failed"}, "b": {Title: "failed"}}, nil))
 		next(tb)
+
 		successor := open(10)
 		require.Equal(t, []string{"stored"}, list(t, successor))
 		require.NoError(t, errors.Join(tb.Close(), successor.Close()))

@@ -61,6 +61,7 @@ func openLocal(dir string, r *remote) (*pebbleStore, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
+
 	s := &pebbleStore{db: db, remote: r, rows: map[string]int{}}
 	err = s.scan([]byte{prefixRow}, []byte{prefixRow + 1}, func(key, _ []byte) (bool, error) {
 		r := codec.Reader{Buf: key[1:]}
@@ -85,16 +86,20 @@ func (s *pebbleStore) commit(tenant string, changes map[string]change, checkpoin
 	if s.closed {
 		return ErrClosed
 	}
+
 	batch := s.db.NewIndexedBatch()
 	defer batch.Close()
+
 	count := s.rows[tenant]
 	for id, c := range changes {
 		added, err := set(batch, key(tenant, id), c)
 		if err != nil {
 			return fmt.Errorf("put %s: %w", id, err)
 		}
+
 		count += added
 	}
+
 	err := dropOldest(batch, tenant, count-limit)
 	if err == nil && checkpoint != nil {
 		err = batch.Set(checkpointKey(tenant), checkpoint, nil)
@@ -136,6 +141,7 @@ func (s *pebbleStore) get(key []byte) ([]byte, error) {
 	if s.closed {
 		return nil, ErrClosed
 	}
+
 	value, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, ErrNotFound
@@ -158,6 +164,7 @@ func (s *pebbleStore) close() error {
 	}
 	s.closeMu.Lock()
 	defer s.closeMu.Unlock()
+
 	s.closed = true
 	if err := s.db.Close(); err != nil {
 		return fmt.Errorf("close table: %w", err)
@@ -171,15 +178,18 @@ func (s *pebbleStore) scan(lower, upper []byte, visit func(key, value []byte) (b
 	if s.closed {
 		return ErrClosed
 	}
+
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return fmt.Errorf("scan table: %w", err)
 	}
+
 	for ok := it.Last(); ok; ok = it.Prev() {
 		value, err := it.ValueAndErr()
 		if err != nil {
 			return errors.Join(fmt.Errorf("scan table: %w", err), it.Close())
 		}
+
 		more, err := visit(it.Key(), value)
 		if err != nil {
 			return errors.Join(err, it.Close())
@@ -199,10 +209,12 @@ func dropOldest(batch *pebble.Batch, tenant string, n int) error {
 	if n <= 0 {
 		return nil
 	}
+
 	it, err := batch.NewIter(&pebble.IterOptions{LowerBound: key(tenant, ""), UpperBound: key(tenant, maxID)})
 	if err != nil {
 		return err
 	}
+
 	for ok := it.First(); ok && n > 0 && err == nil; ok, n = it.Next(), n-1 {
 		err = batch.Delete(it.Key(), nil)
 	}

@@ -53,6 +53,7 @@ func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) e
 		if err != nil {
 			return fmt.Errorf("put %s: %w", id, err)
 		}
+
 		changes[id] = change{value: value, deleted: !m.ProtoReflect().IsValid()}
 	}
 	return t.store.commit(tenant, changes, checkpoint, t.limit)
@@ -83,6 +84,7 @@ func (t *Table[T]) Get(tenant, id string) (T, error) {
 	if err != nil {
 		return zero, fmt.Errorf("get %s: %w", id, err)
 	}
+
 	m := t.newMessage()
 	if err := proto.Unmarshal(value, m); err != nil {
 		return zero, fmt.Errorf("get %s: %w", id, err)

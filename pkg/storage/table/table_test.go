@@ -66,9 +66,11 @@ func titles(rows []*diagnosisv1.Incident) (out []string) {
 func testListPaginatesNewestFirst(t *testing.T, open opener) {
 	tb := open(100)
 	defer func() { require.NoError(t, tb.Close()) }()
+
 	for i := range 5 {
 		put(t, tb, fmt.Sprintf("%02d", i), fmt.Sprint(i))
 	}
+
 	rows, next, err := tb.List("shop", "", 2, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"4", "3"}, titles(rows))
@@ -95,9 +97,11 @@ func testPutReplacesAndPersists(t *testing.T, open opener) {
 
 	tb = open(100)
 	defer func() { require.NoError(t, tb.Close()) }()
+
 	got, err := tb.Get("shop", "a")
 	require.NoError(t, err)
 	require.Equal(t, "second", got.GetTitle())
+
 	_, err = tb.Get("shop", "b")
 	require.ErrorIs(t, err, table.ErrNotFound)
 }
@@ -124,6 +128,7 @@ func testOldestRowsAreEvicted(t *testing.T, open opener) {
 func testTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T, open opener) {
 	tb := open(2)
 	put(t, tb, "0", "kept")
+
 	many := map[string]*diagnosisv1.Incident{"p1": {Title: "1"}, "p2": {Title: "2"}, "p3": {Title: "3"}}
 	require.NoError(t, tb.Commit("sho", many, []byte("position")))
 	require.NoError(t, tb.Close())
@@ -131,14 +136,17 @@ func testTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T, open opener) 
 	tb = open(2)
 	defer func() { require.NoError(t, tb.Close()) }()
 	require.Equal(t, []string{"sho", "shop"}, tb.Tenants())
+
 	for tenant, want := range map[string][]string{"sho": {"3", "2"}, "shop": {"kept"}, "bank": nil} {
 		rows, _, err := tb.List(tenant, "", 10, nil)
 		require.NoError(t, err)
 		require.Equal(t, want, titles(rows))
+
 		checkpoint, err := tb.Checkpoint(tenant)
 		require.NoError(t, err)
 		require.Equal(t, tenant == "sho", string(checkpoint) == "position")
 	}
+
 	_, err := tb.Get("shop", "3")
 	require.ErrorIs(t, err, table.ErrNotFound)
 }
@@ -165,6 +173,7 @@ func testDeletionsPersist(t *testing.T, open opener) {
 
 func list(t *testing.T, tb *incidents) []string {
 	t.Helper()
+
 	rows, _, err := tb.List("shop", "", 100, nil)
 	require.NoError(t, err)
 	return titles(rows)

@@ -27,6 +27,7 @@ func benchmarkAppend(b *testing.B, policy SyncPolicy, callers, size int) {
 	payload := make([]byte, size)
 	b.SetBytes(int64(size))
 	b.ReportAllocs()
+
 	ctx := context.Background()
 	b.ResetTimer()
 	var wg sync.WaitGroup
@@ -46,6 +47,7 @@ func benchmarkAppend(b *testing.B, policy SyncPolicy, callers, size int) {
 	}
 	wg.Wait()
 	b.StopTimer()
+
 	s := l.Stats()
 	require.Equal(b, uint64(b.N), s.Records)
 	b.ReportMetric(float64(s.Records)/float64(max(s.Syncs, 1)), "records/sync")

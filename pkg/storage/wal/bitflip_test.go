@@ -29,9 +29,11 @@ func fillFirstSegment(t *testing.T) (*memDisk, map[uint64]extent, []Record) {
 	d := newMemDisk()
 	l, err := open64KiB(d)
 	require.NoError(t, err)
+
 	for i := 0; l.Stats().Segments < 2; i++ {
 		mustAppend(t, l, i%4+1, strings.Repeat("x", 300+i*37%900))
 	}
+
 	m := model{log: l}
 	extents, records := m.extents(), mustReadAll(t, l, 1)
 	require.NoError(t, l.Close())
@@ -49,6 +51,7 @@ func TestBitFlipLosesAtMostOneRecord(t *testing.T) {
 	for part := range parts {
 		t.Run(fmt.Sprintf("part %d", part), func(t *testing.T) {
 			t.Parallel()
+
 			d := d.clone()
 			data := d.files[name].data
 			for bit := part * stride; bit < 8*len(data); bit += parts * stride {
@@ -63,6 +66,7 @@ func TestBitFlipLosesAtMostOneRecord(t *testing.T) {
 				if bit < 8*headerBytes {
 					want.Corruptions = 1
 				}
+
 				data[bit/8] ^= 1 << (bit % 8)
 				require.NoError(t, verifyRecovery(d, records, corrupted, want), "bit %d, in record %d", bit, corrupted)
 				data[bit/8] ^= 1 << (bit % 8)
@@ -78,10 +82,12 @@ func verifyRecovery(d *memDisk, records []Record, corrupted uint64, want Stats) 
 		return err
 	}
 	defer func() { _ = l.Close() }() // cannot fail on this disk
+
 	read, err := readAll(l, 1)
 	if err != nil {
 		return err
 	}
+
 	for _, r := range records {
 		switch {
 		case r.Position == corrupted:
@@ -91,11 +97,13 @@ func verifyRecovery(d *memDisk, records []Record, corrupted uint64, want Stats) 
 		case read[0].Position != r.Position || string(read[0].Data) != string(r.Data) || read[0].Total != r.Total:
 			return fmt.Errorf("read record %d, want %d", read[0].Position, r.Position)
 		}
+
 		read = read[1:]
 	}
 	if len(read) > 0 {
 		return fmt.Errorf("corrupt record %d was returned", read[0].Position)
 	}
+
 	s := l.Stats()
 	got := Stats{Corruptions: s.Corruptions, LostRecords: s.LostRecords, LostWeight: s.LostWeight}
 	if got != want || s.Segments != 2 || s.TornTails != 0 {

@@ -71,6 +71,7 @@ func (l *Log) lookup(name string) (*Checkpoint, error) {
 	if l.closed {
 		return nil, fmt.Errorf("checkpoint %s: %w", name, ErrClosed)
 	}
+
 	for _, c := range l.checkpoints {
 		if c.name == name {
 			return c, nil
@@ -94,6 +95,7 @@ func (l *Log) DeleteCheckpoint(name string) error {
 
 	l.releaseMu.Lock()
 	defer l.releaseMu.Unlock()
+
 	c, err := l.lookup(name)
 	if c == nil || err != nil {
 		return err
@@ -112,6 +114,7 @@ func (l *Log) DeleteCheckpoint(name string) error {
 			remaining = append(remaining, other)
 		}
 	}
+
 	l.checkpoints = remaining
 	l.mu.Unlock()
 	if err := errors.Join(c.file.close(), l.disk.Sync(), l.freeSegmentsLocked()); err != nil {
@@ -125,6 +128,7 @@ func (l *Log) DeleteCheckpoint(name string) error {
 func (l *Log) Checkpoints() []CheckpointStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	out := make([]CheckpointStats, len(l.checkpoints))
 	for i, c := range l.checkpoints {
 		out[i] = c.stats()
@@ -190,6 +194,7 @@ func (c *Checkpoint) canAdvance(position uint64) (bool, error) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	switch {
 	case l.closed:
 		return false, fmt.Errorf("release %d: %w", position, ErrClosed)
@@ -217,6 +222,7 @@ func parseCheckpointName(file string) (name string, ok bool) {
 	if file == checkpointFileName {
 		return "", true
 	}
+
 	name, ok = strings.CutPrefix(file, checkpointFileName+"-")
 	return name, ok && validCheckpointName(name)
 }

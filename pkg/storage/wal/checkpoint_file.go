@@ -24,6 +24,7 @@ func (s slot) encode() []byte {
 	b := make([]byte, headerBytes)
 	copy(b, checkpointMagic[:])
 	byteOrder.PutUint32(b[8:], version)
+
 	for i, v := range []uint64{s.id, s.sequence, s.released, s.last, s.total, s.assigned} {
 		byteOrder.PutUint64(b[16+8*i:], v)
 	}
@@ -35,6 +36,7 @@ func decodeSlot(b []byte) (slot, bool) {
 	if !checkBlock(b, checkpointMagic) {
 		return slot{}, false
 	}
+
 	at := func(i int) uint64 { return byteOrder.Uint64(b[16+8*i:]) }
 	return slot{id: at(0), sequence: at(1), released: at(2), last: at(3), total: at(4), assigned: at(5)}, true
 }
@@ -56,6 +58,7 @@ func (f *slotFile) create(s slot) error {
 	if err != nil {
 		return wrapFull(fmt.Errorf("create %s: %w", tmpName, err))
 	}
+
 	fresh := slotFile{disk: f.disk, name: f.name, file: created, sequence: f.sequence}
 	if err := errors.Join(fresh.write(s), fresh.sync()); err != nil {
 		return errors.Join(err, created.Close(), f.disk.Remove(tmpName))
@@ -66,6 +69,7 @@ func (f *slotFile) create(s slot) error {
 	if err := f.disk.Sync(); err != nil {
 		return errors.Join(err, created.Close())
 	}
+
 	err = f.close()
 	*f = fresh
 	return err
@@ -76,10 +80,12 @@ func (f *slotFile) write(s slot) error {
 	if f.broken {
 		return f.create(s)
 	}
+
 	s.sequence = f.sequence + 1
 	if _, err := f.file.WriteAt(s.encode(), int64(s.sequence%slotCount)*slotStride); err != nil {
 		return fmt.Errorf("write %s: %w", f.name, err)
 	}
+
 	f.sequence, f.unsynced = s.sequence, true
 	return nil
 }
@@ -92,6 +98,7 @@ func (f *slotFile) sync() error {
 		f.broken = true
 		return fmt.Errorf("sync %s: %w", f.name, err)
 	}
+
 	f.unsynced = false
 	return nil
 }
@@ -130,6 +137,7 @@ func (f *slotFile) read() (newest slot, ok bool, err error) {
 			newest, ok = s, true
 		}
 	}
+
 	f.sequence = newest.sequence
 	return newest, ok, nil
 }

@@ -13,6 +13,7 @@ func TestSlowestCheckpointRetainsSegments(t *testing.T) {
 	l := openMemory(t, d, Options{})
 	slow, err := l.Checkpoint("slow-1")
 	require.NoError(t, err)
+
 	for range 12 { // four per segment
 		mustAppend(t, l, 2, strings.Repeat("x", 960))
 	}
@@ -42,6 +43,7 @@ func TestCheckpointSurvivesRestart(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, round*4, m.Released())
 		require.Equal(t, round*12, m.Stats().ReleasedTotal)
+
 		for range 8 {
 			mustAppend(t, l, 3, strings.Repeat("x", 960))
 		}
@@ -69,14 +71,17 @@ func TestCorruptCheckpointRewindsToOldestRecord(t *testing.T) {
 	l := openMemory(t, d, Options{})
 	_, err := l.Checkpoint("hit")
 	require.NoError(t, err)
+
 	for range 12 {
 		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
 	require.NoError(t, l.Release(6))
 	require.NoError(t, l.Close())
+
 	for slot := range slotCount {
 		d.flip("checkpoint-hit", slot*slotStride+20, 1)
 	}
+
 	l = openMemory(t, d, Options{})
 	require.Equal(t, uint64(6), l.Released())
 	m, err := l.Checkpoint("hit")
@@ -98,12 +103,14 @@ func TestUnknownCheckpointVersionIsRejected(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	require.NoError(t, l.Close())
+
 	b := d.files[checkpointFileName].data
 	for at := 0; at < len(b); at += slotStride {
 		byteOrder.PutUint32(b[at+8:], version+1)
 		byteOrder.PutUint32(b[at+12:], blockChecksum(b[at:at+headerBytes]))
 	}
 	d.add("junk.tmp", nil)
+
 	before := slices.Clone(b)
 	o := modelOptions
 	require.NoError(t, o.normalize())
@@ -130,6 +137,7 @@ func TestReaderSeek(t *testing.T) {
 	for range 40 {
 		mustAppend(t, l, 1, strings.Repeat("x", 20<<10))
 	}
+
 	r := l.Reader(1)
 	for _, position := range []uint64{1, 30, 31, 7, 40, 12} {
 		r.Seek(position)
@@ -149,6 +157,7 @@ func TestReopenWithLowerMaxBytes(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{MaxBytes: 8 * 4096})
 	data := strings.Repeat("x", 3000) // one per segment
+
 	for range 8 {
 		mustAppend(t, l, 1, data)
 	}
@@ -166,6 +175,7 @@ func TestReopenWithLowerMaxBytes(t *testing.T) {
 func TestCheckpointRevealsLostTail(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 3 {
 		mustAppend(t, l, 5, "x")
 	}
@@ -180,9 +190,11 @@ func TestCheckpointRevealsLostTail(t *testing.T) {
 func TestCheckpointFileIsRecreatedAfterFailedSync(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 12 { // four per segment
 		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
+
 	broken := d.files[checkpointFileName]
 	d.withLock(func() { d.failSync = 1 })
 	require.ErrorIs(t, l.Release(6), errBroken)

@@ -55,6 +55,7 @@ func runScript(t *testing.T) *script {
 	var err error
 	s.checkpoints[1], err = s.log.Checkpoint("second")
 	require.NoError(t, err)
+
 	sizes := []int{700, 0, 1300, 513, 900, 60, 1, 1100, 400, 33, 1700, 800, 5, 250, 1200, 600}
 	for i, size := range sizes {
 		position := uint64(i + 1)
@@ -87,6 +88,7 @@ func (s *script) expectedAt(steps int) expectation {
 		if h.appended.Data != nil {
 			p.attempted[h.appended.Position] = h.appended
 		}
+
 		p.acked = max(p.acked, h.acked)
 		for i := range p.released {
 			p.released[i] = max(p.released[i], h.released[i])
@@ -101,28 +103,34 @@ func (e expectation) verify(d *memDisk) error {
 	if err := o.normalize(); err != nil {
 		return err
 	}
+
 	l, err := open(d, o)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = l.Close() }() // cannot fail on this disk
+
 	records, err := readAll(l, 1)
 	if err != nil {
 		return err
 	}
+
 	read := make(map[uint64]bool)
 	for _, r := range records {
 		want, ok := e.attempted[r.Position]
 		if !ok || string(want.Data) != string(r.Data) || want.Weight != r.Weight {
 			return fmt.Errorf("record %d has unexpected content (%d bytes)", r.Position, len(r.Data))
 		}
+
 		read[r.Position] = true
 	}
+
 	for position := min(e.released[0], e.released[1]) + 1; position <= e.acked; position++ {
 		if !read[position] {
 			return fmt.Errorf("acknowledged record %d is missing", position)
 		}
 	}
+
 	for i, m := range l.Checkpoints() {
 		if m.Released > e.released[i] {
 			return fmt.Errorf("checkpoint %q is at %d, want at most %d", m.Name, m.Released, e.released[i])
@@ -131,6 +139,7 @@ func (e expectation) verify(d *memDisk) error {
 	if s := l.Stats(); s.Corruptions+s.LostRecords+s.LostWeight > 0 {
 		return fmt.Errorf("unexpected corruption: %+v", s)
 	}
+
 	next, err := l.Append(context.Background(), 1, []byte("next"))
 	if err != nil {
 		return err
@@ -138,6 +147,7 @@ func (e expectation) verify(d *memDisk) error {
 	if next <= e.acked {
 		return fmt.Errorf("position %d was assigned after %d", next, e.acked)
 	}
+
 	for _, r := range records {
 		if next <= r.Position {
 			return fmt.Errorf("position %d was assigned after %d was read", next, r.Position)
@@ -155,6 +165,7 @@ func TestIntegrationCrashAtEveryByte(t *testing.T) {
 	for part := range parts {
 		t.Run(fmt.Sprintf("part %d", part), func(t *testing.T) {
 			t.Parallel()
+
 			before := newMemDisk()
 			for i, step := range journal {
 				p := s.expectedAt(i)

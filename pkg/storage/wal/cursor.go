@@ -32,6 +32,7 @@ func (s *segment) floorCursor(position uint64) cursor {
 	if position >= s.last {
 		return s.endCursor()
 	}
+
 	n, found := slices.BinarySearchFunc(s.index, position, func(p cursor, position uint64) int {
 		return cmp.Compare(p.position, position)
 	})
@@ -69,6 +70,7 @@ func (l *Log) locate(from cursor, position uint64) cursor {
 		defer l.mu.Unlock()
 		return cursor{position: position, total: l.total}
 	}
+
 	s := l.segments[l.findSegment(position)]
 	at := s.floorCursor(position)
 	if from.base == s.base && from.position > at.position {
@@ -78,14 +80,17 @@ func (l *Log) locate(from cursor, position uint64) cursor {
 	end := s.end
 	l.mu.Unlock()
 	defer l.unref(s)
+
 	sc := scanner{file: s.file, id: l.id, offset: at.offset, end: end, after: at.position}
 	for at.position < position {
 		h, ok := sc.step()
 		if !ok || h.position > position {
 			break
 		}
+
 		at = cursor{position: h.position, total: h.total, base: s.base, offset: sc.offset}
 	}
+
 	at.position = position // even if that record is corrupt or was skipped
 	return at
 }
@@ -98,6 +103,7 @@ func (l *Log) backlog(p cursor) (records uint64, bytes int64) {
 		if s.base == p.base {
 			from = p
 		}
+
 		records += max(s.last, from.position) - from.position
 		bytes += max(s.end, from.offset) - from.offset
 	}
@@ -110,12 +116,14 @@ func (l *Log) backlog(p cursor) (records uint64, bytes int64) {
 func (l *Log) PositionWithin(bytes int64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for i := len(l.segments) - 1; i >= 0; i-- {
 		s := l.segments[i]
 		if size := s.end - headerBytes; size <= bytes {
 			bytes -= size
 			continue
 		}
+
 		n := sort.Search(len(s.index), func(n int) bool { return s.end-s.index[n].offset <= bytes })
 		if n < len(s.index) {
 			return min(s.index[n].position, l.position)

@@ -49,6 +49,7 @@ func openDir(path string) (disk, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
 	}
+
 	dir, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -64,6 +65,7 @@ func (d osDir) List() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
 		if e.Type().IsRegular() {
@@ -79,6 +81,7 @@ func (d osDir) Create(name string, size int64) (file, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	allocate := diskspace.Allocate
 	if isSmallVolume(d.path, size) {
 		allocate = (*os.File).Truncate
@@ -145,6 +148,7 @@ func (f *osFile) appendZeros(parts [][]byte, n int64) [][]byte {
 	if f.zeros == nil {
 		f.zeros = make([]byte, zeroFillBytes/16)
 	}
+
 	f.zeroedTo += max(n, 0)
 	for ; n > 0; n -= int64(len(f.zeros)) {
 		parts = append(parts, f.zeros[:min(n, int64(len(f.zeros)))])

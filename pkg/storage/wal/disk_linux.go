@@ -34,16 +34,19 @@ func (v *vectors) write(f *os.File, parts [][]byte, at int64) error {
 			if i == 0 {
 				p = p[skip:]
 			}
+
 			entry := syscall.Iovec{Base: unsafe.SliceData(p)}
 			entry.SetLen(len(p))
 			list = append(list, entry)
 		}
+
 		*v = list
 		// The offset is passed as low and high words. On 64-bit platforms only the low word is
 		// used.
 		n, _, errno := syscall.Syscall6(syscall.SYS_PWRITEV, f.Fd(), uintptr(unsafe.Pointer(unsafe.SliceData(list))),
 			uintptr(len(list)), uintptr(at), uintptr(uint64(at)>>32), 0)
 		clear(list)
+
 		switch {
 		case errno == syscall.EINTR:
 			continue
@@ -52,6 +55,7 @@ func (v *vectors) write(f *os.File, parts [][]byte, at int64) error {
 		case n == 0:
 			return &os.PathError{Op: "write", Path: f.Name(), Err: io.ErrShortWrite}
 		}
+
 		at += int64(n)
 		for skip += int(n); len(parts) > 0 && skip >= len(parts[0]); parts = parts[1:] {
 			skip -= len(parts[0])

@@ -80,6 +80,7 @@ func (d *memDisk) apply(s step) error {
 		if !d.poweredOff && s.bytes > 0 {
 			s.do(d, min(d.tornBytes, s.bytes))
 		}
+
 		d.poweredOff = true
 		return errPowerLoss
 	}
@@ -105,6 +106,7 @@ func (d *memDisk) addPending(change dirChange) {
 func (d *memDisk) setFull(full bool) (previous bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	previous, d.full = d.full, full
 	return previous
 }
@@ -121,6 +123,7 @@ func (d *memDisk) Create(name string, size int64) (file, error) {
 	if d.full {
 		return nil, &fs.PathError{Op: "allocate", Path: name, Err: syscall.ENOSPC}
 	}
+
 	number := len(d.inodes)
 	err := d.apply(step{do: func(d *memDisk, _ int) {
 		size := change{at: int(size)}
@@ -180,6 +183,7 @@ func (f *memFile) change(at int, data []byte) error {
 		if data != nil {
 			c.data = data[:n]
 		}
+
 		f.data = c.apply(f.data, allSectors)
 		f.pending = append(f.pending, c)
 	}})
@@ -194,6 +198,7 @@ func (f *memFile) ReadAt(b []byte, at int64) (int, error) {
 	if at >= int64(len(f.data)) {
 		return 0, io.EOF
 	}
+
 	n := copy(b, f.data[at:])
 	if n < len(b) {
 		return n, io.EOF
@@ -204,6 +209,7 @@ func (f *memFile) ReadAt(b []byte, at int64) (int, error) {
 func (f *memFile) WriteAt(b []byte, at int64) (int, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
+
 	d := f.disk
 	if d.freeBytes >= 0 && len(b) > d.freeBytes {
 		n := d.freeBytes
@@ -243,6 +249,7 @@ func (f *memFile) Sync() error {
 	}
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
+
 	number, fails := f.number, f.disk.failSync > 0
 	err := f.disk.apply(step{do: func(d *memDisk, _ int) { d.inodes[number].flush(fails) }})
 	if err == nil && fails {

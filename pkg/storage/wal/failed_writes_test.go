@@ -52,13 +52,16 @@ func TestSequenceOfDiskFaults(t *testing.T) {
 
 	// The disk fills up partway through B and is still full on the retry.
 	d.withLock(func() { d.freeBytes = 300 })
+
 	_, err := l.Append(t.Context(), 1, []byte(strings.Repeat("B", 900)))
 	require.ErrorIs(t, err, ErrFull, "the error must be retryable")
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	d.withLock(func() { d.freeBytes = -1 })
+
 	for _, r := range []string{strings.Repeat("C", 900), strings.Repeat("D", 40000), strings.Repeat("E", 40000)} {
 		mustAppend(t, l, 1, r)
 	}
+
 	d, l = crashAndReopen(t, d, processCrash)
 	require.Equal(t, "ACDE", letters(t, l))
 	require.Zero(t, l.Stats().LostRecords)
@@ -75,9 +78,11 @@ func TestSequenceOfDiskFaults(t *testing.T) {
 
 	// Fail one fsync while writing F.
 	mustAppend(t, l, 1, "f")
+
 	active := d.files[segmentNames(d)[len(segmentNames(d))-1]]
 	d.withLock(func() { d.failSync = 1 })
 	mustAppend(t, l, 1, strings.Repeat("F", 100))
+
 	segment := segmentNames(d)[len(segmentNames(d))-1]
 	require.NotSame(t, active, d.files[segment], "a new segment")
 	require.True(t, active.pending[len(active.pending)-1].lost, "the old file is not synced again")
@@ -90,6 +95,7 @@ func TestSequenceOfDiskFaults(t *testing.T) {
 	d.withLock(func() { byteOrder.PutUint32(a.data[at+8:], 1<<31-1); byteOrder.PutUint32(a.durable[at+8:], 1<<31-1) })
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
+
 	d, l = crashAndReopen(t, d, processCrash)
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(8<<20))
@@ -106,6 +112,7 @@ func TestSequenceOfDiskFaults(t *testing.T) {
 	// Corrupt segments are quarantined on release, and the log remains usable.
 	p := mustAppend(t, l, 1, "H")
 	require.NoError(t, l.Release(p))
+
 	quarantined := len(d.quarantined())
 	require.Equal(t, l.Stats().Quarantined, uint64(quarantined))
 	require.GreaterOrEqual(t, quarantined, 2)

@@ -14,6 +14,7 @@ import (
 // openMemory opens a log with 4 KiB segments on d.
 func openMemory(t *testing.T, d *memDisk, o Options) *Log {
 	t.Helper()
+
 	o.SegmentBytes = 4096
 	require.NoError(t, o.normalize())
 	l, err := open(d, o)
@@ -51,6 +52,7 @@ func TestFailedSyncRotatesWithoutLoss(t *testing.T) {
 
 	first := d.files[segmentName(1)]
 	written := bytes.Clone(first.data)
+
 	for range 20 {
 		mustAppend(t, l, 1, strings.Repeat("x", 900))
 	}
@@ -60,6 +62,7 @@ func TestFailedSyncRotatesWithoutLoss(t *testing.T) {
 	require.Len(t, records, 23)
 	require.Equal(t, "during", string(records[1].Data))
 	require.NoError(t, l.Release(10))
+
 	for _, f := range d.files {
 		require.NotSame(t, first, f, "the segment must not become a spare")
 	}
@@ -71,12 +74,14 @@ func TestFailedSegmentIsNotRecycledAfterRestart(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	mustAppend(t, l, 1, "before")
+
 	first := d.files[segmentName(1)]
 	d.withLock(func() { d.failSync = 1 })
 	mustAppend(t, l, 1, "during")
 	require.NoError(t, l.Close())
 	l = openMemory(t, d, Options{})
 	require.NoError(t, l.Release(mustAppend(t, l, 1, "after")))
+
 	for name, f := range d.files {
 		require.NotSame(t, first, f, name)
 	}
@@ -87,6 +92,7 @@ func TestAppendFailsUntilDiskRecovers(t *testing.T) {
 	l := openMemory(t, d, Options{})
 	mustAppend(t, l, 1, "a")
 	d.withLock(func() { d.failSync = 1 << 20 })
+
 	for range 3 {
 		_, err := l.Append(t.Context(), 1, []byte("rejected"))
 		require.ErrorIs(t, err, errBroken)
@@ -104,6 +110,7 @@ func TestFullDiskReturnsErrFull(t *testing.T) {
 	data := strings.Repeat("x", 3000)
 	mustAppend(t, l, 1, data)
 	d.withLock(func() { d.full = true })
+
 	_, err := l.Append(t.Context(), 1, []byte(data))
 	require.ErrorIs(t, err, ErrFull)
 	require.ErrorIs(t, err, syscall.ENOSPC)
@@ -115,6 +122,7 @@ func TestFullDiskReturnsErrFull(t *testing.T) {
 func TestCorruptionIsCountedAndQuarantined(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 12 { // four per segment
 		mustAppend(t, l, 5, strings.Repeat("x", 960))
 	}
@@ -148,6 +156,7 @@ func TestCorruptionIsCountedAndQuarantined(t *testing.T) {
 func TestMissingSegmentIsCounted(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 12 { // four per segment
 		mustAppend(t, l, 3, strings.Repeat("x", 960))
 	}
@@ -163,11 +172,13 @@ func TestMissingSegmentIsCounted(t *testing.T) {
 func TestUnreadableSegmentIsRetained(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 3 { // one per segment
 		mustAppend(t, l, 2, strings.Repeat("x", 3000))
 	}
 	require.NoError(t, l.Close())
 	d.flip(segmentName(1), headerBytes, recordHeaderBytes)
+
 	for range 2 {
 		l = openMemory(t, d, Options{})
 		require.Equal(t, uint64(1), l.Stats().LostRecords)
@@ -181,10 +192,12 @@ func TestUnreadableSegmentIsRetained(t *testing.T) {
 func TestReaderSkipsCorruptionAfterOpen(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for _, data := range []string{"a", "b", "c"} {
 		mustAppend(t, l, 1, data)
 	}
 	d.flip(segmentName(1), headerBytes+int(recordSize(1))+recordHeaderBytes, 1) // the payload of b
+
 	records := mustReadAll(t, l, 1)
 	require.Len(t, records, 2)
 	require.Equal(t, uint64(3), records[1].Position)
@@ -195,6 +208,7 @@ func TestCheckpointSurvivesLossOfEitherSlot(t *testing.T) {
 	for slot := range slotCount {
 		d := newMemDisk()
 		l := openMemory(t, d, Options{})
+
 		for range 3 {
 			mustAppend(t, l, 1, "x")
 		}
@@ -212,6 +226,7 @@ func TestCheckpointSurvivesLossOfEitherSlot(t *testing.T) {
 func TestPositionsContinueAfterAllSegmentsAreLost(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
+
 	for range 3 {
 		mustAppend(t, l, 7, "x")
 	}
@@ -228,6 +243,7 @@ func TestFailedIntervalSyncAbandonsSegment(t *testing.T) {
 	mustAppend(t, l, 1, strings.Repeat("x", 3000))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	_, err := l.Reader(1).Next(ctx)
 	require.ErrorIs(t, err, context.Canceled, "the record is not durable yet")
 	d.withLock(func() { d.failSync = 1 })

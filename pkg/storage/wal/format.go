@@ -45,6 +45,7 @@ func (h segmentHeader) encode() []byte {
 	b := make([]byte, headerBytes)
 	copy(b, segmentMagic[:])
 	byteOrder.PutUint32(b[8:], version)
+
 	for i, v := range []uint64{h.id, h.base, h.baseTotal, h.previous, h.previousEnd, uint64(h.records)<<32 | uint64(h.size/alignment)} {
 		byteOrder.PutUint64(b[16+8*i:], v)
 	}
@@ -56,6 +57,7 @@ func decodeSegmentHeader(b []byte) (segmentHeader, bool) {
 	if !checkBlock(b, segmentMagic) {
 		return segmentHeader{}, false
 	}
+
 	at := func(i int) uint64 { return byteOrder.Uint64(b[16+8*i:]) }
 	return segmentHeader{
 		id: at(0), base: at(1), baseTotal: at(2), previous: at(3), previousEnd: at(4),

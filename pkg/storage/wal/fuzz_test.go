@@ -16,6 +16,7 @@ func encodeSegment(payloads ...[]byte) []byte {
 		if err := r.init(1, [][]byte{p}, 1<<20, 0, 0); err != nil {
 			panic(err)
 		}
+
 		batch = append(batch, r)
 	}
 	var y layout
@@ -35,6 +36,7 @@ func FuzzScanner(f *testing.F) {
 		file := d.add(segmentName(1), data)
 		sc := scanner{file: file, id: fuzzID, offset: headerBytes, end: int64(len(data))}
 		last := uint64(0)
+
 		for {
 			r, ok := sc.next(0)
 			if !ok {
@@ -60,11 +62,13 @@ func FuzzOpen(f *testing.F) {
 		if v, ok := blockVersion(segment[:min(len(segment), headerBytes)], segmentMagic); ok && v != version {
 			t.Skip("unsupported format version")
 		}
+
 		for at := 0; at < len(checkpointData); at += slotStride {
 			if checkVersion(checkpointData[at:min(len(checkpointData), at+headerBytes)], checkpointMagic) != nil {
 				t.Skip("unsupported format version")
 			}
 		}
+
 		d := newMemDisk()
 		d.add(segmentName(1), segment)
 		d.add(checkpointFileName, checkpointData)
@@ -72,6 +76,7 @@ func FuzzOpen(f *testing.F) {
 		if l.Stats().Position > 1<<62 {
 			t.Skip("position would overflow")
 		}
+
 		p := mustAppend(t, l, 1, "new")
 		records := mustReadAll(t, l, p)
 		require.Len(t, records, 1)

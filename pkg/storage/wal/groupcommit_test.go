@@ -15,8 +15,10 @@ const syncTime = time.Millisecond
 // openWithSyncLatency must be called inside a synctest bubble.
 func openWithSyncLatency(t *testing.T) *Log {
 	t.Helper()
+
 	o := Options{SegmentBytes: 1 << 16}
 	require.NoError(t, o.normalize())
+
 	d := newMemDisk()
 	d.onSync = func() { <-time.After(syncTime) }
 	l, err := open(d, o)
@@ -47,6 +49,7 @@ func TestSingleAppenderDoesNotLinger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openWithSyncLatency(t)
 		start := time.Now()
+
 		for range 100 {
 			_, err := l.Append(t.Context(), 1, []byte("record"))
 			require.NoError(t, err)
@@ -69,7 +72,9 @@ func TestGroupCommitLingersOnceAfterAppendersStop(t *testing.T) {
 			}
 			wg.Wait()
 		}
+
 		start := time.Now()
+
 		for range 10 {
 			_, err := l.Append(t.Context(), 1, []byte("record"))
 			require.NoError(t, err)

@@ -26,6 +26,7 @@ func appendUntilKilled(dir string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+
 	lines := make(chan string)
 	for g := range 4 {
 		go func() {
@@ -40,6 +41,7 @@ func appendUntilKilled(dir string) int {
 			}
 		}()
 	}
+
 	for line := range lines {
 		fmt.Println(line)
 	}
@@ -53,6 +55,7 @@ func TestAcknowledgedRecordsSurviveKill(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv(killCyclesEnv)); err == nil {
 		cycles = n
 	}
+
 	for range cycles {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), childDirEnv+"="+dir)
@@ -60,6 +63,7 @@ func TestAcknowledgedRecordsSurviveKill(t *testing.T) {
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())
+
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
 			p, data, complete := strings.Cut(lines.Text(), " ")
@@ -73,14 +77,17 @@ func TestAcknowledgedRecordsSurviveKill(t *testing.T) {
 				acknowledged[position] = data
 			}
 		}
+
 		_ = cmd.Wait() // it was killed
 	}
+
 	l := openLog(t, dir, Options{SegmentBytes: 64 << 10})
 	read := make(map[uint64]string)
 	for _, rec := range mustReadAll(t, l, 1) {
 		read[rec.Position] = string(rec.Data)
 	}
 	require.Len(t, acknowledged, 100*cycles)
+
 	for p, data := range acknowledged {
 		require.Equal(t, data, read[p], "record %d", p)
 	}

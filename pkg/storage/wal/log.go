@@ -80,10 +80,12 @@ func Open(dir string, o Options) (*Log, error) {
 	if err := o.normalize(); err != nil {
 		return nil, fmt.Errorf("open WAL %s: %w", dir, err)
 	}
+
 	d, err := openDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("open WAL %s: %w", dir, err)
 	}
+
 	o.noSpares = isSmallVolume(dir, o.SegmentBytes)
 	l, err := open(d, o)
 	if err != nil {
@@ -106,11 +108,13 @@ func open(d disk, o Options) (*Log, error) {
 		for _, s := range l.segments {
 			err = errors.Join(err, s.file.Close())
 		}
+
 		for _, c := range l.checkpoints {
 			err = errors.Join(err, c.file.close())
 		}
 		return nil, err
 	}
+
 	w := &writer{log: l, next: next, total: l.total}
 	go w.run()
 	return l, nil
@@ -143,12 +147,14 @@ func (l *Log) append(ctx context.Context, weight int, parts [][]byte, summed int
 	if !l.queue.add(r) {
 		return 0, fmt.Errorf("append %d bytes: %w", r.length, ErrClosed)
 	}
+
 	select {
 	case err = <-r.done:
 	case <-ctx.Done():
 		if l.queue.remove(r) {
 			return 0, fmt.Errorf("append %d bytes: %w", r.length, ctx.Err())
 		}
+
 		err = <-r.done
 	}
 	if err != nil {
@@ -171,6 +177,7 @@ func (l *Log) ID() uint64 { return l.id }
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := l.stats
 	s.Bytes, s.Segments, s.Spares = l.bytes(), len(l.segments), len(l.spares)
 	s.Position, s.Total, s.Released = l.position, l.total, l.defaultCheckpoint.cursor.position
@@ -183,6 +190,7 @@ func (l *Log) bytes() int64 {
 	for _, s := range l.segments {
 		n += s.size
 	}
+
 	for _, s := range l.spares {
 		n += s.size
 	}
@@ -197,6 +205,7 @@ func (l *Log) Close() error {
 		l.mu.Unlock()
 		return nil
 	}
+
 	l.closed = true
 	l.mu.Unlock()
 	close(l.quit)
@@ -208,15 +217,18 @@ func (l *Log) Close() error {
 	segments, checkpoints := l.segments, l.checkpoints
 	l.reserved = 0 // the last assigned position is now known exactly
 	slots := make([]slot, 0, len(checkpoints))
+
 	for _, c := range checkpoints {
 		slots = append(slots, c.slot())
 	}
+
 	l.segments = nil
 	l.mu.Unlock()
 	var errs []error
 	for i, c := range checkpoints {
 		errs = append(errs, c.file.write(slots[i]), c.file.sync(), c.file.close())
 	}
+
 	for _, s := range segments {
 		errs = append(errs, l.retire(s))
 	}

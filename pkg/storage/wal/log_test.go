@@ -28,6 +28,7 @@ func openLog(t testing.TB, dir string, o Options) *Log {
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = 4096
 	}
+
 	l, err := Open(dir, o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
@@ -36,6 +37,7 @@ func openLog(t testing.TB, dir string, o Options) *Log {
 
 func mustAppend(t testing.TB, l *Log, weight int, data string) uint64 {
 	t.Helper()
+
 	p, err := l.Append(context.Background(), weight, []byte(data))
 	require.NoError(t, err)
 	return p
@@ -51,6 +53,7 @@ func mustReadAll(t require.TestingT, l *Log, from uint64) []Record {
 func readAll(l *Log, from uint64) (out []Record, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // Next still returns available records
+
 	r := l.Reader(from)
 	for {
 		rec, err := r.Next(ctx)
@@ -60,6 +63,7 @@ func readAll(l *Log, from uint64) (out []Record, err error) {
 		case err != nil:
 			return nil, err
 		}
+
 		out = append(out, rec)
 	}
 }
@@ -96,6 +100,7 @@ func TestPositionsContinueAfterFullRelease(t *testing.T) {
 		l, err := Open(dir, Options{SegmentBytes: 4096})
 		require.NoError(t, err)
 		require.Equal(t, round*20, l.Released())
+
 		for i := range uint64(20) {
 			require.Equal(t, round*20+i+1, mustAppend(t, l, 2, string(make([]byte, 900))))
 		}
@@ -119,6 +124,7 @@ func TestReaderBlocksUntilAppendOrClose(t *testing.T) {
 			err = fmt.Errorf("read %q", rec.Data)
 		}
 		got <- err
+
 		_, err = r.Next(t.Context())
 		got <- err
 	}()
@@ -153,6 +159,7 @@ func TestFullLogRejectsUntilRelease(t *testing.T) {
 	for range 6 {
 		mustAppend(t, l, 1, data)
 	}
+
 	_, err := l.Append(t.Context(), 1, []byte(data))
 	require.ErrorIs(t, err, ErrFull)
 	require.NoError(t, l.Release(1))
@@ -200,12 +207,14 @@ func TestUnknownSegmentVersionIsRejected(t *testing.T) {
 	l := openLog(t, dir, Options{})
 	mustAppend(t, l, 1, "x")
 	require.NoError(t, l.Close())
+
 	path := filepath.Join(dir, segmentName(1))
 	b, err := os.ReadFile(path)
 	require.NoError(t, err)
 	byteOrder.PutUint32(b[8:], version+1)
 	byteOrder.PutUint32(b[12:], blockChecksum(b[:headerBytes]))
 	require.NoError(t, os.WriteFile(path, b, 0o600))
+
 	_, err = Open(dir, Options{})
 	require.ErrorContains(t, err, "unsupported WAL format version 2, expected 1")
 }
@@ -226,10 +235,12 @@ func TestConcurrentAppends(t *testing.T) {
 						t.Error(err)
 						return
 					}
+
 					want[g][p] = data
 				}
 			})
 		}
+
 		read := make(chan int)
 		go func() {
 			r, n := l.Reader(1), 0
@@ -246,9 +257,11 @@ func TestConcurrentAppends(t *testing.T) {
 		l = openLog(t, dir, Options{SegmentBytes: 64 << 10})
 		records := mustReadAll(t, l, 1)
 		require.Len(t, records, 800)
+
 		for i, rec := range records {
 			require.Equal(t, uint64(i+1), rec.Position)
 			require.Equal(t, uint64(i+1), rec.Total)
+
 			for _, m := range want {
 				if data, ok := m[rec.Position]; ok {
 					require.Equal(t, data, string(rec.Data))

@@ -31,8 +31,10 @@ func (m *model) open(t *rapid.T) {
 	require.NoError(t, o.normalize())
 	l, err := open(m.disk, o)
 	require.NoError(t, err)
+
 	m.log = l
 	m.openCheckpoint(t)
+
 	for p := range m.acked { // recovery may advance a checkpoint only over unassigned positions
 		require.False(t, m.released < p && p <= l.Released(), "the default checkpoint skipped record %d", p)
 		require.False(t, m.second < p && p <= m.other.Released(), "the second checkpoint skipped record %d", p)
@@ -95,6 +97,7 @@ func (m *model) check(t *rapid.T) {
 	if m.corrupt {
 		return
 	}
+
 	for p := range m.acked {
 		require.True(t, p <= min(m.released, m.second) || read[p], "acknowledged record %d is missing", p)
 	}
@@ -162,9 +165,11 @@ func TestCorruptionLosesOnlyAffectedRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{disk: newMemDisk(), acked: make(map[uint64]Record), failed: make(map[string]bool)}
 		m.open(t)
+
 		for range rapid.IntRange(1, 40).Draw(t, "records") {
 			m.append(t)
 		}
+
 		extents := m.extents()
 		require.NoError(t, m.log.Close())
 
@@ -180,14 +185,17 @@ func TestCorruptionLosesOnlyAffectedRecords(t *testing.T) {
 				f.data[i] ^= 0x55
 			}
 		}
+
 		m.corrupt = true
 		m.open(t)
 		defer func() { require.NoError(t, m.log.Close()) }()
 		m.check(t)
+
 		read := make(map[uint64]bool)
 		for _, r := range mustReadAll(t, m.log, 1) {
 			read[r.Position] = true
 		}
+
 		for p, s := range extents {
 			corrupted := s.name == name && int64(from) < s.end && int64(to) > s.start
 			require.True(t, corrupted || read[p], "intact record %d at %s offset %d is missing", p, s.name, s.start)

@@ -37,6 +37,7 @@ func (s *SyncPolicy) UnmarshalText(text []byte) error {
 	if i < 0 {
 		return fmt.Errorf("sync policy must be always, interval or none, got %q", text)
 	}
+
 	*s = SyncPolicy(i)
 	return nil
 }
@@ -74,6 +75,7 @@ func (o *Options) normalize() error {
 	if o.quarantineWarnBytes == 0 {
 		o.quarantineWarnBytes = 1 << 30
 	}
+
 	capacity := o.SegmentBytes - headerBytes - recordHeaderBytes - terminatorBytes - alignment
 	if o.MaxRecordBytes == 0 {
 		o.MaxRecordBytes = int(min(capacity, 1<<30))

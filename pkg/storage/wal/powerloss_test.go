@@ -40,10 +40,12 @@ func randomCrash(rng *rand.Rand) crashMode {
 func (d *memDisk) crash(mode crashMode) *memDisk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	names := maps.Clone(d.synced)
 	for _, change := range d.pending[:mode.dirChanges(len(d.pending))] {
 		change(names, d.inodes)
 	}
+
 	after := newMemDisk()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		after.add(name, names[name].afterCrash(mode))
@@ -59,6 +61,7 @@ func (f *memFile) afterCrash(mode crashMode) []byte {
 		} else if mode.prefix(1) == 0 {
 			continue
 		}
+
 		data = c.apply(data, mode.sector)
 	}
 	return data
@@ -72,8 +75,10 @@ func (f *memFile) flush(fails bool) {
 			rest = append(rest, c)
 			continue
 		}
+
 		f.durable = c.apply(f.durable, allSectors)
 	}
+
 	f.pending = rest
 }
 
@@ -88,12 +93,14 @@ func (c change) apply(data []byte, allowed func(number int) bool) []byte {
 	if len(c.data) > 0 && c.at+len(c.data) > len(data) {
 		data = append(data, make([]byte, c.at+len(c.data)-len(data))...)
 	}
+
 	for from := 0; from < len(c.data); {
 		number := (c.at + from) / sector
 		to := min((number+1)*sector-c.at, len(c.data))
 		if allowed(number) {
 			copy(data[c.at+from:], c.data[from:to])
 		}
+
 		from = to
 	}
 	return data
@@ -102,6 +109,7 @@ func (c change) apply(data []byte, allowed func(number int) bool) []byte {
 func (d *memDisk) clone() *memDisk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	clone := newMemDisk()
 	clone.pending = slices.Clone(d.pending)
 	for _, f := range d.inodes {
@@ -109,9 +117,11 @@ func (d *memDisk) clone() *memDisk {
 			disk: clone, number: f.number, data: slices.Clone(f.data), durable: slices.Clone(f.durable), pending: slices.Clone(f.pending),
 		})
 	}
+
 	for name, f := range d.files {
 		clone.files[name] = clone.inodes[f.number]
 	}
+
 	for name, f := range d.synced {
 		clone.synced[name] = clone.inodes[f.number]
 	}

@@ -16,6 +16,7 @@ import (
 func (d *memDisk) quarantined() map[string][]byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	all := map[string][]byte{}
 	for name, f := range d.files {
 		if isQuarantined(name) {
@@ -28,6 +29,7 @@ func (d *memDisk) quarantined() map[string][]byte {
 func (d *memDisk) size() (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, f := range d.files {
 		n += len(f.data)
 	}
@@ -46,8 +48,10 @@ func crashDuringAppend(t *testing.T, d *memDisk, releases bool, rng *rand.Rand, 
 		require.NoError(t, l.Release(last))
 	}
 	d.withLock(func() { d.stepsLeft, d.tornBytes = 0, rng.IntN(1400) })
+
 	_, err = l.Append(t.Context(), 1, []byte(strings.Repeat("torn", 350)))
 	require.Error(t, err)
+
 	_ = l.Close() // fails after the power loss
 	return d.crash(w)
 }
@@ -72,6 +76,7 @@ func TestCrashLoopDoesNotFillLog(t *testing.T) {
 	for range 100 { // 16 untrimmed segments would fill the log
 		d = crashDuringAppend(t, d, false, rng, crashMode{keepAll, keepAll, allSectors})
 	}
+
 	l := openMemory(t, d, Options{MaxBytes: modelOptions.MaxBytes})
 	require.Len(t, mustReadAll(t, l, 1), 100)
 }
@@ -83,6 +88,7 @@ func TestQuarantinedSegmentsAreNeverOverwritten(t *testing.T) {
 		if i == 20 { // recreate the log so that positions are reused
 			d.withLock(func() { maps.DeleteFunc(d.files, func(name string, _ *memFile) bool { return !isQuarantined(name) }) })
 		}
+
 		l := openMemory(t, d, Options{})
 		first := mustAppend(t, l, 1, fmt.Sprint("hit ", i))
 		mustAppend(t, l, 1, "next")
@@ -96,6 +102,7 @@ func TestQuarantinedSegmentsAreNeverOverwritten(t *testing.T) {
 		require.NoError(t, l.Release(mustAppend(t, l, 1, "last")))
 		require.NoError(t, l.Close())
 	}
+
 	got := map[string]bool{}
 	for _, data := range d.quarantined() {
 		got[string(data)] = true
@@ -114,6 +121,7 @@ func TestCorruptLastRecordIsQuarantined(t *testing.T) {
 	l = openMemory(t, d, Options{})
 	require.Equal(t, uint64(1), l.Stats().LostRecords)
 	require.NoError(t, l.Release(mustAppend(t, l, 1, "next")))
+
 	for _, data := range d.quarantined() {
 		require.Equal(t, corrupted, data)
 	}
@@ -137,6 +145,7 @@ func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
 		require.NoError(t, l.Close())
 	}
 	logs.Reset()
+
 	l := openMemory(t, d, o)
 	require.Contains(t, logs.String(), "bytes=12288 threshold=10000")
 	require.Len(t, d.quarantined(), 3)

@@ -25,6 +25,7 @@ func (r *request) init(weight int, parts [][]byte, limit, summed int, sum uint32
 	if weight < 0 {
 		return fmt.Errorf("append: weight must not be negative, got %d", weight)
 	}
+
 	r.length, r.sum, r.weight = 0, sum, uint64(weight)
 	for _, p := range parts {
 		r.length += len(p)
@@ -32,9 +33,11 @@ func (r *request) init(weight int, parts [][]byte, limit, summed int, sum uint32
 			return fmt.Errorf("append: %w: limit is %d bytes, got at least %d", ErrTooLarge, limit, r.length)
 		}
 	}
+
 	for _, p := range parts[summed:] {
 		r.sum = crc32.Update(r.sum, castagnoli, p)
 	}
+
 	r.parts = append(r.parts[:0], parts...)
 	return nil
 }
@@ -59,6 +62,7 @@ func (q *queue) add(r *request) bool {
 		q.mu.Unlock()
 		return false
 	}
+
 	q.waiting = append(q.waiting, r)
 	q.bytes += r.size()
 	q.mu.Unlock()
@@ -77,10 +81,12 @@ func (q *queue) wake() {
 func (q *queue) remove(r *request) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	i := slices.Index(q.waiting, r)
 	if i < 0 {
 		return false
 	}
+
 	q.waiting = slices.Delete(q.waiting, i, i+1)
 	q.bytes -= r.size()
 	return true
@@ -103,6 +109,7 @@ func (q *queue) length() int {
 func (q *queue) take(group []*request, bytes int64) []*request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	n := 0
 	for n < len(q.waiting) && bytes > 0 {
 		size := q.waiting[n].size()
@@ -110,6 +117,7 @@ func (q *queue) take(group []*request, bytes int64) []*request {
 		q.bytes -= size
 		n++
 	}
+
 	group = append(group[:0], q.waiting[:n]...)
 	q.waiting = slices.Delete(q.waiting, 0, n)
 	if len(q.waiting) > 0 {
@@ -122,9 +130,11 @@ func (q *queue) take(group []*request, bytes int64) []*request {
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.closed = true
 	for _, r := range q.waiting {
 		r.done <- ErrClosed
 	}
+
 	q.waiting, q.bytes = nil, 0
 }

@@ -32,11 +32,13 @@ func (w *workload) run(log *Log, appender int) {
 	if m, err := log.Checkpoint("second"); err == nil {
 		checkpoints[1] = m
 	}
+
 	for i := 0; ; i++ {
 		data := fmt.Sprintf("%d/%d/%d %s", w.seed, appender, i, strings.Repeat("x", rng.IntN(700)))
 		w.mu.Lock()
 		w.attempted[data] = struct{}{}
 		w.mu.Unlock()
+
 		p, err := log.Append(context.Background(), rng.IntN(5), []byte(data))
 		if err == nil {
 			w.acknowledge(p, data)
@@ -58,6 +60,7 @@ func (w *workload) acknowledge(p uint64, data string) {
 	if previous, ok := w.acked[p]; ok && w.err == nil {
 		w.err = fmt.Errorf("position %d was assigned to both %.20q and %.20q", p, previous, data)
 	}
+
 	w.acked[p] = data
 	w.highest = max(w.highest, p)
 }
@@ -79,14 +82,17 @@ func (w *workload) check(records []Record) error {
 	if w.err != nil {
 		return w.err
 	}
+
 	read := make(map[uint64]string)
 	for _, r := range records {
 		if _, ok := w.attempted[string(r.Data)]; !ok {
 			return fmt.Errorf("record %d has unexpected content %.20q", r.Position, r.Data)
 		}
+
 		read[r.Position] = string(r.Data)
 		w.highest = max(w.highest, r.Position)
 	}
+
 	for p, data := range w.acked {
 		previous, ok := read[p]
 		changed := ok && previous != data
@@ -114,6 +120,7 @@ func TestRepeatedPowerLossKeepsAcknowledgedRecords(t *testing.T) {
 			wg.Wait()
 			require.ErrorIs(t, log.Close(), errPowerLoss)
 		}
+
 		d = d.crash(randomCrash(rng))
 		log, err := open(d, memoryOptions(t))
 		require.NoError(t, err, "crash %d", l.seed)
@@ -155,9 +162,11 @@ func TestLossStatisticsAreExact(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 1))
 				d := newMemDisk()
 				l := openMemory(t, d, Options{})
+
 				for l.Stats().Segments < 4 || rng.IntN(3) > 0 {
 					mustAppend(t, l, rng.IntN(5), strings.Repeat("x", rng.IntN(900)))
 				}
+
 				before := mustReadAll(t, l, 1)
 				require.NoError(t, l.Close())
 				corrupt(rng, d)
@@ -165,12 +174,14 @@ func TestLossStatisticsAreExact(t *testing.T) {
 				l = openMemory(t, d, Options{})
 				after := mustReadAll(t, l, 1)
 				var want, got Stats
+
 				for _, r := range before {
 					if !slices.ContainsFunc(after, func(other Record) bool { return other.Position == r.Position }) {
 						want.LostRecords++
 						want.LostWeight += r.Weight
 					}
 				}
+
 				got.LostRecords, got.LostWeight = l.Stats().LostRecords, l.Stats().LostWeight
 				require.Equal(t, want, got)
 				require.Greater(t, mustAppend(t, l, 1, "next"), before[len(before)-1].Position)

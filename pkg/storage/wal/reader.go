@@ -57,6 +57,7 @@ func (r *Reader) Next(ctx context.Context) (Record, error) {
 				return Record{}, fmt.Errorf("read record %d: %w", r.next, ctx.Err())
 			}
 		}
+
 		f, ok := r.read(s, end)
 		r.log.unref(s)
 		if ok {
@@ -74,10 +75,12 @@ func (r *Reader) acquireSegment() (s *segment, end int64, more <-chan struct{}, 
 	if l.closed {
 		return nil, 0, nil, ErrClosed
 	}
+
 	at := r.base
 	if at == 0 {
 		at = r.next
 	}
+
 	for i := l.findSegment(at); i < len(l.segments); i++ {
 		s := l.segments[i]
 		if s.base != r.base {
@@ -131,6 +134,7 @@ func (l *Log) reportCorruption(s *segment, at int64) {
 		if s.corruptOffsets == nil {
 			s.corruptOffsets = make(map[int64]struct{})
 		}
+
 		s.corruptOffsets[at] = struct{}{}
 		s.corrupt = true
 		l.stats.Corruptions++

@@ -45,14 +45,17 @@ func TestTransientReadErrorsAreRetried(t *testing.T) {
 	require.NoError(t, o.normalize())
 	l, err := open(d, o)
 	require.NoError(t, err)
+
 	for range 100 {
 		mustAppend(t, l, 1, "record")
 	}
+
 	r := l.Reader(1)
 	for p := range uint64(100) {
 		if p == 50 {
 			d.failures.Store(2)
 		}
+
 		rec, err := r.Next(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, p+1, rec.Position)

@@ -17,10 +17,12 @@ func (l *Log) recoverFromDisk() (next uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	slots, err := l.openCheckpoints(names)
 	if err != nil {
 		return 0, err
 	}
+
 	headers, err := l.openSegments(names)
 	if err != nil {
 		return 0, err
@@ -39,12 +41,14 @@ func (l *Log) recoverFromDisk() (next uint64, err error) {
 	if len(l.segments) == 0 {
 		l.countLost(summary.last-min(summary.last, summary.released), 0)
 	}
+
 	l.position, l.newest = next-1, max(l.newest, summary.last)
 	if l.id == 0 {
 		if l.id, err = newID(); err != nil {
 			return 0, err
 		}
 	}
+
 	l.reserved = l.reservationLimit(next)
 	if err := l.restoreCheckpoints(slots); err != nil {
 		return 0, err
@@ -56,11 +60,13 @@ func (l *Log) recoverFromDisk() (next uint64, err error) {
 func (l *Log) openCheckpoints(names []string) ([]*slot, error) {
 	l.defaultCheckpoint = l.newCheckpoint("")
 	l.addCheckpoint(l.defaultCheckpoint)
+
 	for _, file := range names {
 		if name, ok := parseCheckpointName(file); ok && name != "" {
 			l.addCheckpoint(l.newCheckpoint(name))
 		}
 	}
+
 	slots := make([]*slot, len(l.checkpoints))
 	for i, c := range l.checkpoints {
 		if !slices.Contains(names, c.file.name) {
@@ -70,6 +76,7 @@ func (l *Log) openCheckpoints(names []string) ([]*slot, error) {
 		if c.file.file, err = l.disk.Open(c.file.name); err != nil {
 			return nil, err
 		}
+
 		s, ok, err := c.file.read()
 		if err != nil {
 			return nil, err
@@ -88,10 +95,12 @@ func (l *Log) openSegments(names []string) ([]*segmentHeader, error) {
 		if !ok {
 			continue
 		}
+
 		f, err := l.disk.Open(name)
 		if err != nil {
 			return nil, err
 		}
+
 		s := &segment{name: name, file: f, base: base, end: headerBytes, last: base - 1}
 		l.segments = append(l.segments, s)
 		if s.size, err = f.Size(); err != nil {
@@ -140,6 +149,7 @@ func (l *Log) openSpare(name string) error {
 	if err != nil {
 		return err
 	}
+
 	size, err := f.Size()
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
@@ -147,6 +157,7 @@ func (l *Log) openSpare(name string) error {
 	if !l.canRecycle(size) {
 		return l.disk.Remove(name)
 	}
+
 	l.spares = append(l.spares, spare{name, size})
 	return nil
 }
@@ -166,15 +177,18 @@ func (l *Log) summarizeCheckpoints(slots []*slot) checkpointSummary {
 			l.id = s.id
 		}
 	}
+
 	summary := checkpointSummary{released: ^uint64(0)}
 	for i, s := range slots {
 		if s == nil || s.id != l.id {
 			slots[i] = nil
 			continue
 		}
+
 		summary.last, summary.total, summary.assigned = max(summary.last, s.last), max(summary.total, s.total), max(summary.assigned, s.assigned)
 		summary.released = min(summary.released, s.released)
 	}
+
 	l.total = summary.total
 	return summary
 }
@@ -186,11 +200,13 @@ func (l *Log) restoreCheckpoints(slots []*slot) error {
 	if len(l.segments) > 0 {
 		start = l.segments[0].startCursor()
 	}
+
 	for i, c := range l.checkpoints {
 		c.cursor = start
 		if s := slots[i]; s != nil && s.released > start.position {
 			c.cursor = l.locate(start, min(s.released, l.position))
 		}
+
 		write := c.file.persist
 		if c.file.file == nil {
 			write = c.file.create

@@ -90,6 +90,7 @@ func (l *Log) syncCheckpointsLocked() error {
 		slots = append(slots, c.slot())
 	}
 	l.mu.Unlock()
+
 	for i, c := range checkpoints {
 		if err := c.file.persist(slots[i]); err != nil {
 			return err

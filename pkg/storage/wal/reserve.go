@@ -28,6 +28,7 @@ func (l *Log) reserve(next uint64) error {
 	if to == before {
 		return nil
 	}
+
 	err := l.syncCheckpoints()
 	if err == nil {
 		return nil

@@ -10,12 +10,14 @@ func TestPositionsAreNotReusedAfterPowerLoss(t *testing.T) {
 	for _, policy := range []SyncPolicy{SyncNone, SyncInterval} {
 		d := newMemDisk()
 		l := openMemory(t, d, Options{Sync: policy, SyncPeriod: 1 << 60})
+
 		for range 3 {
 			mustAppend(t, l, 2, "read but not durable")
 		}
 		if policy == SyncNone {
 			require.Len(t, mustReadAll(t, l, 1), 3)
 		}
+
 		after := d.crash(crashMode{keepNone, keepNone, allSectors})
 
 		l = openMemory(t, after, Options{})
@@ -39,9 +41,11 @@ func TestReservationIsRenewed(t *testing.T) {
 	l.reserved = 2 // nearly exhausted
 	l.mu.Unlock()
 	d.withLock(func() { d.failSync = 1 })
+
 	_, err := l.Append(t.Context(), 1, nil)
 	require.ErrorIs(t, err, errBroken)
 	mustAppend(t, l, 1, "begins a segment")
+
 	after := d.crash(crashMode{keepNone, keepNone, allSectors})
 	l = openMemory(t, after, Options{})
 	require.Greater(t, mustAppend(t, l, 1, ""), uint64(reservation))
@@ -53,6 +57,7 @@ func TestFailedWriteSyncsEarlierRecords(t *testing.T) {
 	mustAppend(t, l, 1, "a")
 	mustAppend(t, l, 1, "b")
 	d.withLock(func() { d.freeBytes = 10 })
+
 	_, err := l.Append(t.Context(), 1, make([]byte, 100))
 	require.ErrorIs(t, err, ErrFull)
 	require.Len(t, mustReadAll(t, l, 1), 2, "records acknowledged before the failed write must be synced")
@@ -68,6 +73,7 @@ func TestPositionGapIsNotLoss(t *testing.T) {
 	l := openMemory(t, d, Options{Sync: SyncNone})
 	mustAppend(t, l, 2, "a")
 	mustAppend(t, l, 3, "hit")
+
 	after := d.crash(crashMode{keepAll, keepAll, allSectors}) // unclean shutdown
 	l = openMemory(t, after, Options{})
 	require.Greater(t, mustAppend(t, l, 1, "after the gap"), uint64(reservation))

@@ -15,11 +15,13 @@ func (w *writer) rotate() error {
 	if err := l.reserve(w.next); err != nil {
 		return err
 	}
+
 	previous, replaced := l.predecessor(w.next)
 	h := segmentHeader{id: l.id, base: w.next, baseTotal: w.total, size: l.opts.SegmentBytes}
 	if previous != nil {
 		l.seal(&h, previous)
 	}
+
 	s, err := l.createSegment(h, replaced)
 	if errors.Is(wrapFull(err), ErrFull) { // released segments may not have been freed yet
 		l.warn(l.freeSegments(), segmentName(h.base))
@@ -32,11 +34,13 @@ func (w *writer) rotate() error {
 	if replaced != nil {
 		l.segments = l.segments[:len(l.segments)-1]
 	}
+
 	l.segments = append(l.segments, s)
 	l.mu.Unlock()
 	if replaced != nil {
 		l.warn(l.retire(replaced), replaced.name)
 	}
+
 	w.active, w.offset, w.synced = s, headerBytes, headerBytes
 	if previous != nil {
 		l.warn(l.trim(previous), previous.name)
@@ -49,6 +53,7 @@ func (w *writer) rotate() error {
 func (l *Log) predecessor(base uint64) (previous, replaced *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	n := len(l.segments)
 	if n > 0 && l.segments[n-1].base == base {
 		n--
@@ -64,6 +69,7 @@ func (l *Log) predecessor(base uint64) (previous, replaced *segment) {
 func (l *Log) seal(h *segmentHeader, previous *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	h.previous, h.previousEnd = previous.base, uint64(previous.end)
 	h.records = uint32(previous.last + 1 - previous.base)
 }
@@ -76,6 +82,7 @@ func (l *Log) createSegment(h segmentHeader, replaced *segment) (*segment, error
 	if err != nil {
 		return nil, err
 	}
+
 	undo := func(err error) (*segment, error) {
 		return nil, errors.Join(err, f.Close(), l.disk.Remove(tmpName))
 	}

@@ -45,6 +45,7 @@ func parseSegmentName(name string) (base uint64, ok bool) {
 	if !ok || len(digits) != 16 {
 		return 0, false
 	}
+
 	base, err := strconv.ParseUint(digits, 16, 64)
 	return base, err == nil && base > 0
 }
@@ -96,6 +97,7 @@ func (s *scanner) next(from uint64) (scannedRecord, bool) {
 		if h.position < from {
 			continue
 		}
+
 		at := s.offset - h.size()
 		payload := s.buf
 		switch {
@@ -104,6 +106,7 @@ func (s *scanner) next(from uint64) (scannedRecord, bool) {
 		case cap(payload) < int(h.length):
 			payload = make([]byte, h.length)
 		}
+
 		payload = payload[:h.length]
 		err := s.readAt(payload, at+recordHeaderBytes)
 		if err != nil || crc32.Checksum(payload, castagnoli) != h.payloadChecksum {
@@ -128,6 +131,7 @@ func (s *scanner) step() (recordHeader, bool) {
 			return recordHeader{}, false // the second read of the header failed
 		}
 	}
+
 	s.offset += h.size()
 	s.after, s.lastHeader = h.position, h
 	return h, true
@@ -164,6 +168,7 @@ func (s *scanner) search() (int64, bool) {
 		if err := s.readAt(w, from); err != nil {
 			continue // treat an unreadable block as corrupt
 		}
+
 		for i := 0; i+recordHeaderBytes <= len(w) && i < searchBytes; i += alignment {
 			if byteOrder.Uint32(w[i:]) != recordMarker {
 				continue

@@ -146,6 +146,7 @@ func (l *Log) countMissing(s *segment, h *segmentHeader, from cursor, summary ch
 	if h.previous == 0 || h.previousLast() <= from.position {
 		return // no segment is missing, or it was released and a power loss restored an older one
 	}
+
 	records := h.previousLast() - from.position
 	l.stats.Corruptions++
 	l.countLost(records, h.baseTotal-min(h.baseTotal, from.total))
@@ -174,9 +175,11 @@ func (c *lossCounter) advanceTo(position, total uint64) {
 	if position <= c.position {
 		return
 	}
+
 	c.lostRecords += position - c.position
 	if c.totalKnown {
 		c.lostWeight += total - min(total, c.total)
 	}
+
 	c.position, c.total = position, max(c.total, total)
 }

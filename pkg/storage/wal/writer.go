@@ -34,8 +34,10 @@ func (w *writer) run() {
 	if w.log.opts.Sync == SyncInterval {
 		t := time.NewTicker(w.log.opts.SyncPeriod)
 		defer t.Stop()
+
 		tick = t.C
 	}
+
 	for {
 		select {
 		case <-w.log.queue.notify:
@@ -62,8 +64,10 @@ func (w *writer) waitForGroup() {
 	if w.log.opts.Sync != SyncAlways || q.groupReady(w.expected) {
 		return
 	}
+
 	timer := time.NewTimer(linger)
 	defer timer.Stop()
+
 	for !q.groupReady(w.expected) {
 		select {
 		case <-q.notify:
@@ -86,10 +90,12 @@ func (w *writer) commit(group []*request) {
 		if err != nil {
 			n = len(group)
 		}
+
 		w.expected = len(group) + w.log.queue.length() // count before the completed appenders enqueue again
 		for _, r := range group[:n] {
 			r.done <- err
 		}
+
 		group = group[n:]
 	}
 }
@@ -101,6 +107,7 @@ func (w *writer) fit(group []*request) (int, error) {
 			return 0, err
 		}
 	}
+
 	offset := w.offset + terminatorBytes
 	for i, r := range group {
 		if offset += r.size(); offset > w.log.opts.SegmentBytes {
@@ -114,6 +121,7 @@ func (w *writer) fit(group []*request) (int, error) {
 func (w *writer) store(batch []*request) error {
 	w.layout.set(w.log.id, w.next-1, w.total, batch)
 	defer w.layout.reset()
+
 	err := w.write(len(batch))
 	if err == nil {
 		return nil
@@ -134,21 +142,27 @@ func (w *writer) write(records int) error {
 	if err := w.active.file.WriteParts(w.layout.parts, w.offset); err != nil {
 		return fmt.Errorf("write %s at %d: %w", w.active.name, w.offset, err)
 	}
+
 	l, start, last := w.log, w.offset, w.layout.last
 	if l.opts.Sync == SyncAlways {
 		if err := w.active.file.Sync(); err != nil {
 			return fmt.Errorf("sync %s: %w", w.active.name, err)
 		}
+
 		w.synced = start + w.layout.bytes
 	}
+
 	w.offset, w.next, w.total = start+w.layout.bytes, last.position+1, last.total
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.stats.Records += uint64(records)
+
 	for _, p := range w.layout.cursors {
 		p.base, p.offset = w.active.base, start+p.offset
 		w.active.addToIndex(p)
 	}
+
 	switch l.opts.Sync {
 	case SyncAlways:
 		l.stats.Syncs++
@@ -177,6 +191,7 @@ func (w *writer) syncPending() {
 	if w.active == nil || w.synced == w.offset {
 		return
 	}
+
 	err := w.active.file.Sync()
 	w.synced = w.offset
 	w.log.mu.Lock()
@@ -202,6 +217,7 @@ func (w *writer) abandon(err error) {
 	l.opts.Log.Error("abandoned WAL segment after I/O error", "file.name", w.active.name, "error", err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	w.active.failed = true
 	l.stats.SyncFailures++
 	w.active = nil

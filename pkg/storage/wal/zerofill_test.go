@@ -17,6 +17,7 @@ func TestWritePartsZeroFillsAhead(t *testing.T) {
 		f, err := d.Create("file", size)
 		require.NoError(rt, err)
 		defer f.Close()
+
 		want, at := make([]byte, size), int64(0)
 		for left := rapid.IntRange(1, 20).Draw(rt, "writes"); left > 0 && at < size; left-- {
 			n := min(rapid.Int64Range(1, zeroFillBytes).Draw(rt, "length"), size-at)
@@ -25,12 +26,14 @@ func TestWritePartsZeroFillsAhead(t *testing.T) {
 			require.NoError(rt, f.WriteParts([][]byte{part[:n/2], part[n/2:]}, at))
 			at += n
 		}
+
 		got := make([]byte, size)
 		_, err = f.ReadAt(got, 0)
 		require.NoError(rt, err)
 		if !bytes.Equal(want, got) {
 			rt.Fatalf("the file differs after %d bytes", at)
 		}
+
 		now, err := f.Size()
 		require.NoError(rt, err)
 		require.Equal(rt, size, now, "the file must not grow")

@@ -71,14 +71,17 @@ func Compare(a, b Trace) Comparison {
 				c.Gaps[side] += seg.End - seg.Start
 				continue
 			}
+
 			spent[seg.Span] += seg.End - seg.Start
 		}
+
 		for i := range s.nodes {
 			for _, span := range s.nodes[i].spans {
 				merged.nodes[s.nodes[i].merged].Path[side] += spent[span]
 			}
 		}
 	}
+
 	c.Nodes = merged.list()
 	return c
 }
@@ -126,6 +129,7 @@ func buildCallTree(t Trace) *callTree {
 			s.nodes[parent].spans = append(s.nodes[parent].spans, i)
 			continue
 		}
+
 		name := nodeName{t.Frame(i), t.Tree.Spans[i].Kind}
 		n, ok := known[nodeKey{parent, name}]
 		if !ok {
@@ -134,6 +138,7 @@ func buildCallTree(t Trace) *callTree {
 			s.nodes = append(s.nodes, node{name: name, parent: parent, depth: s.nodes[parent].depth + 1, partner: tree.None})
 			s.nodes[parent].children = append(s.nodes[parent].children, n)
 		}
+
 		at[i] = n
 		s.nodes[n].spans = append(s.nodes[n].spans, i)
 	}

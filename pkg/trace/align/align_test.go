@@ -83,6 +83,7 @@ func TestPairFollowsCallOrder(t *testing.T) {
 			if i == slow {
 				duration = 200
 			}
+
 			all, at = append(all, testSpan{uint64(i + 2), 1, "SELECT", at, at + duration}), at+duration
 		}
 		return trace(all...)
@@ -95,6 +96,7 @@ func TestTopDifferencesIncludesAncestors(t *testing.T) {
 	for i := range uint64(300) {
 		spans = append(spans, testSpan{2 + 2*i, 1, fmt.Sprint("call ", i), 10 * i, 10*i + 8}, testSpan{3 + 2*i, 2 + 2*i, "SELECT", 10 * i, 10*i + 2})
 	}
+
 	before := trace(spans...)
 	spans[400].end += 3
 	c := Compare(before, trace(spans...))
@@ -132,6 +134,7 @@ func TestPathTimesSumToDuration(t *testing.T) {
 			require.Len(t, tr.Tree.Spans, spans)
 			require.Equal(t, tr.Tree.End-tr.Tree.Start, duration)
 		}
+
 		for _, n := range Compare(traces[0], traces[0]).Nodes {
 			require.Equal(t, []any{n.Spans[0], n.Path[0], false}, []any{n.Spans[1], n.Path[1], n.Moved})
 		}
@@ -146,6 +149,7 @@ func large(n, names int) Trace {
 		if i%50 == 0 {
 			parent = uint64(i/100 + 1)
 		}
+
 		all = append(all, testSpan{uint64(i), parent, fmt.Sprint(i * 7 % names), uint64(i), uint64(2*n - i)})
 	}
 	return trace(all...)

@@ -10,19 +10,23 @@ import (
 func match(before, after *callTree) {
 	join := func(a, b int32) { before.nodes[a].partner, after.nodes[b].partner = b, a }
 	join(0, 0)
+
 	for queue := []int32{0}; len(queue) > 0; queue = queue[1:] {
 		a := queue[0]
 		b := before.nodes[a].partner
 		byName := make(map[nodeName]int32, len(after.nodes[b].children))
+
 		for _, d := range after.nodes[b].children {
 			byName[after.nodes[d].name] = d
 		}
+
 		for _, c := range before.nodes[a].children {
 			if d, ok := byName[before.nodes[c].name]; ok && after.nodes[d].partner == tree.None && before.nodes[c].partner == tree.None {
 				join(c, d)
 				queue = append(queue, c)
 			}
 		}
+
 		queue = append(queue, matchMoved(before, after, a, join)...)
 	}
 }
@@ -39,14 +43,17 @@ func matchMoved(before, after *callTree, a int32, join func(a, b int32)) (joined
 				byName[after.nodes[d].name] = append(byName[after.nodes[d].name], d)
 			}
 		}
+
 		same := byName[before.nodes[c].name]
 		for len(same) > 0 && before.nodes[c].partner == tree.None {
 			if after.pathUnmatched(same[0], b) {
 				join(c, same[0])
 				joined = append(joined, c)
 			}
+
 			same = same[1:]
 		}
+
 		byName[before.nodes[c].name] = same
 	}
 	return joined

@@ -21,6 +21,7 @@ func merge(before, after *callTree) *merged {
 		n.merged = m.add(before, n)
 		m.nodes[n.merged].Spans[0] = len(n.spans)
 	}
+
 	for i := range after.nodes {
 		n := &after.nodes[i]
 		if n.partner == tree.None {
@@ -28,6 +29,7 @@ func merge(before, after *callTree) *merged {
 			m.nodes[n.merged].Spans[1] = len(n.spans)
 			continue
 		}
+
 		partner := &before.nodes[n.partner]
 		n.merged = partner.merged
 		both := &m.nodes[n.merged]
@@ -48,6 +50,7 @@ func (m *merged) add(s *callTree, n *node) int32 {
 		created.Frame, created.Kind = n.name.Frame, n.name.kind
 		created.Depth = m.nodes[parent].Depth + 1
 	}
+
 	m.nodes = append(m.nodes, created)
 	m.children = append(m.children, nil)
 	return at
@@ -64,6 +67,7 @@ func (m *merged) list() []Node {
 			n.Depth--
 			list = append(list, n)
 		}
+
 		stack = append(stack, m.children[i]...)
 		slices.Reverse(stack[len(stack)-len(m.children[i]):])
 	}

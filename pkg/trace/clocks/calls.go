@@ -27,10 +27,12 @@ func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] 
 			if parent == tree.None || !t.Spans[i].Kind.Receives() || !t.Spans[parent].Kind.Sends() {
 				continue
 			}
+
 			client, server := t.Host(parent), t.Host(i)
 			if bytes.Equal(client, server) {
 				continue
 			}
+
 			c := call{client: parent, server: i}
 			var ok, serverOK bool
 			c.Client, ok = estimator.Host(client, now)

@@ -53,6 +53,7 @@ func (c Clocks) between(t *Trace, parent, i int32) skew.Offset {
 	if parent == tree.None {
 		return c[t.HostName(i)]
 	}
+
 	parentHost, host := t.HostName(parent), t.HostName(i)
 	if parentHost == host {
 		return skew.Zero()
@@ -77,6 +78,7 @@ func (c Clocks) Merge(other Clocks) Clocks {
 			from = combined
 		}
 	}
+
 	for host, o := range other {
 		if _, ok := c[host]; !ok {
 			c[host] = from.Add(o)
@@ -101,6 +103,7 @@ func (c Clocks) Align(t *Trace) (aligned *tree.Tree, guessed []int32) {
 	if !c.HasSkew() {
 		return t.Tree, nil
 	}
+
 	clocks := c.Order(t)
 	o := order.WithClocks(t.Tree, nil, clocks)
 	for _, m := range o.Moved {
@@ -108,6 +111,7 @@ func (c Clocks) Align(t *Trace) (aligned *tree.Tree, guessed []int32) {
 			guessed = append(guessed, m.Span)
 		}
 	}
+
 	spans := slices.Clone(t.Spans)
 	for i := range spans {
 		by := o.Shift(int32(i))

@@ -24,6 +24,7 @@ func (c Clocks) Guess(t *Trace) []HostOffset {
 	var guesses []HostOffset
 	all := Clocks{}
 	maps.Copy(all, c)
+
 	for queue := slices.Concat(t.Tree.Roots, t.Tree.Tops); len(queue) > 0; queue = append(queue[1:], t.Tree.Children(queue[0])...) {
 		i, host := queue[0], t.HostName(queue[0])
 		if _, ok := all[host]; ok {

@@ -138,6 +138,7 @@ func (c *Contrast) record(parent int32, kind Kind, service string, rest ...[]byt
 		prefix = len(key)
 		key = append(append(key, separator), part[:min(len(part), maxText)]...)
 	}
+
 	c.key = key
 	i, known := c.index[string(key)]
 	if !known {
@@ -145,13 +146,16 @@ func (c *Contrast) record(parent int32, kind Kind, service string, rest ...[]byt
 		if i == none {
 			return none, false
 		}
+
 		c.features[i].parent = parent
 	}
+
 	f, t := &c.features[i], &c.trace
 	f.depth = max(f.depth, t.depth)
 	if f.last == t.number {
 		return i, true
 	}
+
 	f.last = t.number
 	f.weight[t.set] += t.weight
 	f.square[t.set] += t.weight * t.weight
@@ -190,6 +194,7 @@ func (c *Contrast) groupFeatures() []group {
 		all.traces++
 		all.hash += splitMix64(uint64(n))
 	}
+
 	at := make(map[fingerprint]int)
 	var groups []group
 	for i := range c.features {
@@ -206,6 +211,7 @@ func (c *Contrast) groupFeatures() []group {
 			groups = append(groups, group{features: []int32{int32(i)}})
 		}
 	}
+
 	for _, g := range groups {
 		slices.SortFunc(g.features, c.compareGenerality)
 		slices.SortFunc(g.complement, c.compareGenerality)

@@ -48,6 +48,7 @@ func makeTrace(t testing.TB, n int, s scenario) Trace {
 		}
 	}
 	cart := []*tracev1.Span{span(2, 1, "get", 10, 900, text("flag", s.flag))}
+
 	for q := range max(s.queries, 1) {
 		at := uint64(20 + q*10)
 		cart = append(cart, span(byte(3+q), 2, "SELECT", at, at+5+s.slow))
@@ -56,6 +57,7 @@ func makeTrace(t testing.TB, n int, s scenario) Trace {
 		cart[0].Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "no cart"}
 		cart[0].Events = []*tracev1.Span_Event{{Name: "exception", Attributes: []*commonv1.KeyValue{text("exception.type", "Timeout")}}}
 	}
+
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{
 		from("front", []*tracev1.Span{span(1, 0, "GET", 0, 1000, text("request.id", fmt.Sprint(n)))}, text("region", s.region)),
 		from("cart", cart, text("service.version", s.version)),
@@ -92,6 +94,7 @@ func TestInjectedCauseRanksFirst(t *testing.T) {
 			c.Add(Selected, makeTrace(t, 2*n+1, s))
 		}
 	}
+
 	report := c.Report(0.05)
 	require.NotEmpty(t, report.Findings)
 	first := report.Findings[0]
@@ -112,6 +115,7 @@ func TestCooccurringFeaturesAreOneFinding(t *testing.T) {
 		s.broken = true
 		c.Add(Selected, makeTrace(t, 2*n+1, s))
 	}
+
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
 	require.Equal(t, []Feature{
@@ -133,6 +137,7 @@ func TestFrequenciesAreConditionalOnParent(t *testing.T) {
 			c.record(service, SpanAttribute, "pay", []byte("card"), []byte(pick(r, []float64{0.8, 0.2}[set], "old", "new")))
 		}
 	}
+
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 2)
 	require.ElementsMatch(t, []string{"pay", "pay card=old"}, []string{report.Findings[0].Features[0].String(), report.Findings[1].Features[0].String()})
@@ -145,6 +150,7 @@ func TestDeepestFailureComesFirst(t *testing.T) {
 	c := New()
 	for n := range 40 {
 		c.begin(Set(n%2), 1)
+
 		for depth, service := range []string{"front", "bank", "checkout"} {
 			c.trace.depth = []int{1, 3, 2}[depth]
 			at, _ := c.record(none, Service, service)
@@ -153,6 +159,7 @@ func TestDeepestFailureComesFirst(t *testing.T) {
 			}
 		}
 	}
+
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
 	require.Equal(t, "[bank POST fails checkout POST fails front POST fails]", fmt.Sprint(report.Findings[0].Features))
@@ -165,6 +172,7 @@ func TestOneFindingPerAttribute(t *testing.T) {
 		c.begin(set, 1)
 		c.record(none, SpanAttribute, "a", []byte("shard"), []byte(fmt.Sprint(10*int(set)+r.IntN(10))))
 	}
+
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
 	require.Equal(t, 19, report.Findings[0].Others)
@@ -179,9 +187,11 @@ func TestDetectsSelfTimeAndCallShifts(t *testing.T) {
 		s.queries, s.slow = 10+r.IntN(5), 4
 		c.Add(Selected, makeTrace(t, 2*n+1, s))
 	}
+
 	report := c.Report(0.05)
 	require.Empty(t, report.Findings)
 	require.Len(t, report.Shifts, 3)
+
 	names := func(s Shift) string { return fmt.Sprint(s.Frame, " ", s.Calls, " ", s.Selected > s.Baseline) }
 	require.ElementsMatch(t, []string{"cart SELECT false true", "cart get false false"}, []string{names(report.Shifts[0]), names(report.Shifts[1])})
 	calls := report.Shifts[2]
@@ -197,6 +207,7 @@ func TestHighCardinalityAttributeIsPartial(t *testing.T) {
 	for n := range maxValues + 10 {
 		c.Add(Set(n%2), makeTrace(t, n, scenario{region: fmt.Sprint(n % 2)}))
 	}
+
 	report := c.Report(0.05)
 	require.Equal(t, []Feature{{Kind: SpanAttribute, Service: "front", Name: "request.id"}}, report.Partial)
 	require.Len(t, report.Findings, 1)
@@ -249,6 +260,7 @@ func (c *Contrast) draw(r *rand.Rand, set Set, cause float64) {
 	if r.Float64() < 0.1 {
 		features, weight = append(features, drawn{"kept", "always"}), 1
 	}
+
 	for k := range 40 {
 		// Vary the cardinality.
 		features = append(features, drawn{fmt.Sprint("key", k), fmt.Sprint(int(math.Pow(r.Float64(), 2) * float64(2+k)))})
@@ -256,8 +268,10 @@ func (c *Contrast) draw(r *rand.Rand, set Set, cause float64) {
 	if r.Float64() < cause {
 		features = append(features, drawn{"cause", "yes"})
 	}
+
 	features = append(features, drawn{"follows", features[len(features)-1].value}, drawn{"id", fmt.Sprint(r.Uint64())})
 	c.begin(set, weight)
+
 	for _, f := range features {
 		c.record(none, SpanAttribute, "a", []byte(f.name), []byte(f.value))
 	}
@@ -275,6 +289,7 @@ func TestFalseDiscoveryRate(t *testing.T) {
 					c.draw(r, Selected, cause)
 				}
 			}
+
 			report := c.Report(rate)
 			others := 0
 			for _, f := range report.Findings {
@@ -284,6 +299,7 @@ func TestFalseDiscoveryRate(t *testing.T) {
 					others++
 				}
 			}
+
 			wrong += float64(others) / float64(max(len(report.Findings), 1))
 		}
 		t.Logf("cause %v: false discovery rate %.4f, found %d", cause, wrong/rounds, found)

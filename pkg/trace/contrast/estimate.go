@@ -16,6 +16,7 @@ func (s size) proportion(weight, square float64) proportion {
 	if s.weight == 0 {
 		return proportion{}
 	}
+
 	p := min(weight/s.weight, 1)
 	return proportion{p, s.effective(s.weight*p*(1-p), square*(1-p)*(1-p)+(s.square-square)*p*p)}
 }
@@ -52,6 +53,7 @@ func fisherExact(a, n, b, m int) (p, minP float64) {
 	if low == high {
 		return 1, 1
 	}
+
 	observed := probability(a)
 	tail, term := observed, observed
 	if parent := a*(n+m) > k*n; parent {
@@ -118,6 +120,7 @@ type hypothesis struct {
 // testable hypotheses and the critical value for the intervals of the significant ones.
 func adjustFDR(hypotheses []*hypothesis, rate float64) (compared int, z float64) {
 	slices.SortFunc(hypotheses, func(a, b *hypothesis) int { return cmp.Compare(a.minP, b.minP) })
+
 	within := func(k int) int {
 		n, _ := slices.BinarySearchFunc(hypotheses, rate/float64(k), compareMinP)
 		return n
@@ -135,6 +138,7 @@ func adjustFDR(hypotheses []*hypothesis, rate float64) (compared int, z float64)
 
 	hypotheses = hypotheses[:compared]
 	slices.SortFunc(hypotheses, func(a, b *hypothesis) int { return cmp.Compare(a.p, b.p) })
+
 	harmonic := 0.0
 	for i := range hypotheses {
 		harmonic += 1 / float64(i+1)

@@ -36,6 +36,7 @@ func TestFisherExactMatchesEnumeration(t *testing.T) {
 							down++
 						}
 					}
+
 					p, minP := fisherExact(a, n, b, m)
 					require.InDelta(t, min(1, 2*float64(min(parent, down))/float64(all)), p, 1e-9, "%d/%d against %d/%d", a, n, b, m)
 					first, last := extremes[max(0, a+b-m)], extremes[min(a+b, n)]
@@ -75,6 +76,7 @@ func TestRankTestMatchesFormula(t *testing.T) {
 	p, minP := r.test()
 	require.InDelta(t, math.Erfc(0.2/r.deviation(0.5)/math.Sqrt2), p, 1e-12)
 	require.Less(t, minP, p)
+
 	low, high := r.interval(1.96)
 	require.InDelta(t, 1.96, (0.7-low)/r.deviation(low), 1e-6)
 	require.InDelta(t, 1.96, (high-0.7)/r.deviation(high), 1e-6)
@@ -97,6 +99,7 @@ func TestHistogramMatchesPairwiseComparison(t *testing.T) {
 		a, v := draw(Selected, &h)
 		b, w := draw(Baseline, &h)
 		above, all := 0., 0.
+
 		for i := range a {
 			for j := range b {
 				all += v[i] * w[j]
@@ -108,9 +111,11 @@ func TestHistogramMatchesPairwiseComparison(t *testing.T) {
 				}
 			}
 		}
+
 		got, size := h.above(Selected)
 		require.InDelta(t, above/all, got, 1e-9)
 		require.LessOrEqual(t, size, float64(len(a))+1e-9)
+
 		mirrored, _ := h.above(Baseline)
 		require.InDelta(t, 1, got+mirrored, 1e-9)
 	})
@@ -154,17 +159,20 @@ func TestAdjustFDRMatchesDefinition(t *testing.T) {
 		for _, p := range ps {
 			hypotheses = append(hypotheses, &hypothesis{p: p})
 		}
+
 		n, _ := adjustFDR(append(hypotheses, &hypothesis{p: 0.9, minP: 0.9}), 0.05)
 		require.Equal(t, len(ps), n, "untestable hypotheses must be excluded")
 		sorted, bound, harmonic := slices.Sorted(slices.Values(ps)), 0., 0.
 		for i := range ps {
 			harmonic += 1 / float64(i+1)
 		}
+
 		for i, p := range sorted {
 			if p <= float64(i+1)/float64(n)*0.05/harmonic {
 				bound = p
 			}
 		}
+
 		for _, tr := range hypotheses {
 			require.Equal(t, tr.p <= bound, tr.adjusted <= 0.05)
 		}

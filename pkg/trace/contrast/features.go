@@ -74,11 +74,13 @@ func (c *Contrast) Add(set Set, t Trace) {
 		if p := t.Tree.Parent[i]; p != tree.None {
 			above = paths[p]
 		}
+
 		frame := t.Frame(i)
 		paths[i] = c.recordPath(above, frame)
 		c.trace.depth = paths[i].depth
 		c.recordSpan(t, i, frame, measured.Self[i])
 	}
+
 	for operation, usage := range c.trace.usage {
 		w := c.operations[operation]
 		if w == nil {
@@ -119,6 +121,7 @@ func (c *Contrast) recordSpan(t Trace, i int32, f flame.Frame, self uint64) {
 			usage = new(operationUsage)
 			c.trace.usage[operation] = usage
 		}
+
 		usage.self += self
 		usage.calls++
 	}
@@ -133,6 +136,7 @@ func (c *Contrast) recordSpan(t Trace, i int32, f flame.Frame, self uint64) {
 		c.recordAttributes(service, ResourceAttribute, f.Service, request.ResourceAttrs(s.Resource))
 	}
 	c.recordAttributes(service, SpanAttribute, f.Service, request.SpanAttrs(s))
+
 	for e := range request.Events(s) {
 		c.record(service, Event, f.Service, request.BytesOf(e.Name))
 		c.recordAttributes(service, EventAttribute, f.Service, request.EventOrLinkAttrs(e))
@@ -150,6 +154,7 @@ func (c *Contrast) recordAttributes(parent int32, kind Kind, service string, all
 		if ephemeralAttributes[string(key)] {
 			continue
 		}
+
 		text, ok := value.Bytes()
 		if !ok || value.Kind() != otlp.ValueString {
 			text = []byte(value.Text())

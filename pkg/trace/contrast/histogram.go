@@ -21,6 +21,7 @@ func bucketOf(value uint64) uint16 {
 	if value < 1<<subBucketBits {
 		return uint16(value)
 	}
+
 	octave := bits.Len64(value) - 1 - subBucketBits
 	return uint16(octave<<subBucketBits) + uint16(value>>octave)
 }
@@ -31,6 +32,7 @@ func (h *histogram) add(set Set, value uint64, weight float64) {
 	if !found {
 		*h = slices.Insert(*h, i, bucket{index: at})
 	}
+
 	(*h)[i].weight[set] += weight
 	(*h)[i].square[set] += weight * weight
 	(*h)[i].value[set] += weight * float64(value)
@@ -68,6 +70,7 @@ func (h histogram) above(set Set) (share, n float64) {
 		below += w
 		share += over[i] * h[i].weight[set] / own.weight
 	}
+
 	spread, weighted := 0.0, 0.0
 	for i := range h {
 		r := (over[i] - share) * (over[i] - share)

@@ -137,6 +137,7 @@ func collapseValues(findings []Finding) []Finding {
 	}
 	at := make(map[attribute]int)
 	kept := findings[:0]
+
 	for _, f := range findings {
 		lead := f.Features[0]
 		key := attribute{lead.Kind, lead.Service, lead.Name}
@@ -144,6 +145,7 @@ func collapseValues(findings []Finding) []Finding {
 			kept[i].Others++
 			continue
 		}
+
 		at[key] = len(kept)
 		kept = append(kept, f)
 	}
@@ -161,6 +163,7 @@ func (c *Contrast) testFeatures() (hypotheses []*hypothesis) {
 		if a.size == 0 || b.size == 0 {
 			continue
 		}
+
 		hits, total := a.count()
 		baselineHits, baselineTotal := b.count()
 		p, minP := fisherExact(hits, total, baselineHits, baselineTotal)
@@ -191,6 +194,7 @@ func (c *Contrast) list(features []int32) (list []Feature) {
 		key := c.features[i].key
 		valued[key[:max(strings.LastIndexByte(key, separator), 0)]] = true
 	}
+
 	for _, i := range features {
 		if !valued[c.features[i].key] {
 			list = append(list, c.feature(c.features[i].key))
@@ -210,6 +214,7 @@ func (c *Contrast) testOperations() (hypotheses []*hypothesis) {
 			if h.size(Selected).weight == 0 || h.size(Baseline).weight == 0 {
 				continue
 			}
+
 			p, minP := h.rank().test()
 			hypotheses = append(hypotheses, &hypothesis{p: p, minP: minP, report: func(r *Report, p, z float64) {
 				s, f := h.shift(p, z), c.feature(c.features[operation].key)
@@ -247,6 +252,7 @@ func (c *Contrast) feature(key string) Feature {
 		f.Value, f.HasValue = strings.ToValidUTF8(parts[2], ""), true
 		return f
 	}
+
 	for parent, err := strconv.Atoi(parts[2]); err == nil && parent != int(none); {
 		caller := strings.SplitN(c.features[parent].key[1:], string([]byte{separator}), 3)
 		f.Ancestors = append(f.Ancestors, flame.Frame{Service: caller[0], Operation: caller[1]})

@@ -109,6 +109,7 @@ func (w *walk) lastEnded(q *candidates, list *[]int32, next int32, now uint64) i
 		if w.from[c] >= min(w.until[c], now) || w.unawaited(c) {
 			continue
 		}
+
 		rounding := max(w.tree.RoundingError(next), min(w.tree.Tolerance(c), uint64(time.Millisecond)))
 		switch {
 		case w.until[c] <= now:
@@ -138,6 +139,7 @@ func (w *walk) warnOmitted() {
 			}
 		}
 	}
+
 	for k := range w.segments {
 		s := &w.segments[k]
 		if c, ok := omitted[s.Span]; ok && min(s.End, w.end(c)) > max(s.Start, w.from[c])+w.tree.Duration(c)/2 {

@@ -71,6 +71,7 @@ func TestImpreciseTimestamps(t *testing.T) {
 				for i := range all {
 					all[i].Start, all[i].End = all[i].Start+shift, all[i].End+shift
 				}
+
 				tr, p := find(all)
 				var got uint64
 				for _, s := range p.Segments {
@@ -100,6 +101,7 @@ func TestPathCoversImpreciseTrace(t *testing.T) {
 			s.Start, s.End = s.Start*250_000, s.End*250_000
 			s.Failed, s.Connect = rapid.Bool().Draw(t, "failed"), rapid.Bool().Draw(t, "connect")
 		}
+
 		tr := new(tree.Builder).Build(spans)
 		requireCovers(t, tr, Find(tr, anyLinks(t, len(spans))))
 	})
@@ -115,6 +117,7 @@ func requireCovers(t require.TestingT, tr *tree.Tree, p Path) {
 			require.LessOrEqual(t, tr.Spans[s.Span].Start, s.Start)
 			require.GreaterOrEqual(t, tr.Spans[s.Span].End, s.End)
 		}
+
 		at = s.End
 	}
 	require.Equal(t, tr.End, at)
@@ -127,6 +130,7 @@ func TestUnawaitedCallDoesNotDisplaceAwaitedCall(t *testing.T) {
 			msSpan(3, 1, tree.Client, 1, end), msSpan(4, 3, tree.Server, 2, end-1),
 		})
 		requireCovers(t, tr, path)
+
 		millis := make(map[int32]float64)
 		for _, s := range path.Segments {
 			millis[s.Span] += float64(s.End-s.Start) / 1e6

@@ -39,6 +39,7 @@ func (ag *Aggregator[K]) Add(p Path, weight float64, isSlow bool, key func(span 
 	if ag.index == nil {
 		ag.index = make(map[K]int)
 	}
+
 	set, duration := rest, 0.0
 	if isSlow {
 		set = slow
@@ -55,9 +56,11 @@ func (ag *Aggregator[K]) Add(p Path, weight float64, isSlow bool, key func(span 
 		if ag.groups[i].current == 0 {
 			seen = append(seen, i)
 		}
+
 		ag.groups[i].current += elapsed
 		duration += elapsed
 	}
+
 	for _, i := range seen {
 		g := &ag.groups[i]
 		ns := g.current
@@ -66,6 +69,7 @@ func (ag *Aggregator[K]) Add(p Path, weight float64, isSlow bool, key func(span 
 		g.sums[set].square += weight * weight * ns * ns
 		g.sums[set].product += weight * weight * ns * duration
 	}
+
 	a := &ag.all[set]
 	a.weight += weight
 	a.square += weight * weight
@@ -141,6 +145,7 @@ func (t total) variance(g sums) float64 {
 	if t.time == 0 {
 		return 0
 	}
+
 	r, n := g.time/t.time, t.size()
 	return max(0, g.square-2*r*g.product+r*r*t.timeSquare) / (t.time * t.time) * n / (n - 1)
 }
@@ -165,11 +170,13 @@ func Slowest(traces []Bottlenecks, share float64) []bool {
 		all += traces[i].Weight
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(traces[b].Duration, traces[a].Duration) })
+
 	selected, sum := make([]bool, len(traces)), 0.0
 	for n, i := range order {
 		if n > 0 && (sum >= share*all || n == len(order)-1) {
 			break
 		}
+
 		selected[i] = true
 		sum += traces[i].Weight
 	}

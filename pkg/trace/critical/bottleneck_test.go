@@ -52,18 +52,22 @@ func TestIntervalMatchesDirectFormula(t *testing.T) {
 		sets[n%2] = append(sets[n%2], d)
 		agg.Add(path(d.a, d.b), d.w, n%2 == slow, identity)
 	}
+
 	variance, minSize := 0., math.Inf(1)
 	for _, set := range sets {
 		var a, all, w, w2, off float64
 		for _, d := range set {
 			a, all, w, w2 = a+d.w*d.a, all+d.w*(d.a+d.b), w+d.w, w2+d.w*d.w
 		}
+
 		for _, d := range set {
 			off += math.Pow(d.w*(d.a-a/all*(d.a+d.b))/all, 2)
 		}
+
 		n := w * w / w2
 		variance, minSize = variance+off*n/(n-1), min(minSize, n)
 	}
+
 	for _, b := range agg.List() {
 		require.InDelta(t, studentQuantile(minSize-1)*math.Sqrt(variance), (b.High-b.Low)/2, 1e-9)
 	}
@@ -80,10 +84,12 @@ func TestIntervalCoverage(t *testing.T) {
 			if n < 20 {
 				share = 0.3
 			}
+
 			duration := 1e6 * (1 + r.Float64())
 			own := duration * share * 2 * r.Float64()
 			agg.Add(path(own, duration-own), float64(1+r.IntN(2)), n < 20, identity)
 		}
+
 		for _, b := range agg.List() {
 			if b.Key == 0 && b.Low <= 0.2 && 0.2 <= b.High {
 				covered++

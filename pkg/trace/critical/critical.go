@@ -60,6 +60,7 @@ func Find(t *tree.Tree, links []order.Link, guessed ...int32) Path {
 	if t.Start == t.End {
 		return Path{}
 	}
+
 	w := newWalk(t, links, guessed)
 	w.run()
 	slices.Reverse(w.segments)
@@ -99,18 +100,22 @@ func (w *walk) run() {
 		if c == tree.None {
 			c = w.waitedFor(at, next, now)
 		}
+
 		descended = c != tree.None
 		if descended {
 			now = w.addSelfTime(at, w.until[c], now)
 			if w.message == tree.None && w.consumesFrom(c, at) {
 				w.message = c
 			}
+
 			at, next = c, c
 			continue
 		}
+
 		now, next = w.addSelfTime(at, min(w.from[at], now), now), at
 		at, now = w.leave(at, now)
 	}
+
 	lead := Segment{Span: tree.None, Start: w.tree.Start, End: now} // covers spans that start before their parent
 	if now-w.tree.Start > w.tree.RoundingError(w.tree.Order[0]) {
 		lead.Warning = Skewed
@@ -145,6 +150,7 @@ func (w *walk) leave(i int32, now uint64) (int32, uint64) {
 	if w.message == i {
 		w.message = tree.None
 	}
+
 	c := w.cause(i, now)
 	if c == tree.None {
 		return w.enter(now, w.top[i])
@@ -162,6 +168,7 @@ func (w *walk) enter(now uint64, left int32) (int32, uint64) {
 	if k == 0 {
 		return tree.None, now
 	}
+
 	top := w.best[k-1]
 	switch {
 	case left == tree.None:
@@ -192,6 +199,7 @@ func (w *walk) add(s Segment) uint64 {
 	if s.Start >= s.End {
 		return s.End
 	}
+
 	s.Warning |= w.guess
 	if w.message != tree.None {
 		s.Warning |= Unawaited
@@ -200,6 +208,7 @@ func (w *walk) add(s Segment) uint64 {
 		w.segments[n-1].Start = s.Start
 		return s.Start
 	}
+
 	w.segments = append(w.segments, s)
 	return s.Start
 }

@@ -38,10 +38,12 @@ func text(t *tree.Tree, p Path) string {
 		if s.Span != tree.None {
 			name = fmt.Sprint(number(t.Spans[s.Span].ID))
 		}
+
 		mark := ""
 		if s.Warning != 0 {
 			mark = "?"
 		}
+
 		parts = append(parts, fmt.Sprintf("%s:%d-%d%s", name, s.Start-base, s.End-base, mark))
 	}
 	return strings.Join(parts, " ")
@@ -276,6 +278,7 @@ func TestSegmentWarnings(t *testing.T) {
 			require.Equal(t, c.want, got)
 		})
 	}
+
 	tr := new(tree.Builder).Build([]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60), span(3, 2, in, 20, 40)})
 	require.Equal(t, "1:0-10 2:10-20? 3:20-40? 2:40-60? 1:60-100", text(tr, Find(tr, nil, 1)), "guessed spans and their descendants must be marked")
 }
@@ -302,13 +305,16 @@ func TestNonCriticalLeafDoesNotAffectPath(t *testing.T) {
 		spans := nested(t)
 		tr, p := find(spans)
 		on := make(map[int32]bool)
+
 		for _, s := range p.Segments {
 			on[s.Span] = true
 		}
+
 		for i := range spans {
 			if on[int32(i)] || len(tr.Children(int32(i))) > 0 {
 				continue
 			}
+
 			rest := append(append([]tree.Span{}, spans[:i]...), spans[i+1:]...)
 			other, q := find(rest)
 			require.Equal(t, text(tr, p), text(other, q))
@@ -329,6 +335,7 @@ func nested(t *rapid.T) []tree.Span {
 		if early := start + uint64(i) + 1; rapid.Bool().Draw(t, "short") && early < 60 && !taken(spans, base+early) {
 			end = early
 		}
+
 		spans = append(spans, span(uint64(i+1), uint64(p+1), tree.Internal, start, end))
 	}
 	return spans
@@ -373,6 +380,7 @@ func distinct(spans []tree.Span) []tree.Span {
 	}
 	seen := make(map[key]bool)
 	var out []tree.Span
+
 	for _, s := range spans {
 		if k := (key{s.ID, s.Kind}); !seen[k] {
 			seen[k], out = true, append(out, s)
@@ -386,6 +394,7 @@ func BenchmarkFind1kSpans(b *testing.B) {
 	for i := uint64(2); i <= 1000; i++ {
 		spans = append(spans, span(i, i/3+1, tree.Internal, i, 9000-i))
 	}
+
 	t := new(tree.Builder).Build(spans)
 	for b.Loop() {
 		Find(t, nil)

@@ -39,6 +39,7 @@ func TestWellFormedTraceHasNoWarnings(t *testing.T) {
 	checkMany(t, func(t *rapid.T) {
 		tr, p := find(nested(t))
 		require.Empty(t, p.Warnings(tr))
+
 		for _, s := range p.Segments {
 			require.Zero(t, s.Warning)
 		}
@@ -51,6 +52,7 @@ func TestSegmentWarningImpliesPathWarning(t *testing.T) {
 		tr := new(tree.Builder).Build(spans)
 		p := Find(tr, anyLinks(t, len(spans)))
 		var warnings Warning
+
 		for _, s := range p.Segments {
 			warnings |= s.Warning
 		}
@@ -68,6 +70,7 @@ func withoutWarnings(segments []Segment) []Segment {
 			all[n-1].End = s.End
 			continue
 		}
+
 		all = append(all, Segment{Span: s.Span, Start: s.Start, End: s.End})
 	}
 	return all
@@ -183,6 +186,7 @@ func (r *reference) cause(i int32, now uint64) int32 {
 	for best != tree.None && !r.tree.Timed(best) {
 		best = r.tree.Parent[best]
 	}
+
 	for _, l := range r.links {
 		first := r.pick(func(k int32) bool { return k == l.From || k == i }, nil)
 		isIncoming := l.To == i && l.From != i
@@ -209,6 +213,7 @@ func (r *reference) guess(now uint64) int32 {
 		if first == tree.None || r.from(first) >= now {
 			continue
 		}
+
 		began, end := r.from(first), r.end(last)
 		winsTie := end == bestEnd && began < bestBegan
 		if best == tree.None || end > bestEnd || winsTie {

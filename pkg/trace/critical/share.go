@@ -23,6 +23,7 @@ func Shares[K comparable](p Path, group func(span int32) K) []Share[K] {
 		if s.Span < 0 {
 			continue
 		}
+
 		key := group(s.Span)
 		i, ok := index[key]
 		if !ok {
@@ -30,8 +31,10 @@ func Shares[K comparable](p Path, group func(span int32) K) []Share[K] {
 			index[key] = i
 			shares = append(shares, Share[K]{Key: key})
 		}
+
 		shares[i].Nanoseconds += s.End - s.Start
 	}
+
 	for i := range shares {
 		shares[i].Fraction = float64(shares[i].Nanoseconds) / float64(total)
 	}

@@ -42,9 +42,11 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 		to: make([]uint64, n), waiter: make([]int32, n), indirect: make(map[int32][]int32),
 		causes: make(map[int32][]int32), unmeasuredSince: make(map[int32]uint64), cursors: make(map[int32]*treeCursor),
 	}
+
 	for _, i := range guessed {
 		s.warnings[i] = Skewed
 	}
+
 	at := int32(0)
 	for _, i := range t.Tops {
 		at = s.addTree(i, at)
@@ -53,10 +55,12 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 		}
 	}
 	slices.SortStableFunc(s.tops, func(x, y int32) int { return cmp.Compare(s.treeStart[x], s.treeStart[y]) })
+
 	for k, i := range s.tops {
 		if k > 0 && s.end(s.last[s.best[k-1]]) >= s.end(s.last[i]) {
 			i = s.best[k-1]
 		}
+
 		s.best = append(s.best, i)
 	}
 	s.link(links)
@@ -109,6 +113,7 @@ func (ti *timeline) clip(i int32) {
 			ti.indirect[waiter] = append(ti.indirect[waiter], i)
 		}
 	}
+
 	ti.until[i] = ti.to[i]
 	if t.Serves(i) && t.Timed(p) {
 		ti.until[i] = min(span.End, ti.to[p])
@@ -143,6 +148,7 @@ func (ti *timeline) link(links []order.Link) {
 		if !ti.tree.Timed(l.From) || !ti.tree.Timed(l.To) || ti.compareStarts(l.From, l.To) >= 0 {
 			continue
 		}
+
 		ti.causes[l.To] = append(ti.causes[l.To], l.From)
 		if x, y := ti.top[l.From], ti.top[l.To]; x != y {
 			ti.linked[x], ti.linked[y] = true, true
@@ -157,6 +163,7 @@ func (ti *timeline) markSkewAndCycles() {
 			ti.warnings[p] |= Skewed
 		}
 	}
+
 	for _, c := range ti.tree.Cycles {
 		for _, i := range c {
 			if len(c) > 1 {
@@ -172,11 +179,13 @@ func (ti *timeline) markUnmeasured() {
 		if f.Kind != tree.NoStart && f.Kind != tree.NoEnd && f.Kind != tree.NegativeDuration {
 			continue
 		}
+
 		ti.warnings[f.Span] |= Unmeasured
 		p := ti.tree.Parent[f.Span]
 		if p == tree.None {
 			continue
 		}
+
 		since := ti.from[f.Span]
 		if f.Kind == tree.NoStart {
 			since = 0
@@ -206,9 +215,11 @@ func (ti *timeline) cause(i int32, now uint64) int32 {
 	if best == tree.None {
 		best = ti.tree.Parent[i]
 	}
+
 	for best != tree.None && !ti.tree.Timed(best) {
 		best = ti.tree.Parent[best]
 	}
+
 	for _, c := range ti.causes[i] {
 		if best == tree.None || min(ti.end(c), now) > min(ti.end(best), now) {
 			best = c
@@ -229,15 +240,18 @@ func (ti *timeline) latest(top int32, now uint64) int32 {
 	if l := ti.last[top]; ti.end(l) <= now && ti.from[l] < now {
 		return l
 	}
+
 	p := ti.cursors[top]
 	if p == nil {
 		p = &treeCursor{ended: ti.byEnd(top), first: tree.None}
 		ti.cursors[top] = p
 	}
+
 	for len(p.ended) > 0 && ti.end(p.ended[0]) >= now {
 		if i := p.ended[0]; p.first == tree.None || ti.compareStarts(i, p.first) < 0 {
 			p.first = i
 		}
+
 		p.ended = p.ended[1:]
 	}
 	if p.first != tree.None && ti.from[p.first] < now {

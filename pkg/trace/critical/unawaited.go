@@ -25,6 +25,7 @@ func (w *walk) unawaited(i int32) bool {
 	if s.Kind != tree.Client || p == tree.None || s.End <= t.Spans[p].End+uint64(time.Millisecond) {
 		return false
 	}
+
 	final, end := w.candidatesOf(p).final, t.Spans[p].End
 	return final != tree.None && s.Start < end && t.Spans[final].Start < s.Start+(end-s.Start)/2
 }

@@ -96,6 +96,7 @@ func (w *walk) warnOverlapping(tops []int32, warnings Warning) {
 				second = i
 			}
 		}
+
 		other := latest
 		if s.Span != tree.None && w.top[s.Span] == latest {
 			other = second
@@ -115,10 +116,12 @@ func (p Path) Warnings(t *tree.Tree) []string {
 	if len(t.Roots) == 0 {
 		warnings = append(warnings, "the root span is missing")
 	}
+
 	count := make(map[tree.FindingKind]int)
 	for _, f := range t.Findings {
 		count[f.Kind]++
 	}
+
 	addCount := func(n int, one, many string) {
 		switch {
 		case n == 1:
@@ -128,6 +131,7 @@ func (p Path) Warnings(t *tree.Tree) []string {
 		}
 	}
 	var union Warning
+
 	for _, s := range p.Segments {
 		union |= s.Warning
 	}

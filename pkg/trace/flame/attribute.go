@@ -17,8 +17,10 @@ func AttributeTime(t *tree.Tree) []float64 {
 			starts = append(starts, i)
 		}
 	}
+
 	ends := slices.Clone(starts)
 	slices.SortFunc(ends, func(x, y int32) int { return cmp.Compare(t.Spans[x].End, t.Spans[y].End) })
+
 	for len(ends) > 0 {
 		if len(starts) > 0 && t.Spans[starts[0]].Start <= t.Spans[ends[0]].End {
 			s.begin(starts[0])
@@ -64,6 +66,7 @@ func (s *sweep) end(i int32) {
 	if s.runningChildren[i] == 0 {
 		s.deactivate(i)
 	}
+
 	s.running[i] = false
 	if p := s.tree.Parent[i]; p != tree.None {
 		s.runningChildren[p]--
@@ -77,6 +80,7 @@ func (s *sweep) advance(to uint64) {
 	if s.active > 0 {
 		s.virtualTime += float64(to-s.now) / float64(s.active)
 	}
+
 	s.now = to
 }
 

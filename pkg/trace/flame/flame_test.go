@@ -49,6 +49,7 @@ func TestAttributedTimeEqualsCoveredTime(t *testing.T) {
 			start := rapid.Uint64Range(0, 20).Draw(t, "start")
 			spans = append(spans, span(n+1, rapid.Uint64Range(0, 16).Draw(t, "parent"), start, rapid.Uint64Range(0, 30).Draw(t, "end")))
 		}
+
 		tr := build(spans...)
 		want, covered := make([]float64, len(spans)), 0.0
 		for at := uint64(1000); at < 1040; at++ {
@@ -63,13 +64,17 @@ func TestAttributedTimeEqualsCoveredTime(t *testing.T) {
 					active = append(active, i)
 				}
 			}
+
 			for _, i := range active {
 				want[i] += 1 / float64(len(active))
 			}
+
 			covered += float64(min(len(active), 1))
 		}
+
 		g, sum := new(Graph), 0.0
 		g.Add(tr, 1, func(i int32) Frame { return Frame{Service: fmt.Sprint(i % 3)} })
+
 		for _, n := range g.Profile().Nodes {
 			if sum += n.Self; n.Depth == 0 {
 				covered -= n.Total
@@ -122,6 +127,7 @@ func TestPProf(t *testing.T) {
 	p, err := profile.Parse(&out)
 	require.NoError(t, err)
 	require.NoError(t, p.CheckValid())
+
 	got := map[string]int64{}
 	for _, s := range p.Sample {
 		got[s.Location[0].Line[0].Function.Name] += s.Value[1]
@@ -141,6 +147,7 @@ func TestSpeedscope(t *testing.T) {
 			open = append(open, e)
 			continue
 		}
+
 		last := open[len(open)-1]
 		require.Equal(t, last.Frame, e.Frame)
 		duration[file.Shared.Frames[e.Frame].Name] = e.At - last.At
@@ -155,6 +162,7 @@ func TestSVG(t *testing.T) {
 	for _, p := range []Profile{compared(), {}} {
 		var out bytes.Buffer
 		require.NoError(t, p.SVG(&out))
+
 		boxes := 0
 		for d := xml.NewDecoder(strings.NewReader(out.String())); ; {
 			token, err := d.Token()
@@ -175,6 +183,7 @@ func TestDepthLimit(t *testing.T) {
 	for n := range uint64(2000) {
 		spans = append(spans, span(n+1, n, n, 4000-n))
 	}
+
 	g := new(Graph)
 	g.Add(build(spans...), 1, func(int32) Frame { return Frame{"a", "b"} })
 	nodes := g.Profile().Nodes
@@ -191,10 +200,12 @@ func BenchmarkAnalyze100kSpans(b *testing.B) {
 		start := spans[p-1].Start - 1000 + rng.Uint64N(spans[p-1].End-spans[p-1].Start+1)/2
 		spans = append(spans, span(i, p, start, start+rng.Uint64N(1<<30)))
 	}
+
 	for b.Loop() {
 		t := build(spans...)
 		order.New(t, nil).Sections()
 		critical.Find(t, nil)
+
 		g := new(Graph)
 		g.Add(t, 1, func(i int32) Frame { return Frame{"service", "operation"} })
 		g.Profile()
@@ -208,6 +219,7 @@ func TestText(t *testing.T) {
 		"|shop buy 100% ---------------------------------",
 		"|<pay> 25% -|a;b 50% ---------------",
 	}, g.Profile().Text(48))
+
 	baseline := new(Graph)
 	baseline.Add(build(span(1, 0, 0, 12)), 1, func(int32) Frame { return Frame{"shop", "buy"} })
 	require.Equal(t, "|<pay> +25% |a;b +50% --------------", g.Diff(baseline).Text(48)[1])
@@ -222,6 +234,7 @@ func TestTextFitsWidth(t *testing.T) {
 			tr := build(span(1, 0, start, start+30), span(2, 1, start+n, start+2*n))
 			g.Add(tr, 1, func(i int32) Frame { return Frame{fmt.Sprint(n), "日本\t\x1b"} })
 		}
+
 		width := rapid.IntRange(1, 100).Draw(t, "width")
 		for _, line := range g.Profile().Text(width) {
 			require.LessOrEqual(t, len([]rune(line)), width)

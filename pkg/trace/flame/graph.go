@@ -54,13 +54,16 @@ func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) 
 		if p := t.Parent[i]; p != tree.None {
 			parent = at[p]
 		}
+
 		at[i] = g.child(parent, frame(i))
 		g.nodes[at[i]].Self += attributed[i] * weight
 		if t.Callee(i) != tree.None {
 			g.nodes[at[i]].Transit += attributed[i] * weight
 		}
+
 		g.nodes[at[i]].Spans += weight
 	}
+
 	g.weight += weight
 }
 
@@ -76,6 +79,7 @@ func (g *Graph) child(parent int32, f Frame) int32 {
 	if g.index == nil {
 		g.index = make(map[nodeKey]int32)
 	}
+
 	key := nodeKey{parent, f}
 	at, known := g.index[key]
 	if !known {
@@ -123,6 +127,7 @@ func (g *Graph) Diff(baseline *Graph) Profile {
 		both.nodes[at[i]].Transit = n.Transit
 		both.nodes[at[i]].Spans = n.Spans
 	}
+
 	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)
 		both.nodes[at[i]].BaselineSelf = n.Self * g.weight / baseline.weight
@@ -152,8 +157,10 @@ func (g *Graph) list() []Node {
 			nodes[parent].Total += nodes[i].Total
 			nodes[parent].BaselineTotal += nodes[i].BaselineTotal
 		}
+
 		children[parent] = append(children[parent], int32(i))
 	}
+
 	list := make([]Node, 0, len(nodes))
 	for stack := g.sort(children[len(nodes)]); len(stack) > 0; {
 		i := stack[len(stack)-1]

@@ -27,14 +27,17 @@ func (p Profile) SVG(w io.Writer) error {
 			total += n.Total
 		}
 	}
+
 	for _, n := range p.Nodes {
 		if n.Total*svgWidth >= svgMinWidth*total {
 			rows = max(rows, n.Depth+1)
 		}
 	}
+
 	out := bufio.NewWriter(w)
 	fmt.Fprintf(out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="monospace" font-size="11">`+"\n",
 		svgWidth, max(rows, 1)*svgRow)
+
 	left := []float64{0} // next time offset at each depth
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
@@ -72,6 +75,7 @@ func (p Profile) color(n *Node) string {
 		_, _ = io.WriteString(h, n.Service)
 		return fmt.Sprintf("hsl(%d 65%% 75%%)", h.Sum32()%360)
 	}
+
 	growth := (n.Total - n.BaselineTotal) / max(n.Total, n.BaselineTotal)
 	if growth < 0 {
 		return fmt.Sprintf("hsl(215 80%% %.0f%%)", 95+35*growth)

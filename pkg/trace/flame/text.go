@@ -24,6 +24,7 @@ func (p Profile) Text(width int) []string {
 	if total == 0 {
 		return nil
 	}
+
 	column := func(at float64) int { return int(math.Round(at / total * float64(width))) }
 	var rows [][]rune
 	left := []float64{0} // next time offset at each depth
@@ -34,23 +35,29 @@ func (p Profile) Text(width int) []string {
 		if from >= to {
 			return
 		}
+
 		for len(rows) <= n.Depth {
 			rows = append(rows, nil)
 		}
+
 		row := rows[n.Depth]
 		for len(row) < from {
 			row = append(row, ' ')
 		}
+
 		name := n.String()
 		if n.Depth > 0 && p.Nodes[stack[n.Depth-1]].Service == n.Service {
 			name = n.Operation
 		}
+
 		share := fmt.Sprintf("%.0f%%", 100*n.Total/total)
 		if p.Compared {
 			share = fmt.Sprintf("%+.0f%%", 100*(n.Total/total-n.BaselineTotal/max(before, 1)))
 		}
+
 		rows[n.Depth] = append(row, box(name+" "+share, to-from)...)
 	})
+
 	lines := make([]string, len(rows))
 	for i, row := range rows {
 		lines[i] = string(row)
@@ -67,6 +74,7 @@ func box(name string, width int) []rune {
 			text[width-1] = '…'
 		}
 	}
+
 	for len(text) < width {
 		text = append(text, '-')
 	}

@@ -62,11 +62,13 @@ func (p Profile) PProf(w io.Writer) error {
 			out.Function = append(out.Function, f)
 			out.Location = append(out.Location, location)
 		}
+
 		at[stack[len(stack)-1]] = location
 		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.BaselineSelf)}}
 		for k := range stack {
 			s.Location = append(s.Location, at[stack[len(stack)-1-k]])
 		}
+
 		out.Sample = append(out.Sample, s)
 	})
 	return out.Write(w)
@@ -126,11 +128,13 @@ func (p Profile) Speedscope(w io.Writer) error {
 			numbers[n.Frame] = at
 			frames = append(frames, speedscopeFrame{n.String(), n.Service})
 		}
+
 		events.Events = append(events.Events, speedscopeEvent{"O", at, ns(now)})
 		open = append(open, at)
 		now += n.Self
 	}
 	leave(0)
+
 	events.End = ns(now)
 	return json.NewEncoder(w).Encode(speedscope{
 		Schema: "https://www.speedscope.app/file-format-schema.json", Exporter: "triflow",

@@ -57,6 +57,7 @@ func (o *Order) implied(a, b Moment) bool {
 		if o.tree.Parent[j] == i {
 			return o.forks(a, j)
 		}
+
 		j = o.tree.Parent[j]
 	}
 	if o.depth[i] > o.depth[j] {
@@ -64,8 +65,10 @@ func (o *Order) implied(a, b Moment) bool {
 		if o.tree.Parent[i] == j {
 			return o.depth[o.joinsAt[a.Span]] <= o.depth[j] && o.joins(i, b)
 		}
+
 		i = o.tree.Parent[i]
 	}
+
 	i, j = o.siblingAncestors(i, j)
 	return o.depth[o.joinsAt[a.Span]] < o.depth[i] && o.late[i] <= o.early[j] && o.rank[i] < o.rank[j]
 }
@@ -123,6 +126,7 @@ func (o *Order) linked(a, b Moment) bool {
 	n := len(o.from)
 	seen := make([]bool, 3*n)
 	s := search{Order: o, until: o.time(b), began: seen[:n], ended: seen[n : 2*n], pushed: seen[2*n:], stack: []Moment{a}}
+
 	for len(s.stack) > 0 {
 		m := s.stack[len(s.stack)-1]
 		s.stack = s.stack[:len(s.stack)-1]
@@ -133,11 +137,13 @@ func (o *Order) linked(a, b Moment) bool {
 		if s.began[m.Span] {
 			continue
 		}
+
 		s.began[m.Span] = true
 		for _, to := range o.links[m.Span] {
 			if to == b.Span || o.implied(Start(to), b) {
 				return true
 			}
+
 			s.stack = append(s.stack, Start(to))
 		}
 		s.follow(m)
@@ -193,6 +199,7 @@ func (s *search) pushStarts(siblings []int32) {
 		if s.pushed[c] || s.early[c] > s.until {
 			return
 		}
+
 		s.pushed[c] = true
 		s.stack = append(s.stack, Start(c))
 	}

@@ -33,6 +33,7 @@ func ComputeLoad[K comparable](intervals []Interval[K]) []Load[K] {
 	if len(intervals) == 0 {
 		return nil
 	}
+
 	from, to := intervals[0].Start, uint64(0)
 	for _, s := range intervals {
 		from, to = min(from, s.Start), max(to, s.Start, s.End)
@@ -52,8 +53,10 @@ func ComputeLoadWithin[K comparable](from, to uint64, intervals []Interval[K]) [
 			index[s.Key] = at
 			groups = append(groups, nil)
 		}
+
 		groups[at] = append(groups[at], s)
 	}
+
 	all := make([]Load[K], len(groups))
 	for i, g := range groups {
 		all[i] = measure(g, float64(to-from))
@@ -80,16 +83,19 @@ func measure[K comparable](intervals []Interval[K], window float64) Load[K] {
 	}
 	slices.Sort(lengths)
 	slices.Sort(last)
+
 	rank := func(percent int) uint64 { return lengths[(n*percent+99)/100-1] }
 	l.P50 = rank(50)
 	l.P90 = rank(90)
 	l.P99 = rank(99)
 	l.Max = lengths[n-1]
 	ended := 0
+
 	for i, s := range intervals {
 		for last[ended] < s.Start {
 			ended++
 		}
+
 		l.Peak = max(l.Peak, i+1-ended)
 	}
 	if window > 0 {

@@ -33,6 +33,7 @@ func TestLoadMatchesBruteForce(t *testing.T) {
 				running[s.Key][at]++
 			}
 		}
+
 		for _, l := range ComputeLoad(intervals) {
 			peak, sum, busy := 0, 0, 0
 			for _, n := range running[l.Key] {

@@ -94,6 +94,7 @@ func (o *Order) Explain(name func(span int32) string) []string {
 	for _, m := range o.Moved {
 		all = append(all, fmt.Sprintf("%s: clock skew of at least %v relative to its client", name(m.Span), time.Duration(m.By).Abs()))
 	}
+
 	for _, l := range o.Rejected {
 		all = append(all, fmt.Sprintf("%s: links to %s, which starts later", name(l.To), name(l.From)))
 	}
@@ -120,6 +121,7 @@ func WithClocks(t *tree.Tree, links []Link, clocks []Clock) *Order {
 			o.bias = max(o.bias, min(clocks[i].Ahead, Unbounded))
 		}
 	}
+
 	findings := make([]tree.FindingKind, n)
 	for _, f := range t.Findings {
 		if f.Kind == tree.NoStart || f.Kind == tree.NoEnd || f.Kind == tree.NegativeDuration {
@@ -129,6 +131,7 @@ func WithClocks(t *tree.Tree, links []Link, clocks []Clock) *Order {
 	o.addSiblings(t.Tops, findings)
 	stack := slices.Clone(t.Tops)
 	slices.Reverse(stack)
+
 	for at := int32(0); len(stack) > 0; at++ {
 		i := stack[len(stack)-1]
 		o.pre[i] = at
@@ -151,8 +154,10 @@ func (o *Order) addSiblings(siblings []int32, findings []tree.FindingKind) []int
 		o.correctTimes(i, findings[i])
 		o.setAncestors(i)
 	}
+
 	siblings = slices.Clone(siblings)
 	slices.SortStableFunc(siblings, func(x, y int32) int { return cmp.Compare(o.early[x], o.early[y]) })
+
 	for k, i := range siblings {
 		o.rank[i] = int32(k)
 		o.trimOverlap(i, siblings[k+1:])
@@ -221,6 +226,7 @@ func (o *Order) clock(i int32) Clock {
 	if o.clocks == nil {
 		return Clock{}
 	}
+
 	c := o.clocks[i]
 	c.Ahead, c.Uncertainty = min(max(c.Ahead, -Unbounded), Unbounded), min(c.Uncertainty, Unbounded)
 	if o.tree.Parent[i] == tree.None {
@@ -241,6 +247,7 @@ func (o *Order) setAncestors(i int32) {
 	if p == tree.None {
 		return
 	}
+
 	o.depth[i], o.jump[i] = o.depth[p]+1, p
 	if j := o.jump[p]; o.depth[p]-o.depth[j] == o.depth[j]-o.depth[o.jump[j]] {
 		o.jump[i] = o.jump[j]

@@ -99,6 +99,7 @@ func TestMatchesVectorClocks(t *testing.T) {
 		o := New(tr, links)
 		r := newReference(tr, spans, links, o.Rejected, nil)
 		vectorClocks := r.vectorClocks()
+
 		for x, a := range r.moments {
 			for y, b := range r.moments {
 				require.Equal(t, vectorClocks(x, y), o.Before(a, b), "%v before %v", a, b)
@@ -192,8 +193,10 @@ func drawTrace(t *rapid.T) ([]tree.Span, []Link) {
 		case 3:
 			s.End = s.Start - 1
 		}
+
 		spans[i] = s
 	}
+
 	links := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Link {
 		return Link{int32(rapid.IntRange(0, n-1).Draw(t, "from")), int32(rapid.IntRange(0, n-1).Draw(t, "to"))}
 	}), 0, 4).Draw(t, "links")
@@ -210,6 +213,7 @@ func TestMatchesTransitiveClosure(t *testing.T) {
 				return Clock{Ahead: time.Duration(rapid.IntRange(-5, 5).Draw(t, "ahead")), Uncertainty: rapid.SampledFrom([]time.Duration{0, 0, 1, 3, Unbounded}).Draw(t, "unsure")}
 			}), len(spans), len(spans)).Draw(t, "clocks")
 		}
+
 		o := WithClocks(tr, links, clocks)
 		r := newReference(tr, spans, links, o.Rejected, clocks)
 		for x, a := range r.moments {
@@ -221,9 +225,11 @@ func TestMatchesTransitiveClosure(t *testing.T) {
 				}
 			}
 		}
+
 		for _, l := range o.Rejected { // only backward or simultaneous links may be rejected
 			require.True(t, r.from[l.From] > r.from[l.To] || r.from[l.From] == r.from[l.To], l)
 		}
+
 		for _, s := range o.Sections() {
 			for k := 1; k < len(s.Spans); k++ {
 				ordered := o.implied(End(s.Spans[k-1]), Start(s.Spans[k]))
@@ -246,6 +252,7 @@ func TestOrderIgnoresInputOrder(t *testing.T) {
 		for i, to := range at {
 			moved[to] = spans[i]
 		}
+
 		one, two := New(build(spans...), nil), New(build(moved...), nil)
 		for i := range spans {
 			for j := range spans {
@@ -283,6 +290,7 @@ func large() []tree.Span {
 		if i%3 == 0 {
 			parent = i - 1
 		}
+
 		p := spans[parent-1]
 		length := p.End - p.Start
 		start := p.Start - base + rng.Uint64N(length/2+1)

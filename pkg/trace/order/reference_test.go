@@ -23,6 +23,7 @@ func newReference(t *tree.Tree, spans []tree.Span, links, rejected []Link, clock
 	all := make([]float64, 5*n)
 	r := &reference{from: all[:n], to: all[n : 2*n], early: all[2*n : 3*n], late: all[3*n : 4*n], moved: all[4*n:], clocks: clocks}
 	done := make([]bool, n)
+
 	for i := range spans {
 		r.align(t, spans, i, done)
 		r.moments = append(r.moments, Start(int32(i)), End(int32(i)))
@@ -30,6 +31,7 @@ func newReference(t *tree.Tree, spans []tree.Span, links, rejected []Link, clock
 			r.moments = append(r.moments, Moment{int32(i), spans[i].Start + 3})
 		}
 	}
+
 	r.before = make([]uint64, len(r.moments))
 	for x, a := range r.moments {
 		for y, b := range r.moments {
@@ -41,6 +43,7 @@ func newReference(t *tree.Tree, spans []tree.Span, links, rejected []Link, clock
 			}
 		}
 	}
+
 	r.steps = slices.Clone(r.before)
 	for k := range r.moments {
 		for x := range r.moments {
@@ -63,9 +66,11 @@ func (r *reference) vectorClocks() func(x, y int) bool {
 				count[x]++
 			}
 		}
+
 		known[x] = make([]int, lines)
 		known[x][a.Span] = count[x]
 	}
+
 	for range r.moments { // bounds the longest path
 		for x := range r.moments {
 			for y := range r.moments {
@@ -83,9 +88,11 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	if done[i] {
 		return
 	}
+
 	done[i] = true
 	s, p := spans[i], int(t.Parent[i])
 	earliest := float64(t.Start)
+
 	for _, top := range t.Tops {
 		if r.clocks != nil && p < 0 {
 			earliest = math.Min(earliest, float64(t.Start)-float64(r.clocks[top].Ahead))
@@ -95,10 +102,12 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 		r.align(t, spans, p, done)
 		earliest, r.moved[i] = r.from[p], r.moved[p]
 	}
+
 	by, uncertainty := 0.0, 0.0
 	if r.clocks != nil {
 		by, uncertainty = -float64(r.clocks[i].Ahead), float64(r.clocks[i].Uncertainty)
 	}
+
 	from, to := float64(s.Start)+r.moved[i], float64(s.End)+r.moved[i]
 	known := s.Start != 0 && s.End >= s.Start
 	sameClock := math.Abs(by) <= uncertainty
@@ -109,10 +118,12 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 		for from+by < r.from[p] {
 			by++
 		}
+
 		for to+by > r.to[p] {
 			by--
 		}
 	}
+
 	r.moved[i] += by
 	from, to = from+by, to+by
 	if s.Start == 0 {
@@ -130,6 +141,7 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	if enclosed && sameClock {
 		within, to = true, math.Min(to, r.to[p])
 	}
+
 	r.from[i] = math.Max(from, earliest)
 	r.to[i] = math.Max(to, r.from[i])
 	r.early[i], r.late[i] = math.Max(r.from[i]-uncertainty, earliest), r.to[i]+uncertainty

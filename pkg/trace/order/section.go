@@ -39,6 +39,7 @@ func (o *Order) Sections() []Section {
 	for i, at := range o.pre {
 		parents[at] = int32(i)
 	}
+
 	remote := make([]bool, len(parents))
 	for _, i := range slices.Backward(parents) {
 		if p := o.tree.Parent[i]; p != tree.None {
@@ -55,10 +56,12 @@ func (o *Order) Sections() []Section {
 			} else {
 				all = append(all, Section{Parent: p, Spans: rest[:n], Shape: shape})
 			}
+
 			s := &all[len(all)-1]
 			for _, c := range rest[:n] {
 				s.Distributed = s.Distributed || remote[c] || o.tree.Spans[c].Service != o.tree.Spans[p].Service
 			}
+
 			rest = rest[n:]
 		}
 	}
@@ -73,6 +76,7 @@ func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 		if k > 0 && until <= o.early[c] {
 			return k, shape
 		}
+
 		uncertainty := int64(o.clock(c).Uncertainty)
 		from, to := o.from[c]+uncertainty, o.to[c]-uncertainty
 		if k > 0 {
@@ -81,6 +85,7 @@ func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 				shape = Parallel
 			}
 		}
+
 		begun = max(begun, from)
 		running = max(running, to)
 		until = max(until, o.late[c])

@@ -14,6 +14,7 @@ import (
 func Align(traces []*Trace) {
 	backward := slices.Clone(traces)
 	slices.Reverse(backward)
+
 	for _, all := range [][]*Trace{traces, backward} {
 		estimator := skew.New(skew.Limits{Hosts: 1 << 16, Pairs: 1 << 18})
 		for _, t := range all {
@@ -23,6 +24,7 @@ func Align(traces []*Trace) {
 			}
 		}
 	}
+
 	for _, t := range traces {
 		t.Clocks = append(t.Clocks, clocks.ByHost(t.Clocks).Guess(&t.original)...)
 		t.Tree, t.guessed = clocks.ByHost(t.Clocks).Align(&t.original)

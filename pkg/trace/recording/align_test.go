@@ -34,6 +34,7 @@ func TestAlignCorrectsSkew(t *testing.T) {
 	all := shop(t, 8, -time.Hour)
 	require.Equal(t, tree.StartsBeforeParent, all[0].Tree.Findings[0].Kind)
 	Align(all)
+
 	for _, one := range all {
 		require.True(t, one.Aligned())
 		require.Empty(t, one.Tree.Findings)
@@ -42,6 +43,7 @@ func TestAlignCorrectsSkew(t *testing.T) {
 		require.Equal(t, skew.Known, one.Clocks[1].Status)
 		ahead, uncertainty := one.Clocks[1].Midpoint()
 		require.InDelta(t, -time.Hour, ahead, float64(uncertainty))
+
 		path := one.Path()
 		require.Empty(t, path.Warnings(one.Tree))
 		require.Len(t, path.Segments, 5)
@@ -51,6 +53,7 @@ func TestAlignCorrectsSkew(t *testing.T) {
 func TestAlignGuessesFromFewCalls(t *testing.T) {
 	all := shop(t, 3, -time.Hour)
 	Align(all)
+
 	for _, one := range all {
 		require.Equal(t, 100*time.Millisecond, time.Duration(one.Tree.End-one.Tree.Start))
 		require.True(t, one.Clocks[1].Guessed)
@@ -61,6 +64,7 @@ func TestAlignGuessesFromFewCalls(t *testing.T) {
 func TestAlignLeavesSynchronizedClocks(t *testing.T) {
 	all := shop(t, 8, 0)
 	Align(all)
+
 	for _, one := range all {
 		require.False(t, one.Aligned())
 		require.Len(t, one.Clocks, 2)

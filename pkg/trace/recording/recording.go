@@ -37,6 +37,7 @@ func (r *Recording) Add(b []byte) error {
 	if err := otlpfile.Walk(b, visitor); err != nil {
 		return err
 	}
+
 	r.Requests = append(r.Requests, next.Requests...)
 	r.Rejected = append(r.Rejected, next.Rejected...)
 	return nil
@@ -59,6 +60,7 @@ func (r *Recording) document(text []byte) error {
 	} else if err := json.Unmarshal(text, &keys); err != nil {
 		return err
 	}
+
 	switch {
 	case keys.Data != nil:
 		traces = keys.Data
@@ -67,10 +69,12 @@ func (r *Recording) document(text []byte) error {
 	case text[0] == '{':
 		return r.transcoded(otlp.Transcode(nil, otlp.SignalTraces, text, r.remaining))
 	}
+
 	data, err := jaeger.Read(traces)
 	if err != nil {
 		return err
 	}
+
 	request, err := proto.Marshal(data)
 	return r.transcoded(request, nil, err)
 }
@@ -88,14 +92,17 @@ func (r *Recording) request(b []byte, marks []otlp.ItemError) error {
 	if err := in.Scan(otlp.SignalTraces, b, marks); err != nil {
 		return err
 	}
+
 	r.remaining -= len(b)
 	if r.remaining < 0 {
 		return otlpfile.ErrTooLarge
 	}
+
 	view := new(otlp.Traces)
 	if err := view.Scan(in.Sanitized(), otlp.LevelFraming); err != nil {
 		return err
 	}
+
 	r.Requests = append(r.Requests, view)
 	r.Rejected = append(r.Rejected, in.Rejections()...)
 	return nil

@@ -106,12 +106,15 @@ func TestJaegerFieldMapping(t *testing.T) {
 	status, ok := one.Request.SpanAttr(&one.Span, "http.response.status_code")
 	n, isInt := status.Int()
 	require.True(t, ok && isInt && n == 200)
+
 	host, _ := one.Request.ResourceAttr(one.Resource, "host.name")
 	require.Equal(t, "a", host.Text())
+
 	for e := range two.Request.Events(&two.Span) {
 		require.Equal(t, "retry", two.Request.Text(e.Name))
 	}
 	require.EqualValues(t, 1, two.Links)
+
 	for linked := range r.Traces()[0].Linked(1) {
 		require.Equal(t, one.ID, linked)
 	}
@@ -135,6 +138,7 @@ func TestCorruptFileIsRejected(t *testing.T) {
 	for range 4 {
 		deep = frames(deep)
 	}
+
 	for text, want := range map[string]string{
 		"{":                               "document 1: unexpected EOF",
 		otlpJSON + `{"resourceSpans": 3}`: "document 2: ",
@@ -173,17 +177,20 @@ func FuzzAdd(f *testing.F) {
 			require.Empty(t, r.Requests)
 			return
 		}
+
 		spans := 0
 		for _, trace := range r.Traces() {
 			require.False(t, trace.ID.IsZero())
 			spans += len(trace.Spans) + trace.Duplicates
 			for i := range trace.Spans {
 				require.False(t, trace.Spans[i].ID.IsZero())
+
 				for range trace.Linked(int32(i)) {
 					break
 				}
 			}
 		}
+
 		total := 0
 		for _, request := range r.Requests {
 			total += len(request.Spans)

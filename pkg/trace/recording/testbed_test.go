@@ -58,6 +58,7 @@ func TestRecordedTracesHaveNoSkew(t *testing.T) {
 	for _, tr := range testbedTraces(t, "") {
 		known += countKnown(tr.Clocks)
 		assert.False(t, clocks.ByHost(tr.Clocks).HasSkew(), "trace %s", tr.ID)
+
 		for _, c := range tr.Clocks {
 			assert.NotEqual(t, skew.Inconsistent, c.Status, "trace %s", tr.ID)
 		}
@@ -71,6 +72,7 @@ func TestRecordedErrorsOriginateInDependencies(t *testing.T) {
 	for _, tr := range slices.Concat(testbedTraces(t, "GET /tracking"), testbedTraces(t, "POST /checkout")) {
 		var w tree.Workload
 		w.Measure(tr.Tree)
+
 		for _, r := range w.Requests {
 			assert.False(t, r.OwnError, "%s in trace %s", tr.Frame(r.Root), tr.ID)
 		}

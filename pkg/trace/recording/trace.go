@@ -193,6 +193,7 @@ func (t *Trace) build() {
 			number = int32(len(services))
 			services[s.serviceID] = number
 		}
+
 		class := spanclass.Classify(s.Request, &s.Span)
 		spans[i] = tree.Span{
 			ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End,
@@ -200,6 +201,7 @@ func (t *Trace) build() {
 			Instance: s.instance, Failed: class.Failed(), Connect: class.Role == spanclass.Connect,
 		}
 	}
+
 	t.Tree = new(tree.Builder).Build(spans)
 	t.original = clocks.Trace{Spans: spans, Tree: t.Tree, Host: t.host}
 }

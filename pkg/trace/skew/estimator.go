@@ -81,6 +81,7 @@ func (est *Estimator) Host(name []byte, now time.Time) (h Host, ok bool) {
 		h = Host(len(est.hosts))
 		est.hosts = append(est.hosts, host{})
 	}
+
 	est.hosts[h] = host{string(name), now}
 	est.ids[est.hosts[h].name] = h
 	return h, true
@@ -94,6 +95,7 @@ func (est *Estimator) Observe(c *Call, now time.Time) {
 
 	est.mu.Lock()
 	defer est.mu.Unlock()
+
 	key, at, swapped := c.pair()
 	l := est.pairs[key]
 	if l == nil {
@@ -154,6 +156,7 @@ func (est *Estimator) Offset(c *Call) Offset {
 	}
 	est.mu.Lock()
 	defer est.mu.Unlock()
+
 	key, at, swapped := c.pair()
 	l := est.pairs[key]
 	if l == nil || !plausible(uint64(at)) {
@@ -178,6 +181,7 @@ func (est *Estimator) sweep(now time.Time) {
 	if now.Before(est.swept.Add(est.limits.IdleTimeout / 8)) {
 		return
 	}
+
 	est.swept = now
 	before := now.Add(-est.limits.IdleTimeout)
 	for key, l := range est.pairs {
@@ -185,6 +189,7 @@ func (est *Estimator) sweep(now time.Time) {
 			delete(est.pairs, key)
 		}
 	}
+
 	for name, h := range est.ids { // a host is at least as recent as its pairs
 		if est.hosts[h].seen.Before(before) {
 			delete(est.ids, name)

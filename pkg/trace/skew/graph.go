@@ -91,11 +91,13 @@ func propagate(n int, edges []edge, from Host) []Offset {
 				changed = true
 			}
 		}
+
 		for _, e := range edges {
 			reach(e.a, e.b, e.Offset)
 			reach(e.b, e.a, e.Negate())
 		}
 	}
+
 	wrong := make([]bool, n)
 	for _, e := range edges {
 		if combined := at[e.a].Negate().Add(at[e.b]); combined.contradicts(e.Offset) {
@@ -103,6 +105,7 @@ func propagate(n int, edges []edge, from Host) []Offset {
 			wrong[e.b] = wrong[e.b] || at[e.b].width() >= at[e.a].width()
 		}
 	}
+
 	wrong[from] = false
 	for h := range at {
 		for k := Host(h); at[h].Status == Known && k != from; k = via[k] {

@@ -84,6 +84,7 @@ func (o Offset) Add(next Offset) Offset {
 	if o.Status != Known || next.Status != Known {
 		return Offset{Status: max(o.Status, next.Status) &^ Known} // Inconsistent if one is, else Unknown
 	}
+
 	sum := newOffset(o.Lower+next.Lower, o.Upper+next.Upper)
 	sum.Guessed = o.Guessed || next.Guessed
 	return sum

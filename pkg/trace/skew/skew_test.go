@@ -92,6 +92,7 @@ func TestBoundsContainTrueOffset(t *testing.T) {
 				return 0
 			}
 		}
+
 		for range 20 {
 			w.run(5*time.Second, 100*time.Millisecond, 0.03, "a", "b")
 			w.run(time.Second, 100*time.Millisecond, 0, "b", "a")
@@ -135,9 +136,11 @@ func TestOneWayMessagesNeedBothDirections(t *testing.T) {
 		c := send("a", "b")
 		require.Equal(t, Offset{}, w.estimator.Offset(&c))
 	}
+
 	for range minSamples {
 		send("b", "a")
 	}
+
 	c := send("a", "b")
 	requireContains(t, w.estimator.Offset(&c), time.Hour)
 }
@@ -175,6 +178,7 @@ func TestBoundsTolerateQuarterOutliers(t *testing.T) {
 			if want.Status != Known {
 				want = Offset{Status: Known, Lower: x, Upper: x}
 			}
+
 			want.Upper = x
 		}
 		if n >= minSamples && want.Status != Known {
@@ -196,6 +200,7 @@ func TestOffsetsPropagateAcrossHosts(t *testing.T) {
 	for i := range 6 {
 		w.clock[fmt.Sprint("h", i)] = driftingClock(time.Duration(i)*time.Minute, 0)
 	}
+
 	for range 200 {
 		w.truth += uint64(100 * time.Millisecond)
 		for i := range 4 {
@@ -207,6 +212,7 @@ func TestOffsetsPropagateAcrossHosts(t *testing.T) {
 	reference, clocks := w.estimator.Clocks("h0", w.now())
 	require.Equal(t, "h0", reference)
 	require.Len(t, clocks, 6)
+
 	last := time.Duration(-1)
 	for i, c := range clocks[:5] {
 		requireContains(t, c.Offset, time.Duration(i)*time.Minute)
@@ -244,10 +250,12 @@ func TestPropagatedBoundsContainTrueOffset(t *testing.T) {
 			if a == b {
 				continue
 			}
+
 			offset := time.Duration(truth[b] - truth[a])
 			below, above := rapid.Int64Range(0, 9).Draw(t, "below"), rapid.Int64Range(0, 9).Draw(t, "above")
 			edges = append(edges, edge{pair{Host(a), Host(b)}, newOffset(offset-time.Duration(below), offset+time.Duration(above))})
 		}
+
 		for h, o := range propagate(n, edges, 0) {
 			require.NotEqual(t, Inconsistent, o.Status)
 			if o.Status == Known {
@@ -297,6 +305,7 @@ func BenchmarkObserveUnsampledCall(b *testing.B) {
 	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(0, 0)
 	c, _ := w.call("a", "b")
 	b.ReportAllocs()
+
 	for b.Loop() {
 		w.estimator.Observe(&c, w.now())
 	}
@@ -308,6 +317,7 @@ func BenchmarkOffset(b *testing.B) {
 	w.run(time.Minute, time.Second, 0, "a", "b")
 	c, _ := w.call("a", "b")
 	b.ReportAllocs()
+
 	for b.Loop() {
 		w.estimator.Offset(&c)
 	}

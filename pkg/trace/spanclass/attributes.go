@@ -107,6 +107,7 @@ func isStreamValue(v otlp.Value) bool {
 		v = first
 		break
 	}
+
 	text, _ := v.StringBytes()
 	return hasPrefixFold(text, "text/event-stream") || hasPrefixFold(text, "websocket") || string(text) == "subscription"
 }
@@ -132,6 +133,7 @@ func number(v otlp.Value) int {
 	if n, ok := v.Float(); ok && n >= 0 && n <= maxNumber {
 		return int(n)
 	}
+
 	text, _ := v.StringBytes()
 	return parseNumber(text)
 }
@@ -150,6 +152,7 @@ func isTrue(v otlp.Value) bool {
 	if b, ok := v.Bool(); ok {
 		return b
 	}
+
 	text, _ := v.StringBytes()
 	return string(text) == "true"
 }

@@ -14,11 +14,13 @@ func Instance(t *otlp.Traces, s *otlp.Span, instance string) uint32 {
 	if instance != "" {
 		return uint32(xxhash.Sum64String(instance))
 	}
+
 	text := make([]byte, 0, 128)
 	for _, key := range [...]string{"host.ip", "k8s.pod.ip", "ip", "process.pid"} {
 		v, _ := t.ResourceAttr(s.Resource, key)
 		text = append(v.AppendText(text), 0)
 	}
+
 	for _, key := range [...]string{"network.local.address", "network.local.port", "net.host.ip", "net.host.port"} {
 		v, _ := t.SpanAttr(s, key)
 		text = append(v.AppendText(text), 0)

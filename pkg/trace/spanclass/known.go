@@ -64,6 +64,7 @@ func hasPrefixFold(text []byte, prefix string) bool {
 func containsAny(text []byte, phrases ...string) bool {
 	const typicalBytes = 256 // of a user agent or an error message
 	lower := appendLower(make([]byte, 0, typicalBytes), text)
+
 	for _, phrase := range phrases {
 		if bytes.Contains(lower, []byte(phrase)) {
 			return true

@@ -53,6 +53,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 				n.request = nodes[parent].request
 			}
 		}
+
 		nearby := topDown[max(0, at-maxDistance):min(len(topDown), at+maxDistance)]
 		switch request := &nodes[n.request]; {
 		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && isSuperseded(t, nodes, i, nearby):
@@ -66,6 +67,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 			n.Marks = nodes[t.Parent[i]].Marks & Abandoned // many servers report a cancellation as 500 or 200
 		}
 	}
+
 	for _, i := range slices.Backward(topDown) {
 		markLongRunning(t, nodes, i)
 	}
@@ -138,6 +140,7 @@ func markLongRunning(t *tree.Tree, nodes []Node, i int32) {
 	if n.Purpose < Wait {
 		return
 	}
+
 	n.Marks |= LongRunning
 	switch {
 	case parent == tree.None:

@@ -88,6 +88,7 @@ func TestMark(t *testing.T) {
 			topDown = append(topDown, int32(i))
 		}
 		Mark(new(tree.Builder).Build(in), topDown, nodes)
+
 		for i, s := range spans {
 			require.Equal(t, s.want, nodes[i].Marks, "%s: span %d", name, i+1)
 		}

@@ -11,6 +11,7 @@ func IsConnect(kind uint8, name []byte) bool {
 	if kind == otlp.KindServer || kind > otlp.KindClient {
 		return false
 	}
+
 	switch string(name) {
 	case "pg-pool.connect", "pg.connect", "tcp.connect", "tls.connect", "ipc.connect", "dns.lookup",
 		"generic-pool.acquire", "redis-connect", // Node.js

@@ -60,6 +60,7 @@ func (a *attributes) panicked(t *otlp.Traces, s *otlp.Span) bool {
 	if a.httpMethod == nil || a.httpStatus != 0 || s.Status == otlp.StatusOK {
 		return false
 	}
+
 	for event := range t.Events(s) {
 		if _, ok := t.EventOrLinkAttr(event, "exception.type"); ok {
 			return true
@@ -118,12 +119,14 @@ func grpcCode(name []byte) int {
 	if hasPrefixFold(name, "cancel") { // both spellings occur
 		return grpcCanceled
 	}
+
 	letters := make([]byte, 0, maxNameBytes)
 	for _, c := range name[:min(len(name), maxNameBytes)] {
 		if c != '_' {
 			letters = append(letters, toLower(c))
 		}
 	}
+
 	for code, codeName := range known.GRPCCodes {
 		if codeName == string(letters) {
 			return code

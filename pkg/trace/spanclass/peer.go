@@ -45,10 +45,12 @@ func (p *Peer) AppendName(dst []byte) []byte {
 	if current, ok := known.SystemNames[string(dst[start:])]; ok {
 		dst = append(dst[:start], current...)
 	}
+
 	defaultPort := known.DefaultPorts[string(dst[start:])]
 	if len(p.System) > 0 && len(p.Location) > 0 {
 		dst = append(dst, '@')
 	}
+
 	switch {
 	case !p.IsHost && p.Port == 0, hasPrefix(p.Location, "/"):
 		return append(dst, p.Location...)
@@ -129,6 +131,7 @@ func splitURL(url []byte) (authority, rest []byte) {
 	if slash < 1 || !hasPrefix(url[slash-1:], "://") {
 		return nil, url
 	}
+
 	authority = before(before(before(url[slash+2:], '/'), '?'), '#')
 	rest = url[slash+2+len(authority):]
 	return authority[bytes.LastIndexByte(authority, '@')+1:], rest

@@ -80,6 +80,7 @@ func (a *attributes) target() (path, query []byte) {
 	if path == nil {
 		_, path = splitURL(a.url)
 	}
+
 	path, query, _ = bytes.Cut(path, []byte("?"))
 	if a.query != nil {
 		query = a.query

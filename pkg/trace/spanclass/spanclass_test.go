@@ -29,14 +29,18 @@ func scan(t testing.TB, name string, kind, status uint8, attrs string) (*otlp.Tr
 		case "ms":
 			s.EndTimeUnixNano = uint64(parseNumber([]byte(text))) * 1e6
 		}
+
 		v := &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: strings.Trim(text, "'")}}
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			v.Value = &commonv1.AnyValue_IntValue{IntValue: n}
 		}
+
 		s.Attributes = append(s.Attributes, &commonv1.KeyValue{Key: key, Value: v})
 	}
+
 	b, err := proto.Marshal(&tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{s}}}}}})
 	require.NoError(t, err)
+
 	view := new(otlp.Traces)
 	require.NoError(t, view.Scan(b, otlp.LevelFields))
 	return view, &view.Spans[0]

@@ -22,6 +22,7 @@ func (b *Builder) breakCycles() {
 		if at != None && b.color[at] == gray {
 			b.breakCycle(at)
 		}
+
 		for i := from; i != None && b.color[i] == gray; i = t.Parent[i] {
 			b.color[i] = black
 		}
@@ -38,6 +39,7 @@ func (b *Builder) breakCycle(at int32) {
 			first = i
 		}
 	}
+
 	from := len(t.member)
 	for i := t.Parent[first]; ; i = t.Parent[i] {
 		t.member = append(t.member, i)
@@ -46,8 +48,10 @@ func (b *Builder) breakCycle(at int32) {
 			break
 		}
 	}
+
 	cycle := t.member[from:len(t.member):len(t.member)]
 	slices.Reverse(cycle)
+
 	t.Parent[first], b.color[first] = None, severed
 	t.Cycles = append(t.Cycles, cycle)
 	for _, i := range cycle {

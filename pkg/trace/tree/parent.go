@@ -20,6 +20,7 @@ func (b *Builder) findParents() {
 		return
 	}
 	b.indexIDs()
+
 	for i := range t.Spans {
 		t.Parent = append(t.Parent, b.parent(int32(i)))
 	}
@@ -64,12 +65,14 @@ func (b *Builder) parent(i int32) int32 {
 			return twin
 		}
 	}
+
 	switch s.Parent {
 	case id.Span{}:
 		return None
 	case s.ID:
 		return i
 	}
+
 	best, rank := None, -1
 	for _, k := range b.withID(s.Parent) {
 		p, r := &b.tree.Spans[k.span], 0

@@ -35,6 +35,7 @@ func (t *Tree) Positions() []Position {
 			places[i] = Orphaned
 		}
 	}
+
 	for _, c := range t.Cycles {
 		places[c[0]] = CycleRoot
 	}

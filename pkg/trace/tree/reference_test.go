@@ -52,6 +52,7 @@ func shapeOf(t *Tree) shape {
 		return list
 	}
 	places := t.Positions()
+
 	for i := range t.Spans {
 		self := name(&t.Spans[i])
 		sh.Place[self] = places[i]
@@ -59,9 +60,11 @@ func shapeOf(t *Tree) shape {
 			sh.Parent[self] = name(&t.Spans[parent])
 		}
 	}
+
 	for _, c := range t.Cycles {
 		sh.Cycles = append(sh.Cycles, names(c))
 	}
+
 	sh.Roots = names(t.Roots)
 	return sh
 }
@@ -70,9 +73,11 @@ func shapeOf(t *Tree) shape {
 func reference(spans []Span) shape {
 	sh := shape{Parent: map[string]string{}, Place: map[string]Position{}}
 	parent := make([]int, len(spans))
+
 	for i := range spans {
 		parent[i] = referenceParent(spans, i)
 	}
+
 	order := func(i, j int) int {
 		start := func(s Span) uint64 { return cmp.Or(s.Start, s.End, ^uint64(0)) }
 		a, b := spans[i], spans[j]
@@ -84,6 +89,7 @@ func reference(spans []Span) shape {
 		all[i] = i
 	}
 	slices.SortFunc(all, order)
+
 	cut := map[int]bool{}
 	for _, i := range all { // visits the earliest member of each cycle first
 		var above []int
@@ -100,9 +106,11 @@ func reference(spans []Span) shape {
 		for _, at := range above {
 			cycle = append(cycle, name(&spans[at]))
 		}
+
 		sh.Cycles = append(sh.Cycles, cycle)
 		cut[i], parent[i] = true, -1
 	}
+
 	for _, i := range all {
 		self := name(&spans[i])
 		switch {
@@ -142,6 +150,7 @@ func referenceParent(spans []Span, i int) int {
 		if score < 0 {
 			continue
 		}
+
 		first := best < 0 || cmp.Or(cmp.Compare(p.Kind, spans[best].Kind), cmp.Compare(p.Service, spans[best].Service)) < 0
 		winsTie := score == bestScore && first
 		if score > bestScore || winsTie {

@@ -63,6 +63,7 @@ func (t *Tree) Callee(i int32) int32 {
 	if t.Spans[i].Kind != Client {
 		return None
 	}
+
 	for _, c := range t.Children(i) {
 		if t.Serves(c) {
 			return c
@@ -77,6 +78,7 @@ func (t *Tree) Abandoned(i int32) bool {
 	if !t.Serves(i) {
 		return false
 	}
+
 	server, client := &t.Spans[i], &t.Spans[t.Parent[i]]
 	return client.Failed && !server.Error && server.End > client.End
 }
@@ -140,10 +142,12 @@ func (t *Tree) excludeBackground() {
 	if end == 0 || end == t.End {
 		return
 	}
+
 	for _, i := range t.Order {
 		if s := &t.Spans[i]; s.Start <= end {
 			end = max(end, s.End)
 		}
 	}
+
 	t.End = end
 }

@@ -98,11 +98,13 @@ func (t *Tree) PreOrder(spans ...int32) iter.Seq[int32] {
 	return func(yield func(int32) bool) {
 		stack := slices.Clone(spans)
 		slices.Reverse(stack)
+
 		for len(stack) > 0 {
 			i := stack[len(stack)-1]
 			if !yield(i) {
 				return
 			}
+
 			stack = stack[:len(stack)-1]
 			for _, child := range slices.Backward(t.Children(i)) {
 				stack = append(stack, child)
@@ -161,11 +163,13 @@ func (b *Builder) sanitizeTimes() {
 			if fault == NegativeDuration {
 				f.By = toDuration(s.Start - s.End)
 			}
+
 			t.Findings = append(t.Findings, f)
 		}
 		if s.Start == 0 {
 			s.Start = s.End
 		}
+
 		s.End = max(s.End, s.Start)
 		if s.Start == 0 {
 			continue
@@ -173,6 +177,7 @@ func (b *Builder) sanitizeTimes() {
 		if t.Start == 0 || s.Start < t.Start {
 			t.Start = s.Start
 		}
+
 		t.End = max(t.End, s.End)
 	}
 }
@@ -187,6 +192,7 @@ func (b *Builder) sort() {
 		b.byStart = append(b.byStart, keyed{s.startKey(), int32(i)})
 	}
 	b.sortKeyed(b.byStart)
+
 	for _, k := range b.byStart {
 		t.Order = append(t.Order, k.span)
 	}
@@ -196,6 +202,7 @@ func (b *Builder) sort() {
 func (b *Builder) indexIDs() {
 	t := &b.tree
 	b.sortKeyed(b.byID)
+
 	for k := 1; k < len(b.byID); k++ {
 		if x, y := b.byID[k-1], b.byID[k]; x.key == y.key {
 			p, q := &t.Spans[x.span], &t.Spans[y.span]
@@ -218,6 +225,7 @@ func (b *Builder) sortKeyed(s []keyed) {
 			if k.key == s[i-1].key && b.compareID(k.span, s[i-1].span) >= 0 {
 				break
 			}
+
 			s[i] = s[i-1]
 		}
 
@@ -272,9 +280,11 @@ func (b *Builder) link() {
 			t.first[p+1]++
 		}
 	}
+
 	for i := range n {
 		t.first[i+1] += t.first[i]
 	}
+
 	b.fill = append(b.fill[:0], t.first[:n]...)
 	t.child = append(t.child, make([]int32, t.first[n])...)
 	for _, i := range t.Order {
@@ -284,6 +294,7 @@ func (b *Builder) link() {
 			b.fill[p]++
 			continue
 		}
+
 		t.Tops = append(t.Tops, i)
 		if t.Spans[i].Parent.IsZero() && b.color[i] != severed {
 			t.Roots = append(t.Roots, i)

@@ -86,6 +86,7 @@ func TestInvalidTimesDoNotAffectBounds(t *testing.T) {
 	require.Equal(t, []string{"3 no end", "2 negative", "4 no start"}, describeFindings(tr))
 	require.Equal(t, uint64(base), tr.Start)
 	require.Equal(t, uint64(base+100), tr.End)
+
 	for i := range tr.Spans {
 		require.LessOrEqual(t, tr.Duration(int32(i)), uint64(100))
 	}
@@ -115,6 +116,7 @@ func TestForestContainsEverySpanOnce(t *testing.T) {
 				Kind(rapid.IntRange(0, 5).Draw(t, "kind")), rapid.Uint64Range(0, 9).Draw(t, "start"),
 				rapid.Uint64Range(0, 9).Draw(t, "end")))
 		}
+
 		tr := b.Build(spans)
 		var seen []int32
 		for stack := slices.Clone(tr.Tops); len(stack) > 0; {
@@ -205,6 +207,7 @@ func BenchmarkBuildAndMeasure8Spans(b *testing.B) {
 	var build Builder
 	var w Workload
 	b.ReportAllocs()
+
 	for b.Loop() {
 		w.Measure(build.Build(spans))
 	}

@@ -32,6 +32,7 @@ func (w *Workload) Measure(t *Tree) {
 		w.Self = append(w.Self, t.selfTime(int32(i)))
 		w.RequestOf = append(w.RequestOf, unknown)
 	}
+
 	for _, i := range t.Order {
 		if t.LocalRoot(i) {
 			w.RequestOf[i] = int32(len(w.Requests))
@@ -39,9 +40,11 @@ func (w *Workload) Measure(t *Tree) {
 			w.Requests = append(w.Requests, Request{Root: i, Self: s.End - s.Start, OwnError: s.Error, waitedUntil: s.Start})
 		}
 	}
+
 	for _, i := range t.Order {
 		w.assign(t, i)
 	}
+
 	for _, i := range t.Order {
 		w.accumulate(t, i)
 	}
@@ -60,6 +63,7 @@ func (w *Workload) assign(t *Tree, i int32) {
 	if at != None {
 		request = w.RequestOf[at]
 	}
+
 	for ; i != at; i = t.Parent[i] {
 		w.RequestOf[i] = request
 	}

@@ -101,6 +101,7 @@ func TestRoundTrip(t *testing.T) {
 		trace := traces(t)
 		got, err := Read([]byte("[" + write(t, trace, nil) + "]"))
 		require.NoError(t, err)
+
 		want := &tracev1.TracesData{ResourceSpans: trace}
 		require.True(t, proto.Equal(want, got), "want %v\ngot %v", want, got)
 	})
@@ -118,12 +119,15 @@ func traces(t *rapid.T) []*tracev1.ResourceSpans {
 			if s > 0 {
 				scope.Scope = &commonv1.InstrumentationScope{Name: "lib", Version: rapid.StringN(0, 3, -1).Draw(t, "version")}
 			}
+
 			for range rapid.IntRange(1, 3).Draw(t, "spans") {
 				number++
 				scope.Spans = append(scope.Spans, spanOf(t, traceID, number))
 			}
+
 			in.ScopeSpans = append(in.ScopeSpans, scope)
 		}
+
 		all = append(all, in)
 	}
 	return all
@@ -145,9 +149,11 @@ func spanOf(t *rapid.T, traceID []byte, number uint64) *tracev1.Span {
 			if rapid.Bool().Draw(t, "child") {
 				link.Attributes = []*commonv1.KeyValue{attribute("opentracing.ref_type", stringValue("child_of"))}
 			}
+
 			s.Links = append(s.Links, link)
 		}
 	}
+
 	for range rapid.IntRange(0, 2).Draw(t, "events") {
 		s.Events = append(s.Events, &tracev1.Span_Event{
 			TimeUnixNano: start, Name: rapid.StringN(1, 4, -1).Draw(t, "event"), Attributes: attributesOf(t),
@@ -172,6 +178,7 @@ func attributesOf(t *rapid.T) []*commonv1.KeyValue {
 		case 4:
 			v = &commonv1.AnyValue{Value: &commonv1.AnyValue_BytesValue{BytesValue: rapid.SliceOfN(rapid.Byte(), 1, 4).Draw(t, "bytes")}}
 		}
+
 		all = append(all, attribute("event"[:5-i]+"x", v))
 	}
 	return all
@@ -184,6 +191,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		_, err = proto.Marshal(data)
 		require.NoError(t, err)
 		require.NoError(t, Write(io.Discard, data.GetResourceSpans(), nil))
@@ -198,12 +206,15 @@ func BenchmarkWriteLargeTrace(b *testing.B) {
 	for i := range 10 {
 		s.Attributes = append(s.Attributes, attribute(fmt.Sprint("http.request.header.", i), stringValue("application/json")))
 	}
+
 	spans := make([]*tracev1.Span, 100_000)
 	for i := range spans {
 		spans[i] = s
 	}
+
 	trace := []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: spans}}}}
 	b.ReportAllocs()
+
 	for b.Loop() {
 		require.NoError(b, Write(io.Discard, trace, nil))
 	}

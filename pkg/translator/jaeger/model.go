@@ -90,6 +90,7 @@ func (t *Tag) Text() string {
 	case float64:
 		return strconv.FormatFloat(v, 'g', -1, 64)
 	}
+
 	b, _ := json.Marshal(t.Value) // cannot fail for a number, bool or decoded JSON
 	return string(b)
 }

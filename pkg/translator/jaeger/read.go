@@ -25,6 +25,7 @@ func Read(text []byte) (*tracev1.TracesData, error) {
 	if err := in.Decode(&traces); err != nil {
 		return nil, fmt.Errorf("jaeger: %w", err)
 	}
+
 	out := new(tracev1.TracesData)
 	for _, t := range traces {
 		r := reader{out: out, processes: t.Processes, resources: make(map[string]*tracev1.ResourceSpans), scopes: make(map[scopeKey]*tracev1.ScopeSpans)}
@@ -52,6 +53,7 @@ func (r *reader) scope(s scopeKey) *tracev1.ScopeSpans {
 	if known := r.scopes[s]; known != nil {
 		return known
 	}
+
 	resource := r.resources[s.process]
 	if resource == nil {
 		process := r.processes[s.process]
@@ -59,10 +61,12 @@ func (r *reader) scope(s scopeKey) *tracev1.ScopeSpans {
 		resource = &tracev1.ResourceSpans{Resource: &resourcev1.Resource{Attributes: attributes(append(slices.Clip(process.Tags), service))}}
 		r.resources[s.process], r.out.ResourceSpans = resource, append(r.out.ResourceSpans, resource)
 	}
+
 	scope := new(tracev1.ScopeSpans)
 	if s.name != "" || s.version != "" {
 		scope.Scope = &commonv1.InstrumentationScope{Name: s.name, Version: s.version}
 	}
+
 	r.scopes[s], resource.ScopeSpans = scope, append(resource.ScopeSpans, scope)
 	return scope
 }
@@ -72,6 +76,7 @@ func parseID(text string, size int) []byte {
 	if text == "" {
 		return nil
 	}
+
 	b, err := hex.DecodeString(strings.Repeat("0", max(2*size-len(text), 0)) + text)
 	if err != nil {
 		return []byte(text[:1])
@@ -94,10 +99,12 @@ func (s *Span) otlp() (*tracev1.Span, scopeKey) {
 			out.ParentSpanId = parseID(r.SpanID, 8)
 			continue
 		}
+
 		link := &tracev1.Span_Link{TraceId: parseID(r.TraceID, 16), SpanId: parseID(r.SpanID, 8)}
 		if r.RefType == childOf {
 			link.Attributes = attributes([]Tag{{Key: refType, Type: "string", Value: childType}})
 		}
+
 		out.Links = append(out.Links, link)
 	}
 	var scope scopeKey
@@ -107,6 +114,7 @@ func (s *Span) otlp() (*tracev1.Span, scopeKey) {
 			rest = append(rest, t)
 		}
 	}
+
 	out.Attributes = attributes(rest)
 	for _, l := range s.Logs {
 		out.Events = append(out.Events, l.event())

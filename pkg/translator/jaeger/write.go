@@ -28,6 +28,7 @@ func Write(w io.Writer, trace []*tracev1.ResourceSpans, warnings map[string][]st
 	buffer := bufio.NewWriterSize(w, 64<<10) // Flush returns the first write error
 	out := writer{Writer: buffer, json: json.NewEncoder(buffer), processIDs: make(map[string]string), processes: make(map[string]Process)}
 	out.json.SetEscapeHTML(false)
+
 	for _, r := range trace {
 		process := ""
 		for _, scope := range r.GetScopeSpans() {
@@ -35,6 +36,7 @@ func Write(w io.Writer, trace []*tracev1.ResourceSpans, warnings map[string][]st
 				if process == "" {
 					process = out.process(r.GetResource())
 				}
+
 				span := FromOTLP(s, scope.GetScope())
 				span.ProcessID, span.Warnings = process, warnings[span.SpanID]
 				out.span(&span)
@@ -59,6 +61,7 @@ func (w *writer) span(s *Span) {
 	} else {
 		_ = w.WriteByte(',')
 	}
+
 	_ = w.json.Encode(s)
 }
 
@@ -66,6 +69,7 @@ func (w *writer) end(warnings []string) {
 	if w.spans == 0 {
 		_, _ = w.WriteString(`{"traceID":"","spans":[`)
 	}
+
 	_, _ = w.WriteString(`],"processes":`)
 	_ = w.json.Encode(w.processes)
 	_, _ = w.WriteString(`,"warnings":`)
@@ -79,6 +83,7 @@ func (w *writer) process(r *resourcev1.Resource) string {
 	if id := w.processIDs[string(key)]; id != "" {
 		return id
 	}
+
 	id := "p" + strconv.Itoa(len(w.processIDs)+1)
 	w.processIDs[string(key)], w.processes[id] = id, ProcessOf(r)
 	return id
@@ -93,6 +98,7 @@ func ProcessOf(r *resourcev1.Resource) Process {
 			p.ServiceName = t.Text()
 			continue
 		}
+
 		p.Tags = append(p.Tags, TagOf(a))
 	}
 	if p.ServiceName == "" {
@@ -110,11 +116,13 @@ func FromOTLP(s *tracev1.Span, scope *commonv1.InstrumentationScope) Span {
 	if s.GetEndTimeUnixNano() > s.GetStartTimeUnixNano() && s.GetStartTimeUnixNano() > 0 {
 		out.Duration = (s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()) / 1000
 	}
+
 	for i, e := range s.GetEvents() {
 		fields := make([]Tag, 0, 1+len(e.GetAttributes()))
 		if e.GetName() != "" {
 			fields = append(fields, stringTag("event", e.GetName()))
 		}
+
 		out.Logs[i] = Log{Timestamp: e.GetTimeUnixNano() / 1000, Fields: appendTags(fields, e.GetAttributes())}
 	}
 	return out
@@ -135,6 +143,7 @@ func references(s *tracev1.Span) []Reference {
 	if parent := s.GetParentSpanId(); len(parent) > 0 {
 		all = append(all, Reference{childOf, TraceID(s.GetTraceId()), hex.EncodeToString(parent)})
 	}
+
 	for _, l := range s.GetLinks() {
 		kind := followsFrom
 		for _, a := range l.GetAttributes() {
@@ -142,6 +151,7 @@ func references(s *tracev1.Span) []Reference {
 				kind = childOf
 			}
 		}
+
 		all = append(all, Reference{kind, TraceID(l.GetTraceId()), hex.EncodeToString(l.GetSpanId())})
 	}
 	return all
@@ -158,11 +168,13 @@ func SpanTags(s *tracev1.Span, scope *commonv1.InstrumentationScope) []Tag {
 	if kind := s.GetKind(); kind != tracev1.Span_SPAN_KIND_UNSPECIFIED {
 		add("span.kind", strings.ToLower(strings.TrimPrefix(kind.String(), "SPAN_KIND_")))
 	}
+
 	switch s.GetStatus().GetCode() {
 	case tracev1.Status_STATUS_CODE_OK:
 		add("otel.status_code", "OK")
 	case tracev1.Status_STATUS_CODE_ERROR:
 		add("otel.status_code", "ERROR")
+
 		all = append(all, Tag{"error", "bool", true})
 	}
 	add("otel.status_description", s.GetStatus().GetMessage())
@@ -201,6 +213,7 @@ func TagOf(a *commonv1.KeyValue) Tag {
 	case *commonv1.AnyValue_BytesValue:
 		return Tag{a.GetKey(), "binary", v.BytesValue}
 	}
+
 	b, _ := proto.Marshal(a.GetValue()) // cannot fail for a decoded message
 	return stringTag(a.GetKey(), otlp.ValueOf(b).Text())
 }

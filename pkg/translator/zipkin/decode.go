@@ -35,6 +35,7 @@ type decoder struct {
 func (d *decoder) readSpan() {
 	d.span, d.elements, d.itemErr = model.SpanModel{Tags: map[string]string{}}, 0, nil
 	d.object(d.spanField)
+
 	switch {
 	case d.span.TraceID.Empty():
 		d.within(".traceId", func() { d.reject(otlp.ViolationTraceID, "missing, want an ID") })
@@ -95,6 +96,7 @@ func (d *decoder) endpoint(addressKey string) *model.Endpoint {
 	var v4, v6 string
 	d.object(func(key string) {
 		d.addElement()
+
 		switch key {
 		case "serviceName":
 			e.ServiceName = d.string()
@@ -149,6 +151,7 @@ func (d *decoder) integer(limit uint64) int64 {
 	if !d.expect(`"0`, "an integer") {
 		return 0
 	}
+
 	text := d.Text()
 	v, ok := jsonreader.Integer(string(text), 0, limit)
 	if !ok {
@@ -195,6 +198,7 @@ func (d *decoder) array(element func()) {
 func (d *decoder) within(pathElement string, read func()) {
 	d.path = append(d.path, pathElement)
 	read()
+
 	d.path = d.path[:len(d.path)-1]
 }
 

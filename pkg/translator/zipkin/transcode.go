@@ -83,10 +83,12 @@ func (b *builder) add(request []byte, itemErr *otlp.ItemError) error {
 	if err := v.Scan(request, otlp.LevelFraming); err != nil {
 		return err
 	}
+
 	resource := v.Text(v.Resources[0].Self)
 	if _, ok := b.resources[resource]; !ok {
 		b.resources[resource] = len(b.resources)
 	}
+
 	key := groupKey{b.resources[resource], v.Text(v.Scopes[0].Self)}
 	g := b.byKey[key]
 	if g == nil {
@@ -120,8 +122,10 @@ func (b *builder) appendRequest(dst []byte) (request []byte, itemErrs []otlp.Ite
 			e.Item += spans
 			itemErrs = append(itemErrs, e)
 		}
+
 		parts[i], spans = g.Bytes(), spans+g.spans
 	}
+
 	request, err = otlp.Join(otlp.SignalTraces, parts...)
 	return append(dst, request...), itemErrs, err
 }

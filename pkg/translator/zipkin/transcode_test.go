@@ -30,22 +30,27 @@ func list(fields ...string) []byte { return []byte(`[{` + strings.Join(fields, `
 // transcoded returns the normalized OTLP request for a list of valid spans.
 func transcoded(t *testing.T, body []byte) *collectorv1.ExportTraceServiceRequest {
 	t.Helper()
+
 	b, itemErrs, err := zipkin.Transcode(nil, body, limit)
 	require.NoError(t, err)
 	require.Empty(t, itemErrs)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
 	require.Empty(t, r.Rejections())
+
 	m := new(collectorv1.ExportTraceServiceRequest)
 	require.NoError(t, proto.Unmarshal(b, m))
+
 	for _, r := range m.ResourceSpans {
 		if proto.Size(r.Resource) == 0 {
 			r.Resource = nil
 		}
+
 		for _, s := range r.ScopeSpans {
 			if proto.Size(s.Scope) == 0 {
 				s.Scope = nil
 			}
+
 			for _, span := range s.Spans {
 				normalize(span)
 			}
@@ -169,6 +174,7 @@ func TestGroupsByServiceAndScope(t *testing.T) {
 			scope_spans:{spans:{name:"cart"} spans:{name:"cart"}} scope_spans:{scope:{name:"http" version:"1.2"} spans:{name:"cart"} spans:{name:"cart"}}}
 		resource_spans:{resource:{attributes:{key:"service.name" value:{string_value:"db"}}} scope_spans:{spans:{name:"db"}}}
 		resource_spans:{scope_spans:{spans:{}}}`), &want))
+
 	for _, r := range got.ResourceSpans {
 		for _, s := range r.ScopeSpans {
 			for _, span := range s.Spans {
@@ -214,6 +220,7 @@ func TestRejectsOnlyInvalidSpan(t *testing.T) {
 				body = []byte(`[{` + ids + `},null,{` + ids + `},{` + ids + `}]`)
 				path, want.text, want.violation = "[1]", "null, want an object", otlp.ViolationValue
 			}
+
 			b, itemErrs, err := zipkin.Transcode(nil, body, limit)
 			require.NoError(t, err)
 			var r otlp.Request
@@ -257,6 +264,7 @@ func TestRejectsMalformedBody(t *testing.T) {
 		var bad *jsonreader.Error
 		require.ErrorAs(t, err, &bad)
 	}
+
 	b, itemErrs, err := zipkin.Transcode([]byte("before"), []byte(` [ ] `), limit)
 	require.NoError(t, err)
 	require.Equal(t, "before", string(b))
@@ -270,15 +278,18 @@ func TestSizeLimit(t *testing.T) {
 	b, _, err := zipkin.Transcode(nil, body, len(full)+256)
 	require.NoError(t, err)
 	require.Equal(t, full, b)
+
 	for maxBytes := range len(full) {
 		b, _, err := zipkin.Transcode(nil, body, maxBytes)
 		require.ErrorIs(t, err, otlp.ErrTooLarge)
 		require.Nil(t, b)
 	}
+
 	bad := strings.Repeat("1,", otlp.MaxItemErrors)
 	_, itemErrs, err := zipkin.Transcode(nil, []byte(`[`+strings.TrimSuffix(bad, ",")+`]`), limit)
 	require.NoError(t, err)
 	require.Len(t, itemErrs, otlp.MaxItemErrors)
+
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), limit)
 	require.EqualError(t, err, "request too large: more than 65536 spans are invalid")
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), 1<<20)
@@ -303,9 +314,11 @@ func FuzzSpanCountIsPreserved(f *testing.F) {
 		var r otlp.Request
 		require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
 		require.Equal(t, []int{len(spans), len(itemErrs)}, []int{r.Items, r.Rejected})
+
 		kept := 0
 		var m collectorv1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(r.Sanitized(), &m))
+
 		for _, from := range m.ResourceSpans {
 			for _, in := range from.ScopeSpans {
 				kept += len(in.Spans)
@@ -327,6 +340,7 @@ func TestEachSpanKeepsItsResourceTags(t *testing.T) {
 	cart := ids + `,"localEndpoint":{"serviceName":"cart"}`
 	m := transcoded(t, list(cart+`,"tags":{"host.name":"a"}`, cart+`,"tags":{"host.name":"b"}`, ids+`,"tags":{"host.name":"c"}`))
 	var hosts []string
+
 	for _, r := range m.ResourceSpans {
 		hosts = append(hosts, r.Resource.Attributes[0].Value.GetStringValue())
 	}
@@ -338,12 +352,15 @@ func TestManyTagsAreKeptInDeterministicOrder(t *testing.T) {
 	for i := range 300 {
 		tags += fmt.Sprintf(`,"tag%d":"x"`, i)
 	}
+
 	body := list(ids + `,"tags":{` + tags + `}`)
 	require.Len(t, transcoded(t, body).ResourceSpans[0].ScopeSpans[0].Spans[0].Attributes, 300)
+
 	outputs := map[string]bool{}
 	for range 10 {
 		b, _, err := zipkin.Transcode(nil, body, limit)
 		require.NoError(t, err)
+
 		outputs[string(b)] = true
 	}
 	require.Len(t, outputs, 1)
@@ -354,6 +371,7 @@ func BenchmarkTranscode(b *testing.B) {
 		`"localEndpoint":{"serviceName":"cart","ipv4":"10.0.0.1"},"tags":{"http.method":"GET","http.path":"/cart","user":"17"}`
 	body := list(slices.Repeat([]string{span}, 500)...)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		_, _, err := zipkin.Transcode(nil, body, limit)
 		require.NoError(b, err)

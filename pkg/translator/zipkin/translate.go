@@ -62,11 +62,13 @@ func translate(z model.SpanModel) ([]byte, error) {
 	}
 
 	setSorted(resource, resource.AsRaw())
+
 	version := cmp.Or(tags["otel.scope.version"], tags["otel.library.version"])
 	scope.Scope().SetVersion(version)
 
 	span := scope.Spans().At(0)
 	status.MoveTo(span.Status())
+
 	for _, a := range annotations {
 		event := span.Events().AppendEmpty()
 		event.SetTimestamp(pcommon.NewTimestampFromTime(a.Timestamp))
@@ -156,6 +158,7 @@ func takeStatus(tags map[string]string) ptrace.Status {
 func setSorted(dst pcommon.Map, attrs map[string]any) {
 	var b xpdata.MapBuilder
 	b.EnsureCapacity(len(attrs))
+
 	for _, key := range slices.Sorted(maps.Keys(attrs)) {
 		_ = b.AppendEmpty(key).FromRaw(attrs[key]) // cannot fail for a string, int64 or bool
 	}

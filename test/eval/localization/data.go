@@ -37,6 +37,7 @@ func readCases(index string) (cases []labeledCase, err error) {
 	if err := json.Unmarshal(data, &byName); err != nil {
 		return nil, fmt.Errorf("%s: %w", index, err)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		c := byName[name]
 		rows, err := readRows(filepath.Join(filepath.Dir(index), name+".csv.gz"))
@@ -46,6 +47,7 @@ func readCases(index string) (cases []labeledCase, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("case %s: %w", name, err)
 		}
+
 		cases = append(cases, c)
 	}
 	return cases, nil
@@ -58,16 +60,19 @@ func readRows(path string) (rows []map[string]string, err error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	text, err := gzip.NewReader(f)
 	if err != nil {
 		return nil, err
 	}
+
 	records, err := csv.NewReader(text).ReadAll()
 	for i := 1; i < len(records); i++ {
 		row := map[string]string{}
 		for j, name := range records[0] {
 			row[name] = records[i][j]
 		}
+
 		rows = append(rows, row)
 	}
 	return rows, err
@@ -81,6 +86,7 @@ func (c *labeledCase) setTable(rows []map[string]string) error {
 		if err != nil {
 			return err
 		}
+
 		key := strings.Join(leaf.Values, "\x00")
 		if i, ok := index[key]; ok {
 			c.table.Leaves[i].Add(leaf)
@@ -98,6 +104,7 @@ func (c *labeledCase) parseLeaf(row map[string]string) (leaf localize.Leaf, err 
 		err = errors.Join(err, parseErr)
 		return v
 	}
+
 	for _, name := range c.Dimensions {
 		leaf.Values = append(leaf.Values, row[name])
 	}

@@ -35,17 +35,20 @@ func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 	if len(indexes) == 0 {
 		return "", err
 	}
+
 	markdown = header
 	for _, index := range indexes {
 		cases, err := readCases(index)
 		if err != nil {
 			return "", err
 		}
+
 		for _, m := range []method{{"Triflow", localize.Find}, {"Excess share", excessShare}} {
 			cells, err := m.score(cases)
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", index, err)
 			}
+
 			markdown += fmt.Sprintf("| %s | %d | %s | %s |\n", filepath.Base(filepath.Dir(index)), len(cases), m.name, cells)
 		}
 	}
@@ -60,9 +63,11 @@ func (m method) score(cases []labeledCase) (cells string, err error) {
 		if err != nil {
 			return "", err
 		}
+
 		ms := time.Since(start).Seconds() * 1000
 		meanMs, maxMs = meanMs+ms/float64(len(cases)), max(maxMs, ms)
 		reported, labeled = reported+float64(len(r.Causes)), labeled+float64(len(c.Causes))
+
 		for _, want := range c.Causes {
 			if slices.ContainsFunc(r.Causes, func(got localize.Cause) bool { return maps.Equal(got.Attributes, want) }) {
 				correct++
@@ -84,6 +89,7 @@ func excessShare(t localize.Table) (r localize.Result, _ error) {
 		change, traffic := excess(l)
 		totalChange, totalTraffic = totalChange+change, totalTraffic+traffic
 	}
+
 	best := math.Inf(-1)
 	for subset := 1; subset < 1<<len(t.Attributes); subset++ {
 		scores, combinations := map[string]float64{}, map[string]map[string]string{}
@@ -94,10 +100,12 @@ func excessShare(t localize.Table) (r localize.Result, _ error) {
 					key, attributes[name] = key+l.Values[i]+"\x00", l.Values[i]
 				}
 			}
+
 			change, traffic := excess(l)
 			scores[key] += change/totalChange - traffic/totalTraffic
 			combinations[key] = attributes
 		}
+
 		for _, key := range slices.Sorted(maps.Keys(scores)) {
 			if scores[key] > best {
 				best, r.Causes = scores[key], []localize.Cause{{Attributes: combinations[key]}}

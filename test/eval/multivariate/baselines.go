@@ -17,6 +17,7 @@ func (m machine) standardized(rows [][]float64) [][]float64 {
 		for i, row := range m.train {
 			column[i] = row[j]
 		}
+
 		mean, deviation := stat.MeanStdDev(column, nil)
 		for i, row := range rows {
 			out[i] = append(out[i], (row[j]-mean)/max(deviation, minDeviation))

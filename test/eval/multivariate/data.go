@@ -31,13 +31,16 @@ func readMachine(prefix string) (m machine, err error) {
 	if m.test, err = readRows(prefix + testSuffix); err != nil {
 		return m, err
 	}
+
 	n := len(m.train[0])
 	if len(m.test[0]) != n+1 {
 		return m, fmt.Errorf("test file must have %d metrics and a label", n)
 	}
+
 	for i, row := range m.test {
 		m.test[i], m.labels = row[:n], append(m.labels, row[n] != 0)
 	}
+
 	m.segments, err = readSegments(prefix + "_interpretation.txt")
 	return m, err
 }
@@ -48,10 +51,12 @@ func readRows(path string) ([][]float64, error) {
 		return nil, err
 	}
 	defer file.Close()
+
 	text, err := gzip.NewReader(file)
 	if err != nil {
 		return nil, err
 	}
+
 	records, err := csv.NewReader(text).ReadAll()
 	if err != nil {
 		return nil, err
@@ -59,6 +64,7 @@ func readRows(path string) ([][]float64, error) {
 	if len(records) < 2 {
 		return nil, errors.New("file has no rows")
 	}
+
 	rows := make([][]float64, len(records)-1)
 	for i, record := range records[1:] {
 		rows[i] = make([]float64, len(record))
@@ -77,19 +83,23 @@ func readSegments(path string) (segments []segment, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for line := range strings.FieldsSeq(string(text)) {
 		var s segment
 		var list string
 		if _, err := fmt.Sscanf(line, "%d-%d:%s", &s.from, &s.to, &list); err != nil {
 			return nil, fmt.Errorf("segment %q: %w", line, err)
 		}
+
 		for field := range strings.SplitSeq(strings.Trim(list, ","), ",") {
 			metric, err := strconv.Atoi(field)
 			if err != nil {
 				return nil, fmt.Errorf("segment %q: %w", line, err)
 			}
+
 			s.metrics = append(s.metrics, metric-1)
 		}
+
 		segments = append(segments, s)
 	}
 	return segments, nil

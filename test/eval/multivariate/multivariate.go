@@ -40,6 +40,7 @@ func detectors() []detector {
 	for _, method := range multivariate.Methods() {
 		all = append(all, detector{"Triflow " + string(method), func(m machine) output { return stream(method, m.train, m.test) }})
 	}
+
 	all[0].name += " (default)"
 	return append(all,
 		detector{"Triflow default, test rows only", func(m machine) output { return stream("", nil, m.test) }},
@@ -51,6 +52,7 @@ func stream(method multivariate.Method, train, test [][]float64) (out output) {
 	for _, row := range train {
 		d.Observe(row)
 	}
+
 	for _, row := range test {
 		r := d.Observe(row)
 		out.scores, out.open = append(out.scores, r.Score), append(out.open, r.Open)
@@ -66,6 +68,7 @@ func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	asd, err := scoreSet(ctx, filepath.Join(dataDir, "anomaly", "asd"), 24*12)
 	if err != nil || smd+asd == "" {
 		return "", err
@@ -78,6 +81,7 @@ func scoreSet(ctx context.Context, dir string, rowsPerDay float64) (string, erro
 	if err != nil || len(files) == 0 {
 		return "", err
 	}
+
 	all := detectors()
 	sums := make([]totals, len(all))
 	for _, file := range files {
@@ -86,6 +90,7 @@ func scoreSet(ctx context.Context, dir string, rowsPerDay float64) (string, erro
 		if err != nil {
 			return "", fmt.Errorf("read %s: %w", prefix, err)
 		}
+
 		for i, d := range all {
 			if err := ctx.Err(); err != nil {
 				return "", err

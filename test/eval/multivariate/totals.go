@@ -25,6 +25,7 @@ func (t *totals) add(m machine, out output) {
 	if out.open == nil {
 		return
 	}
+
 	found, missed := overlaps(m.labels, out.open)
 	_, falseAlerts := overlaps(out.open, m.labels)
 	t.found, t.missed, t.falseAlerts = t.found+found, t.missed+missed, t.falseAlerts+falseAlerts

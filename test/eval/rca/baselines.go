@@ -18,6 +18,7 @@ func meanAndDeviation(values []float64) (center, spread float64) {
 	for _, v := range values {
 		center += v / n
 	}
+
 	for _, v := range values {
 		spread += (v - center) * (v - center) / n
 	}
@@ -43,6 +44,7 @@ func largestIncrease(s *evidence.Snapshot, fault evidence.Range, estimate estima
 		if from < 2 || from == to || series.Signal == evidence.Items {
 			continue
 		}
+
 		center, spread := estimate(series.Values[:from])
 		if score := (slices.Max(series.Values[from:to]) - center) / spread; spread > minRelativeSpread*math.Abs(center) && score > best {
 			best, first = score, []grade.Cause{{Service: entity.ServiceName(series.Entity)}}

@@ -30,10 +30,12 @@ func grangerReport(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	lengthColumn := slices.Index(cases.Header, "fault_from_t")
 	if lengthColumn < 0 {
 		return "", fmt.Errorf("%s: cases.csv has no column fault_from_t", dir)
 	}
+
 	groups := make(map[string]edgeCounts)
 	for _, c := range cases.Rows {
 		group, _, _ := strings.Cut(c[0], "_")
@@ -41,8 +43,10 @@ func grangerReport(dir string) (string, error) {
 		if err := counts.add(filepath.Join(dir, c[0]), int(dataset.Number(c[lengthColumn]))); err != nil {
 			return "", fmt.Errorf("%s: %w", c[0], err)
 		}
+
 		groups[group] = counts
 	}
+
 	t := newTable("Granger causality", "Directed edges of simulated systems with n series. The suffix h marks hidden common drivers.",
 		"Systems", "Edges", "Precision", "Recall", "F1")
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
@@ -59,6 +63,7 @@ func (c *edgeCounts) add(dir string, samples int) error {
 	if err := errors.Join(valuesErr, graphErr); err != nil {
 		return err
 	}
+
 	names := values.Header[1:]
 	series := make([][]float64, len(names))
 	for _, row := range values.Rows[:min(samples, len(values.Rows))] {
@@ -66,10 +71,12 @@ func (c *edgeCounts) add(dir string, samples int) error {
 			series[i] = append(series[i], dataset.Number(cell))
 		}
 	}
+
 	actual := make(map[[2]string]bool)
 	for _, row := range graph.Rows {
 		actual[[2]string(row)] = true
 	}
+
 	links, err := granger.Discover(series, grangerMaxLag, grangerFDR)
 	c.actual += float64(len(actual))
 	c.found += float64(len(links))

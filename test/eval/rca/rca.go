@@ -76,6 +76,7 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted r
 		if err != nil {
 			return "", nil, fmt.Errorf("%s: %w", set.Name, err)
 		}
+
 		sets = append(sets, setResult{set, results})
 	}
 
@@ -89,13 +90,16 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted r
 func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, setTimeout)
 	defer cancel()
+
 	server, err := replay.Start(ctx, binary)
 	if err != nil {
 		return nil, err
 	}
+
 	results := make([]caseResult, len(set.Cases))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentCases)
+
 	for i, c := range set.Cases {
 		group.Go(func() error {
 			tenant := replay.Tenant{Server: server, ID: fmt.Sprint("case-", i)}
@@ -122,6 +126,7 @@ func (r *caseResult) replay(ctx context.Context, tenant replay.Tenant, c dataset
 	if err := tenant.Send(ctx, data.Requests); err != nil {
 		return grade.Truth{}, err
 	}
+
 	incidents, err := tenant.Incidents(ctx)
 	r.Result, r.duration = data.Truth.Match(incidents), data.Truth.End.Sub(data.Truth.Start)
 	return data.Truth, err
@@ -133,6 +138,7 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 	if err != nil {
 		return err
 	}
+
 	r.evidence.Snapshot = snapshot
 	r.told = make(map[string][]grade.Outcome)
 	for _, f := range truth.Faults {
@@ -143,6 +149,7 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 		if answers[onDemand], err = tenant.Diagnose(ctx, f.Start, f.End); err != nil {
 			return err
 		}
+
 		for method, causes := range answers {
 			r.told[method] = append(r.told[method], grade.Outcome{Fault: f, Causes: causes})
 		}

@@ -50,6 +50,7 @@ func (r *replayed) run(ctx context.Context, reorder func([]dataset.Request)) err
 	if err := r.tenant.Send(ctx, data.Requests); err != nil {
 		return err
 	}
+
 	r.truth = data.Truth
 	r.incidents, err = r.tenant.Incidents(ctx)
 	return err
@@ -65,6 +66,7 @@ func shuffle(requests []dataset.Request) {
 func replayRecordings(t *testing.T, binary string) map[string]*replayed {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
+
 	server, err := replay.Start(ctx, binary)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
@@ -73,6 +75,7 @@ func replayRecordings(t *testing.T, binary string) map[string]*replayed {
 	for _, parent := range []string{practiceDir, "testdata"} {
 		files, err := filepath.Glob(parent + "/*/truth.json")
 		require.NoError(t, err)
+
 		for _, file := range files {
 			dir := filepath.Dir(file)
 			r := &replayed{dir: dir, tenant: replay.Tenant{Server: server, ID: filepath.Base(dir)}}
@@ -80,6 +83,7 @@ func replayRecordings(t *testing.T, binary string) map[string]*replayed {
 			group.Go(func() error { return r.run(ctx, keepOrder) })
 		}
 	}
+
 	for _, name := range []string{"10", "pair"} {
 		r := &replayed{dir: recordings[name].dir, tenant: replay.Tenant{Server: server, ID: name + "-reordered"}}
 		recordings[name].reordered = r
@@ -100,6 +104,7 @@ func TestIntegrationRecordedFaults(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			require.Len(t, r.incidents, len(r.truth.Faults))
+
 			for _, o := range r.truth.Match(r.incidents).Outcomes {
 				require.True(t, o.Exact(), "want %s/%s, got %v", o.Fault.Service, o.Fault.Kind, o.Causes)
 			}
@@ -134,6 +139,7 @@ func TestIntegrationRecordedFaults(t *testing.T) {
 func (r *replayed) testExactPerturbations(t *testing.T) {
 	snapshot, err := r.tenant.Evidence(t.Context(), r.truth.Start, r.truth.End)
 	require.NoError(t, err)
+
 	want := answers(snapshot, func(id string) string { return id })
 	for _, p := range perturb.All() {
 		if p.Exact {
@@ -149,6 +155,7 @@ func answers(s *evidence.Snapshot, original func(entityID string) string) (out [
 		if causes := i.Diagnosis.Causes; len(causes) > 0 {
 			answer += fmt.Sprintf(" %s/%s", original(causes[0].Entity), causes[0].Kind)
 		}
+
 		out = append(out, answer)
 	}
 	return out
@@ -175,11 +182,13 @@ func diagnoseOffline(t *testing.T, binary string, args ...string) (result offlin
 // estimate of their start and therefore depends on how the data arrived.
 func requireSameAnswers(t *testing.T, want, got []grade.Incident) {
 	require.Len(t, got, len(want))
+
 	byStartAndCause := func(a, b grade.Incident) int {
 		return cmp.Or(a.StartTime.Compare(b.StartTime), cmp.Compare(a.Causes[0].Service, b.Causes[0].Service))
 	}
 	want = slices.SortedFunc(slices.Values(want), byStartAndCause)
 	got = slices.SortedFunc(slices.Values(got), byStartAndCause)
+
 	for i, w := range want {
 		require.Equal(t, w.StartTime, got[i].StartTime)
 		require.Equal(t, w.EndTime, got[i].EndTime)

@@ -54,6 +54,7 @@ func kindsTable(sets []setResult) string {
 			kind := cmp.Or(o.Fault.Kind, o.Fault.Name)
 			byKind[kind] = append(byKind[kind], o)
 		}
+
 		for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 			var n grade.Totals
 			n.Add(byKind[kind]...)
@@ -104,6 +105,7 @@ func ablationTable(sets []setResult) string {
 	for _, s := range sets {
 		header = append(header, s.Name)
 	}
+
 	t := newTable("Ablation", "Faults with the right entity and type, computed on the exported evidence with the fault time given.", header...)
 	add := func(label any, weight float64, method string) {
 		all := toldTotals(method, sets...)
@@ -114,6 +116,7 @@ func ablationTable(sets []setResult) string {
 		t.row(cells...)
 	}
 	add("none", math.NaN(), allMethods)
+
 	weights := rank.DefaultWeights()
 	for _, feature := range features() {
 		add(feature, weights[feature], string(feature))

@@ -35,14 +35,17 @@ func validate(sets []setResult) (string, rank.Weights, error) {
 			}
 		}
 	}
+
 	names = slices.Compact(names)
 	if len(names) < minSets {
 		return "", nil, nil
 	}
+
 	fitted, err := fit.Validate(cases, forEach(cases, func(i int) []fit.Example { return cases[i].Examples() }))
 	if err != nil {
 		return "", nil, err
 	}
+
 	results := forEach(cases, func(i int) grade.Result {
 		return cases[i].Truth.Match(fit.Incidents(cases[i].Snapshot, fitted.LeftOut[i]))
 	})
@@ -76,6 +79,7 @@ func perturbationTable(cases []fit.Case, weights []rank.Weights) string {
 			return cases[i].Truth.Match(incidents)
 		}))
 	}
+
 	for _, p := range perturb.All() {
 		add(p.Name, func(fit.Case) perturb.Perturbation { return p })
 	}
@@ -113,12 +117,14 @@ func forEach[T any](cases []fit.Case, f func(i int) T) []T {
 	results := make([]T, len(cases))
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
+
 	for i := range cases {
 		group.Go(func() error {
 			results[i] = f(i)
 			return nil
 		})
 	}
+
 	_ = group.Wait() // f cannot fail
 	return results
 }

@@ -42,6 +42,7 @@ func Run(ctx context.Context, binary string) (markdown string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	open, err := runDir(ctx, binary, openDir)
 	if err != nil {
 		return "", err
@@ -76,12 +77,14 @@ func runDir(ctx context.Context, binary, dir string) (result, error) {
 	errs := make([]error, len(reports))
 	var group errgroup.Group
 	group.SetLimit(concurrentReports)
+
 	for i, r := range reports {
 		group.Go(func() error {
 			errs[i] = r.checkWithNewServer(ctx, binary)
 			return nil
 		})
 	}
+
 	_ = group.Wait() // the errors are in errs
 
 	res := result{total: len(reports)}

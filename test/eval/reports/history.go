@@ -108,6 +108,7 @@ func historyCopies(entries []historyEntry, end time.Time) (copies []historyCopy)
 					c.stretch = math.Exp(0.25 * random.NormFloat64())
 					t += random.ExpFloat64() / e.Rate
 				}
+
 				copies = append(copies, c)
 			}
 		}
@@ -128,6 +129,7 @@ func (c historyCopy) expand(value any, key string) any {
 	case map[string]any:
 		return c.expandObject(v, key)
 	}
+
 	hash := sha256.Sum256(fmt.Append(nil, c.name, value))
 	if key == "traceId" {
 		return hex.EncodeToString(hash[:16])
@@ -150,12 +152,14 @@ func (c historyCopy) expandObject(object map[string]any, key string) any {
 		}
 		return number
 	}
+
 	out := map[string]any{}
 	for name, value := range object {
 		out[name] = c.expand(value, name)
 	}
 
 	delete(out, "ms")
+
 	switch ms := object["ms"].(type) {
 	case []any: // a span
 		out["startTimeUnixNano"] = c.timeAt(ms[0])
@@ -187,6 +191,7 @@ func objectAttributes(attributes map[string]any) (out []any) {
 		if number, ok := attributes[key].(float64); ok {
 			value = map[string]any{"intValue": strconv.Itoa(int(number))}
 		}
+
 		out = append(out, map[string]any{"key": key, "value": value})
 	}
 	return out

@@ -71,6 +71,7 @@ func Load(dir string) ([]Report, error) {
 		if len(r.Expect) == 0 {
 			return nil, fmt.Errorf("%s: expect must have at least one check", path)
 		}
+
 		reports = append(reports, r)
 	}
 	return reports, nil
@@ -82,6 +83,7 @@ func (r Report) Check(ctx context.Context, target Target, timeout time.Duration)
 	if err := r.sendInput(ctx, target); err != nil {
 		return fmt.Errorf("send input: %w", err)
 	}
+
 	start := time.Now().Truncate(time.Second)
 	if err := sendHistory(ctx, target, r.History, start); err != nil {
 		return fmt.Errorf("send history: %w", err)
@@ -113,6 +115,7 @@ var traceIDPrefix = regexp.MustCompile(`"traceId":"\w{4}`)
 func (r Report) sendInput(ctx context.Context, target Target) error {
 	now := time.Now()
 	length := 0
+
 	for _, in := range r.Input {
 		length = max(length, (in.Times-1)*in.Interval)
 	}

@@ -22,6 +22,7 @@ func (e *Events) Add(alerts, open, labels []bool, step time.Duration) {
 			e.Found++
 		}
 	}
+
 	for i, label := range labels {
 		if label {
 			continue

@@ -24,6 +24,7 @@ func (n *NAB) Add(alerts []bool, windows []Window) {
 		for next < len(windows) && windows[next].End < i {
 			next++
 		}
+
 		switch {
 		case !alerts[i] || next == found:
 		case next < len(windows) && i >= windows[next].Start:

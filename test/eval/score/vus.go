@@ -38,12 +38,14 @@ func VUSPR(scores []float64, labels []bool) float64 {
 	if len(windows) == 0 {
 		return 0
 	}
+
 	sorted, last := slices.Sorted(slices.Values(scores)), len(scores)-1
 	r := ranking{first: make([]int, len(scores))}
 	for i, s := range scores {
 		r.first[i] = sort.Search(thresholds, func(k int) bool { return s >= sorted[last-k*last/(thresholds-1)] })
 		r.count[r.first[i]]++
 	}
+
 	sum := 0.0
 	for buffer := range maxBuffer + 1 {
 		sum += r.averagePrecision(labels, windows, buffer)

@@ -47,20 +47,24 @@ func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 	if err != nil || len(paths) == 0 {
 		return "", err
 	}
+
 	markdown = header
 	for _, path := range paths {
 		ref, err := read(path)
 		if err != nil {
 			return "", fmt.Errorf("read %s: %w", path, err)
 		}
+
 		markdown += fmt.Sprintf("| %s | %d |", strings.TrimSuffix(filepath.Base(path), ".json.gz"), len(ref.Sequences))
 		for _, closed := range []bool{false, true} {
 			cell, err := ref.compare(ctx, prefixspan.Options{MinSupport: ref.MinSupport, MaxLength: ref.MaxLength, Closed: closed})
 			if err != nil {
 				return "", fmt.Errorf("mine %s: %w", path, err)
 			}
+
 			markdown += " " + cell + " |"
 		}
+
 		markdown += "\n"
 	}
 	return markdown, nil
@@ -72,6 +76,7 @@ func read(path string) (ref reference, err error) {
 		return ref, err
 	}
 	defer f.Close()
+
 	r, err := gzip.NewReader(f)
 	if err == nil {
 		err = json.NewDecoder(r).Decode(&ref)
@@ -89,13 +94,16 @@ func (ref reference) compare(ctx context.Context, o prefixspan.Options) (string,
 			want[fmt.Sprint(p.Pattern)] = p.Support
 		}
 	}
+
 	result, err := prefixspan.Mine(ctx, ref.Sequences, o)
 	if err != nil {
 		return "", err
 	}
+
 	for _, p := range result.Patterns {
 		got[fmt.Sprint(p.Items)] = p.Support
 	}
+
 	verdict := "**different**"
 	if maps.Equal(got, want) && len(result.Patterns) == len(want) {
 		verdict = "equal"

@@ -41,6 +41,7 @@ func readNAB(dir string) ([]labeled, error) {
 			if err := errors.Join(startErr, endErr); err != nil {
 				return err
 			}
+
 			for i, t := range l.times {
 				inWindow := !t.Before(start) && !t.After(end)
 				if inWindow {
@@ -83,6 +84,7 @@ func readSet[T any](dir, index, suffix string, annotate func(*labeled, T) error)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
 		}
+
 		set = append(set, l)
 	}
 	return set, nil
@@ -98,6 +100,7 @@ func readSeries(path string) (labeled, error) {
 	if len(rows) < 3 || len(rows[0]) < 2 {
 		return l, errors.New("a series must have at least 2 columns and 2 points")
 	}
+
 	for i, row := range rows[1:] {
 		t, err := parseTime(row[0])
 		value := math.NaN()
@@ -107,6 +110,7 @@ func readSeries(path string) (labeled, error) {
 		if err != nil {
 			return l, fmt.Errorf("line %d: %w", i+2, err)
 		}
+
 		l.times, l.values = append(l.times, t), append(l.values, value)
 		l.labels = append(l.labels, len(row) > 2 && row[2] == "1")
 	}

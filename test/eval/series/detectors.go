@@ -43,6 +43,7 @@ func (b baseline) run(l labeled) (out output) {
 		if !math.IsNaN(value) {
 			score, open = next(value)
 		}
+
 		out.scores, out.open = append(out.scores, score), append(out.open, open)
 		out.alerts = append(out.alerts, open && !wasOpen)
 	}
@@ -56,6 +57,7 @@ func triflow(l labeled) (out output) {
 		if at > max(s.Due(), s.LastAt()+int64(time.Minute)) {
 			s.Resolve(s.LastAt()) // as in the service, a gap ends an anomaly
 		}
+
 		r := s.Add(detect.Point{At: at, Value: value})
 		out.scores, out.open = append(out.scores, r.Score), append(out.open, r.Open)
 		out.alerts = append(out.alerts, r.Change == detect.Opened)
@@ -83,6 +85,7 @@ func rollingMAD(step time.Duration) scorer {
 			slices.Sort(window)
 			mad = window[len(window)/2]
 		}
+
 		history = append(history, value)
 		return zScore(value-median, 1.4826*mad)
 	}
@@ -104,6 +107,7 @@ func newMaximum(time.Duration) scorer {
 		if value <= highest {
 			return 0, false
 		}
+
 		highest = value
 		return 1, true
 	}

@@ -48,6 +48,7 @@ func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 			continue
 		}
 		fmt.Fprintf(&tables, set.header, len(files))
+
 		for _, d := range detectors() {
 			if err := ctx.Err(); err != nil {
 				return "", err

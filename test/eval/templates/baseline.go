@@ -19,12 +19,14 @@ func plainDrain(lines []string) []string {
 		if assigned[i] = mostSimilar(tree[l], tokens); assigned[i] == nil {
 			tree[l], assigned[i] = append(tree[l], tokens), tokens
 		}
+
 		for k, token := range tokens {
 			if assigned[i][k] != token {
 				assigned[i][k] = wildcard
 			}
 		}
 	}
+
 	out := make([]string, len(lines))
 	for i, template := range assigned {
 		out[i] = strings.Join(template, " ")

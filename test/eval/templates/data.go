@@ -32,10 +32,12 @@ func read(path string) (dataset, error) {
 			return d, err
 		}
 	}
+
 	rows, err := csv.NewReader(in).ReadAll()
 	if err != nil || len(rows) == 0 {
 		return d, err
 	}
+
 	content, template := slices.Index(rows[0], "Content"), slices.Index(rows[0], "EventTemplate")
 	for _, row := range rows[1:] {
 		if content >= 0 && template >= 0 && row[template] != "" {

@@ -32,6 +32,7 @@ func accuracy(found, truth []string) (ga, fga, pa, fta float64) {
 		foundLines[found[i]]++
 		trueLines[truth[i]]++
 	}
+
 	for p, n := range pairs {
 		pure := n == foundLines[p.found]
 		if pure && n == trueLines[p.truth] {
@@ -45,6 +46,7 @@ func accuracy(found, truth []string) (ga, fga, pa, fta float64) {
 			}
 		}
 	}
+
 	lines, groups := float64(len(found)), float64(len(foundLines)+len(trueLines))/2
 	return ga / lines, fga / groups, pa / lines, fta / groups
 }
@@ -57,6 +59,7 @@ func normalize(templates []string) []string {
 			text := wildcardRun.ReplaceAllString(attachedWord.ReplaceAllString(t, wildcard), wildcard)
 			cache[t] = strings.Join(strings.Fields(text), " ")
 		}
+
 		out[i] = cache[t]
 	}
 	return out

@@ -31,6 +31,7 @@ type server struct {
 func startServer(ctx context.Context, binary string) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	dir, err := os.MkdirTemp("", "triflow-eval")
 	if err != nil {
 		return nil, err
@@ -41,11 +42,13 @@ func startServer(ctx context.Context, binary string) (*server, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	s := &server{process: p, dir: dir}
 	match, err := p.Match(ctx, regexp.MustCompile(`Home page +(http://[^\s/]+)[\s\S]*over gRPC, (\S+) over HTTP`))
 	if err != nil {
 		return nil, errors.Join(err, s.stop())
 	}
+
 	s.gateway, s.otlpURL = match[0], match[1]+"/v1/logs"
 	return s, nil
 }
@@ -59,6 +62,7 @@ func (s *server) mine(ctx context.Context, service string, lines []string) ([]st
 	if err := s.send(ctx, service, lines); err != nil {
 		return nil, err
 	}
+
 	for {
 		found, err := s.templates(ctx, service)
 		if err != nil || len(found) == len(lines) {
@@ -74,12 +78,14 @@ func (s *server) mine(ctx context.Context, service string, lines []string) ([]st
 func (s *server) send(ctx context.Context, service string, lines []string) error {
 	type object = map[string]any
 	at := time.Now().Add(-time.Minute)
+
 	for batch := range slices.Chunk(lines, batchSize) {
 		var records []object
 		for _, line := range batch {
 			at = at.Add(time.Microsecond)
 			records = append(records, object{"timeUnixNano": fmt.Sprint(at.UnixNano()), "body": object{"stringValue": line}})
 		}
+
 		body, err := json.Marshal(object{"resourceLogs": []object{{
 			"resource":  object{"attributes": []object{{"key": "service.name", "value": object{"stringValue": service}}}},
 			"scopeLogs": []object{{"logRecords": records}},
@@ -106,6 +112,7 @@ func (s *server) templates(ctx context.Context, service string) ([]string, error
 		if err := call(ctx, http.MethodGet, s.gateway+"/api/v1/logs?"+query.Encode(), nil, &page); err != nil {
 			return nil, err
 		}
+
 		for _, r := range page.Logs {
 			found = append(found, r.Template)
 		}

@@ -27,11 +27,13 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, err erro
 	if err != nil || len(groups) == 0 {
 		return "", err
 	}
+
 	s, err := startServer(ctx, binary)
 	if err != nil {
 		return "", fmt.Errorf("start Triflow: %w", err)
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
+
 	markdown = header
 	for _, group := range []string{"real", "generated"} {
 		var mean, baselineMean scores
@@ -40,6 +42,7 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, err erro
 			if err != nil {
 				return "", fmt.Errorf("mine %s: %w", d.name, err)
 			}
+
 			own, baseline := score(found, d.truth), score(plainDrain(d.lines), d.truth)
 			markdown += row(d.name, own, baseline)
 			for k := range own {
@@ -59,12 +62,14 @@ func readGroups(dataDir string) (map[string][]dataset, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	groups := map[string][]dataset{}
 	for _, path := range paths {
 		d, err := read(path)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", path, err)
 		}
+
 		group := "real"
 		if filepath.Base(filepath.Dir(path)) == "generated" {
 			group = "generated"

@@ -47,6 +47,7 @@ func run() error {
 		return err
 	}
 	fmt.Printf("listening on http://%s\n", listener.Addr())
+
 	mux := http.NewServeMux()
 	source := io.MultiReader(strings.NewReader(os.Getenv("SETTINGS")), os.Stdin)
 	mux.Handle("POST /charges", withSettings(source, charge(db)))
@@ -63,6 +64,7 @@ func charge(db *sql.DB) http.HandlerFunc {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
+
 		_, _ = fmt.Fprintf(w, `{"id":%d}`, id)
 	}
 }

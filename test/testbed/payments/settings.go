@@ -26,6 +26,7 @@ func withSettings(source io.Reader, next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s := current.Load()
 		time.Sleep(time.Duration(s.SleepMs * (0.75 + rand.Float64()/2) * float64(time.Millisecond)))
+
 		switch {
 		case rand.Float64() < s.ErrorRatio:
 			http.Error(w, "signing key expired", http.StatusInternalServerError)

@@ -105,6 +105,7 @@ func (r *runner) retryStorm(ctx context.Context, s *Step) (revertFunc, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resume, err := r.pause(ctx, &Step{Service: s.Callee})
 	return revert, errors.Join(err, program.Sleep(ctx, s.Delay.duration()), resume())
 }
@@ -126,6 +127,7 @@ func (r *runner) lock(ctx context.Context, s *Step) (revertFunc, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = tx.ExecContext(ctx, "LOCK TABLE "+s.Table)
 	return tx.Rollback, err
 }

@@ -23,14 +23,17 @@ func (s *Session) Record(ctx context.Context, sourceDir, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	file, err := os.Create(filepath.Join(dir, "otlp.jsonl.zst"))
 	if err != nil {
 		return err
 	}
+
 	encoder, err := zstd.NewWriter(file)
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
+
 	receiver := &receiver{out: encoder}
 	server := httptest.NewServer(receiver.handler())
 	truth, err := s.run(ctx, testbed.Config{SourceDir: sourceDir, Endpoint: server.URL, Env: s.Env})
@@ -38,6 +41,7 @@ func (s *Session) Record(ctx context.Context, sourceDir, dir string) error {
 	if err := errors.Join(err, receiver.err, encoder.Close(), file.Close()); err != nil {
 		return err
 	}
+
 	data, err := json.MarshalIndent(truth, "", "  ")
 	if err != nil {
 		return err
@@ -68,6 +72,7 @@ func (rc *receiver) handler() http.Handler {
 func (rc *receiver) write(signal otlp.Signal, body []byte) {
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
+
 	line, err := otlp.AppendJSON(nil, signal, body)
 	if err == nil {
 		_, err = rc.out.Write(append(line, '\n'))

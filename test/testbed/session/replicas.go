@@ -42,10 +42,12 @@ func configure(replicas []*testbed.Replica, settings testbed.Settings) (err erro
 func (r *runner) startReplica(ctx context.Context, service, version string, env ...string) (*testbed.Replica, error) {
 	r.processMu.Lock()
 	defer r.processMu.Unlock()
+
 	env = append([]string{r.session.Settings[service].Env()}, env...)
 	if err := r.tb.StartReplica(ctx, service, version, env...); err != nil {
 		return nil, err
 	}
+
 	all := r.tb.Services[service].Replicas()
 	return all[len(all)-1], nil
 }
@@ -64,6 +66,7 @@ func (r *runner) replace(ctx context.Context, old []*testbed.Replica, service, v
 		if err != nil {
 			return nil, err
 		}
+
 		started = append(started, next)
 		r.stopReplica(ctx, p)
 	}

@@ -34,13 +34,16 @@ func (s *Session) run(ctx context.Context, cfg testbed.Config) (_ *Truth, err er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, tb.Close()) }()
+
 	group, ctx := errgroup.WithContext(ctx)
 	r := &runner{session: s, tb: tb, group: group, start: time.Now()}
+
 	for service := range tb.Services {
 		if err := configure(r.replicas(&Step{Service: service}), s.Settings[service]); err != nil {
 			return nil, err
 		}
 	}
+
 	events := make([]Event, len(s.Steps))
 	for i, step := range s.Steps {
 		group.Go(func() (err error) {
@@ -65,6 +68,7 @@ func (s *Session) run(ctx context.Context, cfg testbed.Config) (_ *Truth, err er
 func newTruth(start, end time.Time, events []Event) *Truth {
 	truth := &Truth{Start: start, End: end, Faults: []Event{}, Changes: []Event{}}
 	slices.SortFunc(events, func(a, b Event) int { return a.Start.Compare(b.Start) })
+
 	for _, e := range events {
 		if e.Kind == "" {
 			truth.Changes = append(truth.Changes, e)
@@ -93,6 +97,7 @@ func (r *runner) runStep(ctx context.Context, s *Step) (Event, error) {
 	if err == nil && s.For > 0 {
 		err = errors.Join(r.sleepUntil(ctx, s.At+s.For), revert())
 	}
+
 	event.End = time.Now()
 	return event, err
 }
@@ -110,6 +115,7 @@ func (r *runner) newEvent(s *Step) Event {
 	if s.One && s.Action != "deploy" { // a deployment replaces the instance
 		e.Instance = r.replicas(s)[0].Instance
 	}
+
 	e.Start = time.Now()
 	return e
 }

@@ -83,6 +83,7 @@ func Parse(data []byte) (*Session, error) {
 	if s.Duration <= 0 || s.Rate <= 0 || s.Rate+s.Growth <= 0 {
 		return nil, errors.New("duration, rate and rate+growth must be positive")
 	}
+
 	for _, step := range s.Steps {
 		if err := step.validate(s.Duration); err != nil {
 			return nil, fmt.Errorf("step %s: %w", step.Name, err)

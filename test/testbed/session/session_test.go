@@ -14,6 +14,7 @@ func TestSessionFilesAreValid(t *testing.T) {
 	paths, err := filepath.Glob("../sessions/*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
+
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -34,6 +34,7 @@ func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
 	if c.ID != "" {
 		return c.show(ctx, client, out)
 	}
+
 	req := &anomalyv1.ListAnomaliesRequest{Service: c.Service, Active: c.Active, PageSize: 1000}
 	all, err := cli.AllPages(ctx, "anomalies", client.ListAnomalies, req, &req.PageToken)
 	if err != nil {
@@ -56,6 +57,7 @@ func formatAnomalies(anomalies []*anomalyv1.Anomaly) (text string) {
 			cli.FormatMeasurement(name, a.GetUnit(), a.GetExpected()), fmt.Sprintf("%.1f", a.GetScore()), formatSeries(a.GetSeries()),
 		})
 	}
+
 	for _, entity := range slices.Sorted(maps.Keys(byEntity)) {
 		text += cli.Section(entity, append(cli.Table{{"ID", "START", "DURATION", "KIND", "VALUE", "EXPECTED", "SCORE", "SERIES"}}, byEntity[entity]...))
 	}
@@ -70,6 +72,7 @@ func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServ
 	if err := c.Write(out, found.Msg, formatAnomaly(found.Msg.GetAnomaly())); err != nil || c.JSON() {
 		return err
 	}
+
 	localized, err := client.LocalizeAnomaly(ctx, connect.NewRequest(&anomalyv1.LocalizeAnomalyRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("localize anomaly: %w", err)
@@ -91,6 +94,7 @@ func formatAnomaly(a *anomalyv1.Anomaly) string {
 	t.Field("Value:", change(a.GetSeries(), a.GetUnit(), a.GetValue(), a.GetExpected()))
 	t.Field("Score:", fmt.Sprintf("%.1f, confidence %.0f%%", a.GetScore(), 100*a.GetConfidence()))
 	t.Field("Example record:", strings.Join(strings.Fields(a.GetLogTemplate().GetExample()), " "))
+
 	for _, c := range a.GetContributions() {
 		t.Field("Contribution:", fmt.Sprintf("%.0f%% %s: %s", 100*c.GetShare(), formatSeries(c.GetSeries()),
 			change(c.GetSeries(), c.GetUnit(), c.GetValue(), c.GetExpected())))
@@ -102,6 +106,7 @@ func printBreakdowns(out io.Writer, l *anomalyv1.LocalizeAnomalyResponse) error 
 	if reason := l.GetUnavailableReason(); reason != "" {
 		fmt.Fprintf(out, "\nNo localization: %s.\n", reason)
 	}
+
 	format := func(v float64) string { return cli.FormatMeasurement(l.GetMeasure(), l.GetUnit(), v) }
 	for _, b := range l.GetBreakdowns() {
 		fmt.Fprintf(out, "\nLocalization: %s by %s\n", l.GetMeasure(), strings.Join(b.GetAttributes(), ", "))

@@ -27,6 +27,7 @@ func scan(input string, outputs ...rowOutput) error {
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
+
 	for _, o := range outputs {
 		o.Flush()
 	}
@@ -58,17 +59,21 @@ func TestShiftAppearsInEveryOutput(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 2))
 		var in, table, rows strings.Builder
 		in.WriteString("timestamp," + strings.Join(columns, ","))
+
 		for i := range 2420 { // long enough for the plot to be downsampled
 			fmt.Fprintf(&in, "\n%d,%f", i*60, float64(100+i/2400*100)+random.Float64())
+
 			for range columns[1:] {
 				fmt.Fprintf(&in, ",%f", random.Float64())
 			}
 		}
+
 		path := filepath.Join(t.TempDir(), "out.svg")
 		require.NoError(t, scan(in.String(), newCSVOutput(&rows), newListingOutput(&table, columns), newPlotOutput(path, "&", columns)))
 		require.Equal(t, 1, strings.Count(rows.String(), ",1,1\n"))
 		require.Contains(t, rows.String(), ",1,0\n")
 		require.Regexp(t, "1970-01-02T16:0.*"+detail+".*\nRows: 2420. Anomalies: 1.", table.String())
+
 		svg, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.NoError(t, xml.Unmarshal(svg, new(struct{})))

@@ -34,6 +34,7 @@ func newCSVReader(in io.Reader) (*csvReader, error) {
 	if prefix, _ := buffered.Peek(len(byteOrderMark)); string(prefix) == byteOrderMark {
 		_, _ = buffered.Discard(len(prefix)) // cannot fail after Peek
 	}
+
 	r := &csvReader{csv: csv.NewReader(buffered)}
 	r.csv.ReuseRecord, r.csv.TrimLeadingSpace = true, true
 	if err := r.Next(); errors.Is(err, io.EOF) {
@@ -41,6 +42,7 @@ func newCSVReader(in io.Reader) (*csvReader, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	r.Header = slices.Clone(r.row)
 	return r, nil
 }
@@ -51,6 +53,7 @@ func (r *csvReader) Next() (err error) {
 	if errors.Is(err, csv.ErrFieldCount) {
 		return r.Errorf("expected %d columns, got %d", len(r.Header), len(r.row))
 	}
+
 	for i := range r.row {
 		r.row[i] = strings.TrimSpace(r.row[i])
 	}
@@ -76,6 +79,7 @@ func (r *csvReader) Number(column int) (float64, error) {
 	if r.row[column] == "" {
 		return math.NaN(), nil
 	}
+
 	v, err := strconv.ParseFloat(r.row[column], 64)
 	if err != nil {
 		return 0, r.Errorf("column %q must be a number, got %.40q", r.Header[column], r.row[column])
@@ -93,6 +97,7 @@ func (r *csvReader) Time(column int) (time.Time, error) {
 	if v, err := strconv.ParseFloat(text, 64); err == nil && math.Abs(v) < maxUnixSeconds {
 		return time.UnixMicro(int64(math.Round(v * 1e6))).UTC(), nil
 	}
+
 	normalized := strings.Replace(strings.ToUpper(text), " ", "T", 1)
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} {
 		if t, err := time.Parse(layout, normalized); err == nil && math.Abs(float64(t.Unix())) < maxUnixSeconds {

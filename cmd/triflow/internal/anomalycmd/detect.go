@@ -31,6 +31,7 @@ func (c Detect) Run(ctx context.Context, k *kong.Context) error {
 		if err != nil {
 			return err
 		}
+
 		outputs := []rowOutput{newListingOutput(k.Stdout, scanner.Columns())}
 		if c.Output == "csv" {
 			outputs[0] = newCSVOutput(k.Stdout)
@@ -44,6 +45,7 @@ func (c Detect) Run(ctx context.Context, k *kong.Context) error {
 			}
 			return err
 		}
+
 		for _, o := range outputs {
 			err = errors.Join(err, o.Flush())
 		}
@@ -61,6 +63,7 @@ func scoreRows(ctx context.Context, scanner *scanner, outputs []rowOutput, stder
 		} else if err != nil {
 			return err
 		}
+
 		for _, o := range outputs {
 			if err := o.Add(row); err != nil {
 				return err

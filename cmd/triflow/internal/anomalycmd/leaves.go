@@ -16,15 +16,18 @@ func readLeaves(in io.Reader) (t localize.Table, err error) {
 	if err != nil {
 		return t, err
 	}
+
 	measures := []string{"actual", "expected", "actual_denominator", "expected_denominator"}
 	if t.Ratio = slices.Contains(r.Header, measures[2]) || slices.Contains(r.Header, measures[3]); !t.Ratio {
 		measures = measures[:2]
 	}
+
 	for _, name := range measures {
 		if !slices.Contains(r.Header, name) {
 			return t, r.Errorf("missing column %q", name)
 		}
 	}
+
 	for i, name := range r.Header {
 		if slices.Index(r.Header, name) != i {
 			return t, r.Errorf("duplicate column %q", name)
@@ -33,6 +36,7 @@ func readLeaves(in io.Reader) (t localize.Table, err error) {
 			t.Attributes = append(t.Attributes, name)
 		}
 	}
+
 	for len(t.Leaves) <= localize.MaxLeaves {
 		leaf, err := r.nextLeaf(measures)
 		if errors.Is(err, io.EOF) {
@@ -40,6 +44,7 @@ func readLeaves(in io.Reader) (t localize.Table, err error) {
 		} else if err != nil {
 			return t, err
 		}
+
 		t.Leaves = append(t.Leaves, leaf)
 	}
 	return t, r.Errorf("at most %d rows are supported", localize.MaxLeaves)
@@ -49,6 +54,7 @@ func (r *csvReader) nextLeaf(measures []string) (l localize.Leaf, err error) {
 	if err := r.Next(); err != nil {
 		return l, err
 	}
+
 	fields := []*float64{&l.Actual, &l.Expected, &l.ActualDenominator, &l.ExpectedDenominator}
 	for column, name := range r.Header {
 		if i := slices.Index(measures, name); i < 0 {

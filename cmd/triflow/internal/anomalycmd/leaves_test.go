@@ -12,6 +12,7 @@ import (
 func TestReadLeavesMatchesColumnsByName(t *testing.T) {
 	got, err := readLeaves(strings.NewReader("expected,zone,actual,expected_denominator,actual_denominator\n1,a,2,3,4"))
 	require.NoError(t, err)
+
 	leaf := localize.Leaf{Values: []string{"a"}, Expected: 1, Actual: 2, ExpectedDenominator: 3, ActualDenominator: 4}
 	require.Equal(t, localize.Table{Attributes: []string{"zone"}, Ratio: true, Leaves: []localize.Leaf{leaf}}, got)
 

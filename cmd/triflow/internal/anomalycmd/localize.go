@@ -25,6 +25,7 @@ func (c Localize) Run(out io.Writer) error {
 		if err != nil {
 			return err
 		}
+
 		result, err := localize.Find(table)
 		if err != nil {
 			return err
@@ -36,6 +37,7 @@ func (c Localize) Run(out io.Writer) error {
 func printLocalization(out io.Writer, b *anomalyv1.Breakdown, format func(float64) string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "Overall: %s, expected %s.\n", format(b.GetValue()), format(b.GetExpected()))
+
 	switch b.GetOutcome() {
 	case anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE:
 		fmt.Fprintln(w, "Inconclusive: no attribute combination accounts for the change with enough evidence.")
@@ -44,9 +46,11 @@ func printLocalization(out io.Writer, b *anomalyv1.Breakdown, format func(float6
 	case anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED:
 		fmt.Fprintln(w, "ACTUAL\tEXPECTED\tSHARE\tCONFIDENCE\tATTRIBUTES")
 	}
+
 	for _, c := range b.GetCauses() {
 		fmt.Fprintf(w, "%s\t%s\t%.0f%%\t%.0f%%\t%s\n",
 			format(c.GetValue()), format(c.GetExpected()), 100*c.GetShare(), 100*c.GetConfidence(), formatCombination(c.GetAttributes()))
+
 		for _, tie := range c.GetTies() {
 			fmt.Fprintf(w, "\t\t\t\ttied with %s\n", formatCombination(tie.GetAttributes()))
 		}

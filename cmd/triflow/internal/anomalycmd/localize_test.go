@@ -18,6 +18,7 @@ func TestLocalizeReadsStandardInput(t *testing.T) {
 		}
 	}
 	clitest.SetStdin(t, strings.Join(input, "\n"))
+
 	code, stdout, stderr := clitest.Run[Localize]("-")
 	require.Zero(t, code, stderr)
 	require.Regexp(t, `^Overall: 31000, expected 40000.\n.*\n1000 +10000 +100% .* zone=z1\n$`, stdout)

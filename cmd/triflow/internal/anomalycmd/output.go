@@ -65,6 +65,7 @@ func (l *listing) Add(r scoredRow) error {
 	if l.open && (!r.Open || r.Alert) {
 		l.print(r.Time.Sub(l.start).String())
 	}
+
 	l.open = r.Open
 	if r.Alert {
 		l.start = r.Time

@@ -75,9 +75,11 @@ func (p *plotPanel) Add(point plotPoint) {
 		for i := range n / 2 {
 			p.buckets[i] = p.buckets[2*i].merge(p.buckets[2*i+1])
 		}
+
 		p.buckets = p.buckets[:n/2]
 		p.halvings++
 	}
+
 	p.buckets = append(p.buckets, b)
 }
 

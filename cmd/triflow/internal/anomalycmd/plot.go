@@ -32,11 +32,13 @@ func (p *plotOutput) Add(r scoredRow) error {
 	if r.Skipped {
 		return nil
 	}
+
 	point := plotPoint{Time: r.Time, Value: r.Score, Lower: math.NaN(), Upper: math.NaN(), Anomalous: r.Open}
 	p.score.Add(point)
 	if r.HasBand {
 		point.Lower, point.Upper = r.Lower, r.Upper
 	}
+
 	for i, v := range r.Values {
 		point.Value = v
 		p.columns[i].Add(point)

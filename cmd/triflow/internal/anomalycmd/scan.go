@@ -50,10 +50,12 @@ func newScanner(in io.Reader, method multivariate.Method) (*scanner, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := len(file.Header) - 1
 	if _, err := file.Time(0); err == nil || n == 0 {
 		return nil, file.Errorf("expected the header timestamp,value[,value...]")
 	}
+
 	s := &scanner{file: file, row: scoredRow{Values: make([]float64, n)}}
 	switch {
 	case n > maxColumns:
@@ -74,10 +76,12 @@ func (s *scanner) Next() (scoredRow, error) {
 	if err := s.read(); err != nil {
 		return scoredRow{}, err
 	}
+
 	row := &s.row
 	if row.Skipped = !row.Time.After(s.latest); row.Skipped {
 		return *row, nil
 	}
+
 	s.latest = row.Time
 	wasOpen := row.Open
 	if s.multivariate != nil {
@@ -88,8 +92,10 @@ func (s *scanner) Next() (scoredRow, error) {
 	} else {
 		if last := s.univariate.LastAt(); wasOpen && row.Time.UnixNano() > max(s.univariate.Due(), last+int64(resolveTimeout)) {
 			s.univariate.Resolve(last)
+
 			wasOpen = false
 		}
+
 		r := s.univariate.Add(detect.Point{At: row.Time.UnixNano(), Value: row.Values[0]})
 		row.Score = r.Score
 		row.Open = r.Open
@@ -99,6 +105,7 @@ func (s *scanner) Next() (scoredRow, error) {
 		row.Lower = r.Lower
 		row.Upper = r.Upper
 	}
+
 	row.Alert = row.Open && !wasOpen
 	return *row, nil
 }
@@ -107,10 +114,12 @@ func (s *scanner) read() (err error) {
 	if err := s.file.Next(); err != nil {
 		return err
 	}
+
 	s.row = scoredRow{Line: s.file.Line(), Timestamp: s.file.Text(0), Values: s.row.Values, Open: s.row.Open}
 	if s.row.Time, err = s.file.Time(0); err != nil {
 		return err
 	}
+
 	for i := range s.row.Values {
 		if s.row.Values[i], err = s.file.Number(i + 1); err != nil {
 			return err

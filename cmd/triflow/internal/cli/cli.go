@@ -41,6 +41,7 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		fmt.Fprintln(stderr, "triflow:", err)
 		return ExitUsage
 	}
+
 	line := splitCommand(parser.Model, args)
 	ctx, err := parser.Parse(append(line.names, line.rest...))
 	if exitCode >= 0 { // help was printed
@@ -68,6 +69,7 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
+
 		switch {
 		case errors.Is(err, errCannotConnect):
 			fmt.Fprintln(stderr, "Start a server with `triflow all`, or set --server or TRIFLOW_SERVER to the URL of a running one.")
@@ -89,6 +91,7 @@ func decodeTime(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := ctx.Scan.PopValueInto("time", &text); err != nil {
 		return err
 	}
+
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return fmt.Errorf("expected an RFC 3339 time such as 2026-01-02T15:04:05Z, got %q", text)

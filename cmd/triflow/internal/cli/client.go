@@ -64,6 +64,7 @@ func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ca-file: %w", err)
 	}
+
 	r = r.Clone(r.Context())
 	if f.Tenant != "" {
 		r.Header.Set(tenant.Header, f.Tenant)
@@ -75,6 +76,7 @@ func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	}
+
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities},

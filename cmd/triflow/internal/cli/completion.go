@@ -33,6 +33,7 @@ func (c Completion) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = out.Write(script)
 	return err
 }
@@ -48,6 +49,7 @@ func (c Complete) Run(k *kong.Context, out io.Writer) error {
 	if len(c.Words) == 0 {
 		return nil
 	}
+
 	before, word := c.Words[:len(c.Words)-1], c.Words[len(c.Words)-1]
 	var b strings.Builder
 	for _, candidate := range candidates(splitCommand(k.Model, before), word) {
@@ -56,6 +58,7 @@ func (c Complete) Run(k *kong.Context, out io.Writer) error {
 			fmt.Fprintf(&b, "%s\t%s\n", candidate.text, strings.TrimSuffix(summary, "."))
 		}
 	}
+
 	_, err := io.WriteString(out, b.String())
 	return err
 }
@@ -68,11 +71,13 @@ func candidates(line commandLine, word string) (all []candidate) {
 	if command.DefaultCmd != nil {
 		command = command.DefaultCmd
 	}
+
 	flags := slices.Concat(command.AllFlags(true)...)
 	previous := ""
 	if n := len(line.rest); n > 0 {
 		previous = line.rest[n-1]
 	}
+
 	for _, flag := range flags {
 		name := "--" + flag.Name
 		switch {
@@ -87,6 +92,7 @@ func candidates(line commandLine, word string) (all []candidate) {
 	if strings.HasPrefix(word, "-") || line.positional != "" {
 		return all
 	}
+
 	for _, child := range line.command.Children {
 		if !child.Hidden {
 			all = append(all, candidate{child.Name, child.Help})
@@ -102,6 +108,7 @@ func enumCandidates(prefix string, v *kong.Value) (all []candidate) {
 	if v.Enum == "" {
 		return nil
 	}
+
 	for _, value := range v.EnumSlice() {
 		all = append(all, candidate{text: prefix + value})
 	}

@@ -54,10 +54,12 @@ func prepareHelp(ctx *kong.Context) *kong.Node {
 	if command == nil {
 		command = ctx.Model.Node
 	}
+
 	command.Group = nil // subcommands would inherit its title
 	if command.DefaultCmd != nil {
 		command.Flags = slices.Concat(command.Flags, command.DefaultCmd.Flags)
 	}
+
 	for _, flag := range ctx.Model.Flags {
 		if flag.Name == "help-all" {
 			flag.Hidden = primaryFlags(command) == nil
@@ -73,18 +75,22 @@ func printShortHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if primary == nil {
 		return kong.DefaultHelpPrinter(options, ctx)
 	}
+
 	omitted := 0
 	for _, flag := range command.Flags {
 		if !flag.Hidden && !slices.Contains(primary, flag.Name) {
 			flag.Hidden = true
 			omitted++
 		}
+
 		flag.Group = nil
 	}
+
 	options.ValueFormatter = func(v *kong.Value) string { return v.Help }
 	if err := kong.DefaultHelpPrinter(options, ctx); err != nil {
 		return err
 	}
+
 	_, err := fmt.Fprintf(ctx.Stdout, "\nRun \"%s --help-all\" for %d more flags.\n"+
 		"Every flag is also an environment variable: --log-level is TRIFLOW_LOG_LEVEL.\n", command.FullPath(), omitted)
 	return err

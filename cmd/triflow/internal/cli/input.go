@@ -13,6 +13,7 @@ func ReadFileOrStdin(path string, read func(io.Reader) error) error {
 	if path == "-" {
 		return read(os.Stdin)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return err

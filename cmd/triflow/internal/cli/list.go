@@ -51,6 +51,7 @@ func CompleteID[Item interface{ GetId() string }](id *string, list func() ([]Ite
 	if !partialID.MatchString(*id) {
 		return nil
 	}
+
 	items, err := list()
 	if err != nil {
 		return err
@@ -61,6 +62,7 @@ func CompleteID[Item interface{ GetId() string }](id *string, list func() ([]Ite
 			matches = append(matches, item.GetId())
 		}
 	}
+
 	switch len(matches) {
 	case 0:
 		return fmt.Errorf("no ID starts with %q", *id)

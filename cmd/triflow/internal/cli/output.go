@@ -28,8 +28,10 @@ func (f OutputFlags) Write(out io.Writer, message proto.Message, text string) er
 		if err != nil {
 			return fmt.Errorf("encode JSON: %w", err)
 		}
+
 		text = string(data) + "\n"
 	}
+
 	_, err := io.WriteString(out, text)
 	return err
 }
@@ -57,6 +59,7 @@ func FormatMeasurement(name, unit string, value float64) string {
 	case unit == "By" || unit == "By/s":
 		unit = "B" + unit[2:]
 	}
+
 	unit = unitAnnotation.ReplaceAllString(unit, "")
 	if unit != "" && unit[0] != '/' {
 		unit = " " + unit

@@ -28,6 +28,7 @@ func (t *Table) Field(label string, values ...string) {
 func (t *Table) Format(indent string) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+
 	for _, row := range *t {
 		cells := make([]string, len(row))
 		for n, cell := range row {
@@ -35,6 +36,7 @@ func (t *Table) Format(indent string) string {
 		}
 		fmt.Fprintln(w, indent+strings.Join(cells, "\t"))
 	}
+
 	_ = w.Flush() // writes to a strings.Builder cannot fail
 	return b.String()
 }

@@ -31,6 +31,7 @@ func Run[G any](args ...string) (code int, stdout, stderr string) {
 // response from handle is an UNAVAILABLE error.
 func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse) string {
 	t.Helper()
+
 	respond := connect.WithInterceptors(connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc {
 		return func(_ context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 			request, _ := req.Any().(proto.Message)
@@ -52,10 +53,12 @@ func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse)
 // SetStdin replaces standard input with a short text until the test ends.
 func SetStdin(t *testing.T, text string) {
 	t.Helper()
+
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	_, err = w.WriteString(text)
 	require.NoError(t, errors.Join(err, w.Close()))
+
 	original := os.Stdin
 	os.Stdin = r
 	t.Cleanup(func() {

@@ -31,6 +31,7 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 	if len(alerts) == 0 {
 		return "No alerts.\n"
 	}
+
 	t := cli.Table{{"START", "ALERT", "STATE", "ENTITY", "INCIDENT", "DIAGNOSIS"}}
 	for _, a := range alerts {
 		state, d := "firing", a.GetDiagnosis()

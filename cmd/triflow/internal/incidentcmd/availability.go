@@ -66,16 +66,19 @@ func (c Availability) Run(ctx context.Context, out io.Writer) error {
 		_, err := io.WriteString(out, c.formatAssumed())
 		return err
 	}
+
 	req := &diagnosisv1.ListIncidentsRequest{PageSize: 200}
 	incidents, err := cli.AllPages(ctx, "incidents", c.Diagnosis().ListIncidents, req, &req.PageToken)
 	if err != nil {
 		return err
 	}
+
 	now := time.Now()
 	o, err := c.observe(ctx, period{now.Add(-c.Window), now})
 	if err != nil {
 		return err
 	}
+
 	_, err = io.WriteString(out, c.formatObserved(o, incidents.GetIncidents()))
 	return err
 }
@@ -95,11 +98,13 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 	if total == 0 {
 		return fmt.Sprintf("Too little data: no requests were observed in the last %s.\n", settings.FormatDuration(c.Window))
 	}
+
 	text := fmt.Sprintf("Observed %s of the last %s, between %s and %s.\n", formatSeconds(total), settings.FormatDuration(c.Window),
 		o.span.from.UTC().Format(time.RFC3339), o.span.until.UTC().Format(time.RFC3339))
 	if total < minObserved {
 		text += "Too little data: a period of less than a day does not indicate long-term availability.\n"
 	}
+
 	table := cli.Table{{"SERVICE", "OBSERVED", "OUTAGES", "DOWNTIME", "AVAILABILITY", "MTBF", "MTTR"}}
 	assumed := cli.Table{{"SERVICE", "AVAILABILITY"}}
 	footnote := ""
@@ -115,6 +120,7 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 			duration += o.covered.within(part)
 			down += time.Duration(float64(o.covered.within(part)) * min(1, outage.downtime.Seconds()/outage.until.Sub(outage.from).Seconds()))
 		}
+
 		n, observed := len(all[service]), o.covered.within(lifetime)
 		availability := "-"
 		mtbf := "-"
@@ -134,6 +140,7 @@ func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Inc
 	if len(all) == 0 {
 		return text + "No incident with failed requests in this period was attributed to a service.\n"
 	}
+
 	text += "\n" + table.Format("") + footnote
 	if c.Replicas > 1 {
 		text += fmt.Sprintf("\nAssumed, not observed: %d replicas that fail independently.\n\n%s", c.Replicas, assumed.Format(""))
@@ -184,16 +191,19 @@ func outages(incidents []*diagnosisv1.Incident, span period) map[string][]outage
 		if i.GetEndTime() != nil {
 			p.until = i.GetEndTime().AsTime()
 		}
+
 		p, ok := p.intersect(span)
 		failed := i.GetImpact().GetFailedRequests()
 		if !ok || failed == 0 {
 			continue
 		}
+
 		share := failed / max(failed, i.GetImpact().GetRequests())
 		for _, service := range rootCauseServices(i) {
 			all[service] = append(all[service], outage{p, time.Duration(share * float64(p.until.Sub(p.from)))})
 		}
 	}
+
 	for service, list := range all {
 		slices.SortFunc(list, func(a, b outage) int { return a.from.Compare(b.from) })
 		merged := list[:1]
@@ -203,11 +213,13 @@ func outages(incidents []*diagnosisv1.Incident, span period) map[string][]outage
 				merged = append(merged, o)
 				continue
 			}
+
 			last.downtime += o.downtime
 			if o.until.After(last.until) {
 				last.until = o.until
 			}
 		}
+
 		all[service] = merged
 	}
 	return all
@@ -226,6 +238,7 @@ func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
 		if !isMostProbable || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST {
 			continue
 		}
+
 		id := cmp.Or(c.GetServiceId(), c.GetService())
 		if !slices.Contains(services, id) {
 			services = append(services, id)

@@ -70,16 +70,20 @@ func TestOutagesFromIncidents(t *testing.T) {
 		{StartTime: at(-9), EndTime: at(-1), Causes: []*diagnosisv1.Cause{cause("old", 0.9, slow)}},
 		{StartTime: at(5), EndTime: at(6)},
 	}
+
 	for _, i := range incidents {
 		i.Impact = &diagnosisv1.Impact{Requests: 100, FailedRequests: 50}
 	}
+
 	onlySlow := &diagnosisv1.Impact{Requests: 100, SlowedRequests: 100}
 	incidents = append(incidents, &diagnosisv1.Incident{StartTime: at(5), Impact: onlySlow, Causes: []*diagnosisv1.Cause{cause("pricing", 0.9, slow)}})
 	all := outages(incidents, period{start, start.Add(time.Hour)})
 	require.Equal(t, 5*time.Minute, all["db"][0].downtime)
+
 	span := func(from, until int) period { return period{at(from).AsTime(), at(until).AsTime()} }
 	for service, want := range map[string][]period{"cart": {span(0, 1), span(10, 20), span(50, 60)}, "db": {span(50, 60)}} {
 		require.Len(t, all[service], len(want))
+
 		for i, o := range all[service] {
 			require.True(t, o.from.Equal(want[i].from) && o.until.Equal(want[i].until), "%s: %v, want %v", service, o, want[i])
 		}
@@ -95,6 +99,7 @@ func serveHistory(t *testing.T, ages map[string]int, gap [2]int, outages map[str
 		return timestamppb.New(now.Add(-time.Duration(minutes) * time.Minute))
 	}
 	entities, incidents := new(assemblyv1.ListEntitiesResponse), new(diagnosisv1.ListIncidentsResponse)
+
 	for service, age := range ages {
 		entities.Entities = append(entities.Entities, &assemblyv1.Entity{ServiceIds: []string{service}, FirstSeenTime: ago(age), LastSeenTime: ago(0)})
 		for _, o := range outages[service] {
@@ -104,6 +109,7 @@ func serveHistory(t *testing.T, ages map[string]int, gap [2]int, outages map[str
 			})
 		}
 	}
+
 	mux := http.NewServeMux()
 	for path, resp := range map[string]proto.Message{
 		"/triflow.assembly.v1.AssemblyService/ListEntities": entities, "/triflow.diagnosis.v1.DiagnosisService/ListIncidents": incidents,
@@ -157,6 +163,7 @@ func TestAvailabilityCountsOnlyObservedTime(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			code, stdout, stderr := triflow("availability", "--replicas", "2", "--server", serveHistory(t, tc.ages, tc.gap, tc.outages))
 			require.Zero(t, code, stderr)
+
 			for _, want := range tc.want {
 				require.Contains(t, strings.Join(strings.Fields(stdout), " "), want)
 			}

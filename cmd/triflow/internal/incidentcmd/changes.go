@@ -37,11 +37,13 @@ func (c listChangesCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return err
 	}
+
 	query := &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_VERSION, Service: c.Service, PageSize: 1000}
 	versions, err := cli.AllPages(ctx, "versions", c.Assembly().ListEntities, query, &query.PageToken)
 	if err != nil {
 		cli.Warn(k.Stderr, "only reported changes are listed: "+err.Error())
 	}
+
 	all.Changes = append(all.Changes, observedDeploys(versions.GetEntities(), all.GetChanges())...)
 	slices.SortStableFunc(all.Changes, func(a, b *diagnosisv1.Change) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
 	if len(all.GetChanges()) == 0 {
@@ -68,6 +70,7 @@ func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Chan
 				return
 			}
 		}
+
 		deploys = append(deploys, &diagnosisv1.Change{
 			Time: timestamppb.New(at), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Service: entity.ServiceName(service), ServiceId: service,
 			PreviousVersion: from.GetName(), Version: to.GetName(), Description: description,
@@ -76,6 +79,7 @@ func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Chan
 
 	start := func(v *assemblyv1.Entity) time.Time { return v.GetFirstSeenTime().AsTime() }
 	slices.SortStableFunc(versions, func(a, b *assemblyv1.Entity) int { return start(b).Compare(start(a)) })
+
 	byService := make(map[string][]*assemblyv1.Entity) // newest first
 	for _, v := range versions {
 		for _, service := range v.GetServiceIds() {

@@ -61,6 +61,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	if path := first.GetPropagationPath(); len(path) > 1 {
 		t.Field("Propagation:", serviceLabels(path, " -> "))
 	}
+
 	for _, c := range i.GetChanges() {
 		subject := fmt.Sprintf("%s %s (%s)", incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())

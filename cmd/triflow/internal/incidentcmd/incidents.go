@@ -49,6 +49,7 @@ func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	if c.Since != 0 {
 		req.StartTime = cli.TimestampOrNil(time.Now().Add(-c.Since.Abs()))
 	}
+
 	all, err := cli.AllPages(ctx, "incidents", c.Diagnosis().ListIncidents, req, &req.PageToken)
 	if err != nil {
 		return err
@@ -87,10 +88,12 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
+
 	format := FormatIncident
 	if c.Output == "markdown" {
 		format = incidentreport.Markdown
 	}
+
 	output := cli.OutputFlags{Output: c.Output}
 	if err := output.Write(k.Stdout, resp.Msg, format(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
 		return err

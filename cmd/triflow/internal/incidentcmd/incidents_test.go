@@ -138,6 +138,7 @@ func TestWarnsAboutUnknownService(t *testing.T) {
 	for _, command := range []string{"incidents", "changes"} {
 		_, _, stderr := triflow(command, "--service", "chekout", "--server", url)
 		require.Contains(t, stderr, `service "chekout" is unknown`)
+
 		for _, service := range []string{"checkout", ""} {
 			_, _, stderr = triflow(command, "--service="+service, "--server", url)
 			require.Empty(t, stderr)

@@ -16,6 +16,7 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 	if len(incidents) == 0 {
 		return "No incidents.\n"
 	}
+
 	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "CONFIDENCE", "TITLE"}}
 	for _, i := range incidents {
 		confidence, title := "-", i.GetTitle()
@@ -35,6 +36,7 @@ func formatChanges(changes []*diagnosisv1.Change) string {
 	if len(changes) == 0 {
 		return "No changes.\n"
 	}
+
 	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
 		service := cmp.Or(c.GetServiceId(), c.GetService())
@@ -48,6 +50,7 @@ func formatMutes(mutes ...*diagnosisv1.Mute) string {
 	if len(mutes) == 0 {
 		return "No active mutes.\n"
 	}
+
 	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
 	for _, m := range mutes {
 		service := cmp.Or(m.GetService(), "*")

@@ -50,6 +50,7 @@ func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 	if c.Until.IsZero() {
 		c.Until = time.Now().Add(c.For)
 	}
+
 	resp, err := c.Diagnosis().CreateMute(ctx, connect.NewRequest(&diagnosisv1.CreateMuteRequest{
 		Service: c.Service, Namespace: c.Namespace, Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until),
 	}))

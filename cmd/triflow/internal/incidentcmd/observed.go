@@ -63,6 +63,7 @@ func (c Availability) observe(ctx context.Context, window period) (observation, 
 	if err != nil {
 		return o, err
 	}
+
 	for _, e := range services.GetEntities() {
 		first, last := e.GetFirstSeenTime().AsTime(), e.GetLastSeenTime().AsTime()
 		for _, id := range e.GetServiceIds() {
@@ -75,10 +76,12 @@ func (c Availability) observe(ctx context.Context, window period) (observation, 
 			o.span.until = last
 		}
 	}
+
 	span, ok := o.span.intersect(window)
 	if !ok {
 		return o, nil
 	}
+
 	covered, err := c.requestCoverage(ctx, span)
 	o.span, o.covered = span, covered
 	return o, err
@@ -99,6 +102,7 @@ func (c Availability) requestCoverage(ctx context.Context, span period) (coverag
 	if err != nil {
 		return nil, fmt.Errorf("query requests: %w", err)
 	}
+
 	resp, err := c.AnalysisClient().Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("query requests: %w", err)

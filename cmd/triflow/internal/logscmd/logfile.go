@@ -89,6 +89,7 @@ func (r *record) add(n int, line []byte) {
 	case len(r.text) < maxBytes:
 		r.text = append(append(r.text, '\n'), line...)
 	}
+
 	switch {
 	case bytes.HasPrefix(line, []byte("Traceback ")):
 		r.expected = errorLine
@@ -103,6 +104,7 @@ func (r *record) flush(emit func(int, string) error) error {
 	if len(r.text) == 0 {
 		return nil
 	}
+
 	text := string(r.text)
 	r.text, r.expected = r.text[:0], nil
 	return emit(r.firstLine, text)

@@ -62,6 +62,7 @@ func printMinedTemplates(out io.Writer, miner *drain.Miner) error {
 
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "COUNT\tTEMPLATE")
+
 	for _, t := range templates {
 		fmt.Fprintf(w, "%d\t%s\n", t.Count, t.Text())
 	}
@@ -101,6 +102,7 @@ func (c Sequences) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list log sequences: %w", err)
 	}
+
 	_, err = io.WriteString(out, formatSequences(resp.Msg, c.GroupBy))
 	return err
 }
@@ -108,12 +110,15 @@ func (c Sequences) Run(ctx context.Context, out io.Writer) error {
 func formatSequences(r *logsv1.ListSequencesResponse, unit string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Patterns in %d %ss: %d\n", r.GetSequenceCount(), unit, len(r.GetPatterns()))
+
 	for _, warning := range r.GetWarnings() {
 		fmt.Fprintf(&b, "Warning: %s\n", warning)
 	}
+
 	for _, p := range r.GetPatterns() {
 		examples := slices.Concat(p.GetExampleTraceIds(), p.GetExampleSessionIds())
 		fmt.Fprintf(&b, "\nSupport %d (%.1f%%), for example %s\n", p.GetSupport(), 100*p.GetShare(), strings.Join(examples, ", "))
+
 		for i, s := range p.GetSteps() {
 			template := cmp.Or(s.GetTemplate(), s.GetTemplateId())
 			fmt.Fprintf(&b, "%3d. %s: %s\n", i+1, cli.ServiceLabel(s.GetServiceId()), template)
@@ -135,8 +140,10 @@ func (c Parameters) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list parameters: %w", err)
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%q, latest %d records\nPARAMETER\tCOUNT\tVALUE\n", resp.Msg.GetTemplate(), resp.Msg.GetRecords())
+
 	for i, p := range resp.Msg.GetParameters() {
 		for _, v := range p.GetTopValues() {
 			fmt.Fprintf(w, "%d\t%d\t%q\n", i+1, v.GetCount(), v.GetValue())
@@ -159,13 +166,16 @@ func (c Trace) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("get trace logs: %w", err)
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TIME\tSERVICE\tSPAN\tMETHOD\tCONFIDENCE\tBODY")
+
 	for _, m := range resp.Msg.GetMatches() {
 		r := m.GetLog()
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.2f\t%q\n", r.GetTime().AsTime().Format("15:04:05.000Z"),
 			cli.ServiceLabel(r.GetServiceId()), m.GetSpanId(), incidentreport.EnumWord(m.GetMethod()), m.GetConfidence(), r.GetBody())
 	}
+
 	for _, warning := range resp.Msg.GetWarnings() {
 		fmt.Fprintln(w, "Warning:", warning)
 	}

@@ -49,6 +49,7 @@ func Send(ctx context.Context, client *http.Client, requests []otlpfile.Request)
 		if err != nil {
 			return false, err
 		}
+
 		warnings = losses(ledger.Msg)
 		for _, signal := range ledger.Msg.GetSignals() {
 			if inProgress(signal) {
@@ -75,6 +76,7 @@ func export(ctx context.Context, client *http.Client, r otlpfile.Request) (accep
 		return false, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	switch resp.StatusCode {
 	case http.StatusOK:
@@ -97,11 +99,13 @@ func losses(ledger *ingestionv1.GetLedgerResponse) (warnings []string) {
 	for i, s := range ledger.GetSignals() {
 		counts := map[string]uint64{future: s.GetOutcomes().GetUnanalyzed()[future]}
 		maps.Copy(counts, s.GetOutcomes().GetDiscarded())
+
 		for _, r := range s.GetRejected() {
 			if r.GetReason() == future {
 				counts[future] += r.GetItems()
 			}
 		}
+
 		for _, reason := range slices.Sorted(maps.Keys(counts)) {
 			if counts[reason] > 0 {
 				warnings = append(warnings, fmt.Sprintf("%s: %d items were not analyzed: %s", otlp.Signal(i), counts[reason], reason))
@@ -114,6 +118,7 @@ func losses(ledger *ingestionv1.GetLedgerResponse) (warnings []string) {
 func poll(ctx context.Context, done func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
+
 	for range ctxtime.TicksFromNow(ctx, pollInterval) {
 		if ok, err := done(ctx); ok || err != nil {
 			return err

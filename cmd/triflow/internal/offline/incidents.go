@@ -35,11 +35,13 @@ func Incidents(ctx context.Context, client diagnosisv1connect.DiagnosisServiceCl
 	if err != nil {
 		return nil, err
 	}
+
 	for i, summary := range all.GetIncidents() {
 		resp, err := client.GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: summary.GetId()}))
 		if err != nil {
 			return nil, fmt.Errorf("get incident: %w", err)
 		}
+
 		all.Incidents[i] = resp.Msg.GetIncident()
 	}
 	return all.GetIncidents(), nil

@@ -39,6 +39,7 @@ func Read(paths []string) (*Input, error) {
 			return nil, err
 		}
 	}
+
 	switch {
 	case in.Bundle != nil && len(in.Requests) > 0:
 		return nil, fmt.Errorf("%s: a bundle cannot be combined with OTLP files", in.BundlePath)
@@ -54,6 +55,7 @@ func (in *Input) addPath(path string) error {
 		// The separator makes WalkDir follow a symbolic link.
 		return filepath.WalkDir(path+string(filepath.Separator), in.addEntry)
 	}
+
 	content, err := readFile(path)
 	if err != nil {
 		return err
@@ -65,6 +67,7 @@ func (in *Input) addEntry(path string, entry fs.DirEntry, err error) error {
 	if err != nil || entry.IsDir() {
 		return err
 	}
+
 	content, err := readFile(path)
 	if err != nil {
 		return err
@@ -101,9 +104,11 @@ func (in *Input) add(path string, content []byte) error {
 		if in.Bundle != nil {
 			return fmt.Errorf("%s: a bundle cannot be combined with another (%s)", path, in.BundlePath)
 		}
+
 		in.BundlePath, in.Bundle = path, content
 		return nil
 	}
+
 	requests, err := otlpfile.Read(content)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -118,10 +123,12 @@ func (in *Input) add(path string, content []byte) error {
 				example = rejection.Path + ": " + rejection.Text
 			}
 		}
+
 		parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
+
 		for _, part := range parts {
 			in.Requests = append(in.Requests, otlpfile.Request{Signal: r.Signal, Body: part.Bytes})
 		}

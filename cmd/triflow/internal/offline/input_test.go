@@ -29,6 +29,7 @@ func TestReadSortsRequestsAndSkipsOtherFiles(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Len(t, in.Requests, 3)
+
 	for i, r := range in.Requests {
 		require.EqualValues(t, i+1, r.FirstUnixNano())
 	}

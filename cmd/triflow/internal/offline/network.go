@@ -35,6 +35,7 @@ func (n *Network) dial(ctx context.Context, _, address string) (net.Conn, error)
 	if !ok {
 		return nil, fmt.Errorf("dial %s: no listener", address)
 	}
+
 	client, server := net.Pipe()
 	select {
 	case l.conns <- server:

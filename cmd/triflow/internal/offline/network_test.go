@@ -14,11 +14,14 @@ func TestNetworkServesRequestsAndShutsDown(t *testing.T) {
 	var network Network
 	l, err := network.Listen("server:80")
 	require.NoError(t, err)
+
 	server := &http.Server{Handler: http.NotFoundHandler(), ReadHeaderTimeout: time.Minute}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
+
 	client := network.Client()
 	defer client.CloseIdleConnections()
+
 	for range 100 {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://server", strings.NewReader("body"))
 		require.NoError(t, err)

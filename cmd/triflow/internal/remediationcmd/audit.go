@@ -33,6 +33,7 @@ func readAudit(ctx context.Context, f cli.ClientFlags) (*remediationv1.ListAudit
 		if req.GetPageToken() == "" {
 			all.LastSequence, all.LastHash = resp.Msg.GetLastSequence(), resp.Msg.GetLastHash()
 		}
+
 		all.FirstSequence = resp.Msg.GetFirstSequence()
 		all.Entries = append(all.Entries, resp.Msg.GetEntries()...)
 		req.PageToken = resp.Msg.GetNextPageToken()
@@ -82,6 +83,7 @@ func (c verifyCmd) Run(ctx context.Context, out io.Writer) error {
 	if len(entries) > 0 {
 		text = fmt.Sprintf("Verified entries %d to %d.\nHead hash: %s\n", entries[len(entries)-1].GetSequence(), log.GetLastSequence(), log.GetLastHash())
 	}
+
 	log.Entries = nil
 	return c.Write(out, log, text)
 }

@@ -65,6 +65,7 @@ func (c testPlaybookCmd) Run(out io.Writer) error {
 		if err != nil {
 			return err
 		}
+
 		for _, incident := range incidents {
 			r, err := c.match(set, path, incident)
 			results = append(results, r)
@@ -80,6 +81,7 @@ func analyze(path string) ([]*diagnosisv1.Incident, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	incidents, err := diagnosis.AnalyzeBundle(diagnosis.Config{}, bundle)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -101,11 +103,13 @@ func (c testPlaybookCmd) match(set *playbook.Set, path string, incident *diagnos
 		} else if m.Err != nil {
 			err = fmt.Errorf("%s: playbook %s (%s): %w", path, m.Name, m.Source, m.Err)
 		}
+
 		confirmed := incident.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED && !cause.GetTied()
 		if m.Matched && m.Mode == remediationv1.Mode_MODE_AUTOMATIC && !confirmed {
 			m.Mode = remediationv1.Mode_MODE_APPROVAL
 			m.Reason += "; approval is required because the cause is not confirmed"
 		}
+
 		r.Playbooks = append(r.Playbooks, newPlaybookResult(m))
 	}
 
@@ -127,6 +131,7 @@ func newPlaybookResult(m playbook.Match) playbookResult {
 				s.Parameters[name] = hook.Redact(value)
 			}
 		}
+
 		r.Steps = append(r.Steps, stepResult{incidentreport.EnumWord(s.GetKind()), s.GetParameters()})
 	}
 	return r
@@ -138,6 +143,7 @@ func (c testPlaybookCmd) write(out io.Writer, results []incidentResult) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(map[string]any{"incidents": results})
 	}
+
 	for i, r := range results {
 		if i > 0 {
 			fmt.Fprintln(out)
@@ -160,8 +166,10 @@ func (r incidentResult) writeTable(out io.Writer) error {
 			matched = "yes"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, p.Mode, matched, cli.SingleLine(p.Reason))
+
 		for i, s := range p.Steps {
 			fmt.Fprintf(w, "\t\t\tstep %d: %s", i+1, s.Action)
+
 			for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {
 				fmt.Fprintf(w, " %s=%q", name, s.Parameters[name])
 			}

@@ -64,6 +64,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 	if len(receivers) == 0 {
 		return "No receivers are configured.\n"
 	}
+
 	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS"}}
 	for _, r := range receivers {
 		last := "-"

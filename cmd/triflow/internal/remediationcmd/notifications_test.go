@@ -20,11 +20,13 @@ func TestFailedReceiverFailsOnlyTheTestCommand(t *testing.T) {
 		{Name: "slack-1", LastSuccessTime: &timestamppb.Timestamp{}}, {Name: "slack-2", Pending: 3, Error: "connection refused"},
 	}})
 	require.NoError(t, err)
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/proto")
 		w.Write(body)
 	}))
 	defer server.Close()
+
 	for command, want := range map[string]int{"list": 0, "test": cli.ExitFailed} {
 		code, stdout, stderr := clitest.Run[Notifications](command, "--server", server.URL)
 		require.Equal(t, want, code, stderr)

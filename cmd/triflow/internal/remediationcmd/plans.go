@@ -48,6 +48,7 @@ func (c listCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := c.Remediation().GetStopSwitch(ctx, connect.NewRequest(new(remediationv1.GetStopSwitchRequest)))
 	if err != nil {
 		cli.Warn(k.Stderr, "get stop switch: "+err.Error())
@@ -114,6 +115,7 @@ func (c approveCmd) Run(ctx context.Context, k *kong.Context) (err error) {
 			return err
 		}
 	}
+
 	resp, err := c.Remediation().ApproveRemediation(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("approve plan: %w", err)
@@ -127,6 +129,7 @@ func (c approveCmd) review(ctx context.Context, prompt io.Writer) (hash string, 
 	if err != nil {
 		return "", err
 	}
+
 	p := resp.GetRemediation()
 	if p.GetState() != remediationv1.RemediationState_REMEDIATION_STATE_PLANNED || p.GetMode() == remediationv1.Mode_MODE_RECOMMEND {
 		return "", fmt.Errorf("plan does not await approval: %s", cli.Join(": ", formatState(p), p.GetReason()))
@@ -147,6 +150,7 @@ func confirmed(ctx context.Context, in io.Reader) bool {
 		lines.Scan()
 		answer <- strings.ToLower(strings.TrimSpace(lines.Text()))
 	}()
+
 	select {
 	case a := <-answer:
 		return a == "y" || a == "yes"

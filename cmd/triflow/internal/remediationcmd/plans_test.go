@@ -23,6 +23,7 @@ var triflow = clitest.Run[struct {
 
 func TestRequests(t *testing.T) {
 	t.Setenv("USER", "ada")
+
 	for args, want := range map[string]string{
 		"plans --incident i1 --state not_recovered": `{"incidentId": "i1", "state": "REMEDIATION_STATE_NOT_RECOVERED", "pageSize": 200}`,
 		"plans show p1":                   `{"id": "p1"}`,
@@ -75,6 +76,7 @@ func TestApprovalRequiresConfirmationOfDisplayedHash(t *testing.T) {
 	})
 	for input, want := range map[string]int{"y\n": 0, " YES": 0, "": cli.ExitFailed, "\ny\n": cli.ExitFailed, "no\n": cli.ExitFailed} {
 		clitest.SetStdin(t, input)
+
 		code, _, stderr := triflow("plans", "approve", "p1", "--server", url)
 		require.Equal(t, want, code, "%q", input)
 		require.Contains(t, stderr, "ab12")

@@ -69,6 +69,7 @@ func formatAudit(entries []*remediationv1.AuditEntry) string {
 	if len(entries) == 0 {
 		return "No audit entries.\n"
 	}
+
 	t := cli.Table{{"SEQUENCE", "TIME", "PLAN", "EVENT", "ACTOR", "DETAIL"}}
 	for _, e := range entries {
 		planID := cmp.Or(e.GetRemediationId(), "-")
@@ -96,6 +97,7 @@ func step(s *remediationv1.Step) (t cli.Table) {
 	for _, name := range slices.Sorted(maps.Keys(s.GetParameters())) {
 		parameters = append(parameters, name+"="+s.GetParameters()[name])
 	}
+
 	target, undoLabel := s.GetTarget(), "No undo:"
 	if s.GetUndoable() {
 		undoLabel = "Undo:"
@@ -132,6 +134,7 @@ func blastRadius(b *remediationv1.BlastRadius) []string {
 	if b == nil {
 		return nil
 	}
+
 	replicas, traffic := "unknown", "unknown"
 	if b.GetAffectedReplicas() > 0 || b.GetTotalReplicas() > 0 {
 		replicas = fmt.Sprintf("%d affected", b.GetAffectedReplicas())
@@ -163,11 +166,13 @@ func guards(p *remediationv1.Remediation) (t cli.Table) {
 
 func verification(v *remediationv1.Verification) (t cli.Table) {
 	t.Field("Check:", v.GetDescription())
+
 	for _, s := range v.GetSignals() {
 		name := s.GetTitle()
 		if max(s.GetBaseline(), s.GetDuring(), s.GetCurrent()) <= 1 {
 			name += " ratio" // a percentage, if the signal is dimensionless
 		}
+
 		format := func(value float64) string { return cli.FormatMeasurement(name, s.GetUnit(), value) }
 		text := fmt.Sprintf("%s: baseline %s, incident %s", s.GetTitle(), format(s.GetBaseline()), format(s.GetDuring()))
 		if s.Current != nil {

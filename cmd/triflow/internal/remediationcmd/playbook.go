@@ -38,6 +38,7 @@ func (c listPlaybooksCmd) Run(ctx context.Context, out io.Writer) error {
 	}
 	var text strings.Builder
 	w := newTable(&text, "PLAYBOOK\tMODE\tRECOVERED\tNOT RECOVERED\tINCONCLUSIVE\tFAILED\tSUCCESS RATE")
+
 	for _, p := range resp.Msg.GetPlaybooks() {
 		mode, rate := incidentreport.EnumWord(p.GetMode()), "-"
 		if p.GetDemoted() {
@@ -48,6 +49,7 @@ func (c listPlaybooksCmd) Run(ctx context.Context, out io.Writer) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%s\n", p.GetName(), mode, p.GetRecovered(), p.GetNotRecovered(), p.GetInconclusive(), p.GetFailed(), rate)
 	}
+
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if e := resp.Msg.GetError(); e != "" {
 		fmt.Fprintf(&text, "\nThe latest playbook files were rejected, so the previous playbooks remain active:\n%s\n", e)
@@ -65,6 +67,7 @@ func (c validateCmd) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	w := newTable(out, "PLAYBOOK\tMODE\tSOURCE\tDESCRIPTION")
 	for _, p := range set.Playbooks() {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, incidentreport.EnumWord(p.Mode), p.Source, cli.SingleLine(p.Description))

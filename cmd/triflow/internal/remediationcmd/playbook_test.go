@@ -36,6 +36,7 @@ func writeBundle(t *testing.T, step float64) string {
 			series.Times = append(series.Times, start+evidence.Time(5000*(i+1)))
 			series.Values = append(series.Values, 0.1+random.Float64()/100+step*float64(i/60))
 		}
+
 		s.Series = append(s.Series, series)
 	}
 	var b bytes.Buffer
@@ -67,6 +68,7 @@ func TestCommandsWithoutServer(t *testing.T) {
 		require.Equal(t, tc.code, code, stdout+stderr)
 		require.Regexp(t, tc.want, stdout+stderr)
 	}
+
 	_, stdout, _ := clitest.Run[Playbook]("test", bundle, bundle, "--output=json")
 	var got struct{ Incidents []incidentResult }
 	require.NoError(t, json.Unmarshal([]byte(stdout), &got))
@@ -79,11 +81,13 @@ func TestListShowsOutcomesAndReloadError(t *testing.T) {
 		{Name: "a", Mode: remediationv1.Mode_MODE_AUTOMATIC, Demoted: true, Recovered: 3, NotRecovered: 1, SuccessRate: proto.Float64(0.75)},
 	}})
 	require.NoError(t, err)
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/proto")
 		w.Write(body)
 	}))
 	defer server.Close()
+
 	_, stdout, stderr := clitest.Run[Playbook]("list", "--server", server.URL)
 	require.Regexp(t, `(?s)a +automatic \(now requires approval\) +3 +1 +0 +0 +75%.*f.yaml:2: invalid`, stdout, stderr)
 }

@@ -47,16 +47,20 @@ func (c listDocumentsCmd) Run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("list documents: %w", err)
 		}
+
 		list = resp.Msg.GetDocuments()
 	} else {
 		resp, err := documentsClient(c.ClientFlags).ListDocumentVersions(ctx, connect.NewRequest(&samplingv1.ListDocumentVersionsRequest{Name: c.Name}))
 		if err != nil {
 			return fmt.Errorf("list versions of %s: %w", c.Name, err)
 		}
+
 		list = resp.Msg.GetVersions()
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tVERSION\tUPDATED\tAUTHOR\tCOMMENT")
+
 	for _, d := range list {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", d.GetName(), d.GetVersion(), d.GetUpdateTime().AsTime().Format(time.DateTime), d.GetAuthor(), d.GetComment())
 	}
@@ -75,6 +79,7 @@ func (c getDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("get document %s: %w", c.Name, err)
 	}
+
 	_, err = io.WriteString(out, resp.Msg.GetDocument().GetContent())
 	return err
 }
@@ -92,6 +97,7 @@ func (f updateFlags) expectedEtag(ctx context.Context, name string) (string, err
 	if f.Etag != "" {
 		return f.Etag, nil
 	}
+
 	resp, err := documentsClient(f.ClientFlags).GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return "", nil
@@ -115,16 +121,19 @@ func (c putDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("put document %s: %w", c.Name, err)
 	}
+
 	etag, err := c.expectedEtag(ctx, c.Name)
 	if err != nil {
 		return err
 	}
+
 	resp, err := documentsClient(c.ClientFlags).UpdateDocument(ctx, connect.NewRequest(&samplingv1.UpdateDocumentRequest{
 		Name: c.Name, Content: string(text), Etag: etag, Author: c.Author, Comment: c.Comment,
 	}))
 	if err != nil {
 		return fmt.Errorf("put document %s: %w", c.Name, err)
 	}
+
 	_, err = fmt.Fprintf(out, "%s updated to version %d\n", c.Name, resp.Msg.GetDocument().GetVersion())
 	return err
 }
@@ -142,6 +151,7 @@ func (c diffDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("compare versions of %s: %w", c.Name, err)
 	}
+
 	_, err = io.WriteString(out, resp.Msg.GetDiff())
 	return err
 }
@@ -158,12 +168,14 @@ func (c rollbackDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := documentsClient(c.ClientFlags).RollbackDocument(ctx, connect.NewRequest(&samplingv1.RollbackDocumentRequest{
 		Name: c.Name, Version: c.Version, Etag: etag, Author: c.Author,
 	}))
 	if err != nil {
 		return fmt.Errorf("roll back document %s: %w", c.Name, err)
 	}
+
 	_, err = fmt.Fprintf(out, "%s updated to version %d\n", c.Name, resp.Msg.GetDocument().GetVersion())
 	return err
 }
@@ -194,19 +206,23 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 			_, err = fmt.Fprintln(out, "shadow evaluation stopped")
 			return err
 		}
+
 		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", len(set.GetPolicies()), c.Server)
 		return err
 	}
+
 	current, err := samplingClient(c.ClientFlags).GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
 	if err != nil {
 		return fmt.Errorf("get active policies: %w", err)
 	}
+
 	resp, err := samplingClient(c.ClientFlags).UpdatePolicySet(ctx, connect.NewRequest(&samplingv1.UpdatePolicySetRequest{
 		PolicySet: set, Etag: current.Msg.GetPolicySet().GetEtag(), Author: c.Author, Comment: c.Comment,
 	}))
 	if err != nil {
 		return fmt.Errorf("apply policies: %w", err)
 	}
+
 	_, err = fmt.Fprintf(out, "%d policies are active, epoch %d\n", len(set.GetPolicies()), resp.Msg.GetPolicySet().GetEpoch())
 	return err
 }

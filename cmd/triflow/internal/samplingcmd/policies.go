@@ -36,6 +36,7 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("import policies: %w", err)
 	}
+
 	set, report, err := importer.Collector(b)
 	if err == nil && !c.Approximate {
 		if err = report.Err(importer.Approximated); err != nil {
@@ -45,13 +46,16 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("import policies from %s: %w", c.File, err)
 	}
+
 	for _, line := range report {
 		fmt.Fprintf(out, "# %s\n", line)
 	}
+
 	text, err := policy.Write(set)
 	if err != nil {
 		return err
 	}
+
 	_, err = out.Write(text)
 	return err
 }
@@ -66,6 +70,7 @@ func (c checkPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Fprintf(out, "%d policies, no errors\n", len(set.GetPolicies()))
 	return err
 }
@@ -76,10 +81,12 @@ func readPolicies(path string) (*samplingv1.PolicySet, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read policies: %w", err)
 	}
+
 	m, err := policy.Read(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	errs := policy.Validate(m)
 	if len(errs) > 0 {
 		text := fmt.Sprintf("%s: %d errors", path, len(errs))
@@ -121,16 +128,19 @@ func (c tryPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	set, candidate, err := simulatePolicies(c.Policies, recorded)
 	if err != nil {
 		return err
 	}
+
 	baseline := candidate
 	if c.Baseline != "" {
 		if _, baseline, err = simulatePolicies(c.Baseline, recorded); err != nil {
 			return err
 		}
 	}
+
 	counts := countOutcomes(baseline, candidate)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if c.Baseline == "" {
@@ -138,6 +148,7 @@ func (c tryPoliciesCmd) Run(out io.Writer) error {
 	} else {
 		fmt.Fprintln(w, "OLD\tOLD POLICY\tNEW\tNEW POLICY\tTRACES\tSPANS\tEXAMPLE")
 	}
+
 	for _, n := range counts {
 		switch {
 		case c.Baseline == "":
@@ -160,10 +171,12 @@ func simulatePolicies(path string, recorded *recording.Recording) (*samplingv1.P
 	if err != nil {
 		return nil, nil, err
 	}
+
 	requests := make([][]byte, len(recorded.Requests))
 	for i, r := range recorded.Requests {
 		requests[i] = r.Bytes
 	}
+
 	traces, err := assembly.SimulatePolicies(set, requests, time.Now())
 	return set, traces, err
 }
@@ -230,10 +243,12 @@ func printTotals(out io.Writer, counts []*outcomeCount, withBaseline bool) error
 			candidateSpans += c.spans
 		}
 	}
+
 	text := fmt.Sprintf("kept: %d of %d traces, %d spans", candidate, traces, candidateSpans)
 	if withBaseline {
 		text += fmt.Sprintf("; baseline: %d traces, %d spans", baseline, baselineSpans)
 	}
+
 	_, err := fmt.Fprintln(out, text)
 	return err
 }

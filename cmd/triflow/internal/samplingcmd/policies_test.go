@@ -19,11 +19,14 @@ func TestSamplingGuideCommands(t *testing.T) {
 	text, err := os.ReadFile(guide)
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
+
 	outputs := map[string]string{}
 	file := regexp.MustCompile("(?s)`([a-z-]+\\.(?:yaml|json))`[^\n`]*:\n\n```(?:yaml|json)\n(.*?)```")
+
 	for _, m := range file.FindAllStringSubmatch(string(text), -1) {
 		require.NoError(t, os.WriteFile(m[1], []byte(m[2]), 0o600))
 	}
+
 	for _, m := range regexp.MustCompile(`(?m)^triflow (policies (?:check|import|try) .*)$`).FindAllStringSubmatch(string(text), -1) {
 		code, stdout, stderr := triflow(strings.Fields(m[1])...)
 		require.Zero(t, code, "%s: %s", m[1], stderr)
@@ -49,15 +52,19 @@ kept: 2 of 2 traces, 2 spans; baseline: 1 traces, 1 spans
 func TestSamplingGuidePoliciesAreValid(t *testing.T) {
 	text, err := os.ReadFile(guide)
 	require.NoError(t, err)
+
 	sets := regexp.MustCompile("(?s)```yaml\n(policies:.*?)```").FindAllStringSubmatch(string(text), -1)
 	require.Len(t, sets, 4)
+
 	for _, m := range sets {
 		set, err := policy.Read([]byte(m[1]))
 		require.NoError(t, err)
 		require.Empty(t, policy.Validate(set), m[1])
 	}
+
 	rules := regexp.MustCompile("(?m)^\\| `([a-z_]+: \\{.*\\})` \\|").FindAllStringSubmatch(string(text), -1)
 	require.Len(t, rules, 11)
+
 	for _, m := range rules {
 		set, err := policy.Read([]byte("policies: [{name: a, " + m[1] + "}]"))
 		require.NoError(t, err, m[1])
@@ -87,6 +94,7 @@ func TestImportRequiresConsentToApproximate(t *testing.T) {
 	require.Equal(t, cli.ExitFailed, code)
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, `("volume"): approximated`)
+
 	code, stdout, _ = triflow("policies", "import", "--approximate", path)
 	require.Zero(t, code)
 	require.Contains(t, stdout, "bytes_per_second: 9")

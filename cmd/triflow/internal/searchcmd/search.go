@@ -75,15 +75,18 @@ func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
 	if _, err := id.ParseTrace(c.query()); err == nil {
 		return c.lookUp(ctx, k.Stdout)
 	}
+
 	all := new(assemblyv1.SearchTracesResponse)
 	for more := true; more; more = req.GetPageToken() != "" && len(all.GetTraces()) < c.Limit {
 		page, err := c.Assembly().SearchTraces(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("search traces: %w", err)
 		}
+
 		all.Traces = append(all.Traces, page.Msg.GetTraces()...)
 		req.PageToken = page.Msg.GetNextPageToken()
 	}
+
 	all.Traces = all.Traces[:min(len(all.Traces), c.Limit)]
 	if len(all.GetTraces()) == 0 {
 		c.warnEmpty(k.Stderr, "traces")
@@ -121,6 +124,7 @@ func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
 	if c.Follow {
 		return c.follow(ctx, k, req)
 	}
+
 	client := logsv1connect.NewLogsServiceClient(c.AnalysisClient(), c.Server)
 	req.StartTime = c.start()
 	req.EndTime = cli.TimestampOrNil(c.End)
@@ -131,9 +135,11 @@ func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
 		if err != nil {
 			return fmt.Errorf("search logs: %w", err)
 		}
+
 		all = append(all, page.Msg.GetLogs()...)
 		req.PageToken = page.Msg.GetNextPageToken()
 	}
+
 	all = all[:min(len(all), c.Limit)]
 	if len(all) == 0 {
 		c.warnEmpty(k.Stderr, "records")
@@ -149,6 +155,7 @@ func (c *Logs) follow(ctx context.Context, k *kong.Context, req *logsv1.SearchLo
 		return fmt.Errorf("follow logs: %w", err)
 	}
 	defer stream.Close()
+
 	for stream.Receive() {
 		if stream.Msg().GetSkipped() {
 			cli.Warn(k.Stderr, "records were skipped because they arrive too fast; narrow the query")

@@ -26,6 +26,7 @@ func (c Entities) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	t := cli.Table{{"ENTITY", "SIGNALS", "FIRST SEEN", "LAST SEEN", "RELATIONS"}}
 	for _, e := range all.GetEntities() {
 		var relations []string

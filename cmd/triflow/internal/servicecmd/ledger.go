@@ -42,8 +42,10 @@ func printLedger(out io.Writer, ledger *ingestionv1.GetLedgerResponse) error {
 	for _, address := range ledger.GetCoverage().GetUnreachable() {
 		errs = append(errs, fmt.Errorf("counts are incomplete: ingestion: %s is unreachable", address))
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "SIGNAL\tOUTCOME\tCOUNT")
+
 	for _, s := range ledger.GetSignals() {
 		printSignalLedger(w, s)
 		if text := s.GetOutcomes().GetError(); text != "" {
@@ -66,6 +68,7 @@ func printSignalLedger(w io.Writer, s *ingestionv1.SignalLedger) {
 		}
 	}
 	fmt.Fprintf(w, "%s\taccepted\t%d\n", signal, s.GetAccepted())
+
 	for _, r := range s.GetRejected() {
 		row("rejected: "+r.GetReason(), r.GetItems())
 	}

@@ -37,6 +37,7 @@ func (c Metrics) Run(ctx context.Context, out io.Writer) error {
 		if c.Name == "" {
 			continue
 		}
+
 		for _, rule := range m.GetRules() {
 			t.Row("  " + rule)
 		}

@@ -47,6 +47,7 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	if c.Service != "" {
 		return c.describe(ctx, out)
 	}
+
 	req := new(assemblyv1.ListServicesRequest)
 	req.Window, req.StartTime, req.EndTime = c.bounds()
 	resp, err := c.Assembly().ListServices(ctx, connect.NewRequest(req))
@@ -61,6 +62,7 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list service states: %w", err)
 	}
+
 	byID := make(map[string]*diagnosisv1.ServiceState)
 	for _, s := range states.Msg.GetStates() {
 		byID[s.GetServiceId()] = s

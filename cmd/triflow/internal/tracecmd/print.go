@@ -57,9 +57,11 @@ func (p *tracePrinter) table(title, head string, n int, row func(i int) string) 
 	if head != "" {
 		fmt.Fprintln(w, "  "+head)
 	}
+
 	for i := range min(n, p.lines) {
 		fmt.Fprintln(w, "  "+row(i))
 	}
+
 	err := w.Flush()
 	if p.err == nil {
 		p.err = err
@@ -76,6 +78,7 @@ func (p *tracePrinter) trace(t *recording.Trace) {
 	if len(t.Tree.Roots) > 0 {
 		first = t.Tree.Roots[0]
 	}
+
 	started := "at an unknown time"
 	if t.Tree.Start != 0 {
 		started = time.Unix(0, int64(t.Tree.Start)).UTC().Format(time.RFC3339Nano)
@@ -89,12 +92,14 @@ func (p *tracePrinter) trace(t *recording.Trace) {
 		if s.Span != tree.None {
 			name = t.PathLabel(s.Span)
 		}
+
 		fraction := 100 * float64(s.End-s.Start) / float64(t.Tree.End-t.Tree.Start)
 		if s.Warning != 0 {
 			name += " [uncertain: " + s.Warning.String() + "]"
 		}
 		return fmt.Sprintf("%s\t%s\t%.1f%%\t%s", formatNanos(s.Start-t.Tree.Start), formatNanos(s.End-s.Start), fraction, name)
 	})
+
 	o := t.Order()
 	p.sections(t, o)
 	p.operations([]*recording.Trace{t})
@@ -109,11 +114,13 @@ func (p *tracePrinter) clocks(t *recording.Trace) {
 	if !t.Aligned() {
 		return
 	}
+
 	others := t.Clocks[1:]
 	p.table("estimated clock skew; times use the clock of "+t.Clocks[0].Host, "OFFSET\tUNCERTAINTY\tHOST", len(others), func(i int) string {
 		if others[i].Status != skew.Known {
 			return "?\t?\t" + others[i].Host
 		}
+
 		offset, uncertainty := others[i].Midpoint()
 		text := formatNanos(uint64(offset.Abs()))
 		if offset < 0 {
@@ -147,6 +154,7 @@ func (p *tracePrinter) spans(t *recording.Trace) {
 			depths[i] = depths[parent] + 1
 		}
 	}
+
 	places := t.Tree.Positions()
 	p.table("spans", "START\tDURATION\tSELF\tSPAN", len(rows), func(i int) string {
 		at := rows[i]
@@ -154,11 +162,13 @@ func (p *tracePrinter) spans(t *recording.Trace) {
 		if t.Tree.Timed(at) {
 			after = formatNanos(t.Tree.Spans[at].Start - t.Tree.Start)
 		}
+
 		text := fmt.Sprintf("%s\t%s\t%s\t%s%s", after, formatNanos(t.Tree.Duration(at)), formatNanos(work.Self[at]),
 			strings.Repeat("  ", min(depths[at], maxIndent)), t.Frame(at))
 		if t.Tree.Spans[at].Error {
 			text += " [error]"
 		}
+
 		switch places[at] {
 		case tree.Orphaned:
 			text += " [parent missing]"
@@ -194,9 +204,11 @@ func (p *tracePrinter) operations(traces []*recording.Trace) {
 				intervals = append(intervals, order.Interval[flame.Frame]{Key: t.Frame(int32(i)), Start: s.Start, End: s.End})
 			}
 		}
+
 		for _, s := range critical.Shares(t.Path(), t.Frame) {
 			onPath[s.Key] += s.Nanoseconds
 		}
+
 		total += t.Tree.End - t.Tree.Start
 	}
 
@@ -223,6 +235,7 @@ func traceWarnings(t *recording.Trace, o *order.Order, path critical.Path) []str
 	for _, f := range t.Tree.Findings {
 		all = append(all, t.Tree.Explain(f, title))
 	}
+
 	all = append(all, o.Explain(title)...)
 	for _, l := range t.MissingLinks {
 		all = append(all, fmt.Sprintf("%s: linked trace %s is not in the input", title(l.Span), l.Target))

@@ -57,6 +57,7 @@ func (c *Trace) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	baseline, _, err := (&Trace{ClientFlags: c.ClientFlags}).read(ctx, c.Against)
 	if err != nil {
 		return err
@@ -64,16 +65,19 @@ func (c *Trace) Run(ctx context.Context, out io.Writer) error {
 	if len(traces) == 0 {
 		return fmt.Errorf("no trace in %s", strings.Join(c.Files, ", "))
 	}
+
 	p := tracePrinter{out: out, lines: c.Lines, width: terminalWidth(out)}
 	for _, r := range rejected {
 		p.line("%d spans rejected: %s: %s", r.Items, r.Path, r.Text)
 	}
+
 	for _, t := range slowest(traces, c.Traces) {
 		p.trace(t)
 	}
 	if n := len(traces) - c.Traces; n > 0 && c.Traces > 0 {
 		p.line("faster traces omitted: %d; use --traces or --id to show them\n", n)
 	}
+
 	profile := flameGraph(traces).Profile()
 	if len(traces) > 1 {
 		p.line("all traces: %d", len(traces))
@@ -99,6 +103,7 @@ func (c *Trace) read(ctx context.Context, files []string) ([]*recording.Trace, [
 	if err != nil {
 		return nil, nil, err
 	}
+
 	found := all.Traces()
 	recording.Align(found)
 	var traces []*recording.Trace
@@ -116,6 +121,7 @@ func (c *Trace) load(ctx context.Context, name string) ([]byte, error) {
 	if _, invalid := id.ParseTrace(name); err == nil || invalid != nil {
 		return data, err
 	}
+
 	resp, err := c.Assembly().GetTrace(ctx, connect.NewRequest(&assemblyv1.GetTraceRequest{TraceId: name}))
 	if err != nil {
 		return nil, err
@@ -160,6 +166,7 @@ func slowest(traces []*recording.Trace, n int) []*recording.Trace {
 	if n >= len(traces) {
 		return traces
 	}
+
 	duration := func(t *recording.Trace) uint64 { return t.Tree.End - t.Tree.Start }
 	sorted := slices.Clone(traces)
 	slices.SortStableFunc(sorted, func(a, b *recording.Trace) int { return cmp.Compare(duration(b), duration(a)) })
@@ -175,6 +182,7 @@ func (p *tracePrinter) bottlenecks(traces []*recording.Trace) {
 	if float64(len(traces))*fraction < 2 {
 		return
 	}
+
 	durations := make([]critical.Bottlenecks, len(traces))
 	for i, t := range traces {
 		durations[i] = critical.Bottlenecks{Duration: float64(t.Tree.End - t.Tree.Start), Weight: 1}
@@ -188,6 +196,7 @@ func (p *tracePrinter) bottlenecks(traces []*recording.Trace) {
 			return traces[i].PathLabel(span)
 		})
 	}
+
 	all := totals.List()
 	p.table("critical path of the slowest 5% compared with the rest", "SLOW\tREST\tDIFFERENCE\tOPERATION", len(all), func(i int) string {
 		b := all[i]
@@ -216,6 +225,7 @@ func (p *tracePrinter) compareSpans(current, baseline *recording.Trace) {
 		if i == len(nodes) {
 			return fmt.Sprintf("%s\t%s\t%s\t\t\t(idle)", formatDelta(c.Gaps), formatNanos(c.Gaps[1]), formatNanos(c.Gaps[0]))
 		}
+
 		n := nodes[i]
 		text := fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%*s%s", formatDelta(n.Path), formatNanos(n.Path[1]), formatNanos(n.Path[0]), n.Spans[1], n.Spans[0], 2*min(n.Depth, maxIndent), "", n.Frame)
 		if n.Moved {

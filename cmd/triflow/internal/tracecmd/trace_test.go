@@ -28,10 +28,12 @@ var update = flag.Bool("update", false, "write the golden files")
 
 func golden(t *testing.T, name, got string) {
 	t.Helper()
+
 	path := filepath.Join("testdata", name)
 	if *update {
 		require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
 	}
+
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, string(want), got)
@@ -73,6 +75,7 @@ func TestTraceComparesSets(t *testing.T) {
 			fmt.Fprintf(&lines, `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}},{"key":"host.name","value":{"stringValue":%q}}]},"scopeSpans":[{"spans":[%s]}]}]}`+"\n",
 				host, strings.Join(spans, ","))
 		}
+
 		path := filepath.Join(t.TempDir(), name)
 		require.NoError(t, os.WriteFile(path, []byte(lines.String()), 0o600))
 		return path
@@ -88,6 +91,7 @@ func TestTraceWritesFlameGraphs(t *testing.T) {
 	code, _, stderr := triflow("trace", "testdata/checkout.json", "--id", "4BF9", "--against", "testdata/before.json",
 		"--folded", file("a.txt"), "--pprof", file("a.pb.gz"), "--speedscope", file("a.json"), "--svg", file("a.svg"))
 	require.Zero(t, code, stderr)
+
 	read := func(name string) string {
 		b, err := os.ReadFile(file(name))
 		require.NoError(t, err)
@@ -106,6 +110,7 @@ func TestTraceErrors(t *testing.T) {
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	broken := filepath.Join(t.TempDir(), "broken")
 	require.NoError(t, os.WriteFile(broken, []byte("{"), 0o600))
+
 	for line, want := range map[string]string{
 		empty:                               "no trace in " + empty,
 		broken:                              "read traces from " + broken + ": document 1: unexpected EOF",
@@ -123,8 +128,10 @@ func TestTraceErrors(t *testing.T) {
 func TestTraceGuideMatchesOutput(t *testing.T) {
 	text, err := os.ReadFile("../../../../docs/how-to/analyze-traces.md")
 	require.NoError(t, err)
+
 	shown := regexp.MustCompile("(?s)triflow trace checkout.json\n```\n\n```\n(.*?)```").FindStringSubmatch(string(text))
 	require.NotNil(t, shown)
+
 	printed, err := os.ReadFile("testdata/checkout.txt")
 	require.NoError(t, err)
 	require.Equal(t, strings.TrimSpace(string(printed)), strings.TrimSpace(shown[1]))
@@ -137,6 +144,7 @@ func writeSpans(t *testing.T, spans ...string) string {
 		fmt.Fprintf(&lines, `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"s%d"}}]},`+
 			`"scopeSpans":[{"spans":[{"name":"op",%s}]}]}]}`+"\n", i, fields)
 	}
+
 	path := filepath.Join(t.TempDir(), "spans.json")
 	require.NoError(t, os.WriteFile(path, []byte(lines.String()), 0o600))
 	return path

@@ -53,11 +53,13 @@ func (h *history) apply(key, service, stateVersion string, op Operation) (_ chan
 	if c := h.find(key); c != nil {
 		return *c, nil
 	}
+
 	c := &change{key: key, service: service}
 	c.to, err = h.services.Do(service, func(s State) (State, error) {
 		if stateVersion != "" && stateVersion != h.stateVersion(s) {
 			return s, errChanged
 		}
+
 		c.from = s
 		return op(s)
 	})
@@ -72,14 +74,17 @@ func (h *history) apply(key, service, stateVersion string, op Operation) (_ chan
 func (h *history) undo(key string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	c := h.find(key)
 	if c == nil || c.undone {
 		return nil
 	}
+
 	_, err := h.services.Do(c.service, func(s State) (State, error) {
 		if s != c.to {
 			return s, errChanged
 		}
+
 		s.Version, s.PreviousVersion, s.Replicas = c.from.Version, c.from.PreviousVersion, c.from.Replicas
 		return s, nil
 	})

@@ -20,6 +20,7 @@ func (c *Controller) Register(mux *http.ServeMux, key signature.Key) {
 			respond(w, nil, err)
 			return
 		}
+
 		state, err := c.Do(r.PathValue("service"), op)
 		respond(w, state, err)
 	})

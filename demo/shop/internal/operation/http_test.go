@@ -33,6 +33,7 @@ func newAPI(t *testing.T) *api {
 
 func (a *api) post(status int, path string, body []byte) []byte {
 	a.t.Helper()
+
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body))
 	signature.Sign(r.Header, a.key, "id", time.Now(), body)
 	a.mux.ServeHTTP(w, r)
@@ -42,6 +43,7 @@ func (a *api) post(status int, path string, body []byte) []byte {
 
 func (a *api) call(status int, phase hook.Phase, operation, stateVersion string) (res hook.Response) {
 	a.t.Helper()
+
 	body, err := json.Marshal(hook.Request{
 		Phase: phase, IdempotencyKey: operation + string(phase), ApplyKey: operation + string(hook.Apply), StateVersion: stateVersion,
 		Service: "cart", Data: map[string]string{"operation": operation, "replicas": "4"},
@@ -56,6 +58,7 @@ func TestInvalidOperationsChangeNothing(t *testing.T) {
 	a.post(http.StatusOK, "/services/cart/rollback", nil)
 	a.post(http.StatusUnprocessableEntity, "/services/cart/rollback", nil)
 	a.post(http.StatusNotFound, "/services/bank/restart", nil)
+
 	for _, operation := range []string{"delete", "scale", "scale?replicas=0", "scale?replicas=9"} {
 		a.post(http.StatusBadRequest, "/services/cart/"+operation, nil)
 	}
@@ -80,6 +83,7 @@ func TestWebhookAppliesAndUndoesOnce(t *testing.T) {
 			plan := a.call(http.StatusOK, hook.DryRun, operation, "")
 			require.Equal(t, want.summary, plan.Summary)
 			require.Empty(t, a.applied)
+
 			for _, phase := range []hook.Phase{hook.Apply, hook.Apply, hook.Undo, hook.Undo, hook.Apply} {
 				a.call(http.StatusOK, phase, operation, plan.StateVersion)
 			}

@@ -49,6 +49,7 @@ func Rollback(s State) (State, error) {
 	if s.PreviousVersion == "" {
 		return s, fmt.Errorf("%w: no version was deployed before %s", ErrRefused, s.Version)
 	}
+
 	s.Version, s.PreviousVersion = s.PreviousVersion, ""
 	return s, nil
 }
@@ -85,18 +86,22 @@ func (c *Controller) States() map[string]State {
 func (c *Controller) Do(service string, op Operation) (State, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	from, ok := c.states[service]
 	if !ok {
 		return from, fmt.Errorf("service %q %w", service, errNotFound)
 	}
+
 	to, err := op(from)
 	if err != nil || to == from {
 		return from, err
 	}
+
 	to.Generation = from.Generation + 1
 	if err := c.apply(service, from, to); err != nil {
 		return from, err
 	}
+
 	c.states[service] = to
 	return to, nil
 }

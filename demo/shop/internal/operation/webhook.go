@@ -29,6 +29,7 @@ func (h webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		WriteJSON(w, http.StatusUnauthorized, hook.Response{Summary: err.Error()})
 		return
 	}
+
 	res, err := h.handle(body)
 	if err != nil {
 		res = hook.Response{Summary: err.Error()}
@@ -41,6 +42,7 @@ func (h webhook) handle(body []byte) (hook.Response, error) {
 	if json.Unmarshal(body, &r) != nil || r.IdempotencyKey == "" {
 		return hook.Response{}, fmt.Errorf("%w: the body must be a JSON object with an idempotency_key", errInvalid)
 	}
+
 	op, err := parse(r.Data["operation"], r.Data["replicas"])
 	if err != nil {
 		return hook.Response{}, err

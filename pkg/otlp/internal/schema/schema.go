@@ -110,6 +110,7 @@ func sameName(name string, key []byte) bool {
 	if string(key) == name {
 		return true
 	}
+
 	j := 0
 	for i := 0; i < len(name); i, j = i+1, j+1 {
 		c := name[i]

@@ -35,6 +35,7 @@ func TestSchemaMatchesDescriptors(t *testing.T) {
 		if seen[id] {
 			return
 		}
+
 		seen[id] = true
 		known := 0
 		for _, f := range Messages[id].Fields {
@@ -43,6 +44,7 @@ func TestSchemaMatchesDescriptors(t *testing.T) {
 			}
 		}
 		require.Equal(t, d.Fields().Len(), known, "fields of %s", d.FullName())
+
 		for i := range d.Fields().Len() {
 			want := d.Fields().Get(i)
 			got := Messages[id].Field(uint32(want.Number()))
@@ -51,12 +53,14 @@ func TestSchemaMatchesDescriptors(t *testing.T) {
 			require.EqualValues(t, want.Number(), Messages[id].Lookup([]byte(want.JSONName())))
 			require.Equal(t, want.IsList(), got.Repeated, want.FullName())
 			require.Contains(t, kinds[want.Kind()], got.Kind, want.FullName())
+
 			switch want.Kind() {
 			case protoreflect.MessageKind:
 				compare(got.Message, want.Message())
 			case protoreflect.EnumKind:
 				values := want.Enum().Values()
 				require.Len(t, got.Enum, values.Len(), want.FullName())
+
 				for n := range values.Len() {
 					require.Equal(t, string(values.ByNumber(protoreflect.EnumNumber(n)).Name()), got.Enum[n])
 				}
@@ -86,8 +90,10 @@ func TestOneofsMatchDescriptors(t *testing.T) {
 		if seen[id] {
 			return
 		}
+
 		seen[id] = true
 		require.LessOrEqual(t, len(Messages[id].Fields), MaxFields)
+
 		want := uint32(0)
 		for i := range d.Fields().Len() {
 			f := d.Fields().Get(i)

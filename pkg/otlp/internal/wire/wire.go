@@ -97,6 +97,7 @@ func (c *Cursor) Next() bool {
 	if p >= len(b) {
 		return false
 	}
+
 	c.Start = p
 	// Fast path: short length-delimited fields and timestamps.
 	switch tag := b[p]; {
@@ -120,9 +121,11 @@ func (c *Cursor) SkipRun() (n uint32) {
 		if size > len(b)-at {
 			break
 		}
+
 		p = at + size
 		n++
 	}
+
 	c.Pos = p
 	return n
 }
@@ -139,12 +142,14 @@ func (c *Cursor) nextSlow(b []byte, p int) bool {
 	if tag>>3 == 0 || tag>>3 > uint64(protowire.MaxValidNumber) {
 		return c.fail(BadTag)
 	}
+
 	c.Num, c.Type = uint32(tag>>3), uint8(tag&7)
 	switch c.Type {
 	case Bytes:
 		if p >= end {
 			return c.fail(BadVarint)
 		}
+
 		n := uint64(b[p])
 		if n < 0x80 {
 			p++
@@ -154,22 +159,26 @@ func (c *Cursor) nextSlow(b []byte, p int) bool {
 		if n > uint64(end-p) {
 			return c.fail(Truncated)
 		}
+
 		c.Off, c.Pos = p, p+int(n)
 	case Varint:
 		c.Off = p
 		if c.Val, p = Uvarint(b, p); p < 0 {
 			return c.fail(BadVarint)
 		}
+
 		c.Pos = p
 	case Fixed64:
 		if end-p < 8 {
 			return c.fail(Truncated)
 		}
+
 		c.Off, c.Pos, c.Val = p, p+8, binary.LittleEndian.Uint64(b[p:])
 	case Fixed32:
 		if end-p < 4 {
 			return c.fail(Truncated)
 		}
+
 		c.Off, c.Pos, c.Val = p, p+4, uint64(binary.LittleEndian.Uint32(b[p:]))
 	case Group:
 		// OTLP has no groups, but an unknown field may be one.
@@ -177,6 +186,7 @@ func (c *Cursor) nextSlow(b []byte, p int) bool {
 		if n < 0 {
 			return c.fail(BadGroup)
 		}
+
 		c.Off, c.Pos = p, p+n
 	default:
 		return c.fail(BadWireType)
@@ -196,6 +206,7 @@ func Uvarint(b []byte, p int) (uint64, int) {
 		if p >= len(b) {
 			return 0, -1
 		}
+
 		x := b[p]
 		p++
 		if x < 0x80 {
@@ -204,6 +215,7 @@ func Uvarint(b []byte, p int) (uint64, int) {
 			}
 			return v | uint64(x)<<shift, p
 		}
+
 		v |= uint64(x&0x7f) << shift
 	}
 	return 0, -1
@@ -215,6 +227,7 @@ func ShortLength(b []byte, p int) (n, next int) {
 	if p >= len(b) {
 		return 1, p
 	}
+
 	n = int(b[p])
 	if n < 0x80 {
 		return n, p + 1

@@ -17,6 +17,7 @@ func Decode(node *yaml.Node, target any) error {
 	if node.Kind != yaml.MappingNode && node.Tag != "!!null" {
 		return fmt.Errorf("line %d: must be a mapping", node.Line)
 	}
+
 	value := reflect.ValueOf(target).Elem()
 	var names []string
 	fields := map[string]reflect.Value{}
@@ -26,6 +27,7 @@ func Decode(node *yaml.Node, target any) error {
 			fields[name] = value.FieldByIndex(field.Index)
 		}
 	}
+
 	for pair := range slices.Chunk(node.Content, 2) {
 		name := pair[0].Value
 		field, unset := fields[name]

@@ -65,6 +65,7 @@ func (c *collector) intersect(first, second []alternative) (both []alternative) 
 			c.reject(a.source, "a rate limit is supported only in the last processor of a pipeline")
 			continue
 		}
+
 		for _, b := range second {
 			both = append(both, alternative{c.then(b.source, a.selection, b.selection), a.name + "/" + b.name, b.source})
 		}
@@ -85,6 +86,7 @@ func (c *collector) processor(s setting) (kept []alternative) {
 		}
 	}
 	c.options(s, kept)
+
 	for _, a := range kept {
 		if a.never {
 			c.report(a.source, Ignored, "the policy keeps no traces")
@@ -154,10 +156,12 @@ func (c *collector) composite(name string, s setting) (kept []alternative) {
 			c.reject(p, "sub-policy %q: a probabilistic policy or rate limit is unsupported within composite", subName)
 			continue
 		}
+
 		rate := math.Floor(total / float64(len(subPolicies)))
 		if percent[subName] > 0 {
 			rate = math.Floor(total * min(percent[subName]/100, 1))
 		}
+
 		limit := c.limit(p, &samplingv1.Budget{Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: rate}}, rate, rate)
 		kept = append(kept, alternative{c.then(p, c.then(p, unmatched, matched), limit), name + "/" + subName, p})
 		unmatched = c.then(p, unmatched, c.negate(p, matched))

@@ -23,6 +23,7 @@ func (c *collector) samplers(root setting) ([]setting, error) {
 	if root.get("policies").exists() {
 		return []setting{root}, nil
 	}
+
 	defined := map[string]setting{}
 	for _, parent := range []setting{root, root.get("processors")} {
 		parent.each(func(id string, s setting) {
@@ -31,6 +32,7 @@ func (c *collector) samplers(root setting) ([]setting, error) {
 			}
 		})
 	}
+
 	ids := slices.Sorted(maps.Keys(defined))
 	switch {
 	case len(ids) == 0:
@@ -40,6 +42,7 @@ func (c *collector) samplers(root setting) ([]setting, error) {
 	case !root.get("service").exists():
 		return nil, fmt.Errorf("service.pipelines is required to combine the processors %v", ids)
 	}
+
 	used, err := c.commonChain(root)
 	if err != nil {
 		return nil, err
@@ -47,11 +50,13 @@ func (c *collector) samplers(root setting) ([]setting, error) {
 	if len(used) == 0 {
 		return nil, fmt.Errorf("no exporting traces pipeline uses the processors %v, so they have no effect", ids)
 	}
+
 	for _, id := range ids {
 		if !slices.Contains(used, id) {
 			c.report(defined[id], Ignored, "no exporting traces pipeline uses this processor")
 		}
 	}
+
 	chain := make([]setting, len(used))
 	for i, id := range used {
 		if chain[i] = defined[id]; !chain[i].exists() {
@@ -70,6 +75,7 @@ func (c *collector) commonChain(root setting) (common []string, err error) {
 			return nil, fmt.Errorf("%s samples with %v but %s with %v; Triflow has one policy set, so remove one pipeline from the file",
 				routes[0].pipeline.path, common, r.pipeline.path, chain)
 		}
+
 		common = chain
 	}
 	return common, err

@@ -28,8 +28,10 @@ func keptReferenceTraces(t *testing.T, set *samplingv1.PolicySet) []int {
 	require.NoError(t, err)
 	var view otlp.Traces
 	require.NoError(t, view.Scan(request, otlp.LevelAll))
+
 	compiled, errs := policy.Compile(set)
 	require.Empty(t, errs)
+
 	kept := []int{}
 	for i, o := range compiled.Evaluate(new(policy.State), time.Unix(1, 0), policytest.Collect(&view)) {
 		if o.Keep {
@@ -48,11 +50,13 @@ func TestKeepsSameTracesAsCollector(t *testing.T) {
 	}
 	require.NoError(t, yaml.Unmarshal(text, &cases))
 	require.NotEmpty(t, cases)
+
 	for n, c := range cases {
 		config, ids := "processors:\n  tail_sampling/unused: {policies: [{name: all, type: always_sample}]}\n", ""
 		for i, policies := range c.Chain {
 			encoded, err := json.Marshal(policies)
 			require.NoError(t, err)
+
 			config += fmt.Sprintf("  tail_sampling/%d: {policies: %s}\n", i, encoded)
 			ids += fmt.Sprintf("tail_sampling/%d, ", i)
 		}

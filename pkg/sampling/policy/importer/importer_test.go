@@ -35,6 +35,7 @@ func TestImportGolden(t *testing.T) {
 	if *update {
 		require.NoError(t, os.WriteFile(path+".golden", []byte(got.String()), 0o644))
 	}
+
 	want, err := os.ReadFile(path + ".golden")
 	require.NoError(t, err)
 	require.Equal(t, string(want), got.String())

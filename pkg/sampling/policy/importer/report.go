@@ -81,6 +81,7 @@ func (bu *builder) report(s setting, result Status, format string, args ...any) 
 	if s.path == "" {
 		s.path = "(top level)"
 	}
+
 	bu.lines = append(bu.lines, ReportEntry{s.line(), s.path, s.policy, result, fmt.Sprintf(format, args...)})
 }
 
@@ -93,11 +94,14 @@ func (bu *builder) add(s setting, p *samplingv1.Policy, budget *samplingv1.Budge
 			budget.Name = p.GetName()
 			bu.set.Budgets = append(bu.set.Budgets, budget)
 		}
+
 		p.Share, alone.Budgets = &samplingv1.Policy_Budget{Budget: budget.GetName()}, []*samplingv1.Budget{budget}
 	}
+
 	for _, f := range policy.Validate(alone) {
 		bu.report(s, Unsupported, "%s: %s", f.Path, f.Text)
 	}
+
 	bu.set.Policies = append(bu.set.Policies, p)
 	bu.report(s, Translated, "policy %s", p.GetName())
 }

@@ -62,6 +62,7 @@ func (s selection) then(next selection) (selection, error) {
 
 	ratios := map[string]float64{}
 	maps.Copy(ratios, s.ratios)
+
 	for salt, r := range next.ratios {
 		ratios[salt] = min(r, s.ratioFor(salt))
 	}

@@ -55,6 +55,7 @@ func (s setting) each(f func(key string, child setting)) {
 	if s.node == nil || s.node.Kind != yaml.MappingNode {
 		return
 	}
+
 	seen := map[string]bool{}
 	once := func(key string, child setting) {
 		if !seen[key] {
@@ -63,6 +64,7 @@ func (s setting) each(f func(key string, child setting)) {
 		}
 	}
 	var merged []setting
+
 	for pair := range slices.Chunk(s.node.Content, 2) {
 		if child := s.at("", pair[1]); pair[0].Value == "<<" {
 			merged = child.list()
@@ -70,6 +72,7 @@ func (s setting) each(f func(key string, child setting)) {
 			once(pair[0].Value, child)
 		}
 	}
+
 	for _, m := range merged {
 		m.each(once)
 	}
@@ -94,6 +97,7 @@ func (s setting) list() []setting {
 	if s.node.Kind != yaml.SequenceNode {
 		return []setting{s}
 	}
+
 	items := make([]setting, len(s.node.Content))
 	for i, n := range s.node.Content {
 		items[i] = s.at(fmt.Sprintf("[%d]", i), n)
@@ -140,6 +144,7 @@ func (s setting) number() (f float64) {
 	if text == "" {
 		return 0
 	}
+
 	err := s.node.Decode(&f)
 	if err != nil {
 		f, err = strconv.ParseFloat(text, 64)
@@ -179,6 +184,7 @@ func (s setting) walk(f func(setting)) {
 		return
 	}
 	f(s)
+
 	switch s.node.Kind {
 	case yaml.SequenceNode:
 		for _, item := range s.list() {

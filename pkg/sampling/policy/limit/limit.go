@@ -75,14 +75,17 @@ func Find(items []Item, allowed float64) (c Cut, spent float64) {
 		}
 		return Cut(t), allowed
 	}
+
 	for i := range items {
 		items[i].position = position(items[i].Randomness, items[i].Base)
 	}
 	slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(b.position, a.position) })
+
 	for i := range items {
 		if spent+items[i].Cost > allowed {
 			return Cut(min(items[i].position+1, space-1)), spent
 		}
+
 		spent += items[i].Cost
 	}
 	return 0, spent // total exceeded allowed only through rounding

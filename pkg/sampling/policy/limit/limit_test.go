@@ -30,9 +30,11 @@ func TestCutIsSubstitutable(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				base = threshold.Threshold(rng.Uint64N(space))
 			}
+
 			items[i] = draw(rng, base, 1+float64(rng.IntN(4)))
 			total += items[i].Cost
 		}
+
 		allowed := rapid.Float64Range(0.001, 1.2).Draw(t, "allowed") * total
 		cut, spent := limit.Find(slices.Clone(items), allowed)
 		require.LessOrEqual(t, spent, allowed*(1+1e-12))
@@ -58,6 +60,7 @@ func TestSortedCutFillsBudget(t *testing.T) {
 	for i := range items {
 		items[i] = draw(rng, 0, 1)
 	}
+
 	for allowed := 16; allowed <= 512; allowed += 31 {
 		cut, spent := limit.Find(items, float64(allowed))
 		kept := 0
@@ -93,6 +96,7 @@ func TestCountsAreUnbiasedWithPredictedVariance(t *testing.T) {
 				for i := range items {
 					items[i] = draw(rng, c.bases[i%len(c.bases)], 1)
 				}
+
 				cut, _ := limit.Find(items, c.allowed)
 				estimate := 0.0
 				for _, it := range items {
@@ -100,8 +104,10 @@ func TestCountsAreUnbiasedWithPredictedVariance(t *testing.T) {
 						estimate += th.AdjustedCount() / it.Base.AdjustedCount()
 					}
 				}
+
 				sum, squares = sum+estimate, squares+(estimate-traces)*(estimate-traces)
 			}
+
 			mean, variance := sum/rounds, squares/rounds
 			require.InDelta(t, traces, mean, 4*math.Sqrt(variance/rounds)+1e-9)
 			require.InEpsilon(t, traces, mean, 0.01)
@@ -132,8 +138,10 @@ func BenchmarkFind(b *testing.B) {
 	for i := range items {
 		items[i] = draw(rng, 0, 1)
 	}
+
 	work := make([]limit.Item, len(items))
 	b.ReportAllocs()
+
 	for b.Loop() {
 		copy(work, items)
 		limit.Find(work, 100)

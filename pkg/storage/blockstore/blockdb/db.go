@@ -49,6 +49,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &DB{kv: kv, dir: dir, errClosed: o.ErrClosed}
 	if err := d.openBlocks(o); err != nil {
 		return nil, errors.Join(err, kv.Close())
@@ -70,6 +71,7 @@ func (d *DB) openBlocks(o Options) error {
 	if err != nil {
 		return err
 	}
+
 	d.hasUnflushed = len(unflushed) > 0
 	d.Blocks, err = blockstore.Open(o.Blocks, end, unflushed)
 	return err
@@ -82,6 +84,7 @@ func (d *DB) Close() error {
 	if d.kv == nil {
 		return nil
 	}
+
 	err := errors.Join(d.kv.Close(), d.Blocks.Close())
 	d.kv = nil
 	if err != nil {
@@ -108,6 +111,7 @@ func (d *DB) Stage(b *Batch, now time.Time, chunks []blockstore.Chunk) (*blockst
 			return nil, err
 		}
 	}
+
 	w, err := d.Blocks.Write(now, chunks)
 	if err != nil {
 		return nil, err
@@ -127,6 +131,7 @@ func (d *DB) Commit(b *Batch, w *blockstore.PendingWrite) error {
 	if err := b.Commit(pebble.Sync); err != nil {
 		return err
 	}
+
 	d.hasUnflushed = !w.Flushed && (d.hasUnflushed || len(w.Locations) > 0)
 	d.Blocks.Commit(w)
 	return nil
@@ -138,6 +143,7 @@ func Scan(db *pebble.DB, prefix byte, visit func(key, value []byte) error) error
 	if err != nil {
 		return err
 	}
+
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
 		value, e := it.ValueAndErr()
 		if err = e; err == nil {

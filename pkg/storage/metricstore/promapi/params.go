@@ -46,8 +46,10 @@ func (p *params) time(name string, fallback time.Time) time.Time {
 		if s <= 1e11 {
 			s *= 1000
 		}
+
 		text = time.UnixMilli(int64(math.Round(s))).UTC().Format(time.RFC3339Nano) // limits the year to 9999
 	}
+
 	t, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
 		p.reject(name, "Unix seconds or a time such as 2026-01-02T15:04:05Z")
@@ -74,6 +76,7 @@ func (p *params) duration(name string, fallback time.Duration) time.Duration {
 	if s, err := strconv.ParseFloat(text, 64); err == nil && math.Abs(s) < math.MaxInt64/1e9 {
 		return time.Duration(s * 1e9)
 	}
+
 	d, err := model.ParseDuration(text)
 	if err != nil {
 		p.reject(name, "seconds or a duration such as 1h30m")

@@ -53,15 +53,18 @@ func Serve(ctx context.Context, store *metricstore.Store, now time.Time, in *ano
 	if handler == nil {
 		return nil, rpc.NotFound("endpoint", in.GetEndpoint())
 	}
+
 	values, err := url.ParseQuery(in.GetParameters())
 	if err != nil {
 		return nil, rpc.InvalidArgument("parameters", err.Error())
 	}
+
 	r := &request{params: params{values: values}, store: store, now: now}
 	data, err := handler(r, ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	encoded, err := json.Marshal(data)
 	return &anomalyv1.QueryPrometheusResponse{Data: encoded, Warnings: r.warnings, Infos: r.infos}, toStatus(err)
 }
@@ -71,6 +74,7 @@ func toStatus(err error) error {
 	if _, ok := status.FromError(err); ok {
 		return err
 	}
+
 	code := codes.FailedPrecondition
 	switch {
 	case errors.As(err, new(promql.ErrQueryCanceled)), errors.Is(err, context.Canceled):
@@ -93,6 +97,7 @@ func (r *request) selection(minSelectors int) (sel metricstore.Selection, err er
 	if n := len(selectors); n < minSelectors || n > maxSelectors {
 		r.Add("match[]", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
 	}
+
 	sel.Matchers, err = r.store.ParseSelectors(selectors)
 	r.Check("match[]", err)
 	sel.Start, sel.End = r.timeRange()
@@ -105,6 +110,7 @@ func (r *request) series(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found, warnings, err := r.store.Series(ctx, sel)
 	r.warnings = warnings
 	return nonNil(found), err
@@ -115,6 +121,7 @@ func (r *request) labelNames(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names, warnings, err := r.store.LabelNames(ctx, sel)
 	r.warnings = warnings
 	return nonNil(names), err
@@ -126,10 +133,12 @@ func (r *request) labelValues(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := r.values.Get("name")
 	if strings.HasPrefix(name, "U__") { // an escaped UTF-8 label name
 		name = model.UnescapeName(name, model.ValueEncodingEscaping)
 	}
+
 	values, warnings, err := r.store.LabelValues(ctx, name, sel)
 	r.warnings = warnings
 	return nonNil(values), err
@@ -159,6 +168,7 @@ func (r *request) exemplars(ctx context.Context) (any, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
+
 	found, err := r.store.Exemplars(ctx, query, start, end)
 	all := make([]series, len(found))
 	for i, f := range found {

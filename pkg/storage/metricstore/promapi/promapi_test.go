@@ -43,6 +43,7 @@ load 1m
 `
 	reference, engine := promqltest.LoadedStorage(t, load), promqltest.NewTestEngine(t, false, 5*time.Minute, 1_000_000)
 	defer func() { require.NoError(t, reference.Close()) }()
+
 	r := newHarness(t)
 	zero := time.Unix(0, 1) // a zero timestamp means unset
 	for i := range 61 {
@@ -52,7 +53,9 @@ load 1m
 		if i > 30 {
 			orders = int64(i-31) * 30
 		}
+
 		metrics = append(metrics, counter("orders", at, orders))
+
 		switch {
 		case i > 20 && i <= 41:
 			up = 0
@@ -64,6 +67,7 @@ load 1m
 		}
 		r.push(uint64(i+1), metrics...)
 	}
+
 	at := zero.Add(58 * time.Minute)
 	for _, query := range []string{
 		"up", "up == 0", "absent(up)", "absent(nothing)", "1 / 0", "-1 / 0", "0 / 0", `"text"`, "time()", "vector(3)", "nothing",
@@ -75,14 +79,17 @@ load 1m
 	} {
 		want, err := engine.NewInstantQuery(t.Context(), reference, nil, query, at)
 		require.NoError(t, err)
+
 		got := r.data("query?time=3480&query=" + url.QueryEscape(query))
 		require.Equal(t, linesOf(want.Exec(t.Context()).Value), linesOfJSON(t, got), query)
 		want.Close()
 		if strings.HasSuffix(query, "m]") || strings.HasPrefix(query, `"`) {
 			continue // valid only as an instant query
 		}
+
 		want, err = engine.NewRangeQuery(t.Context(), reference, nil, query, zero, at, 90*time.Second)
 		require.NoError(t, err)
+
 		got = r.data("query_range?start=0&end=3480&step=90&query=" + url.QueryEscape(query))
 		require.Equal(t, linesOf(want.Exec(t.Context()).Value), linesOfJSON(t, got), query)
 		want.Close()
@@ -99,6 +106,7 @@ func linesOf(v any) (lines []string) {
 				line += fmt.Sprint(" ", b.LowerInclusive, b.Lower, b.Upper, b.UpperInclusive, b.Count)
 			}
 		}
+
 		lines = append(lines, line)
 	}
 	switch v := v.(type) {
@@ -119,6 +127,7 @@ func linesOf(v any) (lines []string) {
 			for _, p := range s.Floats {
 				float(s.Metric, p.T, p.F)
 			}
+
 			for _, p := range s.Histograms {
 				distribution(s.Metric, p.T, p.H)
 			}
@@ -132,6 +141,7 @@ func linesOf(v any) (lines []string) {
 func linesOfJSON(t *testing.T, text string) (lines []string) {
 	var data queryData
 	require.NoError(t, json.Unmarshal([]byte(text), &data))
+
 	decode := func(v any) { require.NoError(t, json.Unmarshal(data.Result, v)) }
 	var matrix model.Matrix
 	switch data.Type {
@@ -146,6 +156,7 @@ func linesOfJSON(t *testing.T, text string) (lines []string) {
 	case parser.ValueTypeVector:
 		var vector model.Vector
 		decode(&vector)
+
 		for _, s := range vector {
 			stream := &model.SampleStream{Metric: s.Metric}
 			if s.Histogram != nil {
@@ -153,22 +164,26 @@ func linesOfJSON(t *testing.T, text string) (lines []string) {
 			} else {
 				stream.Values = []model.SamplePair{{Timestamp: s.Timestamp, Value: s.Value}}
 			}
+
 			matrix = append(matrix, stream)
 		}
 	default:
 		decode(&matrix)
 	}
+
 	for _, s := range matrix {
 		ls := map[model.LabelName]model.LabelValue(s.Metric)
 		for _, p := range s.Values {
 			lines = append(lines, fmt.Sprint(ls, int64(p.Timestamp), float64(p.Value)))
 		}
+
 		for _, p := range s.Histograms {
 			line := fmt.Sprint(ls, int64(p.Timestamp), float64(p.Histogram.Count), float64(p.Histogram.Sum))
 			for _, b := range p.Histogram.Buckets {
 				// Boundaries encodes which bounds are inclusive: 0 upper, 1 lower, 2 neither, 3 both.
 				line += fmt.Sprint(" ", b.Boundaries%2 == 1, float64(b.Lower), float64(b.Upper), b.Boundaries%3 == 0, float64(b.Count))
 			}
+
 			lines = append(lines, line)
 		}
 	}
@@ -252,6 +267,7 @@ func TestErrors(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err), request)
 		require.ErrorContains(t, err, want, request)
 	}
+
 	codeOf := func(request string) codes.Code {
 		_, err := r.get(request)
 		return status.Code(err)

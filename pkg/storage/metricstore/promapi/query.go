@@ -32,8 +32,10 @@ func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*prom
 	if n := len(query); n == 0 || n > maxQueryBytes {
 		return rpc.InvalidArgument("query", fmt.Sprintf("must be 1 to %d bytes, got %d", maxQueryBytes, n))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, metricstore.MaxTimeout)
 	defer cancel()
+
 	prepared, err := prepare(ctx, query)
 	if err != nil && ctx.Err() == nil {
 		return rpc.InvalidArgument("query", err.Error())
@@ -42,6 +44,7 @@ func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*prom
 		return toStatus(err)
 	}
 	defer prepared.Close()
+
 	result := prepared.Exec(ctx)
 	if result.Err != nil {
 		return toStatus(result.Err)
@@ -66,6 +69,7 @@ func (r *request) queryRange(ctx context.Context) (any, error) {
 	} else if n := end.Sub(start) / step; n > maxSteps {
 		r.Add("step", fmt.Sprintf("%v results in %d steps, exceeding the limit of %d", step, n, maxSteps))
 	}
+
 	lookback := r.lookback()
 	return r.evaluate(ctx, func(ctx context.Context, query string) (promql.Query, error) {
 		return r.store.RangeQuery(ctx, query, metricstore.Range{Start: start, End: end, Step: step}, lookback)
@@ -92,12 +96,15 @@ func (r *request) evaluate(ctx context.Context, prepare PrepareFunc) (data query
 	if timeout <= 0 {
 		r.reject("timeout", "positive")
 	}
+
 	limit := r.limit()
 	if err := r.Err(); err != nil {
 		return data, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	query := r.values.Get("query")
 	err = Exec(ctx, query, prepare, func(result *promql.Result) (err error) {
 		r.warnings, r.infos = result.Warnings.AsStrings(query, 10, 10)
@@ -117,6 +124,7 @@ func (r *request) encode(value parser.Value, limit int) (queryData, error) {
 		for _, s := range v {
 			values += 1 + countBuckets(s.H)
 		}
+
 		value = v
 	case promql.Matrix:
 		series = len(v)
@@ -127,6 +135,7 @@ func (r *request) encode(value parser.Value, limit int) (queryData, error) {
 				values += 1 + countBuckets(p.H)
 			}
 		}
+
 		value = v
 	}
 	if values > maxResultValues {
@@ -135,6 +144,7 @@ func (r *request) encode(value parser.Value, limit int) (queryData, error) {
 	if series > limit {
 		r.warnings = append(r.warnings, "results truncated due to limit")
 	}
+
 	encoded, err := json.Marshal(value)
 	return queryData{value.Type(), encoded}, err
 }
@@ -144,6 +154,7 @@ func countBuckets(h *histogram.FloatHistogram) (n int) {
 	if h == nil {
 		return 0
 	}
+
 	for it := h.AllBucketIterator(); it.Next(); {
 		if it.At().Count != 0 {
 			n++

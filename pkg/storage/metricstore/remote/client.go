@@ -41,6 +41,7 @@ func newClient(cfg Config) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, IdleConnTimeout: 90 * time.Second}
 	c := &client{writeURL: string(cfg.WriteURL), close: transport.CloseIdleConnections, http: &http.Client{
 		Transport: tenantTransport{transport}, Timeout: requestTimeout,
@@ -51,6 +52,7 @@ func newClient(cfg Config) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.api = promv1.NewAPI(queries)
 	return c, nil
 }
@@ -119,6 +121,7 @@ func (c *client) write(ctx context.Context, series []prompb.TimeSeries) error {
 	if err != nil {
 		return err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.writeURL, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -131,6 +134,7 @@ func (c *client) write(ctx context.Context, series []prompb.TimeSeries) error {
 		return settings.RedactError(err)
 	}
 	defer resp.Body.Close()
+
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // the status code suffices
 	if resp.StatusCode/100 != 2 {
 		return &statusError{resp.StatusCode, strings.TrimSpace(string(text))}
@@ -147,6 +151,7 @@ func (c *client) read(ctx context.Context, selector string, start, end int64) (m
 	if err != nil {
 		return nil, nil, settings.RedactError(err)
 	}
+
 	matrix, ok := result.(model.Matrix)
 	if !ok {
 		return nil, nil, fmt.Errorf("range selector returned %T instead of a matrix", result)

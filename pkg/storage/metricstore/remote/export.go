@@ -49,8 +49,10 @@ func (s *Storage) Export(ctx context.Context) error {
 		if err := s.state.expireTotals(now.Add(-s.opts.Retention).UnixMilli()); err != nil {
 			return fmt.Errorf("expire totals: %w", err)
 		}
+
 		s.expired = now
 	}
+
 	limit := s.opts.Frontier().Add(-s.delay).UnixMilli() / window * window
 	if limit <= 0 {
 		return nil
@@ -66,11 +68,13 @@ func (s *Storage) Export(ctx context.Context) error {
 				failure = fmt.Errorf("tenant %s: %w", name, err)
 				continue
 			}
+
 			oldest = min(oldest, position)
 		}
 		if oldest >= limit || ctx.Err() != nil {
 			return errors.Join(failure, ctx.Err())
 		}
+
 		until = min(oldest+maxRange, limit)
 	}
 }
@@ -87,11 +91,13 @@ func (s *Storage) exportTenant(ctx context.Context, until, limit int64) (int64, 
 		if c, err = s.followOtherWriter(ctx, c); err != nil {
 			return 0, fmt.Errorf("look up other writers: %w", err)
 		}
+
 		s.checked[name] = true
 	}
 	if err := s.sendPending(ctx); err != nil {
 		return 0, err
 	}
+
 	start, err := s.nextStart(ctx, c)
 	if err != nil {
 		return 0, err
@@ -99,12 +105,14 @@ func (s *Storage) exportTenant(ctx context.Context, until, limit int64) (int64, 
 	if s.setSent(name, min(start, limit)); start >= until {
 		return start, nil
 	}
+
 	until = min(until, start+maxRange)
 	// A shorter range may fit in the limits of the views.
 	for err = s.prepare(ctx, start, until); err != nil; err = s.prepare(ctx, start, until) {
 		if until-start <= window || ctx.Err() != nil {
 			return 0, fmt.Errorf("read local series: %w", err)
 		}
+
 		until -= (until - start) / 2
 	}
 	if err := s.sendPending(ctx); err != nil {
@@ -117,6 +125,7 @@ func (s *Storage) exportTenant(ctx context.Context, until, limit int64) (int64, 
 func (s *Storage) setSent(tenant string, until int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.sent[tenant] = until
 }
 
@@ -128,6 +137,7 @@ func (s *Storage) nextStart(ctx context.Context, c checkpoint) (int64, error) {
 		// Repeated totals and zeros would describe time in which the other writer was active.
 		before, after = 2*window, c.until
 	}
+
 	next, err := s.opts.Store.NextWindow(ctx, after)
 	return max(c.until, next-before), err
 }
@@ -141,12 +151,15 @@ func (s *Storage) followOtherWriter(ctx context.Context, c checkpoint) (checkpoi
 		if err != nil {
 			return c, err
 		}
+
 		start = min(next, end-margin)
 	}
+
 	found, _, err := s.client.read(ctx, selector(ctx, nameMatcher(labels.MatchEqual, writerMetric)), min(start, end), end)
 	if err != nil {
 		return c, err
 	}
+
 	last := int64(math.MinInt64)
 	for _, series := range found {
 		for _, p := range series.Values {
@@ -158,10 +171,12 @@ func (s *Storage) followOtherWriter(ctx context.Context, c checkpoint) (checkpoi
 	if last <= c.until {
 		return c, nil
 	}
+
 	name := tenant.FromContext(ctx)
 	s.opts.Log.Info("remote write continues after another instance", "tenant", name, "time", time.UnixMilli(last).UTC())
 	batch := s.state.NewBatch()
 	defer batch.Close()
+
 	for _, kind := range []byte{keyTotal, keyRequest} {
 		keys := keyRange(kind, name)
 		if err := batch.DeleteRange(keys.LowerBound, keys.UpperBound, nil); err != nil {

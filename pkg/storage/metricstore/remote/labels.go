@@ -70,6 +70,7 @@ func selector(ctx context.Context, matchers ...*labels.Matcher) string {
 		if (m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp) && strings.Contains(value, ".") {
 			value = "(?s:" + value + ")" // before Prometheus 3, a dot does not match a newline
 		}
+
 		parts = append(parts, (&labels.Matcher{Type: m.Type, Name: remoteName(m.Name), Value: value}).String())
 	}
 	return "{" + strings.Join(parts, ",") + "}"

@@ -74,10 +74,12 @@ func (w *rangeWriter) addAll(ctx context.Context, q storage.Querier) error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range names {
 		if name == writerMetric {
 			continue
 		}
+
 		hints := &storage.SelectHints{Start: w.start - pointdb.MaxTotalInterval, End: w.end}
 		set := q.Select(ctx, true, hints, nameMatcher(labels.MatchEqual, name))
 		for set.Next() {
@@ -101,11 +103,13 @@ func (w *rangeWriter) read(s storage.Series) ([]pointdb.Point, error) {
 	if !pointdb.IsTotal(s) {
 		return readSamples(s, w.start, w.end)
 	}
+
 	key := totalKey(w.tenant, s.Labels())
 	last, found, err := w.state.total(key)
 	if err != nil {
 		return nil, err
 	}
+
 	samples, err := continueTotal(s, w.start, w.end, last)
 	if err != nil || len(samples) == 0 {
 		return nil, err
@@ -121,6 +125,7 @@ func (w *rangeWriter) add(ctx context.Context, ls labels.Labels, samples []point
 	if len(samples) == 0 {
 		return nil
 	}
+
 	floats := prompb.TimeSeries{Labels: prompb.FromLabels(remoteLabels(ctx, ls), nil)}
 	histograms := floats
 	for _, p := range samples {
@@ -138,6 +143,7 @@ func (w *rangeWriter) append(r *request, series prompb.TimeSeries) error {
 	if len(series.Samples)+len(series.Histograms) == 0 {
 		return nil
 	}
+
 	r.series = append(r.series, series)
 	r.bytes = r.bytes + series.Size()
 	if r.bytes < maxRequestBytes {
@@ -150,6 +156,7 @@ func (w *rangeWriter) flush(r *request) error {
 	if len(r.series) == 0 {
 		return nil
 	}
+
 	series := r.series
 	*r = request{}
 	w.sequence++

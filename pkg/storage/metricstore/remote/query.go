@@ -84,6 +84,7 @@ func (q *querier) call(ctx context.Context, matchers []*labels.Matcher, request 
 	if q.failed {
 		return
 	}
+
 	warnings, err := request(selector(ctx, append(slices.Clip(matchers), nameMatcher(labels.MatchNotEqual, writerMetric))...))
 	for _, text := range warnings {
 		q.warnings.Add(fmt.Errorf("remote storage: %s", text))
@@ -108,6 +109,7 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 	if hints != nil {
 		h = *hints
 	}
+
 	start, end := q.clamp(h.Start, h.End)
 	if h.Func == metricstore.LabelsOnly {
 		return q.merge(ctx, q.selectLabels(ctx, matchers, start, end), q.local.Select(ctx, true, &h, matchers...))
@@ -118,8 +120,10 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 		if err != nil {
 			return storage.ErrSeriesSet(err)
 		}
+
 		q.extended = extended
 	}
+
 	start = min(start, end-q.minRange())
 	h.Start = start - pointdb.MaxTotalInterval
 	return q.merge(ctx, q.selectSamples(ctx, matchers, start, end), q.extended.Select(ctx, true, &h, matchers...))
@@ -143,6 +147,7 @@ func (q *querier) merge(ctx context.Context, remote []*series, local storage.Ser
 	if err := errors.Join(local.Err(), ctx.Err()); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
+
 	for _, s := range remote {
 		all = append(all, s)
 	}
@@ -161,6 +166,7 @@ func (q *querier) selectSamples(ctx context.Context, matchers []*labels.Matcher,
 		if q.values > maxQueryValues {
 			return nil, errTooLarge
 		}
+
 		for _, s := range matrix {
 			samples := parseSamples(s)
 			samples = samples[countUntil(samples, start-1):countUntil(samples, end)]

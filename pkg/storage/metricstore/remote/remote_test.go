@@ -38,6 +38,7 @@ func newHarness(t *testing.T) *harness {
 	h := &harness{t: t, values: map[string][]float64{}, status: func(_, _ string) int { return 0 }}
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
+
 	now := func() time.Time { return h.now }
 	var err error
 	h.Storage, err = Open(Config{WriteURL: settings.Secret(server.URL + "/write"), QueryURL: settings.Secret(server.URL)}, Options{
@@ -45,6 +46,7 @@ func newHarness(t *testing.T) *harness {
 		Store: openStore(t), View: func(s metricstore.Source) metricstore.Source { return s },
 	})
 	require.NoError(t, err)
+
 	h.delay = 0
 	t.Cleanup(func() { require.NoError(t, h.Close()) })
 	return h
@@ -64,19 +66,23 @@ func (h *harness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, `{"status":"success","data":{"resultType":"matrix","result":[]}}`)
 		return
 	}
+
 	body, _ := io.ReadAll(r.Body)
 	series, err := decodeRequest(body)
 	assert.NoError(h.t, err)
+
 	name := r.Header.Get(tenant.Header)
 	template := func(s prompb.TimeSeries) string { return s.Labels[1].Value }
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, s := range series {
 		if code := h.status(name, template(s)); code != 0 {
 			w.WriteHeader(code)
 			return
 		}
 	}
+
 	for _, s := range series {
 		key := name + "/" + template(s)
 		for _, p := range s.Samples {
@@ -90,6 +96,7 @@ func (h *harness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *harness) respond(status func(tenant, template string) int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.status = status
 }
 
@@ -159,6 +166,7 @@ func TestFailureAffectsOnlyItsSeriesOrTenant(t *testing.T) {
 		h.respond(func(_, _ string) int { return 0 })
 		require.NoError(t, h.export(20*time.Minute))
 		require.Equal(t, retried, h.received("a/x") != nil, code)
+
 		for _, key := range []string{"a/w", "a/y", "a/z"} {
 			require.Equal(t, []float64{0, 1}, h.received(key), code)
 		}

@@ -82,6 +82,7 @@ func parseSamples(s *model.SampleStream) []pointdb.Point {
 	for _, p := range s.Values {
 		all = append(all, pointdb.Point{Time: int64(p.Timestamp), Value: pointdb.Value{F: float64(p.Value)}})
 	}
+
 	for _, p := range s.Histograms {
 		all = append(all, pointdb.Point{Time: int64(p.Timestamp), Value: pointdb.Value{H: parseHistogram(p.Histogram)}})
 	}
@@ -99,6 +100,7 @@ func unifyZeroThreshold(all []pointdb.Point) {
 			threshold = max(threshold, p.H.ZeroThreshold)
 		}
 	}
+
 	for _, p := range all {
 		if p.H != nil {
 			p.H.ZeroThreshold = threshold
@@ -113,6 +115,7 @@ func parseHistogram(in *model.SampleHistogram) *histogram.FloatHistogram {
 	if h.Count == emptyCount {
 		h.Count = 0
 	}
+
 	add := func(spans *[]histogram.Span, counts *[]float64, previous *int32, lower, upper, count model.FloatString) {
 		logUpper := math.Log2(float64(upper))
 		h.Schema = int32(math.Round(-math.Log2(logUpper - math.Log2(float64(lower)))))
@@ -128,6 +131,7 @@ func parseHistogram(in *model.SampleHistogram) *histogram.FloatHistogram {
 			h.ZeroThreshold, h.ZeroCount = float64(b.Upper), float64(b.Count)
 		}
 	}
+
 	for _, b := range slices.Backward(in.Buckets) {
 		if b.Upper < 0 {
 			add(&h.NegativeSpans, &h.NegativeBuckets, &negative, -b.Upper, -b.Lower, b.Count)

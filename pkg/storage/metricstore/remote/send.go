@@ -30,10 +30,12 @@ func (s *Storage) sendPending(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		d := delivery{client: s.client, outcomes: map[string]int64{}}
 		if err := d.send(ctx, series); err != nil {
 			return err
 		}
+
 		for outcome, n := range d.outcomes {
 			s.samples.Add(ctx, n, metric.WithAttributes(attribute.String("outcome", outcome)))
 			if outcome != accepted {
@@ -65,6 +67,7 @@ func (d *delivery) send(ctx context.Context, series []prompb.TimeSeries) error {
 		if !errors.As(err, &status) || status.reason() == "" {
 			return err
 		}
+
 		outcome, d.rejection = status.reason(), err
 	}
 	if outcome == rejected && len(series) > 1 && d.splits < maxSplits {
@@ -74,6 +77,7 @@ func (d *delivery) send(ctx context.Context, series []prompb.TimeSeries) error {
 		}
 		return d.send(ctx, series[len(series)/2:])
 	}
+
 	for _, s := range series {
 		d.outcomes[outcome] += int64(len(s.Samples) + len(s.Histograms))
 	}

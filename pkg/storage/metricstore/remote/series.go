@@ -43,6 +43,7 @@ func (s *series) join() ([]pointdb.Point, error) {
 	if s.local == nil || len(s.remote) == 0 {
 		return s.remote, nil
 	}
+
 	first, last := s.remote[0], s.remote[len(s.remote)-1]
 	head, err := readSamples(s.local, s.start-1, first.Time)
 	if err != nil {
@@ -55,10 +56,12 @@ func (s *series) join() ([]pointdb.Point, error) {
 			base.Add(head[len(head)-1].Value)
 			shift(head, base, first.Value)
 		}
+
 		tail, err = continueTotal(s.local, last.Time, s.end, last.Value)
 	} else {
 		tail, err = readSamples(s.local, last.Time, s.end)
 	}
+
 	head = head[:countUntil(head, first.Time-1)]
 	all := slices.Concat(head, s.remote, tail)
 	unifyZeroThreshold(all)

@@ -56,6 +56,7 @@ func openState(dir string) (*stateDB, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	db := &stateDB{DB: kv}
 	err = db.get(key(keyWriter, ""), func(r *codec.Reader) { db.writerID = r.Varint() })
 	if err == nil && db.writerID == 0 {
@@ -78,6 +79,7 @@ func (db *stateDB) get(key []byte, decode func(*codec.Reader)) error {
 		return err
 	}
 	defer closer.Close()
+
 	r := codec.Reader{Buf: value}
 	if decode(&r); r.Failed {
 		return pointdb.ErrCorrupt

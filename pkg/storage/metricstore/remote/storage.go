@@ -100,6 +100,7 @@ func (s *Storage) registerMetrics() (err error) {
 		oldest := now
 		s.mu.Lock()
 		defer s.mu.Unlock()
+
 		for _, name := range tenants {
 			sent := cmp.Or(s.sent[name], opened)
 			oldest = min(oldest, sent)

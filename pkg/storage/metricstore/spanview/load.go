@@ -33,6 +33,7 @@ func (r recentLoad) gauge(f form) float64 {
 		if f == formUtilization {
 			increase = min(increase, step) // replicas add overlapping busy periods
 		}
+
 		sum, peak = sum+increase, max(peak, increase)
 	}
 	if f == formPeak {

@@ -56,10 +56,12 @@ func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.
 		if !v.named(matchers) {
 			continue
 		}
+
 		inputHints := hints
 		if v.form.isLoad() && hints.Func != metricstore.LabelsOnly {
 			inputHints.Start = max(hints.Start, loadWindow) - loadWindow
 		}
+
 		for _, selector := range v.selectors {
 			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
 			for set.Next() {

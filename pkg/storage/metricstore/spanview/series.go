@@ -82,6 +82,7 @@ func (c *cursor) skipTo(t int64) {
 			c.next = exhausted
 			return
 		}
+
 		c.next = c.samples.AtT()
 		c.load()
 	}
@@ -95,6 +96,7 @@ func (c *cursor) load() {
 	if c.histogram == nil {
 		c.histogram = new(histogram.FloatHistogram)
 	}
+
 	_, c.histogram = c.samples.AtFloatHistogram(c.histogram)
 }
 
@@ -110,6 +112,7 @@ func (c *cursor) value(s *series) (v float64) {
 	case math.IsInf(s.upper, 1):
 		return c.histogram.Count
 	}
+
 	v = c.histogram.ZeroCount
 	for buckets := c.histogram.PositiveBucketIterator(); buckets.Next(); {
 		b := buckets.At()
@@ -119,6 +122,7 @@ func (c *cursor) value(s *series) (v float64) {
 			}
 			break
 		}
+
 		v += b.Count
 	}
 	return v
@@ -157,6 +161,7 @@ func (it *iterator) consume() bool {
 	if it.time == exhausted {
 		return false
 	}
+
 	for _, c := range it.cursors {
 		if c.next == it.time {
 			c.load()
@@ -173,6 +178,7 @@ func (it *iterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // chunken
 	for _, c := range it.cursors {
 		c.skipTo(max(t, 0) - loadWindow)
 	}
+
 	for it.time != exhausted && (it.valueType == chunkenc.ValNone || it.time < t) {
 		it.Next()
 	}

@@ -86,6 +86,7 @@ func (v *view) exemplars(stored exemplar.QueryResult, selectors [][]*labels.Matc
 			if e.Value <= o.lower || e.Value > o.upper {
 				continue
 			}
+
 			e.Value *= v.unitsPerSecond
 			within = append(within, e)
 		}

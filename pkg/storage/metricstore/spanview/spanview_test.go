@@ -24,6 +24,7 @@ func openStore(t *testing.T) *metricstore.Store {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
+
 	edge := func(failed string) *anomalyv1.IncrementSeries {
 		return &anomalyv1.IncrementSeries{Name: spanseries.EdgeClient, Labels: map[string]string{
 			spanseries.Client: "api,namespace=shop", spanseries.Server: "db", spanseries.ServerKind: "database", spanseries.Failed: failed,
@@ -36,9 +37,11 @@ func openStore(t *testing.T) *metricstore.Store {
 		}
 	}
 	succeeded, failed := edge(""), edge(spanseries.True)
+
 	for minute := range int64(360) {
 		succeeded.Increments = append(succeeded.Increments, call(minute+1, 1, 0))
 	}
+
 	failed.Increments = []*anomalyv1.Increment{call(10, 4, 32), call(200, 4, 32)}
 	series := incrementstest.Encode([]*anomalyv1.IncrementSeries{succeeded, failed})
 	series[1].Exemplars = []*anomalyv1.SpanExemplar{{TraceId: []byte{0xab}, Value: 4, Time: start.UnixMilli()}}
@@ -82,8 +85,10 @@ func TestLargeStepsKeepTheTotalsOfIdleSeries(t *testing.T) {
 	q, err := openStore(t).RangeQuery(t.Context(), "traces_service_graph_request_total", r, 0)
 	require.NoError(t, err)
 	defer q.Close()
+
 	matrix, err := q.Exec(t.Context()).Matrix()
 	require.NoError(t, err)
+
 	points := matrix[0].Floats
 	assert.Equal(t, []float64{5, 175 + 1, 345 + 2}, []float64{points[0].F, points[1].F, points[2].F})
 }
@@ -98,10 +103,12 @@ func TestViewsHaveLabelsMetadataAndExemplars(t *testing.T) {
 
 	matchers, err := store.ParseSelectors([]string{name})
 	require.NoError(t, err)
+
 	selection := metricstore.Selection{Matchers: matchers, Limit: 100}
 	names, _, err = store.LabelNames(ctx, selection)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"__name__", "client", "client_service_namespace", "job", "server"}, names)
+
 	found, _, err := store.Series(ctx, selection)
 	require.NoError(t, err)
 	assert.Len(t, found, 1)

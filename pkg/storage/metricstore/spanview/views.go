@@ -78,6 +78,7 @@ func (c *catalog) addSpans() {
 	instances := input{stored(spanseries.InstanceRequests), collector}
 	c.add("triflow_instance_requests_total", formCount, instances, "Requests by service instance.")
 	c.add("triflow_instance_requests_failed_total", formFailedCount, instances, "Failed requests by service instance.")
+
 	timed := input{stored(spanseries.InstanceRequests, absent(spanseries.LongRunning)), collector}
 	c.addHistogram("triflow_instance_latency_seconds", timed, "Duration of requests by service instance, except long-running ones.")
 
@@ -127,6 +128,7 @@ func (c *catalog) add(name string, f form, in input, help string) {
 	case formCount, formFailedCount:
 		meta.Type = model.MetricTypeCounter
 	}
+
 	c.views = append(c.views, view{input: in, name: name, form: f, unitsPerSecond: 1})
 	c.families = append(c.families, metricstore.Family{Name: name, Metadata: meta})
 }
@@ -192,6 +194,7 @@ type output struct {
 func (v *view) outputs(source labels.Labels) (all []output) {
 	b := labels.NewBuilder(source).Del(spanseries.Failed, spanseries.Excluded, spanseries.Abandoned, spanseries.LongRunning, spanseries.Auxiliary)
 	v.relabel(b.Set(model.MetricNameLabel, v.name).Set(model.JobLabel, "triflow"))
+
 	lower := math.Inf(-1)
 	if v.form == formBucket {
 		for _, bound := range v.bounds {

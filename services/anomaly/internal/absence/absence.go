@@ -68,16 +68,19 @@ func (s *Service) Acquire(key Key, name string) *Metric {
 			s.byKey[e.Key] = e
 		}
 	}
+
 	e := s.byKey[key]
 	if e == nil {
 		e = &Entity{Key: key, Metrics: map[string]*Metric{}}
 		s.Entities, s.byKey[key] = append(s.Entities, e), e
 	}
+
 	m := e.Metrics[name]
 	if m == nil {
 		m = &Metric{}
 		e.Metrics[name] = m
 	}
+
 	m.entity = e
 	m.references++
 	return m
@@ -98,16 +101,19 @@ func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int
 		if watermark < e.nextCheck {
 			continue
 		}
+
 		for gaps := e.gaps(now); len(gaps) > 0; {
 			n := 1
 			for n < len(gaps) && gaps[n].From < gaps[0].deadline() {
 				n++
 			}
+
 			a := s.merge(e, gaps[:n], max(gaps[0].From, outageEnd(gaps[0].From, gaps[0].deadline())), latest)
 			endedBeforeDetection := a.End != 0 && a.End <= a.Detect
 			if a.Detect <= watermark && !endedBeforeDetection {
 				all = append(all, a)
 			}
+
 			gaps = gaps[n:]
 		}
 	}
@@ -117,6 +123,7 @@ func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int
 			delete(s.byKey, e.Key)
 		}
 	}
+
 	s.Entities = slices.DeleteFunc(s.Entities, func(e *Entity) bool { return len(e.Metrics) == 0 })
 	return all
 }
@@ -138,6 +145,7 @@ func (e *Entity) gaps(now int64) (all []namedGap) {
 		case ok:
 			e.nextCheck = min(e.nextCheck, g.deadline())
 		}
+
 		for _, g := range m.Gaps {
 			all = append(all, namedGap{g, name})
 			e.nextCheck = 0
@@ -171,11 +179,13 @@ func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence
 	} else if latest > a.Detect {
 		removed = a.Detect + max(partialTTL, first.Timeout)
 	}
+
 	for _, g := range gaps {
 		end := g.To
 		if end == 0 { // the gap is open
 			end = removed
 		}
+
 		a.End = max(a.End, end)
 	}
 	if a.End > max(e.checked, latest) {
@@ -202,6 +212,7 @@ func (s *Service) findReplacement(e *Entity) bool {
 	if e.ReplacedAt >= earliest {
 		return true
 	}
+
 	for _, other := range s.Entities {
 		if !other.IsReplacement && other.First >= earliest && other.Last > e.Last {
 			e.ReplacedAt, other.IsReplacement = other.First, true

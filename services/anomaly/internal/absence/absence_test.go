@@ -25,6 +25,7 @@ func TestMetricsThatStopTogetherAreOneAbsenceUntilRemoved(t *testing.T) {
 	var s Service
 	observe(&s, "a", "cpu", 1, 20, 1)
 	observe(&s, "a", "memory", 1, 20, 1)
+
 	want := Absence{Entity: Key{Pod: "a"}, Start: 21 * minute, Detect: 23 * minute, Period: time.Minute, Metrics: 2, Example: "cpu"}
 	require.Equal(t, []Absence{want}, check(&s, 23))
 	want.End, want.Final = want.Detect+totalTTL, true

@@ -53,6 +53,7 @@ func (m *Metric) Observe(at, now int64) {
 	if e.First == 0 || at < e.First {
 		e.First = at
 	}
+
 	e.Last, m.Received = max(e.Last, at), max(m.Received, now)
 	if g, ok := m.next(); ok && at > g.deadline() {
 		m.Gaps, e.nextCheck = append(m.Gaps, g), 0
@@ -60,6 +61,7 @@ func (m *Metric) Observe(at, now int64) {
 	if len(m.Gaps) > 0 {
 		m.fill(at, silence)
 	}
+
 	interval := at - m.Last
 	if interval < minPeriod {
 		return
@@ -73,6 +75,7 @@ func (m *Metric) Observe(at, now int64) {
 	} else {
 		m.Regularity /= 2
 	}
+
 	m.Last = at
 	if g, ok := m.next(); ok {
 		e.nextCheck = min(e.nextCheck, g.deadline())

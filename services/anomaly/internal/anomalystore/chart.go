@@ -19,6 +19,7 @@ func (c Chart) Extend(newer Chart) Chart {
 	if len(newer) == 0 {
 		return c
 	}
+
 	n, _ := slices.BinarySearchFunc(c, timeOf(newer[0]), func(p *anomalyv1.ChartPoint, t time.Time) int { return timeOf(p).Compare(t) })
 	return slices.Concat(c[:n], newer).downsample()
 }
@@ -29,6 +30,7 @@ func (c Chart) downsample() Chart {
 	if len(c) <= maxChartPoints {
 		return c
 	}
+
 	first := timeOf(c[0])
 	width := timeOf(c[len(c)-1]).Sub(first)/(maxChartPoints/2) + 1
 	out := Chart{c[0], c[1]}

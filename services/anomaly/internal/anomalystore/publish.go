@@ -56,6 +56,7 @@ func (s *Store) DeleteMatching(tenant string, selectors []*anomalyv1.AnomalySele
 	for _, a := range except {
 		kept[ID(a)] = true
 	}
+
 	rows, _, err := s.List(tenant, "", s.limit, func(a *anomalyv1.Anomaly) bool {
 		return !kept[a.GetId()] && matchesAnySelector(a, selectors)
 	})

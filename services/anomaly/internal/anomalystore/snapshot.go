@@ -23,6 +23,7 @@ func (s *Store) WriteSnapshot(write func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("create snapshot: %w", err)
 	}
+
 	w := s2.NewWriter(f, s2.WriterConcurrency(1), s2.WriterBlockSize(blockBytes))
 	if err := errors.Join(write(w), w.Close(), f.Sync(), f.Close()); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), os.Remove(f.Name()))

@@ -31,6 +31,7 @@ func (c change) then(next change) change {
 	if next.anomaly == nil && !next.deleted {
 		next.anomaly, next.deleted = c.anomaly, c.deleted
 	}
+
 	next.chart = c.chart.Extend(next.chart)
 	return next
 }
@@ -59,6 +60,7 @@ func Open(dir string, shared *table.Shared, limit int, onChange func(tenant, id 
 	if err != nil {
 		return nil, err
 	}
+
 	charts, err := table.Open(shared, "anomaly_charts", filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse {
 		return &anomalyv1.GetAnomalyResponse{}
 	})
@@ -88,6 +90,7 @@ func (s *Store) stage(tenant, id string, c change) {
 	if s.staged[tenant] == nil {
 		s.staged[tenant] = changes{}
 	}
+
 	s.staged[tenant][id] = s.staged[tenant][id].then(c)
 }
 
@@ -110,6 +113,7 @@ func (s *Store) write() (written map[string]changes, err error) {
 	s.mu.Lock()
 	written, s.staged = s.staged, map[string]changes{}
 	s.mu.Unlock()
+
 	for tenant, rows := range written {
 		if failure := s.commit(tenant, rows); failure != nil {
 			err = failure
@@ -118,6 +122,7 @@ func (s *Store) write() (written map[string]changes, err error) {
 			for id, c := range s.staged[tenant] {
 				rows[id] = rows[id].then(c)
 			}
+
 			s.staged[tenant] = rows
 			s.mu.Unlock()
 		}
@@ -140,6 +145,7 @@ func (s *Store) commit(tenant string, staged changes) error {
 			if err != nil && !errors.Is(err, ErrNotFound) {
 				return err
 			}
+
 			charts[id] = &anomalyv1.GetAnomalyResponse{Points: Chart(old.GetPoints()).Extend(c.chart)}
 		}
 	}
@@ -155,6 +161,7 @@ func (s *Store) Get(tenant, id string) (*anomalyv1.GetAnomalyResponse, error) {
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
+
 	a, err := s.table.Get(tenant, id)
 	return &anomalyv1.GetAnomalyResponse{Anomaly: a, Points: chart.GetPoints()}, err
 }
@@ -173,6 +180,7 @@ func (s *Store) Load() (checkpoint []byte, open map[string][]*anomalyv1.Anomaly,
 			return nil, nil, err
 		}
 	}
+
 	checkpoint, err = s.table.Checkpoint(allTenants)
 	return checkpoint, open, err
 }

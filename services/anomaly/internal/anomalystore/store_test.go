@@ -14,9 +14,11 @@ func TestFailedWriteIsRetriedBeforeNotifying(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	s.Stage("acme", "1", &anomalyv1.Anomaly{Id: "1"})
+
 	closed, err := Open(t.TempDir(), nil, 10, nil)
 	require.NoError(t, err)
 	require.NoError(t, closed.Close())
+
 	table := s.table
 	s.table = closed.table
 	require.Error(t, s.Flush())
@@ -25,6 +27,7 @@ func TestFailedWriteIsRetriedBeforeNotifying(t *testing.T) {
 	s.table = table
 	require.NoError(t, s.Flush())
 	require.Equal(t, []string{"acme/1"}, notified)
+
 	_, open, err := s.Load()
 	require.NoError(t, err)
 	require.Len(t, open["acme"], 1)

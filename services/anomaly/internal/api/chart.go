@@ -43,10 +43,12 @@ func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	r := metricstore.Range{Start: start, End: end, Step: step}
 	if in.GetDetect() {
 		r.Start = start.Add(-baselineSteps * step)
 	}
+
 	prepare := func(ctx context.Context, query string) (promql.Query, error) {
 		return s.promQL.RangeQuery(ctx, query, r, 0)
 	}
@@ -113,10 +115,12 @@ func addBands(chart *anomalyv1.ChartSeries) {
 		if i == 0 || p.GetValue() != chart.GetPoints()[i-1].GetValue() {
 			lastChange = p.GetTime().AsTime().UnixNano()
 		}
+
 		r := detector.Add(detect.Point{At: p.GetTime().AsTime().UnixNano(), Value: p.GetValue()})
 		if r.Scored {
 			p.Band = &anomalyv1.Band{Expected: r.Expected, Lower: r.Lower, Upper: r.Upper}
 		}
+
 		a := detector.Open()
 		if a == nil {
 			period = nil
@@ -130,6 +134,7 @@ func addBands(chart *anomalyv1.ChartSeries) {
 			period = new(anomalyv1.AnomalousPeriod)
 			chart.Anomalies = append(chart.Anomalies, period)
 		}
+
 		period.StartTime, period.EndTime = timestamppb.New(time.Unix(0, a.Start)), timestamppb.New(time.Unix(0, a.Last))
 	}
 }

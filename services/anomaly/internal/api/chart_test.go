@@ -57,6 +57,7 @@ func TestChartMetrics(t *testing.T) {
 	}
 	got, err := (&server{promQL: sampler{1, value}}).ChartMetrics(t.Context(), req)
 	require.NoError(t, err)
+
 	series := got.GetSeries()[0]
 	require.Len(t, series.GetPoints(), 721)
 	require.InDelta(t, 100, series.GetPoints()[0].GetBand().GetExpected(), 2, "the baseline precedes the chart")

@@ -55,6 +55,7 @@ func (s *seriesServer) ReadIncrements(ctx context.Context, in *anomalyv1.ReadInc
 	if n := len(in.GetSelectors()); n < 1 || n > maxSelectors {
 		violations.Add("selectors", fmt.Sprintf("must have 1 to %d entries, got %d", maxSelectors, n))
 	}
+
 	matchers, err := s.store.ParseSelectors(in.GetSelectors())
 	violations.Check("selectors", err)
 	violations.Check("start_time", in.GetStartTime().CheckValid())
@@ -69,8 +70,10 @@ func (s *seriesServer) ReadIncrements(ctx context.Context, in *anomalyv1.ReadInc
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, metricstore.MaxTimeout)
 	defer cancel()
+
 	series, err := s.store.ReadIncrements(ctx, q)
 	if err != nil {
 		return nil, toStatus(err)
@@ -83,6 +86,7 @@ func (s *seriesServer) GetLedger(ctx context.Context, _ *anomalyv1.GetLedgerRequ
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	out := &anomalyv1.GetLedgerResponse{
 		Stored: l.Points[metricstore.Stored], Duplicates: l.Points[metricstore.Duplicate], Discarded: discarded(l.Points),
 		DiscardedSpanIncrements: discarded(l.SpanIncrements), DiscardedLogIncrements: discarded(l.LogIncrements),
@@ -90,6 +94,7 @@ func (s *seriesServer) GetLedger(ctx context.Context, _ *anomalyv1.GetLedgerRequ
 	for _, n := range l.Points {
 		out.Received += n
 	}
+
 	out.UnevaluatedSpanPoints, out.UnevaluatedLogPoints, out.Unevaluated = s.monitor.Unevaluated(tenant.FromContext(ctx))
 	return out, nil
 }

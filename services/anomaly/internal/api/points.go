@@ -21,6 +21,7 @@ func metricPoints(stream *metricstore.StreamRef, stored storedPoints) (out []*an
 		if p.Start < p.Time {
 			start = p.Start
 		}
+
 		point := metricPoint(p)
 		var increase metricstore.Point
 		if !stream.IsGauge() && !p.IsGap() && finiteOrNil(p.Count()) != nil {
@@ -38,6 +39,7 @@ func metricPoints(stream *metricstore.StreamRef, stored storedPoints) (out []*an
 				continuity = zero
 			}
 			setIncrease(point, increase, continuity)
+
 			zero = metricstore.Continued
 		}
 		if start != 0 {
@@ -63,6 +65,7 @@ func metricPoint(p metricstore.Point) *anomalyv1.MetricPoint {
 		out.Marks = append(out.Marks, anomalyv1.PointMark_POINT_MARK_GAP)
 		return out
 	}
+
 	sum, hasSum := p.Sum()
 	if hasSum && finiteOrNil(sum) == nil {
 		out.Marks = append(out.Marks, anomalyv1.PointMark_POINT_MARK_NON_FINITE)
@@ -104,6 +107,7 @@ func (s *streamStats) add(p *anomalyv1.MetricPoint, increase metricstore.Point) 
 	if slices.Contains(p.GetMarks(), anomalyv1.PointMark_POINT_MARK_RESET) {
 		s.Resets++
 	}
+
 	switch {
 	case slices.Contains(p.GetMarks(), anomalyv1.PointMark_POINT_MARK_GAP):
 		s.Gaps++
@@ -121,6 +125,7 @@ func (s *streamStats) add(p *anomalyv1.MetricPoint, increase metricstore.Point) 
 	if s.observations != nil {
 		increase = increase.Add(*s.observations)
 	}
+
 	s.observations = &increase
 }
 

@@ -51,6 +51,7 @@ func labelsOf(key derive.Key) labels.Labels {
 func queryOf(hints storage.SelectHints, matchers []*labels.Matcher) monitor.Query {
 	toNano := func(ms int64) int64 { return min(max(1, ms), math.MaxInt64/millisecond) * millisecond }
 	out := monitor.Query{Names: derive.Names(), After: toNano(hints.Start) - 1, Until: toNano(hints.End)}
+
 	for _, m := range matchers {
 		switch m.Name {
 		case "service", "client", "server", "service_id", "client_id", "server_id":
@@ -85,12 +86,14 @@ func (s selector) selectSeries(ctx context.Context, _ storage.Querier, hints sto
 	if hints.Func == metricstore.LabelsOnly {
 		read = s.monitor.LastPoints
 	}
+
 	found, err := read(ctx, queryOf(hints, matchers))
 	for key, points := range found {
 		series := promql.Series{Metric: labelsOf(key)}
 		if !labels.Selector(matchers).Matches(series.Metric) {
 			continue
 		}
+
 		for _, p := range points {
 			series.Floats = append(series.Floats, promql.FPoint{T: p.At / millisecond, F: p.Value})
 		}

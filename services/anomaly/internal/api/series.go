@@ -28,19 +28,23 @@ func (s *server) QuerySeries(ctx context.Context, in *anomalyv1.QuerySeriesReque
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	q := monitor.Query{Service: in.GetService(), After: justBefore(from), Until: math.MaxInt64, Limit: maxSeries}
 	if in.GetEndTime() != nil {
 		q.Until = justBefore(to)
 	}
+
 	rows, err := s.derivedSeries(ctx, in, q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	q.Limit -= len(rows)
 	ofStreams, err := s.streamSeries(ctx, in.GetName(), newStreamQuery(in.GetService(), from, to), q.Limit)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	rows = append(rows, ofStreams...)
 	slices.SortStableFunc(rows, func(a, b *anomalyv1.SeriesPoints) int {
 		return strings.Compare(a.GetSeries().GetName(), b.GetSeries().GetName())
@@ -58,6 +62,7 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 			names = append(names, name)
 		}
 	}
+
 	q.Names = names
 	if in.GetStartTime() == nil {
 		q.After = s.monitor.DefaultStart(tenant.FromContext(ctx), q.Service, q.Until)
@@ -70,6 +75,7 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 		for _, p := range found[key] {
 			appendPoint(row, p.At, p.Value)
 		}
+
 		rows = append(rows, row)
 	}
 	return rows, err
@@ -84,6 +90,7 @@ func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, l
 		if len(rows) >= limit {
 			break
 		}
+
 		stored, err := s.readStream(ctx, stream, q)
 		if err != nil {
 			return nil, err
@@ -96,10 +103,12 @@ func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, l
 			if !matchesName || len(points) == 0 {
 				continue
 			}
+
 			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name(), Labels: otlpseries.Labels(stream.StreamRef)}, Unit: series.Unit()}
 			for _, p := range points {
 				appendPoint(row, p.At, p.Value)
 			}
+
 			rows = append(rows, row)
 		}
 	}

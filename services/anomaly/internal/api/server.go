@@ -82,6 +82,7 @@ func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest
 	if err != nil {
 		return nil, err
 	}
+
 	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
 	s.addTemplates(ctx, out.GetAnomaly())
 	return out, nil
@@ -104,6 +105,7 @@ func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnom
 	if err != nil {
 		return nil, err
 	}
+
 	out, err := s.localizer.Localize(ctx, found.GetAnomaly())
 	if err != nil {
 		return nil, toStatus(err)
@@ -115,6 +117,7 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 	if n := len(in.GetAnomalies()); n > maxPage {
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
 	}
+
 	for i, a := range in.GetAnomalies() {
 		hasSubject := a.GetSeries().GetName() != "" && a.GetServiceId() != ""
 		if !hasSubject || a.GetKind() == 0 || !a.GetStartTime().IsValid() {
@@ -125,6 +128,7 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 	if err := s.anomalies.DeleteMatching(tenant.FromContext(ctx), in.GetReplaced(), in.GetAnomalies()); err != nil {
 		return nil, toStatus(err)
 	}
+
 	for _, a := range in.GetAnomalies() {
 		s.anomalies.Publish(tenant.FromContext(ctx), a)
 	}

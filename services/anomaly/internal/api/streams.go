@@ -36,17 +36,20 @@ func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	q := newStreamQuery(in.GetService(), from, to)
 	streams, next := page(s.streams(ctx, q, func(name string) bool { return in.GetName() == "" || name == in.GetName() }), after, size)
 	out := &anomalyv1.QueryMetricsResponse{NextPageToken: pagination.Encode(in, next)}
 	if len(streams) == 0 && !(from.IsZero() && to.IsZero()) {
 		out.Warnings = []string{inactiveWarning}
 	}
+
 	for _, stream := range streams {
 		stored, err := s.readStream(ctx, stream, q)
 		if err != nil {
 			return nil, toStatus(err)
 		}
+
 		out.Streams = append(out.Streams, metricStream(stream.StreamRef, stored))
 		if stored.truncated {
 			out.Warnings = []string{truncationWarning}
@@ -127,6 +130,7 @@ func parseCursor(cursor string) (streamCursor, error) {
 	if cursor == "" {
 		return streamCursor{}, nil
 	}
+
 	order, name, found := strings.Cut(cursor, " ")
 	n, err := strconv.ParseUint(order, 10, 64)
 	if err != nil || !found {
@@ -170,6 +174,7 @@ func metricStream(ref *metricstore.StreamRef, stored storedPoints) *anomalyv1.Me
 	} else if ref.Kind != otlp.MetricGauge {
 		out.Temporality = anomalyv1.Temporality_TEMPORALITY_CUMULATIVE
 	}
+
 	out.Points, out.Stats = metricPoints(ref, stored)
 	return out
 }

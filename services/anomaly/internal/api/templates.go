@@ -40,12 +40,15 @@ func (s *server) addTemplates(ctx context.Context, anomalies ...*anomalyv1.Anoma
 	if len(byTemplate) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+
 	found, err := s.logs.ListTemplates(ctx, &logsv1.ListTemplatesRequest{Ids: slices.Collect(maps.Keys(byTemplate)), PageSize: int32(len(byTemplate))})
 	if err != nil {
 		return // the descriptions state that the text is unavailable
 	}
+
 	for _, t := range found.GetTemplates() {
 		text, example := truncate.Valid(t.GetTemplate(), maxTextBytes), truncate.Valid(t.GetExample(), maxTextBytes)
 		for _, id := range append([]string{t.GetId()}, t.GetMergedIds()...) {

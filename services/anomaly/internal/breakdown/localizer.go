@@ -57,6 +57,7 @@ func (l *Localizer) Localize(ctx context.Context, a *anomalyv1.Anomaly) (*anomal
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	m, err := l.read(ctx, a)
 	out := &anomalyv1.LocalizeAnomalyResponse{Measure: m.name, Unit: m.unit}
 	if err == nil {
@@ -81,6 +82,7 @@ func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, 
 	if derive.IsReserved(series.GetName()) || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
 		return measure{name: series.GetName(), unit: unit}, errUnsupported
 	}
+
 	t, err := l.readStreams(ctx, a, series)
 	return measure{series.GetName(), unit, []table{t}}, err
 }

@@ -53,6 +53,7 @@ func (p *peers) index(attributes []string) map[string]summary {
 		g.before.merge(index[k])
 		index[k] = g.before
 	}
+
 	p.baselines[key(attributes)] = index
 	return index
 }

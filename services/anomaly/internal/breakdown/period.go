@@ -47,6 +47,7 @@ func (s summary) forecastVariance(weight float64) float64 {
 	if s.weight == 0 || weight == 0 {
 		return 0
 	}
+
 	floor := minRelativeNoise * s.mean()
 	return max(floor*floor, (s.squares-s.sum*s.mean())/max(1, s.points-1)*(1/weight+1/s.weight))
 }

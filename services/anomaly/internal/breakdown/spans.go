@@ -49,10 +49,12 @@ func (l *Localizer) readSpans(ctx context.Context, a *anomalyv1.Anomaly, q quant
 		if err != nil {
 			return m, err
 		}
+
 		t, err := spanTable(stored, q.aggregation, before, during)
 		if err != nil {
 			return m, err
 		}
+
 		m.tables = append(m.tables, t)
 	}
 	return m, nil
@@ -82,6 +84,7 @@ func spanTable(stored []*anomalyv1.IncrementSeries, agg aggregation, before, dur
 		byGroup[k] = append(byGroup[k], s)
 		first = min(first, s.GetIncrements()[0].GetTime()*int64(time.Millisecond))
 	}
+
 	switch {
 	case len(byGroup) == 0:
 		return t, errNoRequests
@@ -90,12 +93,14 @@ func spanTable(stored []*anomalyv1.IncrementSeries, agg aggregation, before, dur
 	case first > before.until:
 		return t, errNoHistory
 	}
+
 	before.after = first - 1 // the service may not have existed earlier
 	for _, k := range slices.Sorted(maps.Keys(byGroup)) {
 		var ws spanseries.Windows
 		for _, s := range byGroup[k] {
 			ws.Add(s)
 		}
+
 		t.groups = append(t.groups, group{spanAttributes(byGroup[k][0]), summarize(ws, agg, before), summarize(ws, agg, during)})
 	}
 	return t, nil

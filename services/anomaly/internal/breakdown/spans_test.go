@@ -23,12 +23,14 @@ type traffic struct {
 func record(fault func(*traffic)) (stored []*anomalyv1.IncrementSeries) {
 	random := rand.New(rand.NewPCG(1, 2))
 	noisy := func(x float64) float64 { return x * (1 + 0.1*random.NormFloat64()) }
+
 	for window := int64(1); window <= 50; window++ {
 		for i := range 6 {
 			r := traffic{route: "abc"[i/2:][:1], version: "12"[i%2:][:1], ok: 50, seconds: []float64{0.01, 0.1, 0.5}[i/2]}
 			if window > 40 {
 				fault(&r)
 			}
+
 			for j, count := range []float64{noisy(r.ok), noisy(r.failed)} {
 				status := []string{"STATUS_CODE_OK", "STATUS_CODE_ERROR"}[j]
 				stored = append(stored, &anomalyv1.IncrementSeries{

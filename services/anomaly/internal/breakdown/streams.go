@@ -27,6 +27,7 @@ func (l *Localizer) readStreams(ctx context.Context, a *anomalyv1.Anomaly, serie
 	if !ok {
 		return table{}, errNoHistory
 	}
+
 	step, err := l.readStep(ctx, own, a.GetLastTime().AsTime())
 	if err != nil {
 		return table{}, err
@@ -72,6 +73,7 @@ func (l *Localizer) selectSeries(ctx context.Context, serviceID, name string) (f
 		if !strings.HasPrefix(name, stream.Name) || stream.Resource.Value().ServiceID != serviceID {
 			continue
 		}
+
 		for _, s := range otlpseries.Of(stream.StreamRef) {
 			if s.Name() == name {
 				found = append(found, s)
@@ -133,6 +135,7 @@ func groupOf(s otlpseries.Series, points []detect.Point, before, during period) 
 func attributesOf(s otlpseries.Series) map[string]string {
 	attributes := otlpseries.Labels(s.Stream)
 	delete(attributes, "resource_id")
+
 	for name, value := range s.Stream.ResourceAttributes() {
 		if _, ok := attributes[name]; !ok && !isInstanceDetail(name) {
 			attributes[name] = value

@@ -97,13 +97,16 @@ func (t table) leaves(attributes []string) localize.Table {
 			if baseline.weight == 0 {
 				baseline = peers.baseline(g)
 			}
+
 			l.ActualDenominator, l.ExpectedDenominator = weight, weight
 		}
+
 		l.Actual, l.Expected = weight*g.during.mean(), weight*baseline.mean()
 		l.Variance = weight * weight * baseline.forecastVariance(g.during.weight)
 		if t.aggregation == proportion {
 			l.Variance = max(l.Variance, l.Actual) // Poisson noise, which a baseline of zeros lacks
 		}
+
 		out.Leaves = append(out.Leaves, l)
 	}
 	return out
@@ -114,6 +117,7 @@ func (t table) explains(c localize.Cause, direction anomalyv1.Direction) bool {
 	if t.anomalous == nil {
 		return (c.Actual < c.Expected) == (direction == anomalyv1.Direction_DIRECTION_DOWN)
 	}
+
 	for name, value := range c.Attributes {
 		if t.anomalous[name] != value {
 			return false

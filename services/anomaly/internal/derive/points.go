@@ -20,6 +20,7 @@ func (in inputs) probability(rate Key, time int64) float64 {
 	if rate.IsEdge() {
 		name = spanseries.EdgeVariance
 	}
+
 	count, variance := in[definitions[rate.Name].input].At(time).Count, in[name].At(time).Count
 	if count <= 0 || variance <= 0 {
 		return 1
@@ -36,11 +37,13 @@ func (in inputs) points(key, rate Key) (points []detect.Point) {
 		if count <= 0 {
 			continue
 		}
+
 		p := in.probability(rate, windows[i].Time)
 		point := detect.Point{At: windows[i].Time * int64(time.Millisecond), Value: value, Weight: count * p}
 		if key == rate {
 			point.Exposure = eventtime.Step.Seconds() * p
 		}
+
 		points = append(points, point)
 	}
 	return points
@@ -68,26 +71,31 @@ func Compute(stored []*anomalyv1.IncrementSeries, earlier map[Key]int64) Series 
 	for key := range earlier {
 		sums[key] = inputs{}
 	}
+
 	for _, s := range stored {
 		rate := rateKey(s)
 		if sums[rate] == nil {
 			sums[rate] = inputs{}
 		}
+
 		windows := sums[rate][s.GetName()]
 		windows.Add(s)
 		sums[rate][s.GetName()] = windows
 	}
+
 	out := Series{}
 	for name, d := range definitions {
 		if d.measure == nil {
 			continue
 		}
+
 		for rate, in := range sums {
 			if points := in.points(rate.named(name), rate); len(points) > 0 {
 				out[rate.named(name)] = points
 			}
 		}
 	}
+
 	for rate := range sums {
 		if rate.Name == EdgeRate {
 			out.addFanout(rate, earlier[rate])
@@ -122,6 +130,7 @@ func FillZeros(key Key, points []detect.Point, last, after, until int64) (filled
 			filled = append(filled, detect.Point{At: at})
 		}
 	}
+
 	for _, p := range points {
 		fill(p.At - 1)
 		filled, last = append(filled, p), p.At

@@ -36,6 +36,7 @@ func TestComputeValuesAndWeights(t *testing.T) {
 		EdgeTransit: {p90 / 8, 200}, EdgeConnect: {p90 / 16, 7}, EdgeFanout: {3, 50},
 	}
 	require.Len(t, got, len(want))
+
 	for key, points := range got {
 		require.InDeltaSlice(t, want[key.Name], []float64{points[0].Value, points[0].Weight}, 1e-9, key.Name)
 	}

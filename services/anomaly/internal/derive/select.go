@@ -49,9 +49,11 @@ func OwnedBy(signal handoffv1.Signal, serviceID string) (selectors [][]*labels.M
 	if signal == handoffv1.Signal_SIGNAL_LOGS {
 		return append(selectors, selector(logRecords, equal(spanseries.Service, serviceID)))
 	}
+
 	for _, name := range serviceInputs {
 		selectors = append(selectors, selector(name, equal(spanseries.Service, serviceID)))
 	}
+
 	for _, name := range edgeInputs {
 		selectors = append(selectors,
 			selector(name, equal(spanseries.Client, serviceID), equal(spanseries.ClientKind, "")),
@@ -73,12 +75,14 @@ func Inputs(name, service string) (selectors [][]*labels.Matcher, err error) {
 	if service == "" {
 		return append(selectors, selector(input)), nil
 	}
+
 	quote := func(name string) string { return regexp.QuoteMeta(entity.Service{Name: name}.ID()) }
 	for _, label := range by {
 		m, err := labels.NewMatcher(labels.MatchRegexp, label, "("+quote(service)+"|"+quote(entity.ServiceName(service))+")(,.*)?")
 		if err != nil {
 			return nil, err
 		}
+
 		selectors = append(selectors, selector(input, m))
 	}
 	return selectors, nil

@@ -76,6 +76,7 @@ func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families
 	if err != nil {
 		return err
 	}
+
 	for _, f := range append(families, itemsFamily(signal)) {
 		err := r.store.ViewDerived(ctx, f.matchers, func(stored []metricstore.DerivedSeries) error {
 			return r.readFamily(ctx, &f, stored, start)
@@ -108,6 +109,7 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 		for _, s := range group {
 			s.AddTo(&windows, start, r.end)
 		}
+
 		points += len(windows)
 		if points > maxFamilyPoints {
 			return metricstore.ErrTooManyValues
@@ -125,6 +127,7 @@ func (f *family) series(key subject, windows spanseries.Windows) (out []*evidenc
 		if signal == "" {
 			return
 		}
+
 		s := &evidencev1.Series{
 			Id: id ^ xxhash.Sum64String(string(signal)), Signal: string(signal), Resource: key.resource.proto(), Peer: key.peer.proto(),
 			Operation: key.operation, Name: key.name, Async: key.async,

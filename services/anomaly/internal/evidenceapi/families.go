@@ -16,6 +16,7 @@ func itemsFamily(signal entity.Signal) family {
 	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", subject: func(ls labels.Labels) (subject, bool) {
 		clear(values)
 		ls.Range(func(l labels.Label) { values[l.Name] = l.Value })
+
 		r, _ := entity.FromLabels(values)
 		return subject{resource: resourceOf(&r)}, true
 	}}

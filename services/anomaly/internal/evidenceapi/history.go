@@ -45,6 +45,7 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 			for _, s := range items {
 				s.AddTo(&windows, start, end)
 			}
+
 			end = start
 		}
 		return ctx.Err()

@@ -63,6 +63,7 @@ func (r *reader) findFocus(ctx context.Context) (focus, error) {
 		}
 	}
 	addAnomalous(true)
+
 	f.affected = len(f.services)
 	if err == nil && f.affected > 0 {
 		err = r.store.ViewDerived(ctx, metricstore.Selector(spanseries.EdgeClient), func(edges []metricstore.DerivedSeries) error {
@@ -70,6 +71,7 @@ func (r *reader) findFocus(ctx context.Context) (focus, error) {
 			return nil
 		})
 	}
+
 	f.near = len(f.services)
 	addAnomalous(false)
 	return f, err
@@ -104,6 +106,7 @@ func (r *reader) limitDetail(ctx context.Context, f *family, groups map[subject]
 	if f.detail == "" || len(groups) <= maxSubjects {
 		return nil
 	}
+
 	increased := func(s metricstore.DerivedSeries) bool { return s.Increased(r.in.GetRange().GetStart(), r.end) }
 	active := 0
 	for _, group := range groups {
@@ -114,9 +117,11 @@ func (r *reader) limitDetail(ctx context.Context, f *family, groups map[subject]
 	if active <= maxSubjects {
 		return nil
 	}
+
 	focus, err := r.focus()
 	services := focus.services
 	merged := map[subject][]metricstore.DerivedSeries{}
+
 	for s, group := range groups {
 		if slices.Contains(services, s.resource.id) || slices.Contains(services, s.peer.id) {
 			continue
@@ -138,6 +143,7 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 	if len(active) <= maxStreams {
 		return q, nil
 	}
+
 	focus, err := r.focus()
 	q.Matchers = [][]*labels.Matcher{}
 	q.Limit = maxOtherStreams
@@ -146,11 +152,13 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 			q.Limit++
 		}
 	}
+
 	limit, selected := q.Limit, slices.Clone(focus.services)
 	for _, a := range focus.anomalies {
 		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
 		selected = append(selected, a.GetId())
 	}
+
 	q.Matchers = append(q.Matchers, resourceMatchers(active, focus.services)...)
 	// A bad state need not have an anomaly, so its metrics are read for all services.
 	for _, d := range r.store.Descriptors(ctx) {

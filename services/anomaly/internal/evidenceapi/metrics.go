@@ -19,6 +19,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	byID := map[uint64]*evidencev1.Series{}
 	streams, truncated, err := r.store.ReadStreams(ctx, q)
 	if err != nil {
@@ -27,6 +28,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 	if truncated {
 		r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("Only %d metric series were read.", q.Limit))
 	}
+
 	for i := range streams {
 		r.prepend(byID, &streams[i], len(streams[i].Times))
 	}
@@ -38,6 +40,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 			return err
 		}
 	}
+
 	r.out.Series = slices.DeleteFunc(r.out.Series, func(s *evidencev1.Series) bool { return len(s.GetTimes()) == 0 })
 	return r.readDerived(ctx, entity.Metrics)
 }
@@ -52,6 +55,7 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 		if q.End == 0 {
 			break
 		}
+
 		q.Start = q.End - length.Milliseconds()
 		q.Keep = func(id uint64) bool {
 			if i == 0 {
@@ -64,6 +68,7 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 		if err != nil {
 			return err
 		}
+
 		for _, s := range streams {
 			r.prepend(byID, &s, historyPoints-points[s.ID])
 			points[s.ID] += len(s.Times)
@@ -85,6 +90,7 @@ func alignStarts(byID map[uint64]*evidencev1.Series, points map[uint64]int) {
 			starts[key(s)] = max(starts[key(s)], s.GetTimes()[0])
 		}
 	}
+
 	for _, s := range byID {
 		n, _ := slices.BinarySearch(s.GetTimes(), starts[key(s)])
 		s.Times = s.GetTimes()[n:]
@@ -102,9 +108,11 @@ func (r *reader) prepend(byID map[uint64]*evidencev1.Series, s *metricstore.Stre
 		if owner.Dependency == entity.Queue {
 			owner = owner.WithTopic(s.Attributes["topic"])
 		}
+
 		out = &evidencev1.Series{Id: s.ID, Resource: resourceOf(&owner).proto(), Name: s.Name, Unit: s.Unit, Attributes: s.Attributes, Rate: s.Rate}
 		byID[s.ID], r.out.Series = out, append(r.out.Series, out)
 	}
+
 	out.Times, out.Values = prependLast(out.Times, s.Times, n), prependLast(out.Values, s.Values, n)
 	out.Counts = prependLast(out.Counts, s.Counts, n)
 	out.P50 = prependLast(out.P50, s.P50, n)

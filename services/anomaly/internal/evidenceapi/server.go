@@ -89,6 +89,7 @@ func (srv *server) ListUpdates(ctx context.Context, in *evidencev1.ListUpdatesRe
 	if !in.GetAllTenants() {
 		byTenant = map[string]metricstore.UpdateLogs{caller: byTenant[caller]}
 	}
+
 	for name, logs := range byTenant {
 		for source, log := range logs {
 			for _, e := range log {

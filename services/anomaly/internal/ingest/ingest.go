@@ -46,6 +46,7 @@ func (w *Writer) Write(ctx context.Context, b handoff.Batch, m *monitor.Monitor)
 		req = new(metricdata.Request)
 	}
 	defer w.requests.Put(req)
+
 	batch := metricstore.Batch{Metrics: req, Received: b.ReceiveTime, Sender: b.Sender, Position: b.Position}
 	if err := req.Decode(b.Payload); err != nil {
 		batch.Undecodable = b.Items
@@ -57,10 +58,12 @@ func (w *Writer) Write(ctx context.Context, b handoff.Batch, m *monitor.Monitor)
 	if m != nil {
 		batch.Written = &w.written
 	}
+
 	counts, err := w.Store.Write(tenant.NewContext(ctx, b.Tenant), batch)
 	if err != nil {
 		return fmt.Errorf("store %s/%d: %w", b.Sender, b.Position, err)
 	}
+
 	for outcome, n := range counts {
 		w.Metrics.Samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", string(outcome))))
 	}

@@ -26,11 +26,13 @@ func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Resu
 		largest := slices.Index(result.Contributions, slices.Max(result.Contributions))
 		e.anomaly = newAnomaly(e.columns[largest].series.Describe(), at)
 	}
+
 	a := e.anomaly
 	a.LastTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
 	if result.Distance <= a.GetScore() {
 		return
 	}
+
 	a.Score, a.Value = result.Distance, result.Distance
 	// Markov's inequality, because the mean square of normal distances is about 1.
 	a.Confidence = max(0, 1-1/(result.Distance*result.Distance))
@@ -41,6 +43,7 @@ func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Resu
 			names = append(names, name)
 		}
 	}
+
 	a.Description = "Unusual combination of values, mainly of " + strings.Join(names, ", ") + "."
 }
 

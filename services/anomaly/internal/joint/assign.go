@@ -25,12 +25,14 @@ func (e *entity) column(series Series) *column {
 		if name == e.rejectedName {
 			return nil
 		}
+
 		i = e.assign(columnID{seriesID, xxhash.Sum64String(name)})
 		if i < 0 {
 			e.rejectedName = name
 			return nil
 		}
 	}
+
 	c := &e.columns[i]
 	c.series = series
 	return c
@@ -62,6 +64,7 @@ func (e *entity) assign(id columnID) int {
 	default:
 		return -1
 	}
+
 	e.ids[i] = id
 	if e.assigned++; e.assigned == maxColumns {
 		_, e.mostPerName = e.mostFrequentName()

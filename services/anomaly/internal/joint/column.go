@@ -32,6 +32,7 @@ func (c *column) insert(p point) bool {
 	if c.covers(p.At) {
 		return false
 	}
+
 	i := len(c.points)
 	for ; i > int(c.next) && c.points[i-1].At >= p.At; i-- {
 		if c.points[i-1].At == p.At {
@@ -39,6 +40,7 @@ func (c *column) insert(p point) bool {
 			return false
 		}
 	}
+
 	c.points = slices.Insert(c.points, i, p)
 	return true
 }

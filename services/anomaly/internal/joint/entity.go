@@ -48,6 +48,7 @@ func (e *entity) flush(now int64) {
 	if before == 0 {
 		return
 	}
+
 	overdue := now-e.waitingSince >= maxWait || e.set.buffered > maxBuffered
 	mayGetMoreSeries := now-e.createdAt < maxWait // the entity is new
 	if mayGetMoreSeries && !overdue {
@@ -56,6 +57,7 @@ func (e *entity) flush(now int64) {
 
 	var buffer [maxColumns]float64
 	row := buffer[:len(e.columns)]
+
 	for e.buffered > 0 && (overdue || e.hasCompleteRow()) {
 		from, to := e.nextRow()
 		e.popRow(row, to)
@@ -87,6 +89,7 @@ func (e *entity) nextRow() (from, to int64) {
 		if c.empty() {
 			continue
 		}
+
 		from = min(from, c.oldest())
 
 		gap := c.oldest() - c.Last
@@ -109,6 +112,7 @@ func (e *entity) popRow(row []float64, to int64) {
 			e.addBuffered(-1)
 			continue
 		}
+
 		row[i] = math.NaN()
 		if e.ids[i] == (columnID{}) || !c.empty() {
 			continue
@@ -123,6 +127,7 @@ func (e *entity) evaluate(at int64, row []float64) {
 	if e.exceeds(at-e.rows.Last, e.set.opts.ResolveTimeout) {
 		e.endAnomaly(e.rows.Last)
 	}
+
 	e.interval = max(e.interval/2, min(at-e.rows.Last, int64(time.Hour)))
 	e.rows.advance(at)
 	if len(row) < 2 {
@@ -132,6 +137,7 @@ func (e *entity) evaluate(at int64, row []float64) {
 		e.createDetector()
 	}
 	e.detector.Grow(len(row))
+
 	switch result := e.detector.Observe(row); {
 	case !result.Open:
 		e.endAnomaly(at)
@@ -145,6 +151,7 @@ func (e *entity) createDetector() {
 	if method := e.set.opts.Method; method != multivariate.Mahalanobis && e.set.models.Acquire(e.modelOwner(), 1) {
 		opts.Method, e.hasModel = method, true
 	}
+
 	e.detector = multivariate.New(len(e.columns), opts)
 }
 

@@ -75,6 +75,7 @@ func (s *Set) Add(tenant string, resource uint64, series Series, points []detect
 	if c == nil {
 		return
 	}
+
 	for _, p := range points {
 		if !e.rows.covers(p.At) && c.insert(point{p.At, p.Value}) {
 			e.addBuffered(1)
@@ -87,15 +88,18 @@ func (s *Set) entity(key entityKey, now int64) *entity {
 	if n := len(s.changed); n > 0 && s.changed[n-1].key == key {
 		return s.changed[n-1]
 	}
+
 	e := s.entities[key]
 	if e == nil {
 		e = &entity{set: s, key: key, createdAt: now}
 		s.entities[key] = e
 	}
+
 	e.updatedAt = now
 	if e.buffered == 0 {
 		e.waitingSince = now
 	}
+
 	s.changed = append(s.changed, e)
 	return e
 }
@@ -105,6 +109,7 @@ func (s *Set) Flush(now int64) {
 	for _, e := range s.changed {
 		e.flush(now)
 	}
+
 	s.changed = slices.Delete(s.changed, 0, len(s.changed))
 }
 

@@ -64,6 +64,7 @@ func (f *fixture) send(metric, row int, offset time.Duration) {
 	if metric == 1 && row >= faultFrom && row < faultTo {
 		load = -load
 	}
+
 	noise := rand.New(rand.NewPCG(uint64(metric), uint64(row))).NormFloat64()
 	f.gauge(fmt.Sprint("m", metric), 0, timeOf(row)+int64(offset), 100+load+noise)
 }
@@ -72,6 +73,7 @@ func (f *fixture) live(rows int, send func(metric, row int, offset time.Duration
 	for row := range rows {
 		f.now = timeOf(row)
 		f.Maintain(f.now)
+
 		for metric := range 3 {
 			send(metric, row, 0)
 		}
@@ -81,6 +83,7 @@ func (f *fixture) live(rows int, send func(metric, row int, offset time.Duration
 func (f *fixture) requireFault(t *testing.T) (a *anomalyv1.Anomaly) {
 	t.Helper()
 	require.Len(t, f.anomalies, 1)
+
 	for _, a = range f.anomalies {
 		require.InDelta(t, timeOf(faultFrom+6), a.GetStartTime().AsTime().UnixNano(), float64(6*interval))
 		require.Equal(t, "m1", a.GetContributions()[0].GetSeries().GetName())
@@ -91,6 +94,7 @@ func (f *fixture) requireFault(t *testing.T) (a *anomalyv1.Anomaly) {
 func TestReplayOneSeriesAtATimeMatchesLive(t *testing.T) {
 	live, replay := newFixture(), newFixture()
 	live.live(rows, live.send)
+
 	for metric := range 3 {
 		for row := range rows {
 			replay.send(metric, row^1, 0) // out of order
@@ -116,10 +120,12 @@ func TestRowsTolerateOffsetsAndAWrongTimestamp(t *testing.T) {
 func TestColumnsOfStoppedSeriesAreReused(t *testing.T) {
 	f := newFixture()
 	f.send(0, -1, 0)
+
 	for metric := range 2 * maxColumns {
 		f.send(10+metric, -1, 0)
 	}
 	f.live(rows, f.send)
+
 	for _, e := range f.entities {
 		require.Len(t, e.columns, maxColumns)
 	}
@@ -177,12 +183,14 @@ func TestRestoredSetContinuesItsAnomaly(t *testing.T) {
 		if f.send(metric, row, 0); metric != 1 || row%110 != 0 {
 			return
 		}
+
 		saved, err := f.Save("", 0)
 		require.NoError(t, err)
 		var file bytes.Buffer
 		var loaded Snapshot
 		require.NoError(t, gob.NewEncoder(&file).Encode(saved))
 		require.NoError(t, gob.NewDecoder(&file).Decode(&loaded))
+
 		f.Set = New(f.opts)
 		require.NoError(t, f.Restore(&loaded, f.series, f.now))
 	})

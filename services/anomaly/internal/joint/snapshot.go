@@ -30,6 +30,7 @@ func (s *Set) Save(tenant string, resource uint64) (*Snapshot, error) {
 	if e == nil {
 		return nil, nil
 	}
+
 	out := &Snapshot{Key: e.key, Rows: e.rows, Interval: e.interval}
 	for i, c := range e.columns {
 		out.Columns = append(out.Columns, savedColumn{e.ids[i], c.position, slices.Clone(c.pending())})
@@ -39,6 +40,7 @@ func (s *Set) Save(tenant string, resource uint64) (*Snapshot, error) {
 		e.detector.Grow(len(e.columns))
 		out.Detector, detectorErr = e.detector.MarshalBinary()
 	}
+
 	out.Anomaly, anomalyErr = proto.Marshal(e.anomaly)
 	return out, errors.Join(detectorErr, anomalyErr)
 }
@@ -49,6 +51,7 @@ func (s *Set) Restore(from *Snapshot, byID map[uint64]Series, now int64) error {
 	if s.entities[from.Key] != nil {
 		return nil
 	}
+
 	n := len(from.Columns)
 	e := &entity{
 		set: s, key: from.Key, rows: from.Rows, interval: from.Interval, updatedAt: now, waitingSince: now,
@@ -58,6 +61,7 @@ func (s *Set) Restore(from *Snapshot, byID map[uint64]Series, now int64) error {
 		e.releaseModel()
 		return err
 	}
+
 	for i, c := range from.Columns {
 		series := byID[c.ID.Series]
 		e.ids[i], e.columns[i] = c.ID, column{position: c.Position, series: series, points: c.Points}
@@ -65,6 +69,7 @@ func (s *Set) Restore(from *Snapshot, byID map[uint64]Series, now int64) error {
 			e.release(i)
 		}
 	}
+
 	_, e.mostPerName = e.mostFrequentName()
 	s.entities[e.key] = e
 	e.publish()
@@ -79,6 +84,7 @@ func (e *entity) decode(from *Snapshot) error {
 	if err := e.detector.UnmarshalBinary(from.Detector); err != nil || len(from.Anomaly) == 0 {
 		return err
 	}
+
 	e.anomaly = &anomalyv1.Anomaly{}
 	return proto.Unmarshal(from.Anomaly, e.anomaly)
 }

@@ -39,6 +39,7 @@ func (m *Monitor) publishAbsences(g *group, now int64) {
 			g.absences[id] = a
 		}
 	}
+
 	for id := range previous {
 		m.opts.Anomalies.Stage(g.Tenant, id, nil)
 	}
@@ -52,6 +53,7 @@ func absenceMessage(service string, a absence.Absence) *anomalyv1.Anomaly {
 	}
 	maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })
 	maps.Copy(labels, derive.Key{Service: service}.Labels())
+
 	subject := a.Example
 	if a.Metrics > 1 {
 		subject = fmt.Sprintf("%d metrics, including %s,", a.Metrics, a.Example)

@@ -46,6 +46,7 @@ func (w *activeWindows) Add(at int64) (added bool) {
 	if !found {
 		*w = slices.Insert(*w, i, activityBlock{Start: start})
 	}
+
 	b, bit := &(*w)[i], uint64(1)<<((at-start)/step)
 	b.Data, b.changed = b.Data|bit, b.changed|bit
 	*w = (*w)[max(0, len(*w)-maxBlocks):]

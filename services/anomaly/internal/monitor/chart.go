@@ -12,10 +12,12 @@ func (m *Monitor) RecentChart(tenant string, stored *anomalyv1.Anomaly) anomalys
 	start := stored.GetStartTime().AsTime().UnixNano()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for key, g := range m.groups {
 		if key.Tenant != tenant {
 			continue
 		}
+
 		for s := range g.anomalous {
 			if a, ok := s.published[start]; ok && s.anomalyID(start) == stored.GetId() {
 				return s.chart(a)
@@ -40,6 +42,7 @@ func (s *series) chart(a track.Anomaly) (out anomalystore.Chart) {
 		if x.Scored {
 			p.Band = &anomalyv1.Band{Expected: x.Expected, Lower: x.Lower, Upper: x.Upper}
 		}
+
 		out = append(out, p)
 	}
 	return out

@@ -21,6 +21,7 @@ type checkpoint struct {
 func (m *Monitor) SetLogPosition(position []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.logPosition = position
 }
 
@@ -35,6 +36,7 @@ func (m *Monitor) LogPosition() []byte {
 func (m *Monitor) Save() error {
 	m.saveMu.Lock()
 	defer m.saveMu.Unlock()
+
 	c := checkpoint{Watermarks: m.watermarks.Checkpoint()}
 	var encoded bytes.Buffer
 	m.mu.Lock()
@@ -42,6 +44,7 @@ func (m *Monitor) Save() error {
 	for _, g := range m.groups {
 		c.Groups = append(c.Groups, g.groupState)
 	}
+
 	err := gob.NewEncoder(&encoded).Encode(c)
 	m.mu.Unlock()
 	if err != nil {
@@ -59,6 +62,7 @@ func (m *Monitor) load() error {
 	if err != nil {
 		return fmt.Errorf("load checkpoint: %w", err)
 	}
+
 	m.watermarks, m.logPosition = watermark.New(m.now(), c.Watermarks), c.LogPosition
 	for _, state := range c.Groups {
 		if g := m.group(state.Key); g != nil {
@@ -67,6 +71,7 @@ func (m *Monitor) load() error {
 			g.Windows.Invalidate()
 		}
 	}
+
 	for tenant, anomalies := range open {
 		for _, a := range anomalies {
 			m.restored[anomalyKey{tenant, a.GetId()}] = a

@@ -36,17 +36,20 @@ func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequ
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stageMerges(tenant, in.GetRelabels())
+
 	for _, s := range in.GetSeries() {
 		ls := labelcodec.Read(&codec.Reader{Buf: s.GetLabels()})
 		signal, service, ok := derive.Owner(ls)
 		if !ok || len(s.GetIncrements()) == 0 {
 			continue
 		}
+
 		g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
 		if g == nil {
 			m.countUnevaluated(tenant, signal, reasonSeriesLimit, len(s.GetIncrements()))
 			continue
 		}
+
 		g.updatedAt = now
 		complete := m.current.Of(g.Key).Complete
 		for _, inc := range s.GetIncrements() {
@@ -54,6 +57,7 @@ func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequ
 			if at <= 0 {
 				continue
 			}
+
 			added = g.Windows.Add(at) || added
 			if at <= complete && at > complete-maxLateness && derive.CountsArrivals(ls.Get("__name__")) {
 				g.addLate(at, now)
@@ -79,6 +83,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 			earlier[key] = s.LastBefore(r.From)
 		}
 	}
+
 	computed := derive.Compute(stored, earlier)
 
 	// In reverse order, the series of a service are admitted before those of its edges.
@@ -86,6 +91,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 	for _, key := range slices.Backward(keys) {
 		m.admit(g, key, computed[key], r)
 	}
+
 	for key, s := range g.series {
 		s.points.Replace(&s.Track, r.From, r.To, computed[key])
 		m.advance(g, &s.series, min(r.To, g.evaluateUntil(s)))
@@ -97,16 +103,19 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to int64) ([]*anomalyv1.IncrementSeries, error) {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, key.Tenant), readTimeout)
 	defer cancel()
+
 	stored, err := m.opts.Store.ReadIncrements(ctx, metricstore.IncrementQuery{
 		Matchers: derive.OwnedBy(key.Signal, key.Service), Start: time.Unix(0, from-step), End: time.Unix(0, to), Step: eventtime.Step,
 	})
 	if !errors.Is(err, metricstore.ErrTooManyValues) || from == to {
 		return stored, err
 	}
+
 	middle := from + (to-from)/step/2*step
 	if stored, err = m.readWindows(ctx, key, from, middle); err != nil {
 		return nil, err
 	}
+
 	rest, err := m.readWindows(ctx, key, middle+step, to)
 	return append(stored, rest...), err
 }
@@ -123,6 +132,7 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 		until = s.Final()
 		s.updatedAt = m.now()
 	}
+
 	for _, p := range points {
 		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
 			m.countUnevaluated(g.Tenant, g.Signal, reason, 1)

@@ -49,6 +49,7 @@ func (m *Monitor) dueGroups(now int64) (due []*group) {
 	current := m.watermarks.Compute(now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.current = current
 	for key, g := range m.groups {
 		g.tenantWatermark = current.Tenants[key.Tenant]
@@ -78,11 +79,13 @@ func (m *Monitor) evaluateGroup(ctx context.Context, g *group, now int64) (done 
 func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for r, ok := g.Windows.Take(g.Ahead); ok; r, ok = g.Windows.Take(g.Ahead) {
 		if g.Signal != metrics {
 			return r, true
 		}
 	}
+
 	for _, s := range g.series {
 		m.advance(g, &s.series, g.evaluateUntil(s))
 		m.publish(g, &s.series)
@@ -91,6 +94,7 @@ func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 		m.applyTimeouts(g)
 		m.publishAbsences(g, now)
 	}
+
 	g.Evaluated = g.marks.Lead
 	g.Complete = g.marks.Complete
 	g.evaluatedAt = now
@@ -103,6 +107,7 @@ func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 func (m *Monitor) publishWatermarks(behind map[string]bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for tenant, at := range m.current.Tenants {
 		at -= at % step
 		if last := m.tenants[tenant]; !behind[tenant] && (at > last || at < last-maxLateness) {
@@ -117,6 +122,7 @@ func (m *Monitor) maintain(now int64) (err error) {
 		if now-*last < interval {
 			return false
 		}
+
 		*last = now
 		return true
 	}

@@ -21,6 +21,7 @@ func (m *Monitor) markLimited(key watermark.Key) { m.limited[key.Tenant] = m.now
 // expire frees the series and groups that are idle.
 func (m *Monitor) expire(now int64) {
 	maps.DeleteFunc(m.limited, func(_ string, at int64) bool { return now-at > limitedPeriod })
+
 	expired := func(g *group, s *series, updatedAt int64) bool {
 		idle := time.Duration(now - max(updatedAt, m.started))
 		if idle <= m.opts.SeriesTTL || s.hasOpenAnomaly() {
@@ -36,6 +37,7 @@ func (m *Monitor) expire(now int64) {
 				m.removeDerived(g, s)
 			}
 		}
+
 		oldest := min(g.Complete, m.tenants[key.Tenant]) - rebuildHistory
 		g.Windows.Trim(oldest)
 		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
@@ -57,6 +59,7 @@ func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int6
 					return false
 				}
 			}
+
 			changed[st.group] = true
 			m.removeStream(st)
 			return true

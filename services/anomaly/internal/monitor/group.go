@@ -62,6 +62,7 @@ func (m *Monitor) group(key watermark.Key) *group {
 			m.markLimited(key)
 			return nil
 		}
+
 		g = &group{
 			groupState: groupState{Key: key}, updatedAt: m.now(),
 			series: map[derive.Key]*derivedSeries{}, streams: map[uint64][]*stream{}, anomalous: map[*series]struct{}{},
@@ -93,15 +94,18 @@ func (g *group) setMarks(marks watermark.Marks, now int64) {
 	if marks.Lead <= 0 {
 		return
 	}
+
 	marks.Lead = max(g.marks.Lead, marks.Lead-marks.Lead%step)
 	if now-g.lateAt < lateHold {
 		marks.Complete = min(marks.Complete, g.lateWindow-step)
 	}
+
 	g.marks, g.Ahead = marks, max(g.Ahead, marks.Lead, marks.Ahead-marks.Ahead%step)
 	for _, i := range marks.Unaligned {
 		if g.Signal == metrics || g.Unaligned.Covers(i.From, i.To) {
 			continue
 		}
+
 		g.Unaligned = g.Unaligned.With(i)
 		for _, s := range g.series {
 			s.Invalidate()

@@ -25,6 +25,7 @@ func (m *Monitor) restoreJoint(g *group, saved []*joint.Snapshot) error {
 			byID[st.series[i].ID()] = &st.series[i]
 		}
 	}
+
 	for _, snapshot := range saved {
 		if err := m.joint.Restore(snapshot, byID, m.now()); err != nil {
 			return err

@@ -36,11 +36,13 @@ func (m *Monitor) stageMerges(tenant string, moved []*anomalyv1.Relabel) {
 func (m *Monitor) applyMerges() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, g := range m.groups {
 		merges := m.merges[g.Tenant]
 		if g.Signal != logs || merges == nil {
 			continue
 		}
+
 		for _, s := range slices.Collect(maps.Values(g.series)) {
 			if merges[s.key.Template] != "" {
 				m.mergeSeries(g, s, finalTemplate(merges, s.key.Template))
@@ -61,9 +63,11 @@ func finalTemplate(merges map[string]string, template string) string {
 // mergeSeries removes s and its revisable anomalies, and marks the affected windows to be read again.
 func (m *Monitor) mergeSeries(g *group, s *derivedSeries, template string) {
 	m.removeDerived(g, s)
+
 	for start := range s.published {
 		m.opts.Anomalies.Stage(g.Tenant, s.anomalyID(start), nil)
 	}
+
 	g.storedBefore = max(0, g.Complete-maxLateness)
 	key := s.key
 	key.Template = template
@@ -78,5 +82,6 @@ func (m *Monitor) mergeSeries(g *group, s *derivedSeries, template string) {
 		target.points, target.Track = nil, track.New(m.derivedConfig(g, key), &target.points)
 	}
 	g.Windows.Invalidate()
+
 	m.snapshotted = min(m.snapshotted, m.now()-snapshotInterval+mergeSnapshotDelay)
 }

@@ -49,6 +49,7 @@ func (s *series) message(a track.Anomaly) *anomalyv1.Anomaly {
 	if a.Up {
 		out.Direction = anomalyv1.Direction_DIRECTION_UP
 	}
+
 	for _, p := range a.Peaks {
 		out.Peaks = append(out.Peaks, &anomalyv1.Peak{
 			Time: timestamp(p.Last), Score: p.Score, Value: p.Value, Confidence: p.Confidence, Expected: p.Expected, Scale: p.Scale,
@@ -70,6 +71,7 @@ func description(name, unit string, a detect.Anomaly) string {
 	if a.Up {
 		verb, degree = "rose", "more"
 	}
+
 	switch a.Pattern {
 	case detect.Flatline:
 		return fmt.Sprintf("%s stopped changing at %s.", name, quantity(a.Value, unit))

@@ -29,6 +29,7 @@ func (m *Monitor) StageMetrics(tenant string, written *metricstore.Written, rece
 	if written.Undescribed > 0 {
 		m.countUnevaluated(tenant, metrics, reasonNoMetadata, written.Undescribed)
 	}
+
 	m.admitted = m.admitted[:0]
 	for i := range written.Points {
 		p := &written.Points[i]
@@ -56,6 +57,7 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 		if p.HasSample {
 			samples = append(samples, p.Sample)
 		}
+
 		st := p.stream
 		if i+1 < len(m.admitted) && m.admitted[i+1].stream == st {
 			continue
@@ -66,6 +68,7 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 			m.evaluateSamples(st, samples, samples[0].Time*millisecond-1, samples[0].Time, now)
 		}
 		m.publishStream(st)
+
 		samples = samples[:0]
 	}
 }
@@ -76,6 +79,7 @@ func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int
 	st, reason := m.streamOf(tenant, p.Stream)
 	if st != nil && !p.Finite {
 		st.extend(p.Time, now)
+
 		reason = reasonNotFinite
 	} else if st != nil && p.Time*millisecond <= st.series[0].Final() {
 		reason = reasonLate
@@ -196,10 +200,12 @@ func (m *Monitor) CatchUp(ctx context.Context) error {
 			m.markUpdated(name, refs, r.Start, now)
 		}
 	}
+
 	m.revision = latest
 	err := m.readAllBack(now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, g := range m.groups {
 		if g.Signal == metrics {
 			m.applyTimeouts(g)
@@ -213,14 +219,17 @@ func (m *Monitor) CatchUp(ctx context.Context) error {
 func (m *Monitor) adoptStoredAnomalies() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, g := range m.groups {
 		if len(g.streams) == 0 {
 			continue
 		}
+
 		g.storedBefore = math.MaxInt64
 		for st := range g.allStreams {
 			m.publishStream(st)
 		}
+
 		g.storedBefore = 0
 	}
 }
@@ -233,6 +242,7 @@ func updatedRanges(log updates.Log, after int64) []updates.Range {
 		if int64(e.Revision) <= after {
 			continue
 		}
+
 		for end := e.End; end > max(e.Start, e.End-rebuildHistory/millisecond); end -= step / millisecond {
 			windows[end] = true
 		}
@@ -245,6 +255,7 @@ func (m *Monitor) markUpdated(tenant string, refs []*metricstore.StreamRef, afte
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	slices.SortFunc(refs, func(a, b *metricstore.StreamRef) int { return cmp.Compare(a.ID, b.ID) })
+
 	for _, ref := range refs {
 		if st, _ := m.streamOf(tenant, ref); st != nil {
 			m.markUnread(st, max(after, st.lastFinite)+1)

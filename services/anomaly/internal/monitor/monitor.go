@@ -164,6 +164,7 @@ type ledgerKey struct {
 func (m *Monitor) Unevaluated(tenant string) (ofSpans, ofLogs, ofMetrics map[string]uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	of := func(signal handoffv1.Signal) map[string]uint64 {
 		return maps.Clone(m.unevaluated[ledgerKey{tenant, signal}])
 	}
@@ -175,6 +176,7 @@ func (m *Monitor) countUnevaluated(tenant string, signal handoffv1.Signal, reaso
 	if m.unevaluated[key] == nil {
 		m.unevaluated[key] = map[string]uint64{}
 	}
+
 	m.unevaluated[key][string(reason)] += uint64(points)
 }
 
@@ -188,6 +190,7 @@ type Stats struct {
 func (m *Monitor) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	out := Stats{Series: int64(m.seriesPools[metrics].Used() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
 	for _, g := range m.groups {
 		for _, a := range g.absences {
@@ -195,12 +198,14 @@ func (m *Monitor) Stats() Stats {
 				out.OpenAnomalies++
 			}
 		}
+
 		for s := range g.anomalous {
 			if s.hasOpenAnomaly() {
 				out.OpenAnomalies++
 			}
 		}
 	}
+
 	for _, reasons := range m.unevaluated {
 		for reason, n := range reasons {
 			out.Unevaluated[reason] += int64(n)

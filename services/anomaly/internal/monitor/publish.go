@@ -13,6 +13,7 @@ type anomalyKey struct{ tenant, id string }
 // advance evaluates s up to a time and stores the anomalies that can no longer change.
 func (m *Monitor) advance(g *group, s *series, until int64) {
 	s.Advance(until)
+
 	for _, a := range s.Compact(min(g.marks.Complete, g.tenantWatermark), func() { m.storeCharts(g, s) }) {
 		m.store(g, s, a)
 		delete(s.published, a.Start)
@@ -99,6 +100,7 @@ func (m *Monitor) store(g *group, s *series, a track.Anomaly) {
 	if s.published == nil {
 		s.published, g.anomalous[s] = map[int64]track.Anomaly{}, struct{}{}
 	}
+
 	s.published[a.Start] = a
 	key := anomalyKey{g.Tenant, s.anomalyID(a.Start)}
 	if !g.storedEarlier(a) || m.restored[key] != nil {
@@ -112,6 +114,7 @@ func (m *Monitor) store(g *group, s *series, a track.Anomaly) {
 func (m *Monitor) endUnreproduced(behind map[string]bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for key, a := range m.restored {
 		if !behind[key.tenant] {
 			a.EndTime, a.EndDetectTime = a.GetLastTime(), a.GetLastTime()

@@ -45,6 +45,7 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 		if key.Tenant != tenant {
 			continue
 		}
+
 		all = max(all, g.Latest)
 		if entity.MatchService(service, key.Service) {
 			matching = max(matching, g.Latest)
@@ -71,10 +72,12 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	earlier := make(map[derive.Key]int64, len(last))
 	for key, points := range last {
 		earlier[key] = points[len(points)-1].At
 	}
+
 	computed, err := m.compute(ctx, q, eventtime.Step, earlier)
 	if err != nil {
 		return nil, err
@@ -82,6 +85,7 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(computed)), maps.Keys(earlier))
 	slices.SortFunc(keys, derive.Key.Compare)
+
 	out := derive.Series{}
 	total := 0
 	for _, key := range slices.Compact(keys) {
@@ -121,11 +125,13 @@ func (m *Monitor) compute(ctx context.Context, q Query, resolution time.Duration
 		if err != nil {
 			return nil, err
 		}
+
 		read.Matchers = append(read.Matchers, selectors...)
 	}
 	if len(read.Matchers) == 0 || !read.Start.Before(read.End) {
 		return derive.Compute(nil, nil), nil
 	}
+
 	stored, err := m.opts.Store.ReadIncrements(ctx, read)
 	if err != nil {
 		return nil, err
@@ -141,6 +147,7 @@ func (m *Monitor) marksOf(tenant string, key derive.Key) watermark.Marks {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, service := range []string{key.Client, key.Service} {
 		if g := m.groups[watermark.Key{Tenant: tenant, Signal: signal, Service: service}]; g != nil {
 			return g.marks

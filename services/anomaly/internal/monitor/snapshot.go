@@ -54,6 +54,7 @@ func (m *Monitor) SaveBaselines() error {
 		if err := w.write(1, func(int) any { return revision }); err != nil {
 			return err
 		}
+
 		for _, g := range groups {
 			if err := w.writeGroup(g); err != nil {
 				return err
@@ -123,6 +124,7 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 			written[st.resourceID] = true
 			saved.Joint, jointErr = w.m.joint.Save(st.group.Tenant, st.resourceID)
 		}
+
 		for j := range st.series {
 			s := &st.series[j]
 			if s.SaveHead(&saved.Tracks[j]); s.hasOpenAnomaly() {
@@ -143,6 +145,7 @@ func (m *Monitor) LoadBaselines() error {
 		if err := decoder.Decode(&revision); err != nil {
 			return err
 		}
+
 		for {
 			var saved savedGroup
 			if err := decoder.Decode(&saved); errors.Is(err, io.EOF) {
@@ -151,6 +154,7 @@ func (m *Monitor) LoadBaselines() error {
 			} else if err != nil {
 				return err
 			}
+
 			load := m.loadDerived
 			if saved.Key.Signal == metrics {
 				load = m.loadStreams
@@ -179,6 +183,7 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 			if err := s.Restore(saved.Track); err != nil {
 				return err
 			}
+
 			s.points = saved.Points
 		}
 	}
@@ -211,6 +216,7 @@ func (m *Monitor) restoreStream(tenant string, ref *metricstore.StreamRef, saved
 	if st == nil || len(st.series) != len(saved.Tracks) {
 		return nil
 	}
+
 	st.First = saved.First
 	st.Last = saved.Last
 	st.lastFinite = saved.LastFinite
@@ -219,6 +225,7 @@ func (m *Monitor) restoreStream(tenant string, ref *metricstore.StreamRef, saved
 		if err := s.Restore(snapshot); err != nil {
 			return err
 		}
+
 		s.storedUntil = s.Last()
 	}
 	return nil

@@ -59,6 +59,7 @@ func (st *stream) read(from int64) ([]metricstore.Sample, bool) {
 	m := st.monitor
 	ctx, cancel := context.WithTimeout(tenant.NewContext(context.Background(), st.group.Tenant), readTimeout)
 	defer cancel()
+
 	start := max(from/millisecond, st.First)
 	points, err := m.opts.Store.ReadPoints(ctx, st.StreamRef, start-1, math.MaxInt64)
 	if err != nil {
@@ -66,6 +67,7 @@ func (st *stream) read(from int64) ([]metricstore.Sample, bool) {
 		m.markUnread(st, start)
 		return nil, false
 	}
+
 	for _, p := range points {
 		st.Last = max(st.Last, p.Time)
 		if p.IsFinite() {
@@ -95,6 +97,7 @@ func (s *streamSeries) evaluate(points track.Buffer, after, from int64) {
 	if s.Last() == 0 {
 		s.seed(points[0])
 	}
+
 	newest := points[len(points)-1].At
 	s.fresh = points
 	s.storedUntil = min(s.storedUntil, after)
@@ -109,6 +112,7 @@ func (s *streamSeries) After(at int64) []detect.Point {
 	if at >= s.storedUntil {
 		return s.fresh.After(at)
 	}
+
 	samples, _ := s.owner.read(at) // a failed read is repeated
 	points := track.Buffer(s.AppendPoints(nil, samples))
 	s.removeJitter(points)

@@ -33,6 +33,7 @@ func ResourceLabels(stream *metricstore.StreamRef) map[string]string {
 	if r.ServiceID != r.Service.Name {
 		labels["service_id"] = r.ServiceID
 	}
+
 	for _, key := range labelAttributes {
 		if value := attributes[key]; value != "" {
 			labels[key] = value
@@ -54,6 +55,7 @@ func Labels(stream *metricstore.StreamRef) map[string]string {
 		if conflicts || key == "service_id" {
 			key = "exported_" + key
 		}
+
 		labels[key] = value
 	}
 	return labels

@@ -99,6 +99,7 @@ func (s Series) value(x metricstore.Sample) float64 {
 	case Rate:
 		return x.Rate()
 	}
+
 	scale, _ := secondsOf(s.Stream.Unit)
 	if s.Measure == Mean {
 		return x.Mean * scale

@@ -33,10 +33,12 @@ func (l *Leader) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsR
 	if err := l.accepting(); err != nil {
 		return err
 	}
+
 	applied := make(chan struct{})
 	if err := l.enqueue(ctx, kindIncrements, tenant.FromContext(ctx), in, func() { close(applied) }); err != nil {
 		return err
 	}
+
 	select {
 	case <-applied:
 		return nil

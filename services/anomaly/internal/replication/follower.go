@@ -121,6 +121,7 @@ func (f *Follower) reporter(operation string) func(context.Context, error) {
 				f.opts.Log.Warn("replication failed and will be retried", "operation", operation, "error", err)
 			}
 		}
+
 		failing = err != nil
 	}
 }
@@ -137,6 +138,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if errors.Is(err, sharedlog.ErrMissing) {
 		err = f.restore(ctx)
 	}
+
 	f.created = err == nil // the tables may have been dropped
 	switch {
 	case err == nil:
@@ -158,6 +160,7 @@ func (f *Follower) follow(ctx context.Context) error {
 			return err
 		}
 	}
+
 	position, err := f.position()
 	if err != nil {
 		return err

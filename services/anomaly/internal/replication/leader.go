@@ -64,6 +64,7 @@ func (f *Follower) Lead(ctx context.Context) (*Leader, error) {
 	if err := f.acquire(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", table.ErrUnavailable, err)
 	}
+
 	l := &Leader{
 		follower: f, opts: f.opts, queue: make(chan queued, maxQueued), space: semaphore.NewWeighted(maxQueuedBytes), stopped: make(chan struct{}),
 	}
@@ -85,6 +86,7 @@ func (l *Leader) claim(ctx context.Context) (err error) {
 	if l.log, err = l.opts.Shared.Claim(ctx, l.opts.Now()); err != nil {
 		return err
 	}
+
 	l.epoch = l.log.Position().Epoch
 	_, err = l.opts.Shared.LatestSnapshot(ctx, seriesSnapshot)
 	first := errors.Is(err, sharedlog.ErrNoSnapshot)
@@ -139,6 +141,7 @@ func (l *Leader) Run(ctx context.Context, resign context.CancelCauseFunc) {
 	defer snapshots.Wait()
 	snapshots.Go(func() { l.snapshotLoop(ctx) })
 	defer close(l.stopped)
+
 	for {
 		records := l.collect(ctx)
 		if ctx.Err() != nil {
@@ -148,6 +151,7 @@ func (l *Leader) Run(ctx context.Context, resign context.CancelCauseFunc) {
 			resign(err)
 			return
 		}
+
 		for _, r := range records {
 			l.space.Release(r.weight())
 			r.done()
@@ -193,6 +197,7 @@ func (l *Leader) commit(ctx context.Context, records []queued) error {
 			other = append(other, r.data...)
 		}
 	}
+
 	e := l.log.Next(l.opts.Now(), metrics, other)
 	if err := l.retry(ctx, "append", func() error { return l.log.Write(ctx, e) }); err != nil {
 		return err
@@ -221,10 +226,12 @@ func (l *Leader) enqueue(ctx context.Context, kind byte, tenant string, request 
 	if err := diskspace.CheckWritable(l.opts.Store.Dir); err != nil {
 		return err
 	}
+
 	data, err := encodeRecord(kind, tenant, request)
 	if err != nil {
 		return err
 	}
+
 	r := queued{data: data, urgent: kind == kindIncrements, done: done}
 	if !l.space.TryAcquire(r.weight()) {
 		l.opts.QueueFull.Add(ctx, 1)
@@ -232,6 +239,7 @@ func (l *Leader) enqueue(ctx context.Context, kind byte, tenant string, request 
 			return err
 		}
 	}
+
 	select {
 	case l.queue <- r:
 		return nil

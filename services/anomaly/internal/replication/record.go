@@ -46,6 +46,7 @@ func forEachRecord(e sharedlog.Entry, visit func(tenant string, request proto.Me
 			case kindStoredTraces:
 				request = new(evidencev1.ReportStoredTracesRequest)
 			}
+
 			name, encoded := string(r.Bytes()), r.Bytes()
 			err := errCorrupt
 			if request != nil && !r.Failed && proto.Unmarshal(encoded, request) == nil {

@@ -50,6 +50,7 @@ func (l *Leader) snapshotStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s := l.newSnapshot(seriesSnapshot)
 	if err := l.opts.Shared.WriteSnapshot(ctx, s, l.Store().WriteSnapshot); err != nil {
 		return err
@@ -67,10 +68,12 @@ func (l *Leader) uploadBaselines(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil || info.ModTime().Equal(l.baselines) {
 		return err
 	}
+
 	err = l.opts.Shared.WriteSnapshot(ctx, l.newSnapshot(baselinesSnapshot), func(w io.Writer) error {
 		_, err := io.Copy(w, f)
 		return err
@@ -86,8 +89,10 @@ func (l *Leader) SaveBaselines() error {
 	if err := errors.Join(l.monitor.Save(), l.monitor.SaveBaselines()); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
+
 	l.baselines = time.Time{} // modification times can be too coarse to show the change
 	return l.uploadBaselines(ctx)
 }
@@ -101,19 +106,23 @@ func (l *Leader) downloadBaselines(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	path := l.opts.BaselinesPath
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+
 	_, err = io.Copy(f, l.opts.Shared.ReadSnapshot(ctx, s))
 	info, statErr := f.Stat()
 	if err := errors.Join(err, statErr, f.Close()); err != nil {
 		return fmt.Errorf("download baselines: %w", err)
 	}
+
 	l.baselines = info.ModTime()
 	return os.Rename(f.Name(), path)
 }

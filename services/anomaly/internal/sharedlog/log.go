@@ -87,6 +87,7 @@ func (l *Log) Create(ctx context.Context) error {
 	if err := l.db.CheckFormat(ctx); err != nil {
 		return wrap("open", logTable, err)
 	}
+
 	for _, t := range []clickhouse.Table{{
 		Name: logTable,
 		Columns: "epoch UInt64, idx UInt64, time_us Int64, metrics_bytes UInt64, other_bytes UInt64, " +
@@ -147,6 +148,7 @@ func (w *Writer) Write(ctx context.Context, e Entry) error {
 	if err != nil {
 		return err
 	}
+
 	latest, err := w.log.latestEpoch(ctx)
 	if err == nil && latest > e.Epoch {
 		return fmt.Errorf("%w %s", table.ErrSuperseded, logTable)
@@ -157,6 +159,7 @@ func (w *Writer) Write(ctx context.Context, e Entry) error {
 func (l *Log) insert(ctx context.Context, name string, row ...any) error {
 	ctx, cancel := l.context(ctx)
 	defer cancel()
+
 	batch, err := l.db.PrepareBatch(ctx, "INSERT INTO "+name)
 	if err != nil {
 		return wrap("write", name, err)
@@ -171,6 +174,7 @@ func (l *Log) insert(ctx context.Context, name string, row ...any) error {
 func (l *Log) latestEpoch(ctx context.Context) (epoch uint64, err error) {
 	ctx, cancel := l.context(ctx)
 	defer cancel()
+
 	err = l.db.QueryRow(ctx, "SELECT max(epoch) FROM "+logTable).Scan(&epoch)
 	return epoch, wrap("read", logTable, err)
 }
@@ -179,11 +183,13 @@ func (l *Log) latestEpoch(ctx context.Context) (epoch uint64, err error) {
 func (l *Log) query(ctx context.Context, name string, q clickhouse.SQL, visit func(), dest ...any) error {
 	ctx, cancel := l.context(ctx)
 	defer cancel()
+
 	rows, err := l.db.Query(ctx, q.Text, q.Args...)
 	if err != nil {
 		return wrap("read", name, err)
 	}
 	defer rows.Close()
+
 	for err == nil && rows.Next() {
 		if err = rows.Scan(dest...); err == nil {
 			visit()
@@ -210,6 +216,7 @@ func (l *Log) Truncate(ctx context.Context, keep Position, cutoff time.Time) err
 	if err := l.query(ctx, logTable, q, func() { partitions = append(partitions, p) }, &p.last.Epoch, &p.hour, &p.last.Index, &p.timeUS); err != nil {
 		return err
 	}
+
 	for _, p := range partitions {
 		if p.last.Compare(keep) >= 0 || p.timeUS >= cutoff.UnixMicro() {
 			break

@@ -33,14 +33,17 @@ func TestIntegrationFollowReadsEachEntryOnceOrFails(t *testing.T) {
 	fill(t, l, 5, 0, pageEntries+10)
 	fill(t, l, 5, 0, 20) // repeated writes
 	fill(t, l, 9, 3, 2)
+
 	follow := func(after Position) (got []Position, err error) {
 		err = l.Follow(t.Context(), after, func(e Entry) error { got = append(got, e.Position); return nil })
 		return got, err
 	}
 	var want []Position
+
 	for i := range uint64(pageEntries + 9) {
 		want = append(want, Position{5, i + 1})
 	}
+
 	want = append(want, Position{9, 0}, Position{9, 1})
 	got, err := follow(Position{5, 0})
 	require.NoError(t, err)
@@ -49,9 +52,11 @@ func TestIntegrationFollowReadsEachEntryOnceOrFails(t *testing.T) {
 	// An hour has 360 entries, and the second hour contains the position to keep.
 	require.NoError(t, l.Truncate(t.Context(), Position{5, 719}, time.Unix(100*3600, 0)))
 	require.NoError(t, l.Truncate(t.Context(), Position{9, 1}, time.Unix(3700, 0)))
+
 	got, err = follow(Position{5, 360})
 	require.NoError(t, err)
 	require.Equal(t, want[360:], got)
+
 	for _, missing := range []Position{{}, {5, 359}, {7, 0}, {9, 2}} {
 		got, err = follow(missing)
 		require.ErrorIs(t, err, ErrMissing, missing)
@@ -87,6 +92,7 @@ func TestIntegrationLatestCompleteSnapshotIsKept(t *testing.T) {
 	}
 	_, err := l.LatestSnapshot(t.Context(), "series")
 	require.ErrorIs(t, err, ErrNoSnapshot)
+
 	replaced := write(1, 10, []byte("old"), nil)
 	want := write(2, 5, data, nil)
 	write(1, 20, []byte("late"), nil)

@@ -36,10 +36,12 @@ func (l *Log) Follow(ctx context.Context, after Position, visit func(Entry) erro
 		if len(headers) == 0 || headers[0].Position != after {
 			return fmt.Errorf("%w %v", ErrMissing, after)
 		}
+
 		for _, h := range headers[1:] {
 			if h.Position != after.next() && h.Index != 0 {
 				return fmt.Errorf("%w %v", ErrMissing, after)
 			}
+
 			after = h.Position
 		}
 		if err := l.read(ctx, headers[1:], "metrics", visit); err != nil || len(headers) < pageEntries {
@@ -59,6 +61,7 @@ func (l *Log) Replay(ctx context.Context, checkpoint, until Position, visit func
 		if len(headers) == 0 {
 			return wrap("read", logTable, fmt.Errorf("entry %v does not exist", until))
 		}
+
 		from = headers[len(headers)-1].next()
 		headers = slices.DeleteFunc(headers, func(h header) bool { return h.Compare(until) > 0 })
 		if err := l.read(ctx, headers, "''", visit); err != nil {
@@ -93,17 +96,21 @@ func (l *Log) read(ctx context.Context, headers []header, metrics string, visit 
 			if h.Epoch != first.Epoch {
 				break
 			}
+
 			indexes, size = append(indexes, h.Index), size+h.metricsBytes+h.otherBytes
 		}
+
 		entries, err := l.fetch(ctx, first.Epoch, indexes, metrics)
 		if err != nil {
 			return err
 		}
+
 		for _, e := range entries {
 			if err := visit(e); err != nil {
 				return err
 			}
 		}
+
 		headers = headers[n:]
 	}
 	return nil

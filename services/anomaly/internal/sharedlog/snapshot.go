@@ -45,6 +45,7 @@ func (l *Log) WriteSnapshot(ctx context.Context, s Snapshot, write func(io.Write
 	if err := l.prune(ctx, s); err != nil { // so that failed attempts do not accumulate
 		return err
 	}
+
 	w := &chunkWriter{store: func(chunk uint32, last bool, data []byte) error {
 		return l.insert(ctx, snapshotTable, s.Name, s.Epoch, s.Time.UnixMicro(), chunk, last, data)
 	}}
@@ -71,6 +72,7 @@ func (l *Log) prune(ctx context.Context, s Snapshot) error {
 		if replaced || isFailedAttempt {
 			obsolete = append(obsolete, Snapshot{s.Name, epoch, time.UnixMicro(timeUS)})
 		}
+
 		replaced = replaced || complete
 	}, &epoch, &timeUS, &complete)
 
@@ -96,6 +98,7 @@ func (w *chunkWriter) Write(p []byte) (written int, err error) {
 			if err := w.store(w.chunk, false, w.buffer); err != nil {
 				return written, err
 			}
+
 			w.chunk, w.buffer = w.chunk+1, w.buffer[:0]
 		}
 	}
@@ -128,14 +131,17 @@ func (r *chunkReader) Read(p []byte) (int, error) {
 		if r.last {
 			return 0, io.EOF
 		}
+
 		data, last, err := r.load(r.chunk)
 		if err != nil {
 			return 0, err
 		}
+
 		r.data = data
 		r.last = last
 		r.chunk = r.chunk + 1
 	}
+
 	n := copy(p, r.data)
 	r.data = r.data[n:]
 	return n, nil

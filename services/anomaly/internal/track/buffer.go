@@ -30,6 +30,7 @@ func (b *Buffer) Replace(t *Track, from, to int64, points []detect.Point) {
 	if removalInvalidates || additionInvalidates {
 		t.Invalidate()
 	}
+
 	*b = slices.Replace(old, i, j, points...)
 }
 
@@ -49,6 +50,7 @@ func (s *state) dependsOn(p detect.Point) bool {
 	if p.At <= s.At {
 		return true
 	}
+
 	sampled := p.Exposure > 0 && p.Exposure < eventtime.Step.Seconds()
 	return sampled && s.At > s.Last
 }

@@ -17,10 +17,12 @@ func (t *Track) Chart(a Anomaly) (samples []Sample) {
 	if a.End != 0 && a.End < t.Final() {
 		return nil
 	}
+
 	from := t.checkpoint
 	for i := 1; i < len(t.pending) && t.pending[i].Last < a.Start; i++ {
 		from = t.pending[i-1]
 	}
+
 	s, before, after := from.clone(), 0, 0
 	s.observe = func(x Sample) {
 		if x.At < a.Start {

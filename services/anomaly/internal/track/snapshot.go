@@ -40,11 +40,13 @@ func (t *Track) Restore(from Snapshot) error {
 	if len(from.Detector) == 0 {
 		return nil
 	}
+
 	s := from.State
 	s.detector = detect.New(t.cfg.Kind, t.cfg.Options)
 	if err := s.detector.UnmarshalBinary(from.Detector); err != nil {
 		return fmt.Errorf("restore detector: %w", err)
 	}
+
 	t.checkpoint, t.head = &s, s.clone()
 	return nil
 }

@@ -32,11 +32,13 @@ func (s *state) clone() state {
 	if s == nil {
 		return state{}
 	}
+
 	c := *s
 	c.pointsAfterDeadline = 0
 	if s.detector != nil {
 		c.detector = s.detector.Clone()
 	}
+
 	c.Anomalies = slices.Clone(s.Anomalies)
 	return c
 }
@@ -51,6 +53,7 @@ func (s *state) retention() time.Duration {
 	if s.detector == nil {
 		return 0
 	}
+
 	needed := max((s.Last-s.First)/4, 2*(s.detector.Due()-s.detector.LastAt()))
 	return min(time.Duration(needed), maxRetention)
 }
@@ -91,6 +94,7 @@ func (t *Track) backfill(s *state, p detect.Point) {
 	if t.zeroSince[p.At] == 0 {
 		t.zeroSince[p.At] = t.cfg.ZeroSince(p.At)
 	}
+
 	for n := min(p.At-t.zeroSince[p.At], MaxBackfill) / step; n > 0; n-- {
 		t.score(s, detect.Point{At: p.At - n*step, Exposure: p.Exposure})
 	}
@@ -102,12 +106,14 @@ func (t *Track) idle(s *state, until int64, nextExposure float64) {
 	if s.detector == nil {
 		return
 	}
+
 	for s.At+step <= min(until, s.Last+t.zeroFill(s)) {
 		t.add(s, detect.Point{At: s.At + step, Exposure: min(s.Exposure, nextExposure)})
 	}
 	if !s.isOpen() {
 		return
 	}
+
 	wait := max(int64(t.cfg.ResolveTimeout), step, s.detector.Due()-s.At)
 	if timeout := max(s.At, t.outageEnd(s.At, s.At+wait)) + wait; timeout <= until {
 		s.At = timeout
@@ -164,6 +170,7 @@ func (s *state) record(change detect.Change, a detect.Anomaly) {
 	if open.isNewPeak(a) {
 		open.Peaks = append(slices.Clip(open.Peaks), a) // clones share the slice
 	}
+
 	open.Anomaly = a
 	if change == detect.Closed {
 		open.EndDetect = s.At

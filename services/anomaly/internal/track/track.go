@@ -154,6 +154,7 @@ func (t *Track) Compact(complete int64, before func()) []Anomaly {
 		return nil
 	}
 	before()
+
 	t.checkpoint = t.pending[n-1]
 	t.pending, t.revisable = slices.Delete(t.pending, 0, n), t.revisable-n*t.cfg.CheckpointPoints
 	maps.DeleteFunc(t.zeroSince, func(at, _ int64) bool { return at <= t.Final() })
@@ -161,6 +162,7 @@ func (t *Track) Compact(complete int64, before func()) []Anomaly {
 	if t.checkpoint.isOpen() {
 		final = final[:len(final)-1]
 	}
+
 	for _, s := range append([]*state{t.checkpoint, &t.head}, t.pending...) {
 		s.Anomalies = slices.Clone(s.Anomalies[len(final):])
 	}
@@ -183,6 +185,7 @@ func (t *Track) HasBaseline() bool {
 	if t.head.detector == nil {
 		return false
 	}
+
 	_, ok := t.head.detector.Expected()
 	return ok
 }

@@ -31,6 +31,7 @@ func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
 				points, arrivals[arrival] = append(points, p), append(arrivals[arrival], p)
 			}
 		}
+
 		all, arrived := Buffer(points), Buffer{}
 		ordered, delayed, end := New(&cfg, &all), New(&cfg, &arrived), at+100*step
 		ordered.Advance(end)
@@ -44,6 +45,7 @@ func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
 		}
 		require.Equal(t, ordered.Anomalies(), append(final, delayed.Anomalies()...))
 		require.NotZero(t, delayed.Final())
+
 		found += len(final)
 	})
 	require.NotZero(t, found)

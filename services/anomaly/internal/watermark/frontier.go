@@ -57,6 +57,7 @@ func (q *queues) addProgress(now int64, in *anomalyv1.ReportProgressRequest) {
 	if pending := in.GetPendingReceiveTime(); pending != nil {
 		c.pending, c.frontier = true, min(c.frontier, unixNano(pending)-1)
 	}
+
 	replicas[in.GetSource()] = c
 	maps.DeleteFunc(replicas, func(_ string, c consumer) bool { return now-c.at > replicaTimeout })
 }
@@ -67,6 +68,7 @@ func (q *queues) delivered(signal handoffv1.Signal, accepted int64) (until int64
 	if len(q.ingesters) == 0 {
 		return 0, true
 	}
+
 	until = math.MaxInt64
 	for _, i := range q.ingesters {
 		until = min(until, i.at)
@@ -91,12 +93,14 @@ func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64
 		if len(replicas) == 0 {
 			frontier = 0
 		}
+
 		_, queued := q.delivered(signal, 0)
 		for _, c := range replicas {
 			frontier = min(frontier, c.frontier)
 			reported = max(reported, c.at)
 			queued = queued || c.pending
 		}
+
 		bySignal[signal] = frontier
 
 		down := now - reported

@@ -31,6 +31,7 @@ func (m Marks) Delivered(at int64) float64 {
 	if at > m.Complete {
 		return 0
 	}
+
 	missing := 0
 	for _, latest := range m.stalled {
 		if latest < at {

@@ -66,6 +66,7 @@ func New(now int64, from Checkpoint) *Tracker {
 func (t *Tracker) Checkpoint() Checkpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	c := Checkpoint{Ingesting: t.ingesting, Outages: slices.Clone(t.outages)}
 	for key, s := range t.services {
 		newest, last := s.newest()
@@ -86,6 +87,7 @@ func (t *Tracker) AddBacklog(now int64, in *anomalyv1.ReportBacklogRequest) {
 	if started := unixNano(in.GetStartTime()); t.ingesting > 0 && started > t.ingesting {
 		t.outages = append(t.outages[max(0, len(t.outages)+1-maxOutages):], [2]int64{t.ingesting, started})
 	}
+
 	t.ingesting = now
 }
 
@@ -94,6 +96,7 @@ func (t *Tracker) AddBacklog(now int64, in *anomalyv1.ReportBacklogRequest) {
 func (t *Tracker) OutageEnd(from, to int64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, o := range slices.Backward(t.outages) {
 		if o[0]-Grace <= to && from <= o[1]+Grace {
 			return o[1] + Grace
@@ -107,6 +110,7 @@ func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queues.addProgress(now, in)
+
 	for _, s := range in.GetSenders() {
 		tenantID := cmp.Or(s.GetTenant(), tenant.Default)
 		key := Key{tenantID, in.GetSignal(), s.GetServiceId()}
@@ -130,6 +134,7 @@ func (t *Tracker) add(key Key, instance string, r Report) {
 func (t *Tracker) Frontier(now int64, hold time.Duration) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	_, lowest := t.queues.frontiers(now, int64(hold))
 	return lowest
 }
@@ -156,6 +161,7 @@ func (w Watermarks) Of(key Key) Marks {
 func (t *Tracker) Compute(now int64) Watermarks {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	frontiers, lowest := t.queues.frontiers(now, maxHold)
 	// Whether a log template is new depends on when the other signals of its service began.
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
@@ -164,6 +170,7 @@ func (t *Tracker) Compute(now int64) Watermarks {
 		if frontier == 0 {
 			frontier = t.queues.started
 		}
+
 		w.Backlogs[signal] = time.Duration(now - frontier)
 	}
 
@@ -195,10 +202,12 @@ func (t *Tracker) tenants(frontier int64) map[string]int64 {
 			if !ok {
 				continue
 			}
+
 			positions := confirmed
 			if r.Tentative {
 				positions = tentative
 			}
+
 			positions[key.Tenant] = max(positions[key.Tenant], min(r.position(frontier), frontier-Grace))
 		}
 	}

@@ -48,6 +48,7 @@ func (c *cluster) wait(seconds int) (w Watermarks) {
 		if c.progress.Signal = traces; !c.assemblyDown {
 			c.tracker.AddProgress(c.now, &c.progress)
 		}
+
 		c.progress.Senders, w = nil, c.tracker.Compute(c.now)
 	}
 	return w
@@ -61,6 +62,7 @@ func TestWatermarksUnderDelayAndSkew(t *testing.T) {
 		for tick := range 70 {
 			c.send("punctual", "", c.now)
 			c.send("mixed", "punctual", c.now)
+
 			for i, offset := range offsets {
 				if tick%interval == 0 {
 					latest[i] = c.now + offset
@@ -68,14 +70,17 @@ func TestWatermarksUnderDelayAndSkew(t *testing.T) {
 					c.send("mixed", strconv.Itoa(i), latest[i])
 				}
 			}
+
 			w := c.wait(1)
 			if tick < 35 {
 				continue
 			}
+
 			punctual := c.now - second - Grace
 			require.Equal(t, punctual, w.Of(key("punctual")).Complete)
 			require.Equal(t, punctual, w.Of(key("mixed")).Lead)
 			require.Equal(t, punctual, w.Tenants["acme"])
+
 			for i, offset := range offsets {
 				own := w.Of(key(strconv.Itoa(i)))
 				require.InDelta(t, offset, own.Lead-punctual, float64(maxDelay))
@@ -100,9 +105,11 @@ func TestQueuedDataStopsWatermarks(t *testing.T) {
 		case "assembly down":
 			c.assemblyDown = true
 		}
+
 		w := c.wait(rapid.IntRange(1, 290).Draw(t, "seconds"))
 		require.Less(t, w.Of(key("pay")).Lead, queued)
 		require.Less(t, w.Tenants["acme"], queued)
+
 		c.backlogs, c.progress.PendingReceiveTime, c.assemblyDown = nil, nil, false
 		w = c.wait(2)
 		require.Equal(t, c.now-second-Grace, w.Of(key("pay")).Lead)
@@ -128,6 +135,7 @@ func TestRecordingLeavesNoServiceBehind(t *testing.T) {
 			if c.send("pay", "", at); tick < stop {
 				c.send("stops", "", at)
 			}
+
 			w := c.wait(1)
 			require.LessOrEqual(t, w.Tenants["acme"], min(at, w.Of(key("stops")).Lead))
 		}

@@ -47,6 +47,7 @@ func (s service) unaligned(frontier int64) (out Intervals) {
 		if !sender.realTime() || frontier-last.Received > changePeriod || delay > maxLateness {
 			continue
 		}
+
 		delays = append(delays, delay)
 		if frontier-first.Received <= changePeriod {
 			changes = append(changes, min(first.Latest+delay, first.Received))

@@ -29,6 +29,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	if !(share > 0 && share < 1) { // also rejects NaN
 		violations.Add("slowest", fmt.Sprintf("must be greater than 0 and less than 1, got %v", share))
 	}
+
 	minShare := defaultMinShare
 	if req.MinShare != nil {
 		minShare = req.GetMinShare()
@@ -50,6 +51,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	for i, t := range found.Traces {
 		durations[i] = critical.Bottlenecks{Duration: float64(t.Duration), Weight: t.Weight}
 	}
+
 	slow := critical.Slowest(durations, share)
 
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
@@ -70,6 +72,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	resp.Traces.More = found.More || !all
 
 	var list []critical.Bottleneck[pathGroup]
@@ -77,6 +80,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 		if max(b.All.Share, b.Slow.Share) < minShare {
 			continue
 		}
+
 		list = append(list, b)
 	}
 

@@ -34,18 +34,22 @@ func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTra
 	if req.GetBaseline() == nil {
 		base = defaultBaseline(q)
 	}
+
 	selected, err := srv.querier.Select(ctx, q, limit, nil)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	find := func() (query.Selection, error) { return srv.querier.SelectBaseline(ctx, base, selected, limit) }
 	if !base.From.IsZero() || !base.Until.IsZero() {
 		find = func() (query.Selection, error) { return srv.querier.Select(ctx, base, limit, selected.IDs()) }
 	}
+
 	baseline, err := find()
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	resp := &assemblyv1.CompareTracesResponse{
 		Selected: &assemblyv1.TraceSet{More: selected.More}, Baseline: &assemblyv1.TraceSet{More: baseline.More},
 	}
@@ -86,12 +90,14 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 	if resp.GetSelected().GetTraces() > 0 && resp.GetBaseline().GetTraces() > 0 {
 		resp.Duration = timeShift(r.Duration)
 	}
+
 	for _, f := range r.Findings[:min(len(r.Findings), maxDifferences)] {
 		resp.Facts = append(resp.Facts, &assemblyv1.FactDifference{
 			Facts: factsToProto(f.Features, maxCorrelated), Instead: factsToProto(f.Complement, maxCorrelated),
 			Selected: f.Selected, Baseline: f.Baseline, Difference: estimate(f.Difference), OtherValues: uint32(f.Others),
 		})
 	}
+
 	for _, s := range r.Shifts {
 		switch {
 		case s.Calls && len(resp.GetCalls()) < maxDifferences:
@@ -103,6 +109,7 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 			resp.Times = append(resp.Times, timeShift(s))
 		}
 	}
+
 	resp.More = r.Full || len(r.Findings)+len(r.Shifts) > len(resp.GetFacts())+len(resp.GetTimes())+len(resp.GetCalls())
 }
 
@@ -125,9 +132,11 @@ func factsToProto(all []contrast.Feature, limit int) (list []*assemblyv1.Fact) {
 		if f.HasValue {
 			fact.Value = &f.Value
 		}
+
 		for _, c := range f.Ancestors {
 			fact.Callers = append(fact.Callers, &assemblyv1.Caller{Service: entity.ServiceName(c.Service), ServiceId: c.Service, Operation: c.Operation})
 		}
+
 		list = append(list, fact)
 	}
 	return list
@@ -168,10 +177,12 @@ func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.Compare
 	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
 		return nil, rpc.InvalidArgument("other_trace_id", err.Error())
 	}
+
 	one, err := srv.readTrace(ctx, req.GetTraceId())
 	if err != nil {
 		return nil, err
 	}
+
 	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
 	if err != nil {
 		return nil, err
@@ -193,6 +204,7 @@ func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.Compare
 		if n.Pair[0] != tree.None {
 			s.SpanId, s.OtherSpanId = one.View.Entries[n.Pair[0]].ID.String(), other.View.Entries[n.Pair[1]].ID.String()
 		}
+
 		resp.Spans = append(resp.Spans, s)
 	}
 	return resp, nil

@@ -26,6 +26,7 @@ func (srv *Server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCo
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	found, next, err := srv.querier.Faults(ctx, q)
 	if errors.Is(err, control.ErrCursor) {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
@@ -41,10 +42,12 @@ func (srv *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetContro
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
+
 	r, err := srv.querier.Trace(ctx, t)
 	if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
 		return nil, toStatus(err)
 	}
+
 	state := control.StateTerminate // late spans follow the decision
 	if r != nil && !r.Stored() {
 		state = r.State
@@ -52,6 +55,7 @@ func (srv *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetContro
 	if state == control.StateCreate {
 		return controlFlow(state, r, nil), nil
 	}
+
 	d, err := srv.lookupDecision(ctx, t)
 	if r == nil && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP {
 		return nil, traceNotFound(ctx, t, d, err)
@@ -80,9 +84,11 @@ func controlFlow(state control.State, r *query.Trace, d *samplingv1.Decision) *a
 		if decideTime := d.GetDecideTime(); decideTime.AsTime().After(stored.AsTime()) {
 			stored = decideTime // the decision precedes the flush, whatever the two clocks say
 		}
+
 		for _, e := range []control.Event{control.EventPropagate, control.EventExport, control.EventTerminate} {
 			moves[e].Time = stored
 		}
+
 		for _, f := range control.Flows(r.View.Tree, func(i int32) int { return int(r.View.Entries[i].Links) }) {
 			resp.Flows = append(resp.Flows, &assemblyv1.ControlFlow{
 				Kind: assemblyv1.FlowKind(f.Kind + 1), Spans: uint32(f.Spans), SpanId: r.View.Entries[f.First].ID.String(),
@@ -92,6 +98,7 @@ func controlFlow(state control.State, r *query.Trace, d *samplingv1.Decision) *a
 	if d != nil {
 		moves[control.EventSample].Time, decided = d.GetDecideTime(), decided+": "+explainDecision(d)
 	}
+
 	moves[control.EventSample].Detail = decided
 	for e, m := range moves[:state+1] {
 		m.Event = assemblyv1.ControlEvent(e + 1)

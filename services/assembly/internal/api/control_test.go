@@ -19,9 +19,11 @@ func TestExportTimeIsNotBeforeDecision(t *testing.T) {
 	f.Summary.Proto.SettleTime = timestamppb.New(BaseTime())
 	view, err := model.ParseView([]model.Spans{f.Spans})
 	require.NoError(t, err)
+
 	r := &query.Trace{Summary: f.Summary, View: view}
 	decided := timestamppb.New(r.Summary.Proto.GetSettleTime().AsTime().Add(time.Millisecond)) // the flush time is the start of the round
 	moves := controlFlow(control.StateTerminate, r, &samplingv1.Decision{DecideTime: decided}).GetMoves()
+
 	for _, m := range moves[control.EventSample:] {
 		require.Equal(t, decided.AsTime(), m.GetTime().AsTime(), m.GetEvent())
 	}

@@ -17,10 +17,12 @@ func (srv *Server) ListEntities(ctx context.Context, req *assemblyv1.ListEntitie
 	if _, ok := assemblyv1.EntityKind_name[int32(q.Kind)]; !ok {
 		violations.Add("kind", fmt.Sprintf("must be a value of EntityKind, got %d", q.Kind))
 	}
+
 	q.Limit, q.Cursor = pagination.Parse(&violations, req, 100, 1000)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	page, next, err := srv.history.Entities(ctx, q)
 	if err != nil {
 		return nil, historyStatus(err)

@@ -23,14 +23,17 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	if limit < 1 || limit > sampleCandidates {
 		return nil, rpc.InvalidArgument("limit", fmt.Sprintf("must be between 1 and %d, got %d", sampleCandidates, limit))
 	}
+
 	picks, more, err := srv.pickTraces(ctx, req.GetRange(), limit)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	selected := make([]query.Selected, len(picks))
 	for i, p := range picks {
 		selected[i] = query.Selected{ID: p.ID(), Weight: p.Weight * max(p.Proto.GetAdjustedCount(), 1)}
 	}
+
 	resp := &evidencev1.SampleTracesResponse{More: more}
 	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
 		resp.Traces = append(resp.Traces, tracesample.Convert(selected[i].ID, selected[i].Weight, tv))
@@ -57,6 +60,7 @@ func (srv *Server) pickTraces(ctx context.Context, r *evidencev1.Range, limit in
 			return nil, false, err
 		}
 	}
+
 	picks = tracesample.Select(newest.Traces, failed.Traces, total, limit)
 	return picks, float64(len(picks)) < total, nil
 }

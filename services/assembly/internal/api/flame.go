@@ -21,6 +21,7 @@ func (srv *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGr
 	if err != nil {
 		return nil, err
 	}
+
 	resp := new(assemblyv1.GetFlameGraphResponse)
 	graph, baseGraph := new(flame.Graph), new(flame.Graph)
 	if req.GetTraceId() != "" {
@@ -30,16 +31,19 @@ func (srv *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGr
 		}
 		r.View.Align(r.Summary.Clocks())
 		graph.Add(r.View.Tree, 1, r.View.Frame)
+
 		resp.Traces = 1
 	} else if resp.Traces, resp.More, err = srv.addToFlameGraph(ctx, graph, traces, limit); err != nil {
 		return nil, toStatus(err)
 	}
+
 	profile := graph.Profile()
 	if req.GetBase() != nil {
 		var more bool
 		if resp.BaseTraces, more, err = srv.addToFlameGraph(ctx, baseGraph, base, limit); err != nil {
 			return nil, toStatus(err)
 		}
+
 		profile, resp.More = graph.Diff(baseGraph), resp.GetMore() || more
 	}
 	return resp, renderProfile(resp, profile, req.GetFormat())
@@ -62,6 +66,7 @@ func (srv *Server) addToFlameGraph(ctx context.Context, g *flame.Graph, q traces
 	if err != nil {
 		return 0, false, err
 	}
+
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		g.Add(tv.Tree, found.Traces[i].Weight, tv.Frame)
 		traces++
@@ -92,6 +97,7 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 				f.BaseSelf, f.BaseTotal = roundedDuration(n.BaselineSelf), roundedDuration(n.BaselineTotal)
 				f.BaseTransit = roundedDuration(n.BaselineTransit)
 			}
+
 			resp.Frames = append(resp.Frames, f)
 		}
 		return nil
@@ -101,6 +107,7 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 	if err := write(&file); err != nil {
 		return toStatus(err)
 	}
+
 	resp.File = file.Bytes()
 	return nil
 }
@@ -114,6 +121,7 @@ func shortenServices(p flame.Profile) {
 			idsByName[entity.ServiceName(n.Service)]++
 		}
 	}
+
 	for i := range p.Nodes {
 		if name := entity.ServiceName(p.Nodes[i].Service); idsByName[name] == 1 {
 			p.Nodes[i].Service = name

@@ -31,6 +31,7 @@ func (srv *Server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	resp, err := srv.history.Graph(ctx, r)
 	return resp, historyStatus(err)
 }
@@ -40,6 +41,7 @@ func (srv *Server) GetService(ctx context.Context, req *assemblyv1.GetServiceReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	resp, err := srv.history.Service(ctx, req.GetService(), r)
 	switch {
 	case errors.Is(err, history.ErrNotFound):

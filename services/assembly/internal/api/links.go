@@ -27,6 +27,7 @@ func (srv *Server) linkFindings(ctx context.Context, r *query.Trace) []*assembly
 			if seen[target] || len(seen) > maxLinkedTraces {
 				continue
 			}
+
 			seen[target] = true
 			if _, err := srv.querier.StoredSummary(ctx, target); err == nil { // avoids reading its spans
 				continue

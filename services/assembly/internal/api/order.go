@@ -25,6 +25,7 @@ func (srv *Server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExe
 	if err != nil {
 		return nil, err
 	}
+
 	tv := r.View
 	o := executionOrder(tv, r.Summary.Clocks(), r.Summary.ID())
 	resp := new(assemblyv1.GetExecutionOrderResponse)
@@ -34,13 +35,16 @@ func (srv *Server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExe
 			Shape: assemblyv1.SectionShape(s.Shape), Distributed: s.Distributed,
 		})
 	}
+
 	for _, f := range findings(r) {
 		detail := f.GetDetail()
 		if f.GetExplainedByClocks() {
 			detail += "; explained by clock skew between the hosts"
 		}
+
 		resp.Violations = append(resp.Violations, detail)
 	}
+
 	resp.Violations = append(resp.Violations, o.Explain(tv.Title)...)
 	if req.GetSpanId() != "" || req.GetOtherSpanId() != "" {
 		if req.GetOtherTraceId() != "" {
@@ -64,14 +68,17 @@ func (srv *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *
 	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
 		return 0, rpc.InvalidArgument("other_trace_id", err.Error())
 	}
+
 	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
 	if err != nil {
 		return 0, err
 	}
+
 	both, err := model.ParseView(slices.Concat(r.Spans, other.Spans))
 	if err != nil {
 		return 0, toStatus(err)
 	}
+
 	o := executionOrder(both, r.Summary.Clocks().Merge(other.Summary.Clocks()), r.Summary.ID(), other.Summary.ID())
 	return spanRelation(both, o, req)
 }
@@ -82,6 +89,7 @@ func spanRelation(tv *model.TraceView, o *order.Order, req *assemblyv1.GetExecut
 	if err != nil {
 		return 0, err
 	}
+
 	other, err := parseMoment(tv, "other_span_id", req.GetOtherSpanId(), "other_event", req.OtherEvent)
 	switch {
 	case err != nil:
@@ -100,6 +108,7 @@ func parseMoment(tv *model.TraceView, field, hex, eventField string, event *uint
 	if err != nil || event == nil {
 		return order.Start(i), err
 	}
+
 	n := uint32(0)
 	for e := range tv.Request(i).Events(&otlp.Span{Raw: tv.Entries[i].Raw}) {
 		if n++; n <= *event {
@@ -119,6 +128,7 @@ func findSpan(tv *model.TraceView, field, hex string) (int32, error) {
 	if err != nil {
 		return tree.None, rpc.InvalidArgument(field, err.Error())
 	}
+
 	for _, i := range tv.Tree.Order {
 		if tv.Entries[i].ID == want {
 			return i, nil
@@ -135,6 +145,7 @@ func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
 			intervals = append(intervals, order.Interval[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
 		}
 	}
+
 	for _, l := range order.ComputeLoad(intervals) {
 		all = append(all, &assemblyv1.OperationLoad{
 			Service: entity.ServiceName(l.Key.Service), ServiceId: l.Key.Service,
@@ -155,6 +166,7 @@ func serviceLoads(tv *model.TraceView) (all []*assemblyv1.ServiceLoad) {
 			intervals = append(intervals, order.Interval[string]{Key: tv.ServiceID(r.Root), Start: s.Start, End: s.End})
 		}
 	}
+
 	for _, l := range order.ComputeLoadWithin(tv.Tree.Start, tv.Tree.End, intervals) {
 		all = append(all, &assemblyv1.ServiceLoad{
 			Service: entity.ServiceName(l.Key), ServiceId: l.Key,

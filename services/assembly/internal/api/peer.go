@@ -39,12 +39,14 @@ func (srv *peerServer) ReadLiveTraces(ctx context.Context, req *assemblyv1.ReadL
 	if err != nil {
 		return nil, err
 	}
+
 	resp := &assemblyv1.ReadLiveTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
 		part := query.EncodePart(srv.local.Live.Snapshots(tenant.FromContext(ctx), traces[len(resp.Parts)])[0])
 		for _, spans := range part.GetSpans() {
 			bytes += len(spans)
 		}
+
 		resp.Parts = append(resp.Parts, part)
 	}
 	return resp, nil
@@ -55,11 +57,13 @@ func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
 	if len(ids) > maxPeerTraceIDs {
 		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", maxPeerTraceIDs, len(ids)))
 	}
+
 	traces := make([]id.Trace, len(ids))
 	for i, b := range ids {
 		if len(b) != len(traces[i]) {
 			return nil, rpc.InvalidArgument(fmt.Sprintf("trace_ids[%d]", i), fmt.Sprintf("must be %d bytes, got %d", len(traces[i]), len(b)))
 		}
+
 		traces[i] = id.Trace(b)
 	}
 	return traces, nil
@@ -70,9 +74,11 @@ func (srv *peerServer) SearchLive(ctx context.Context, req *assemblyv1.SearchLiv
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	q.Tenant = tenant.FromContext(ctx)
 	found, more := srv.local.Live.Search(&q)
 	resp := &assemblyv1.SearchLiveResponse{Node: srv.node, More: more}
+
 	for _, at := range found {
 		resp.Positions = append(resp.Positions, &assemblyv1.LiveTracePosition{TraceId: at.Trace[:], Start: at.Position.Start})
 	}

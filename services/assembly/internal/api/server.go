@@ -63,6 +63,7 @@ func (srv *Server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTrace
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	resp := &assemblyv1.SearchTracesResponse{NextPageToken: pagination.Encode(req, found.Cursor), MoreOpen: more}
 	for _, summary := range found.Traces {
 		resp.Traces = append(resp.Traces, summary.Proto)
@@ -78,6 +79,7 @@ func (srv *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest
 	if req.GetSummaryOnly() {
 		return &assemblyv1.GetTraceResponse{Summary: r.Summary.Proto}, nil
 	}
+
 	spans, err := resourceSpans(r)
 	if err != nil {
 		return nil, toStatus(err)
@@ -102,6 +104,7 @@ func (srv *Server) readTrace(ctx context.Context, hex string) (*query.Trace, err
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
+
 	r, err := srv.querier.Trace(ctx, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
 		d, err := srv.lookupDecision(ctx, t)
@@ -117,6 +120,7 @@ func (srv *Server) readTrace(ctx context.Context, hex string) (*query.Trace, err
 func (srv *Server) lookupDecision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
 	defer cancel()
+
 	resp, err := srv.sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
 	if err != nil || len(resp.GetDecisions()) == 0 {
 		return nil, err
@@ -184,6 +188,7 @@ func (srv *Server) ListClockOffsets(ctx context.Context, req *assemblyv1.ListClo
 	if reference != req.GetReference() && req.GetReference() != "" {
 		return nil, rpc.NotFound("host", req.GetReference())
 	}
+
 	resp := &assemblyv1.ListClockOffsetsResponse{Reference: reference}
 	for _, c := range all {
 		m := model.ClockOffset(c.Host, c.Offset)

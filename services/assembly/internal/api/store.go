@@ -56,6 +56,7 @@ func (srv *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTrace
 	if req.GetTenant() != tenant.FromContext(ctx) {
 		return nil, status.Error(codes.PermissionDenied, "tenant must be the caller's tenant")
 	}
+
 	n, err := srv.querier.DeleteTenant(ctx)
 	if err != nil {
 		return nil, toStatus(err)
@@ -69,6 +70,7 @@ func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Quer
 	q = parseSubquery(&violations, "traces", req.GetTraces())
 	groups, err = pagination.Size(req.GetMaxGroups(), 100, tracestore.MaxAggregateGroups)
 	violations.Check("max_groups", err)
+
 	by = tracestore.Grouping{Traces: req.GetUnit() == assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Step: time.Minute}
 	if _, known := assemblyv1.AggregateUnit_name[int32(req.GetUnit())]; !known {
 		violations.Add("unit", fmt.Sprintf("must be SPANS or TRACES, got %d", req.GetUnit()))
@@ -76,12 +78,14 @@ func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Quer
 	if n := len(req.GetGroupBy()); n > 4 {
 		violations.Add("group_by", fmt.Sprintf("must have at most 4 elements, got %d", n))
 	}
+
 	for i, text := range req.GetGroupBy() {
 		k, err := tracestore.ParseGroupKey(text)
 		if err == nil && by.Traces && k.Field == tracestore.ByKind {
 			err = fmt.Errorf("%q applies to spans only", text)
 		}
 		violations.Check(fmt.Sprintf("group_by[%d]", i), err)
+
 		by.Keys = append(by.Keys, k)
 	}
 	if req.GetStep() != nil {

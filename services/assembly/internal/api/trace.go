@@ -79,8 +79,10 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 			seg.Service, seg.ServiceId, seg.Operation = r.View.Service(s.Span), r.View.ServiceID(s.Span), r.View.Operation(s.Span)
 			seg.TransitTo = r.View.TransitTo(s.Span)
 		}
+
 		resp.Segments = append(resp.Segments, seg)
 	}
+
 	groupOf := func(i int32) pathGroup { return pathGroupOf(r.View, i) }
 	for _, s := range critical.Shares(path, groupOf) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
@@ -88,6 +90,7 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 			Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Fraction,
 		})
 	}
+
 	warnings := path.Warnings(r.View.Tree)
 	if r.Summary.Proto.GetTruncatedSpanCount() > 0 {
 		warnings = append([]string{model.ReasonTruncated}, warnings...)
@@ -132,6 +135,7 @@ func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
 			parent := uint32(parentIndex)
 			n.Parent = &parent
 		}
+
 		all[i] = n
 	}
 	return all
@@ -166,6 +170,7 @@ func qualityFlags(tv *model.TraceView, i int32) []string {
 	if e.Start == 0 {
 		flags = append(flags, "missing_start")
 	}
+
 	switch {
 	case e.End == 0:
 		flags = append(flags, "missing_end")
@@ -215,10 +220,12 @@ func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
 		if len(c) > 1 {
 			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", title, len(c))
 		}
+
 		all = append(all, &assemblyv1.ControlAnomaly{
 			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: spanIDs(tv, c), Detail: detail,
 		})
 	}
+
 	for _, f := range tv.Tree.Findings {
 		if f.Kind == tree.Orphan {
 			all = append(all, &assemblyv1.ControlAnomaly{
@@ -227,19 +234,23 @@ func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
 			})
 		}
 	}
+
 	t := r.Summary.ID()
 	faults := new(control.Analyzer).Analyze(&model.ControlTrace{TraceView: tv, TraceID: t}).Faults
 	if f, ok := tv.ReuseFault(t); ok {
 		faults = append(faults, f)
 	}
+
 	for _, f := range faults {
 		if f.Cause == control.ParentCycle {
 			continue // listed individually above
 		}
+
 		a := &assemblyv1.ControlAnomaly{Pattern: f.Cause.Pattern(), Detail: f.Detail}
 		for _, s := range f.Spans {
 			a.SpanIds = append(a.SpanIds, s.String())
 		}
+
 		all = append(all, a)
 	}
 	return all
@@ -254,6 +265,7 @@ func (srv *Server) reuseAnomalies(ctx context.Context, r *query.Trace) []*assemb
 	if sent := r.Summary.Proto.GetReusedTraceId(); sent != "" {
 		add("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
 	}
+
 	next := model.SuccessorID(r.Summary.ID())
 	if summary, err := srv.querier.StoredSummary(ctx, next); err == nil {
 		add(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", summary.Start().UTC().Format(time.RFC3339), next))

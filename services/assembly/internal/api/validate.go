@@ -29,6 +29,7 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 	if q.MinDuration < 0 {
 		violations.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))
 	}
+
 	isBelowMin := q.MaxDuration > 0 && q.MaxDuration < q.MinDuration
 	if q.MaxDuration < 0 || isBelowMin {
 		violations.Add("max_duration", fmt.Sprintf("must be at least min_duration, got %v", q.MaxDuration))
@@ -40,11 +41,13 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 	if n := len(req.GetAttribute()); n > 10 {
 		violations.Add("attribute", fmt.Sprintf("must have at most 10 elements, got %d", n))
 	}
+
 	for i, a := range req.GetAttribute() {
 		key, value, ok := strings.Cut(a, "=")
 		if !ok || key == "" {
 			violations.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value, got %q", a))
 		}
+
 		q.Attributes = append(q.Attributes, tracestore.Attribute{Key: key, Value: value})
 	}
 
@@ -64,8 +67,10 @@ func addSearch(q *tracestore.Query, text string) error {
 		if q.Service != "" || q.Operation != "" || q.Status != 0 {
 			return errors.New("must not select a service or an operation if the service, operation or status field is set")
 		}
+
 		q.Service, q.Operation = s.Service, s.Operation
 	}
+
 	q.Filters, q.Excluded = append(q.Filters, s.Filters...), append(q.Excluded, s.Excluded...)
 	if n := max(len(q.Filters), len(q.Excluded)); n > filter.MaxPerSearch {
 		return fmt.Errorf("must have at most %d conditions on separate spans, got %d", filter.MaxPerSearch, n)
@@ -78,9 +83,11 @@ func parseFilters(violations *rpc.Violations, field string, texts []string) (all
 		violations.Add(field, fmt.Sprintf("must have at most %d elements, got %d", filter.MaxPerSearch, len(texts)))
 		return nil
 	}
+
 	for i, text := range texts {
 		e, err := filter.Parse(otlp.SignalTraces, text)
 		violations.Check(fmt.Sprintf("%s[%d]", field, i), err)
+
 		all = append(all, e)
 	}
 	return all

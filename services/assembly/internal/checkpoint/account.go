@@ -45,6 +45,7 @@ func (a *account) count(o *Outcome) {
 	if o.Dropped > 0 {
 		t.Dropped[o.Reason] += o.Dropped
 	}
+
 	t.TracesKept += uint64(model.BoolToInt(o.NewKept))
 	t.TracesDropped += uint64(model.BoolToInt(o.NewDropped))
 }
@@ -83,6 +84,7 @@ func (l *Ledger) changedTotals() map[string]tracestore.Totals {
 func (l *Ledger) MarkCommitted() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, a := range l.accounts {
 		if a.changed {
 			a.committed = a.snapshot()
@@ -111,6 +113,7 @@ func (l *Ledger) Balance() Balance {
 func (l *Ledger) TenantBalance(tenant string) Balance {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	own := l.accounts[tenant]
 	if own == nil {
 		return Balance{}
@@ -129,6 +132,7 @@ func (l *Ledger) balance(received uint64, selected func(*account) bool) Balance 
 		return n
 	}
 	b := Balance{Totals: tracestore.Totals{Dropped: make(map[string]uint64)}, Received: received, Malformed: pending(l.malformed)}
+
 	for _, a := range l.accounts {
 		if selected(a) {
 			addTotals(&b.Totals, a.committed)
@@ -136,6 +140,7 @@ func (l *Ledger) balance(received uint64, selected func(*account) bool) Balance 
 			b.Malformed += a.totals.Dropped[ReasonMalformed] - a.committed.Dropped[ReasonMalformed]
 		}
 	}
+
 	for _, s := range l.senders {
 		b.Pending += pending(s.queue)
 	}

@@ -62,6 +62,7 @@ func (r *Replay) Has(t id.Trace) bool {
 	if r == nil {
 		return false
 	}
+
 	_, ok := r.groups[t]
 	return ok
 }
@@ -93,11 +94,13 @@ func NewLedger(rec tracestore.Recovered) *Ledger {
 	for tenant, totals := range rec.Totals {
 		a.account(tenant).restore(totals)
 	}
+
 	for _, s := range rec.Senders {
 		at := a.sender(s.Sender)
 		at.position, at.spans = s.Position, s.Spans
 		a.received += s.Spans
 	}
+
 	for _, m := range rec.Markers {
 		s := a.sender(m.Sender)
 		r := s.recovered[m.Position]
@@ -105,6 +108,7 @@ func NewLedger(rec tracestore.Recovered) *Ledger {
 			r = &Replay{groups: make(map[id.Trace]uint64)}
 			s.recovered[m.Position] = r
 		}
+
 		r.groups[m.Trace] = m.Spans
 		r.spans += m.Spans
 		a.received += m.Spans
@@ -133,6 +137,7 @@ type Groups interface {
 func (l *Ledger) Begin(hb *handoff.Batch, b *Batch, in Groups) (r *Replay, accepted, ackNow bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s, done := l.sender(hb.Sender), hb.Done
 	at, found := slices.BinarySearchFunc(s.queue, b.Position, func(q *Batch, p uint64) int { return cmp.Compare(q.Position, p) })
 	if found {
@@ -146,6 +151,7 @@ func (l *Ledger) Begin(hb *handoff.Batch, b *Batch, in Groups) (r *Replay, accep
 	if b.Position <= s.position {
 		return nil, false, true
 	}
+
 	s.queue = slices.Insert(s.queue, at, b)
 	b.sender, b.done = s, done
 	groups, spans := in.Size()
@@ -161,6 +167,7 @@ func (l *Ledger) Begin(hb *handoff.Batch, b *Batch, in Groups) (r *Replay, accep
 				b.pending -= uint64(spans)
 			}
 		}
+
 		b.spans = r.spans
 	}
 	l.subscribe(b, hb)
@@ -182,6 +189,7 @@ func (l *Ledger) End(b *Batch) {
 func (l *Ledger) EndMalformed(b *Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.malformed = append(l.malformed, b)
 }
 
@@ -193,6 +201,7 @@ func (l *Ledger) finishGroups(b *Batch, groups int, spans uint64) {
 	if b.groups > 0 {
 		return
 	}
+
 	l.finished = append(l.finished, b)
 	if !b.sender.dirty {
 		b.sender.dirty = true
@@ -220,12 +229,15 @@ type Outcome struct {
 func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for i := range round {
 		round[i].Parts[0].Batch.account.count(&round[i])
+
 		for _, p := range round[i].Parts {
 			l.finishGroups(p.Batch, 1, p.Spans)
 		}
 	}
+
 	malformed := l.malformed
 	l.malformed = nil
 	for _, b := range malformed {
@@ -235,12 +247,14 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 		}
 		l.finishGroups(b, b.groups, b.pending)
 	}
+
 	for _, s := range l.dirty {
 		s.dirty = false
 		if s.advance() {
 			c.Senders = append(c.Senders, tracestore.SenderOffset{Sender: s.name, Position: s.position, Spans: s.spans})
 		}
 	}
+
 	l.dirty = l.dirty[:0]
 	c.Markers = slices.DeleteFunc(c.Markers, func(m tracestore.Marker) bool { return m.Position <= l.senders[m.Sender].position })
 	for i := range round {
@@ -251,6 +265,7 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 			}
 		}
 	}
+
 	c.Totals = l.changedTotals()
 	done := l.finished
 	l.finished = nil
@@ -280,6 +295,7 @@ func (s *sender) advance() bool {
 func (l *Ledger) Release(b *Batch) []func() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	done := append([]func(){b.done}, b.retries...)
 	b.done, b.retries, b.Source, b.released = nil, nil, model.Source{}, true
 	b.sender.trim()

@@ -24,6 +24,7 @@ func TestReleaseEmptiesSenderQueue(t *testing.T) {
 		require.True(t, accepted)
 		l.End(b)
 	}
+
 	for _, b := range slices.Backward(batches) {
 		done := l.Apply(new(tracestore.Commit), []Outcome{{Parts: []Part{{Batch: b, Spans: 1}}, Kept: 1}})
 		require.Equal(t, []*Batch{b}, done)

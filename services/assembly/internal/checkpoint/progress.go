@@ -23,6 +23,7 @@ func (r *Replay) with(traceIDs []byte) *Replay {
 	if r == nil && len(traceIDs) >= size {
 		r = &Replay{groups: make(map[id.Trace]uint64, len(traceIDs)/size)}
 	}
+
 	for ; len(traceIDs) >= size; traceIDs = traceIDs[size:] {
 		r.groups[id.Trace(traceIDs)] = 0
 	}
@@ -38,6 +39,7 @@ func (l *Ledger) subscribe(b *Batch, hb *handoff.Batch) {
 	if b.counted && !hb.Progress.Counted {
 		b.report(handoff.Progress{Counted: true})
 	}
+
 	known := (*Replay)(nil).with(hb.Progress.TraceIDs)
 	for _, t := range b.committed {
 		if !known.Has(t) {
@@ -58,6 +60,7 @@ func (l *Ledger) queueReport(b *Batch, t id.Trace) {
 	if len(b.unreported) == 0 {
 		l.progressed = append(l.progressed, b)
 	}
+
 	b.unreported = append(b.unreported, t[:]...)
 }
 
@@ -66,6 +69,7 @@ func (l *Ledger) queueReport(b *Batch, t id.Trace) {
 func (l *Ledger) ReportCommitted() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, b := range l.progressed {
 		if len(b.unreported) > 0 {
 			b.report(handoff.Progress{TraceIDs: b.unreported})
@@ -93,17 +97,20 @@ func (l *Ledger) ReportCounted(b *Batch) {
 func (l *Ledger) Revoke(match func(sender string) bool) (bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for name, s := range l.senders {
 		// Complete batches after the first incomplete one go too, or the position would pass it.
 		from := slices.IndexFunc(s.queue, func(b *Batch) bool { return b.groups > 0 })
 		if from < 0 || !match(name) {
 			continue
 		}
+
 		for _, b := range s.queue[from:] {
 			r := &Replay{groups: make(map[id.Trace]uint64, len(b.committed)), spans: b.spans - b.pending}
 			for _, t := range b.committed {
 				r.groups[t] = 0
 			}
+
 			s.recovered[b.Position] = r
 			l.received -= b.pending
 			b.account.received -= b.pending
@@ -111,8 +118,10 @@ func (l *Ledger) Revoke(match func(sender string) bool) (bytes int64) {
 				bytes += b.Bytes
 			}
 		}
+
 		s.queue = slices.Delete(s.queue, from, len(s.queue))
 	}
+
 	l.malformed = slices.DeleteFunc(l.malformed, (*Batch).Revoked)
 	return bytes
 }

@@ -35,6 +35,7 @@ func (a *Analyzer) Analyze(t Trace) Analysis {
 	if c := t.Tree().Cycles; len(c) > 0 {
 		s.Faults = append(s.Faults, parentCycle(t, c[0]))
 	}
+
 	s.Faults = a.loops.find(t, s.Faults)
 	s.Faults = checkOwnExport(t, s.Faults)
 	s.Faults, s.Unsampled = checkFlags(t, s.Faults)
@@ -59,6 +60,7 @@ func checkOwnExport(t Trace, faults []Fault) []Fault {
 		if t.Tree().Spans[i].Kind != tree.Client {
 			continue
 		}
+
 		target := string(t.Name(i))
 		if !strings.HasSuffix(target, "collector.trace.v1.TraceService/Export") {
 			target = t.Text(i, "url.full", "http.url", "url.path", "http.target")
@@ -66,6 +68,7 @@ func checkOwnExport(t Trace, faults []Fault) []Fault {
 				continue
 			}
 		}
+
 		p := locate(t, i)
 		return append(faults, Fault{
 			Cause: OwnExport, Location: p, Trace: t.ID(), Spans: ids(t, []int32{i}),
@@ -82,6 +85,7 @@ func orphans(t Trace) []Orphan {
 		if f.Kind != tree.Orphan {
 			continue
 		}
+
 		s := &t.Tree().Spans[f.Span]
 		if len(all) == maxOrphans {
 			break
@@ -89,10 +93,12 @@ func orphans(t Trace) []Orphan {
 		if containsParent(all, s.Parent) {
 			continue
 		}
+
 		p := locate(t, f.Span)
 		if flags := t.Flags(f.Span); flags&flagRemoteKnown != 0 && flags&flagRemote == 0 {
 			p.Client = p.Service // the parent was in the same process
 		}
+
 		all = append(all, Orphan{Location: p, Span: s.ID, Parent: s.Parent})
 	}
 	return all

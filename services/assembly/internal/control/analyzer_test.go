@@ -144,6 +144,7 @@ func healthy(t *rapid.T) *fakeTrace {
 		if sampled == sampledLocal {
 			s.state = rapid.SampledFrom([]string{"", "ot=th:0", "ot=th:4", "ot=th:8", "x=y"}).Draw(t, "state")
 		}
+
 		switch rapid.IntRange(0, 2).Draw(t, "kind") {
 		case 0:
 			s.kind = tree.Internal
@@ -188,6 +189,7 @@ func TestHealthyTraceDoesNotAllocate(t *testing.T) {
 	for i := range 30 {
 		spans = append(spans, span{parent: i, service: "a", name: "x", kind: tree.Kind(i%3 + 1), flags: sampledLocal, state: "ot=th:8", argument: fmt.Sprint(i)})
 	}
+
 	m, e := trace(spans...), new(Analyzer)
 	e.Analyze(m)
 	require.Zero(t, testing.AllocsPerRun(100, func() { e.Analyze(m) }))
@@ -209,8 +211,10 @@ func BenchmarkAnalyze(b *testing.B) {
 	for i := range 8 {
 		spans = append(spans, span{parent: i / 2, service: "a", name: "x", kind: tree.Kind(i%3 + 1), flags: sampledLocal})
 	}
+
 	m, e := trace(spans...), new(Analyzer)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		e.Analyze(m)
 	}

@@ -43,6 +43,7 @@ func Flows(t *tree.Tree, links func(span int32) int) []Flow {
 		}
 		found[k].Spans++
 	}
+
 	for _, i := range t.Order {
 		s, parent := &t.Spans[i], t.Parent[i]
 		if links(i) >= batchLinks {
@@ -51,6 +52,7 @@ func Flows(t *tree.Tree, links func(span int32) int) []Flow {
 		if parent != tree.None && t.Spans[parent].Service != s.Service {
 			record(Distributed, i)
 		}
+
 		switch {
 		case s.Kind == tree.Producer || s.Kind == tree.Consumer:
 			record(MessageQueue, i)

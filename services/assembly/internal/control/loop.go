@@ -54,6 +54,7 @@ func (l *loopDetector) find(t Trace, faults []Fault) []Fault {
 	if !l.deepEnough(t.Tree()) {
 		return faults
 	}
+
 	longest := l.walk(t)
 	if longest == tree.None {
 		return faults
@@ -66,6 +67,7 @@ func (l *loopDetector) deepEnough(t *tree.Tree) bool {
 	if len(t.Spans) <= requestRepeats {
 		return false
 	}
+
 	l.order = append(l.order[:0], t.Tops...)
 	l.depth = slices.Grow(l.depth[:0], len(t.Spans))[:len(t.Spans)]
 	deep := false
@@ -79,6 +81,7 @@ func (l *loopDetector) deepEnough(t *tree.Tree) bool {
 		if t.Spans[i].Kind.Receives() {
 			d.received++
 		}
+
 		l.depth[i] = d
 		deep = deep || d.received > requestRepeats || d.all > recursionRepeats
 		l.order = append(l.order, t.Children(i)...)
@@ -92,6 +95,7 @@ func (l *loopDetector) walk(t Trace) int32 {
 		l.last = make(map[signature]int32)
 	}
 	clear(l.last)
+
 	tr := t.Tree()
 	l.visits = slices.Grow(l.visits[:0], len(tr.Spans))[:len(tr.Spans)]
 	clear(l.visits)
@@ -104,6 +108,7 @@ func (l *loopDetector) walk(t Trace) int32 {
 			l.leave(t, ^i)
 			continue
 		}
+
 		l.stack[len(l.stack)-1] = ^i
 		l.stack = append(l.stack, tr.Children(i)...)
 		if l.enter(t, i) && (longest == tree.None || l.visits[i].repeats > l.visits[longest].repeats) {
@@ -121,11 +126,13 @@ func (l *loopDetector) enter(t Trace, i int32) bool {
 	if sp.Kind.Sends() {
 		return false
 	}
+
 	argument, known := t.Argument(i)
 	at.signature = signature{service: sp.Service, kind: sp.Kind, name: xxhash.Sum64(t.Name(i)), argument: argument, noArgument: !known}
 	if previous, ok := l.last[at.signature]; ok {
 		at.repeats, at.previous = l.visits[previous].repeats+1, previous
 	}
+
 	l.last[at.signature] = i
 	return at.repeats >= at.limit()
 }
@@ -157,9 +164,11 @@ func (s *signature) limit() int32 {
 func (l *loopDetector) explain(t Trace, last int32) Fault {
 	tr := t.Tree()
 	var spans []int32
+
 	for i := last; i != tree.None && len(spans) < MaxSpans; i = l.visits[i].previous {
 		spans = append(spans, i)
 	}
+
 	f := Fault{Location: locate(t, last), Trace: t.ID(), Spans: ids(t, spans)}
 	via := ""
 	for i := tr.Parent[last]; i != tree.None && i != l.visits[last].previous; i = tr.Parent[i] {
@@ -168,6 +177,7 @@ func (l *loopDetector) explain(t Trace, last int32) Fault {
 			break
 		}
 	}
+
 	repeats := l.visits[last].repeats
 	switch tr.Spans[last].Kind {
 	case tree.Server:

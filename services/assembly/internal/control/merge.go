@@ -30,6 +30,7 @@ func MergeFaults(lists ...[]*assemblyv1.ControlFault) MergedFaults {
 		if f.GetFirstTime().AsTime().Before(merged.GetFirstTime().AsTime()) {
 			merged.FirstTime = f.GetFirstTime()
 		}
+
 		merged.Count += f.GetCount()
 		for _, t := range f.GetTraceIds() {
 			if len(merged.GetTraceIds()) < maxExamples && !slices.Contains(merged.GetTraceIds(), t) {
@@ -37,6 +38,7 @@ func MergeFaults(lists ...[]*assemblyv1.ControlFault) MergedFaults {
 			}
 		}
 	}
+
 	all := make(MergedFaults, 0, len(known))
 	for _, f := range known {
 		all = append(all, f)
@@ -82,6 +84,7 @@ func (mf MergedFaults) List(q Query) (page []*assemblyv1.ControlFault, next stri
 			last := sortKeyOf(page[len(page)-1])
 			return page, fmt.Sprintf("%d-%x", last.last, last.digest), nil
 		}
+
 		page = append(page, f)
 	}
 	return page, "", nil

@@ -44,6 +44,7 @@ func (ot *OrphanTracker) Watch(t id.Trace, orphans []Orphan, now time.Time) {
 		ot.Dropped++
 		return
 	}
+
 	deadline := now.Add(ot.timeout)
 	ot.tracked[t] = &orphanedTrace{orphans, deadline}
 	ot.checks = append(ot.checks, scheduledCheck{t, deadline})
@@ -75,10 +76,12 @@ func (ot *OrphanTracker) Expire(now time.Time) []Fault {
 			continue
 		}
 		delete(ot.tracked, t)
+
 		for _, o := range w.orphans {
 			faults = append(faults, o.fault(t, ot.timeout))
 		}
 	}
+
 	ot.checks = slices.Delete(ot.checks, 0, n)
 	return faults
 }

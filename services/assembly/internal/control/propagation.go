@@ -86,6 +86,7 @@ func (d *PropagationDetector) WantsCall(to string, start, end uint64, now time.T
 		if len(d.callees) >= maxCallees {
 			return false
 		}
+
 		window = &callee{}
 		window.begin(now)
 		d.callees[to] = window
@@ -153,6 +154,7 @@ func (c *callee) shrink() (cut bool) {
 func (d *PropagationDetector) Detect(now time.Time) []Fault {
 	var faults []Fault
 	defer d.updateRange()
+
 	for name, c := range d.callees {
 		if now.Before(time.Unix(0, int64(c.to)).Add(d.closeDelay)) {
 			continue
@@ -161,6 +163,7 @@ func (d *PropagationDetector) Detect(now time.Time) []Fault {
 			delete(d.callees, name)
 			continue
 		}
+
 		faults = d.evaluate(name, c, faults)
 		c.begin(now)
 	}
@@ -176,6 +179,7 @@ func (d *PropagationDetector) evaluate(name string, c *callee, faults []Fault) [
 	for i := range c.calls {
 		only[i] = c.match(&c.calls[i], inside)
 	}
+
 	for i := range c.calls {
 		call, r := &c.calls[i], only[i]
 		key := pair{call.Client, name}
@@ -226,6 +230,7 @@ func (d *PropagationDetector) add(p pair, evidence float64) bool {
 	if _, ok := d.score[p]; !ok && len(d.score) >= maxPairs {
 		return false
 	}
+
 	d.score[p] = min(sum, alarm)
 	return sum >= alarm
 }

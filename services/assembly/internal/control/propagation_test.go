@@ -26,6 +26,7 @@ func (t traffic) simulate(seed uint64, windows int) int {
 	s := NewPropagationDetector(testCloseDelay)
 	now, faults := noon(), 0
 	s.AddCall("price", Call{Client: "cart"}, now) // opens the first window
+
 	request := func(at time.Time, length time.Duration, path string) {
 		if t.lateEnd {
 			at, length = at.Truncate(time.Millisecond), t.length+time.Microsecond
@@ -45,6 +46,7 @@ func (t traffic) simulate(seed uint64, windows int) int {
 				request(at, t.length/10, t.path)
 			}
 		}
+
 		now = end.Add(testCloseDelay)
 		faults += len(s.Detect(now))
 	}
@@ -85,6 +87,7 @@ func TestPropagationAlarmClearsOnRecovery(t *testing.T) {
 	}
 	require.True(t, s.add(key, 0.9))
 	require.False(t, s.add(key, -1.8))
+
 	for range 10 {
 		s.add(key, -1.8)
 	}
@@ -98,10 +101,12 @@ func TestFullWindowIsShortened(t *testing.T) {
 		s.AddCall("price", Call{Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())}, noon())
 		s.AddRequest(Request{Service: "x", Address: "price", Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())})
 	}
+
 	c := s.callees["price"]
 	require.LessOrEqual(t, len(c.calls), maxWindowSpans)
 	require.Equal(t, len(c.calls), len(c.requests), "each call still has its request")
 	require.NotEmpty(t, c.calls)
+
 	for i := range 2 * maxCallees {
 		s.AddCall(string(rune('a'+i)), Call{}, noon())
 	}

@@ -93,10 +93,12 @@ func (b *FaultRegistry) Add(f *Fault, now time.Time) {
 	if now.After(r.LastTime.AsTime()) { // ignore backward clock steps
 		r.LastTime = timestamppb.New(now)
 	}
+
 	r.Detail, r.SpanIds = truncate.Valid(f.Detail, maxText), nil
 	for _, s := range f.Spans {
 		r.SpanIds = append(r.SpanIds, s.String())
 	}
+
 	example := f.Trace.String()
 	others := slices.DeleteFunc(r.TraceIds, func(t string) bool { return t == example })
 	r.TraceIds = slices.Insert(others, 0, example)
@@ -115,6 +117,7 @@ func (b *FaultRegistry) allocateSlot() int {
 	if len(b.entries) < b.capacity {
 		return len(b.entries)
 	}
+
 	oldest := b.recent.Remove(b.recent.Back()).(*entry)
 	delete(b.entries, oldest.key)
 	return oldest.slot
@@ -145,6 +148,7 @@ func (b *FaultRegistry) List(q Query) (page []*assemblyv1.ControlFault, next str
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	last := uint64(0)
 	for e := b.recent.Front(); e != nil; e = e.Next() {
 		r := e.Value.(*entry)
@@ -154,6 +158,7 @@ func (b *FaultRegistry) List(q Query) (page []*assemblyv1.ControlFault, next str
 		if len(page) == q.Limit {
 			return page, strconv.FormatUint(last, 10), nil
 		}
+
 		page, last = append(page, proto.CloneOf(r.ControlFault)), r.sequence
 	}
 	return page, "", nil
@@ -191,6 +196,7 @@ func (b *FaultRegistry) Changes() ([]SavedFault, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encode control fault: %w", err)
 		}
+
 		all = append(all, SavedFault{uint64(slot), data})
 	}
 	clear(b.changed)
@@ -209,6 +215,7 @@ func (b *FaultRegistry) Restore(saved []SavedFault) error {
 		if err := proto.Unmarshal(s.Data[n:], r.ControlFault); err != nil {
 			return fmt.Errorf("decode control fault %d: %w", s.Slot, err)
 		}
+
 		r.sequence = sequence
 		r.key = faultKey{Cause(r.GetCause()), Location{r.GetClientId(), r.GetServiceId(), r.GetOperation()}}
 		rows = append(rows, r)
@@ -216,6 +223,7 @@ func (b *FaultRegistry) Restore(saved []SavedFault) error {
 	slices.SortFunc(rows, func(x, y *entry) int { return cmp.Compare(x.sequence, y.sequence) })
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for _, r := range rows {
 		b.pushFront(r)
 		b.reports = r.sequence

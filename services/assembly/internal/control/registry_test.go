@@ -61,6 +61,7 @@ func TestRegistryFilters(t *testing.T) {
 	b.Add(faultAt("cart", 1), noon())
 	b.Add(&Fault{Cause: LateError, Location: Location{Service: "edge"}}, noon().Add(time.Minute))
 	b.Add(&Fault{Cause: ContextDropped, Location: Location{Service: "mail"}}, noon().Add(2*time.Minute))
+
 	for want, q := range map[string]Query{
 		"mail edge cart": {},
 		"edge cart":      {Service: "edge"},
@@ -73,6 +74,7 @@ func TestRegistryFilters(t *testing.T) {
 		page, _ := mustList(t, b, q)
 		require.Equal(t, want, services(page))
 	}
+
 	_, _, err := b.List(Query{Cursor: "x", Limit: 1})
 	require.ErrorIs(t, err, ErrCursor)
 	require.ErrorContains(t, err, `expected a sequence number, got "x"`)
@@ -85,11 +87,13 @@ func TestPaginationWithRecurringFaults(t *testing.T) {
 		for _, name := range rapid.SliceOfN(names, 1, 30).Draw(t, "before") {
 			b.Add(faultAt(name, 1), noon())
 		}
+
 		stayed := map[string]bool{}
 		all, _ := mustList(t, b, Query{Limit: 100})
 		for _, f := range all {
 			stayed[f.GetService()] = true
 		}
+
 		seen := map[string]int{}
 		for cursor, more := "", true; more; more = cursor != "" {
 			var page []*assemblyv1.ControlFault
@@ -102,9 +106,11 @@ func TestPaginationWithRecurringFaults(t *testing.T) {
 				delete(stayed, again)
 			}
 		}
+
 		for name, n := range seen {
 			require.Equal(t, 1, n, name)
 		}
+
 		for name := range stayed {
 			require.Contains(t, seen, name)
 		}
@@ -117,6 +123,7 @@ func TestRegistryRestore(t *testing.T) {
 		save := func() {
 			changed, err := b.Changes()
 			require.NoError(t, err)
+
 			for _, s := range changed {
 				disk[s.Slot] = s.Data
 			}
@@ -126,8 +133,10 @@ func TestRegistryRestore(t *testing.T) {
 				b.Add(faultAt(fmt.Sprint(n), byte(n)), noon())
 			}
 			save()
+
 			again := NewFaultRegistry(10)
 			var saved []SavedFault
+
 			for slot, row := range disk {
 				saved = append(saved, SavedFault{slot, row})
 			}
@@ -136,9 +145,11 @@ func TestRegistryRestore(t *testing.T) {
 			got, _ := mustList(t, again, Query{Limit: 100})
 			require.LessOrEqual(t, len(got), 10)
 			require.Equal(t, len(want), len(got))
+
 			for i := range want {
 				require.True(t, proto.Equal(want[i], got[i]))
 			}
+
 			b = again
 		}
 	})
@@ -152,6 +163,7 @@ func TestRegistryTruncatesAtRuneBoundary(t *testing.T) {
 	page, _ := mustList(t, b, Query{})
 	require.Equal(t, "a"+strings.Repeat("ü", maxText/2-1), page[0].GetService())
 	require.Empty(t, page[0].GetOperation())
+
 	changed, err := b.Changes()
 	require.NoError(t, err)
 	require.Len(t, changed, 1)

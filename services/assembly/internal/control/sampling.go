@@ -39,6 +39,7 @@ func checkThresholds(t Trace, faults []Fault) []Fault {
 		if len(s) == 0 || bytes.Equal(s, state) { // most traces have a single tracestate
 			continue
 		}
+
 		state, current = s, parseSampling(s)
 		switch {
 		case !current.hasRandomness:
@@ -63,6 +64,7 @@ func conflict(t Trace, cause Cause, a, b int32, reason string) Fault {
 		f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, reason)
 		return f
 	}
+
 	f.Client, f.Spans = t.ServiceID(a), ids(t, []int32{a, b})
 	f.Detail = fmt.Sprintf("%s %s and %s %s: %s", f.Client, t.Name(a), f.Service, f.Operation, reason)
 	return f
@@ -86,6 +88,7 @@ func parseSampling(state []byte) (s sampling) {
 			field, ot, _ = bytes.Cut(ot, []byte{';'})
 			key, value, _ := bytes.Cut(bytes.TrimSpace(field), []byte{':'})
 			v, good := parseHex(value)
+
 			switch string(key) {
 			case "th":
 				s.t, s.hasThreshold = threshold.Threshold(v), good

@@ -37,8 +37,10 @@ func TestEventsApplyOnceInOrder(t *testing.T) {
 			if err == nil {
 				taken[e]++
 			}
+
 			s = next
 		}
+
 		for e := EventSample; e <= EventTerminate; e++ {
 			require.LessOrEqual(t, taken[e], 1)
 			require.Equal(t, s >= State(e), taken[e] == 1)

@@ -42,6 +42,7 @@ func trace(spans ...span) *fakeTrace {
 	m := &fakeTrace{spans: spans}
 	binary.BigEndian.PutUint64(m.id[:], 7)
 	binary.BigEndian.PutUint64(m.id[8:], 0x00800000_00000000) // randomness at the midpoint of its range
+
 	services := map[string]int32{}
 	var in []tree.Span
 	for i, s := range spans {
@@ -51,12 +52,14 @@ func trace(spans ...span) *fakeTrace {
 		if s.start == 0 && s.end == 0 {
 			s.start, s.end = uint64(1000+i), uint64(1_000_000-i)
 		}
+
 		t := tree.Span{Start: s.start * 1e6, End: s.end * 1e6, Service: services[s.service], Kind: s.kind, Error: s.failed}
 		binary.BigEndian.PutUint64(t.ID[:], uint64(i+1))
 		binary.BigEndian.PutUint64(t.Parent[:], uint64(s.parent))
 		in = append(in, t)
 		m.names, m.states = append(m.names, []byte(s.name)), append(m.states, []byte(s.state))
 	}
+
 	m.tree = new(tree.Builder).Build(in)
 	return m
 }

@@ -82,6 +82,7 @@ func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]De
 	if err == nil {
 		return decided, nil
 	}
+
 	decided, localErr := dc.decideProvisionally(ctx, dc.cfg.Now(), traces)
 	if decided == nil {
 		return nil, errors.Join(err, localErr)
@@ -123,12 +124,14 @@ func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]D
 		if dc.lastErr == nil {
 			dc.outageStart = now
 		}
+
 		dc.backoff = min(max(2*dc.backoff, minBackoff), MaxBackoff)
 		dc.retryAt = dc.cfg.Now().Add(dc.backoff)
 		dc.cfg.Failures.Add(ctx, 1)
 		dc.lastErr = err
 		return nil, err
 	}
+
 	dc.backoff, dc.lastErr = 0, nil
 	return decided, nil
 }
@@ -146,6 +149,7 @@ func (dc *Decider) Recall(ctx context.Context, stored tracestore.Getter, t model
 	if err != nil {
 		return nil, err
 	}
+
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
 	if state := view.Upstream(); state.HasThreshold {
 		d.Threshold = state.Threshold.String()

@@ -41,6 +41,7 @@ func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error
 	defer cancel()
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentCalls)
+
 	for owner, b := range batches {
 		if len(b.outcomes) > 0 {
 			group.Go(func() error { return b.submit(tenant.NewContext(ctx, owner)) })
@@ -63,6 +64,7 @@ func (b *earlyBatch) add(t *livetraces.Trace, now time.Time) {
 	if !certain {
 		return
 	}
+
 	q, at := &b.proposals, slices.Index(b.outcomes, o)
 	if at < 0 {
 		at, b.outcomes = len(b.outcomes), append(b.outcomes, o)
@@ -70,6 +72,7 @@ func (b *earlyBatch) add(t *livetraces.Trace, now time.Time) {
 			Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: o.Policy, Reason: o.Reason, Threshold: o.Threshold.String(),
 		})
 	}
+
 	q.TraceIds, q.OutcomeIndexes = append(q.TraceIds, t.ID[:]...), append(q.OutcomeIndexes, uint32(at))
 	q.StartSeconds = append(q.StartSeconds, t.StartSeconds())
 }
@@ -81,6 +84,7 @@ func (b *earlyBatch) submit(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("keep %d traces early: %w", len(b.proposals.GetOutcomeIndexes()), err)
 	}
+
 	p.outdated = resp.GetEpoch() != p.epoch
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 // threshold.Randomness.Follow). Traces kept only for their link do not count against budgets.
 func (p *proposer) fetchLinked(ctx context.Context, traces []*livetraces.Trace) error {
 	clear(p.linked)
+
 	req := new(samplingv1.BatchGetDecisionsRequest)
 	followers := make(map[string][]id.Trace)
 	for _, t := range traces {
@@ -26,16 +27,19 @@ func (p *proposer) fetchLinked(ctx context.Context, traces []*livetraces.Trace) 
 			if followers[text] == nil {
 				req.TraceIds = append(req.TraceIds, text)
 			}
+
 			followers[text] = append(followers[text], t.ID)
 		}
 	}
 	if len(req.GetTraceIds()) == 0 {
 		return nil
 	}
+
 	resp, err := p.sampling.BatchGetDecisions(ctx, req)
 	if err != nil {
 		return fmt.Errorf("read decisions on %d linked traces: %w", len(req.GetTraceIds()), err)
 	}
+
 	for _, d := range resp.GetDecisions() {
 		for _, t := range followers[d.GetTraceId()] {
 			p.linked[t] = d
@@ -60,6 +64,7 @@ func (p *proposer) applyLink(t *livetraces.Trace, o policy.Outcome) policy.Outco
 	if !t.Follows || dropped {
 		return o
 	}
+
 	d := p.linked[t.ID]
 	if th, _ := threshold.Parse(d.GetThreshold()); !o.Matched || th < o.Threshold {
 		o = policy.Outcome{Matched: true, Threshold: th, Policy: d.GetPolicy(), Keep: th.Keeps(t.Randomness), Reason: "follows the linked trace"}

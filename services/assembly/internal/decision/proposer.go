@@ -138,6 +138,7 @@ func (p *proposer) propose(ctx context.Context, now time.Time, traces []*livetra
 	if err != nil {
 		return nil, err
 	}
+
 	decided := p.localResults(traces)
 	if err := applyEarlier(decided, resp.GetEarlier()); err != nil {
 		return nil, err
@@ -146,6 +147,7 @@ func (p *proposer) propose(ctx context.Context, now time.Time, traces []*livetra
 	if err := p.upgrade(ctx, decided); err != nil {
 		return nil, err
 	}
+
 	p.outdated = resp.GetEpoch() != p.epoch
 	return decided, nil
 }
@@ -165,6 +167,7 @@ func applyEarlier(decided []DecidedTrace, earlier []*samplingv1.EarlierDecision)
 		if int(e.GetIndex()) >= len(decided) || e.GetDecision().GetVerdict() == samplingv1.Verdict_VERDICT_UNSPECIFIED {
 			return fmt.Errorf("invalid earlier decision: index %d, verdict %v, %d traces proposed", e.GetIndex(), e.GetDecision().GetVerdict(), len(decided))
 		}
+
 		r := &decided[e.GetIndex()]
 		r.Proposed, r.Decision = r.Decision, e.GetDecision()
 	}
@@ -204,10 +207,12 @@ func (p *proposer) upgrade(ctx context.Context, decided []DecidedTrace) error {
 	if len(late) == 0 {
 		return nil
 	}
+
 	resp, err := p.sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: upgrades})
 	if err != nil {
 		return err
 	}
+
 	upgraded := make([]DecidedTrace, len(late))
 	for i, at := range late {
 		keep := proto.CloneOf(decided[at].Proposed)
@@ -217,6 +222,7 @@ func (p *proposer) upgrade(ctx context.Context, decided []DecidedTrace) error {
 	if err := applyEarlier(upgraded, resp.GetEarlier()); err != nil {
 		return err
 	}
+
 	for i, at := range late {
 		decided[at].Decision = upgraded[i].Decision
 	}
@@ -228,20 +234,24 @@ func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
 	if slices.Equal(p.evaluated, traces) && p.proposals.Epoch == p.epoch {
 		return
 	}
+
 	p.evaluated = append(p.evaluated[:0], traces...)
 	p.traces, p.spans = p.traces[:0], p.spans[:0]
 	for _, t := range traces {
 		p.spans = append(p.spans, policySpans{t, p, rootOf(t)})
 	}
+
 	q := &p.proposals
 	q.Epoch, q.Outcomes = p.epoch, q.Outcomes[:0]
 	q.TraceIds, q.OutcomeIndexes, q.StartSeconds = q.TraceIds[:0], q.OutcomeIndexes[:0], q.StartSeconds[:0]
+
 	for i, t := range traces {
 		p.traces = append(p.traces, policy.Summarize(t.ID, &p.spans[i]))
 		if t.Linked {
 			p.follow(t, &p.traces[i])
 		}
 	}
+
 	p.outcomes = p.set.Evaluate(&p.memory, now, p.traces)
 	clear(p.outcomeIndex)
 	p.decisions = p.decisions[:0]
@@ -249,6 +259,7 @@ func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
 	if p.keepOpenedBefore != nil {
 		keepBefore = p.keepOpenedBefore()
 	}
+
 	for i, t := range traces {
 		q.TraceIds = append(q.TraceIds, t.ID[:]...)
 		o := p.outcomes[i]
@@ -261,6 +272,7 @@ func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
 		if t.EarlyReason != "" {
 			o.Reason = strings.ToValidUTF8(o.Reason[:min(len(o.Reason), maxReasonBytes-len(t.EarlyReason))], "") + t.EarlyReason
 		}
+
 		q.OutcomeIndexes = append(q.OutcomeIndexes, p.intern(evaluation{o, t.Completeness()}))
 		q.StartSeconds = append(q.StartSeconds, t.StartSeconds())
 	}
@@ -273,10 +285,12 @@ func (p *proposer) intern(o evaluation) uint32 {
 	if len(p.decisions) > 0 && o == p.last {
 		return p.lastIndex
 	}
+
 	at, known := p.outcomeIndex[o]
 	if p.last, p.lastIndex = o, at; known {
 		return at
 	}
+
 	at = uint32(len(p.decisions))
 	p.outcomeIndex[o], p.lastIndex = at, at
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Policy: o.Policy, Reason: o.Reason, Epoch: p.epoch, Completeness: o.completeness}
@@ -286,6 +300,7 @@ func (p *proposer) intern(o evaluation) uint32 {
 	if o.Keep {
 		d.Verdict, d.AdjustedCount = samplingv1.Verdict_VERDICT_KEEP, o.Threshold.AdjustedCount()
 	}
+
 	p.decisions = append(p.decisions, d)
 	p.proposals.Outcomes = append(p.proposals.Outcomes, &samplingv1.Outcome{
 		Verdict: d.Verdict, Policy: d.Policy, Reason: d.Reason, Threshold: d.Threshold, Completeness: d.Completeness,

@@ -34,6 +34,7 @@ func (dc *Decider) decideProvisionally(ctx context.Context, now time.Time, trace
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, decided...)
 	}
 	return all, nil
@@ -57,10 +58,12 @@ func (dc *Decider) decideLocally(ctx context.Context, p *proposer, now time.Time
 		p.setPolicies(&samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{keepAll}})
 		p.outdated = true
 	}
+
 	keys := make([]model.TraceKey, len(traces))
 	for i, t := range traces {
 		keys[i] = t.Key()
 	}
+
 	stored, err := dc.cfg.Store.PrefetchCommitted(ctx, keys)
 	if err != nil {
 		return nil, err
@@ -77,8 +80,10 @@ func (dc *Decider) decideLocally(ctx context.Context, p *proposer, now time.Time
 			r.Proposed, r.Decision = r.Decision, known
 			continue
 		}
+
 		r.Provisional = p.encodeProposal(i)
 	}
+
 	p.evaluated = nil
 	return decided, nil
 }
@@ -94,6 +99,7 @@ func (p *proposer) encodeProposal(i int) []byte {
 	if one.Outcomes[0].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 		one.Kind = samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE
 	}
+
 	b, _ := proto.Marshal(one) // the strings come from a valid message
 	return b
 }
@@ -105,11 +111,13 @@ func (dc *Decider) reconcile(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		dc.unreconciled = len(waiting) > 0
 		byTenant := map[string][]tracestore.Provisional{}
 		for _, w := range waiting {
 			byTenant[w.Tenant] = append(byTenant[w.Tenant], w)
 		}
+
 		for owner, own := range byTenant {
 			if err := dc.reconcileTenant(tenant.NewContext(ctx, owner), own); err != nil {
 				return err
@@ -125,6 +133,7 @@ func (dc *Decider) reconcileTenant(ctx context.Context, waiting []tracestore.Pro
 	if err != nil {
 		return err
 	}
+
 	for _, q := range all {
 		if err := dc.submitProvisional(ctx, q); err != nil {
 			return err
@@ -146,11 +155,13 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 		completeness              samplingv1.Completeness
 	}
 	proposals, outcomes := make(map[groupKey]*samplingv1.Proposals), make(map[outcome]uint32)
+
 	for _, w := range waiting {
 		one := new(samplingv1.Proposals)
 		if err := proto.Unmarshal(w.Proposal, one); err != nil {
 			return nil, fmt.Errorf("read provisional decision on trace %s: %w", w.Trace, err)
 		}
+
 		group := groupKey{one.GetEpoch(), one.GetKind()}
 		q := proposals[group]
 		if q == nil {
@@ -158,6 +169,7 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 			proposals[group] = q
 			all = append(all, q)
 		}
+
 		o := one.GetOutcomes()[0]
 		key := outcome{group, o.GetVerdict(), o.GetPolicy(), o.GetReason(), o.GetThreshold(), o.GetCompleteness()}
 		at, known := outcomes[key]
@@ -165,6 +177,7 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 			at = uint32(len(q.Outcomes))
 			outcomes[key], q.Outcomes = at, append(q.Outcomes, o)
 		}
+
 		q.OutcomeIndexes, q.StartSeconds = append(q.OutcomeIndexes, at), append(q.StartSeconds, one.GetStartSeconds()...)
 		q.TraceIds = append(q.TraceIds, w.Trace[:]...)
 	}
@@ -176,6 +189,7 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals) error {
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	resp, err := dc.cfg.Sampling.Decide(call, &samplingv1.DecideRequest{Proposals: q})
 	if err != nil {
 		return fmt.Errorf("reconcile %d provisional decisions: %w", len(q.GetOutcomeIndexes()), err)
@@ -187,10 +201,12 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		if int(at) >= len(q.GetOutcomeIndexes()) {
 			return fmt.Errorf("reconcile provisional decisions: index %d out of range for %d proposals", at, len(q.GetOutcomeIndexes()))
 		}
+
 		r := control.DecisionInfo{Provisional: true, Final: ControlVerdict(e.GetDecision()), Proposed: control.Drop}
 		if q.GetOutcomes()[q.GetOutcomeIndexes()[at]].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 			r.Proposed = control.Keep
 		}
+
 		t := id.Trace(q.GetTraceIds()[16*at:])
 		if cause, detail := r.Conflict(); cause != "" {
 			dc.cfg.ReportFault(control.Fault{Tenant: tenant.FromContext(ctx), Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
@@ -199,6 +215,7 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 			kept, decisions = append(kept, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t}), append(decisions, e.GetDecision())
 		}
 	}
+
 	stored, err := dc.cfg.Store.PrefetchCommitted(ctx, kept)
 	if err != nil {
 		return err
@@ -212,8 +229,10 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		if err != nil {
 			return err
 		}
+
 		amended = append(amended, f)
 	}
+
 	traces := make([]model.TraceKey, len(q.GetOutcomeIndexes()))
 	for i := range traces {
 		traces[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: id.Trace(q.GetTraceIds()[16*i:])}
@@ -230,6 +249,7 @@ func amend(ctx context.Context, stored tracestore.Getter, t model.TraceKey, d *s
 	if len(view.Entries) == 0 { // corrupt spans
 		return tracestore.Fragment{}, tracestore.ErrNotFound
 	}
+
 	state := model.SamplingState(t.ID, view.Upstream(), d)
 	state.Preserve = false // the stored threshold was provisional
 	spans := model.Encode(new(otlp.Writer), view.Sources, view.Entries, state)

@@ -36,6 +36,7 @@ func (r *trafficReport) observe(p *proposer) {
 		if c.root < 0 {
 			continue
 		}
+
 		root := &c.Entries[c.root]
 		service, operation := c.Service(c.root), c.Parts[root.Part].Batch.View.BytesOf(root.Name)
 		r.key = append(append(append(r.key[:0], service...), 0x1f), operation...)
@@ -44,6 +45,7 @@ func (r *trafficReport) observe(p *proposer) {
 			if len(r.roots) >= maxRoots {
 				continue
 			}
+
 			t = &samplingv1.RootTraffic{Service: service, Operation: string(operation)}
 			r.roots[string(r.key)] = t
 		}
@@ -70,6 +72,7 @@ func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p 
 		clear(r.roots)
 		r.since, r.unacked = now, m
 	}
+
 	resp, err := p.sampling.ReportTraffic(ctx, r.unacked)
 	if code := status.Code(err); code == codes.InvalidArgument || code == codes.ResourceExhausted {
 		r.unacked = nil // a retry would be rejected too
@@ -77,6 +80,7 @@ func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p 
 	if err != nil {
 		return err
 	}
+
 	r.unacked, p.memory.Share = nil, resp.GetBudgetFraction()
 	p.outdated = p.outdated || resp.GetEpoch() != p.epoch
 	return nil

@@ -32,6 +32,7 @@ func (s *shadowSet) update(m *samplingv1.PolicySet) *shadowSet {
 	if s != nil && s.message.GetEtag() == m.GetEtag() && proto.Equal(s.message, m) {
 		return s
 	}
+
 	set, _ := policy.Compile(m)
 	return &shadowSet{message: m, set: set, counts: make(map[verdictPair]*samplingv1.ShadowCount)}
 }
@@ -41,6 +42,7 @@ func (s *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Tra
 	if s == nil {
 		return
 	}
+
 	s.memory.Share = p.memory.Share // otherwise every replica would spend the entire budget
 	for i, o := range s.set.Evaluate(&s.memory, now, p.traces) {
 		active := &p.outcomes[i]
@@ -62,6 +64,7 @@ func (s *shadowSet) drain() []*samplingv1.ShadowCount {
 	if s == nil {
 		return nil
 	}
+
 	list := make([]*samplingv1.ShadowCount, 0, len(s.counts))
 	for _, c := range s.counts {
 		list = append(list, c)

@@ -35,20 +35,24 @@ func Simulate(set *samplingv1.PolicySet, traces []*livetraces.Trace, now time.Ti
 			ends[t] = max(ends[t], t.Entries[i].Start, t.Entries[i].End)
 		}
 	}
+
 	traces = slices.SortedStableFunc(slices.Values(traces), func(a, b *livetraces.Trace) int { return cmp.Compare(ends[a], ends[b]) })
 	s := &simulator{
 		proposer: newProposer(nil, tenant.Default, now), policies: activeAt(set, now),
 		controller: budget.NewController(nil, now), now: now, decided: map[id.Trace]*samplingv1.Decision{},
 	}
 	s.proposer.setPolicies(s.policies)
+
 	round := func(i int) uint64 { return (ends[traces[i]] - ends[traces[0]]) / uint64(simulationStep) }
 	from := 0
 	for i := range traces {
 		if steps := round(i) - round(from); steps > 0 {
 			s.decideRound(traces[from:i])
+
 			for range min(steps, uint64(reportIdleTimeout/simulationStep)) {
 				s.step()
 			}
+
 			from = i
 		}
 	}
@@ -80,6 +84,7 @@ func (s *simulator) decideRound(traces []*livetraces.Trace) {
 	}
 	s.decide(independent)
 	clear(s.proposer.linked)
+
 	for _, t := range followers {
 		target, _ := t.LinkTarget()
 		s.proposer.linked[t.ID] = s.decided[target]
@@ -89,6 +94,7 @@ func (s *simulator) decideRound(traces []*livetraces.Trace) {
 
 func (s *simulator) decide(traces []*livetraces.Trace) {
 	s.proposer.evaluate(s.now, traces)
+
 	for _, d := range s.proposer.localResults(traces) {
 		s.decided[d.Trace.ID] = d.Decision
 	}

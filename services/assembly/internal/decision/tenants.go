@@ -35,6 +35,7 @@ func (dc *Decider) proposerOf(owner string, now time.Time) *proposer {
 		if len(dc.proposers) >= maxTenants {
 			delete(dc.proposers, dc.leastRecentlyUsed().tenant)
 		}
+
 		p = newProposer(dc.cfg.Sampling, owner, now)
 		p.keepOpenedBefore = dc.cfg.KeepOpenedBefore
 		dc.proposers[owner] = p
@@ -44,6 +45,7 @@ func (dc *Decider) proposerOf(owner string, now time.Time) *proposer {
 		p.outdated = true
 		p.report.since = now
 	}
+
 	p.lastUsed = now
 	return p
 }
@@ -91,6 +93,7 @@ func (dc *Decider) proposeByTenant(ctx context.Context, now time.Time, traces []
 	decided := make([][]DecidedTrace, len(batches))
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentCalls)
+
 	for i, b := range batches {
 		group.Go(func() (err error) {
 			decided[i], err = b.proposer.propose(tenant.NewContext(ctx, b.proposer.tenant), now, b.traces)
@@ -100,6 +103,7 @@ func (dc *Decider) proposeByTenant(ctx context.Context, now time.Time, traces []
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+
 	for _, b := range batches { // until now, a retry had to reuse the outcomes of every tenant
 		b.proposer.evaluated = nil
 	}
@@ -110,9 +114,11 @@ func (dc *Decider) proposeByTenant(ctx context.Context, now time.Time, traces []
 func (dc *Decider) ReportTraffic(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	now := dc.cfg.Now()
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentCalls)
+
 	for owner, p := range dc.proposers {
 		if now.Sub(p.lastUsed) <= reportIdleTimeout && p.report.due(now) {
 			group.Go(func() error { return p.report.send(tenant.NewContext(ctx, owner), now, dc.cfg.Node, p) })

@@ -36,8 +36,10 @@ func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, loca
 	if len(others) == 0 {
 		return nil, local()
 	}
+
 	peerCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	responses, errs := make([]A, len(others)), make([]error, len(others))
 	missing := MissingFrom(ctx)
 	var wg sync.WaitGroup
@@ -48,6 +50,7 @@ func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, loca
 		}
 		wg.Go(func() { responses[i], errs[i] = callPeer(peerCtx, p, o, remote) })
 	}
+
 	begin := time.Now()
 	err := local()
 	cause := errTimeout
@@ -66,6 +69,7 @@ func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, loca
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return nil, err
 	}
+
 	seen, results := []string{p.node}, responses[:0]
 	for i, a := range responses {
 		if errors.Is(errs[i], errSelf) {

@@ -70,6 +70,7 @@ func (r PartialRegistrar) RegisterService(service *grpc.ServiceDesc, impl any) {
 		desc.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
 			call, missing := WithMissing(ctx)
 			resp, err := m.Handler(srv, call, decode, interceptor)
+
 			for _, address := range missing.Addresses {
 				_ = grpc.SetHeader(ctx, metadata.Pairs(rpc.PartialHeader, address)) // fails only once headers are sent
 			}

@@ -81,6 +81,7 @@ func New(deps Deps) (*Peers, error) {
 	if deps.Members == nil {
 		return nil, nil
 	}
+
 	node, err := persistentName(deps)
 	return &Peers{members: deps.Members, dial: deps.Dial, log: deps.Log, now: deps.Now, node: node, departed: make(map[string]departure)}, err
 }
@@ -108,9 +109,11 @@ func (p *Peers) others() []*peer {
 	if p == nil {
 		return nil
 	}
+
 	addresses, _ := p.members.Addresses()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	unchanged := slices.EqualFunc(addresses, p.known, func(a string, o *peer) bool { return a == o.address })
 	if !unchanged {
 		p.update(addresses)
@@ -122,8 +125,10 @@ func (p *Peers) others() []*peer {
 			if slices.Contains(seen, *node) {
 				continue
 			}
+
 			seen = append(seen, *node)
 		}
+
 		others = append(others, o)
 	}
 	return others
@@ -139,6 +144,7 @@ func (p *Peers) update(addresses []string) {
 			p.known = append(p.known, p.connect(address))
 			continue
 		}
+
 		p.known = append(p.known, prev[at])
 		prev = slices.Delete(slices.Clone(prev), at, at+1)
 	}
@@ -181,6 +187,7 @@ func (p *Peers) ReportDeparted(ctx context.Context) {
 			delete(p.departed, node)
 			continue
 		}
+
 		addresses = append(addresses, d.address)
 	}
 	slices.Sort(addresses)
@@ -196,6 +203,7 @@ func (p *Peers) connect(address string) *peer {
 	if err != nil {
 		conn, closeConn = failedConn{err}, func() error { return nil }
 	}
+
 	o.client, o.closeConn = assemblyv1.NewPeerServiceClient(conn), closeConn
 	return o
 }
@@ -228,6 +236,7 @@ func (p *Peers) Close() error {
 	for _, o := range p.known {
 		errs = append(errs, o.closeConn())
 	}
+
 	p.known = nil
 	return errors.Join(errs...)
 }

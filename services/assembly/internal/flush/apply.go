@@ -34,6 +34,7 @@ func (fl *Flusher) applyDecision(ctx context.Context, r decision.DecidedTrace, c
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 		return o, fl.keep(ctx, r, &o, c)
 	}
+
 	late := false
 	if r.Proposed != nil { // a trace without an earlier decision cannot have been dropped
 		var err error
@@ -41,6 +42,7 @@ func (fl *Flusher) applyDecision(ctx context.Context, r decision.DecidedTrace, c
 			return o, err
 		}
 	}
+
 	o.Dropped, o.Reason, o.NewDropped = uint64(len(r.Trace.Entries)), checkpoint.ReasonSampledOut, !late
 	if late {
 		o.Reason = checkpoint.ReasonLateSampledOut
@@ -48,6 +50,7 @@ func (fl *Flusher) applyDecision(ctx context.Context, r decision.DecidedTrace, c
 			fl.cfg.LateErrors.Add(ctx, 1)
 		}
 	}
+
 	c.Dropped = append(c.Dropped, r.Trace.Key())
 	return o, nil
 }
@@ -59,6 +62,7 @@ func (fl *Flusher) keep(ctx context.Context, r decision.DecidedTrace, o *checkpo
 	if fl.loaded != t { // may still be loaded from inspect
 		fl.load(t)
 	}
+
 	m := mergeResult{view: &fl.view, fresh: t.Entries}
 	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.Provisional != nil
 	key, stored, err := fl.storageKey(ctx, t, c.Time)
@@ -77,27 +81,32 @@ func (fl *Flusher) keep(ctx context.Context, r decision.DecidedTrace, o *checkpo
 			return err
 		}
 	}
+
 	o.Kept = uint64(len(m.fresh) - m.replaced)
 	o.Duplicates += uint64(m.copies)
 	o.Conflicting += uint64(m.conflicting)
 	if fl.cfg.Forwarder != nil {
 		o.Forwarded = uint64(len(m.fresh))
 	}
+
 	conflicting := uint32(o.Conflicting)
 	if len(m.fresh) == 0 {
 		c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Conflicting: conflicting})
 		return nil
 	}
 	fl.cfg.SpanMetrics.OfferExemplars(t.Key(), t.Failed)
+
 	upstream := m.view.Upstream() // includes stored spans, so that late spans get the same randomness
 	if t.Follows && stored == nil {
 		upstream.Randomness, upstream.HasRandomness = t.Randomness, true
 	}
+
 	state := model.SamplingState(t.ID, upstream, r.Decision)
 	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
 	if spans.Request = fl.retain(spans.Request); len(spans.Request) > fl.cfg.RoundBytes {
 		fl.out = otlp.Writer{} // release its equally large buffer
 	}
+
 	summary := model.Summarize(key.ID, m.view, phase, r.Decision)
 	summary.Proto.Provisional = provisional
 	summary.SetClocks(fl.cfg.Clocks.Get(t.Tenant), stored, m.view, c.Time)

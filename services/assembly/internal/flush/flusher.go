@@ -176,9 +176,11 @@ func (fl *Flusher) flushDue(ctx context.Context) error {
 		if err := fl.persist(ctx, fl.uncommitted); err != nil {
 			return err
 		}
+
 		fl.uncommitted = nil
 	}
 	fl.cfg.Decider.Reconcile(ctx)
+
 	for {
 		r, more, err := fl.decide(ctx)
 		if len(r.decided) == 0 && fl.cfg.Ledger.Idle() {
@@ -209,6 +211,7 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 		fl.encoded = nil
 	}
 	fl.selection.reset()
+
 	for !fl.roundFull() {
 		traces := fl.nextBatch()
 		if len(traces) == 0 && !fl.closeDue() {
@@ -219,6 +222,7 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 			return r, false, err
 		}
 	}
+
 	for traces := range slices.Chunk(fl.selection.followers, fl.cfg.BatchTraces) {
 		if err := fl.decideBatch(ctx, r, traces); err != nil {
 			fl.inspect(fl.selection.followers)
@@ -326,6 +330,7 @@ func (fl *Flusher) addToRound(ctx context.Context, r *round, decided []decision.
 		return err
 	}
 	defer func() { fl.stored = nil }()
+
 	for _, d := range decided {
 		o, err := fl.applyDecision(ctx, d, &r.commit)
 		if err != nil {
@@ -334,6 +339,7 @@ func (fl *Flusher) addToRound(ctx context.Context, r *round, decided []decision.
 		if d.Provisional != nil {
 			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Tenant: d.Trace.Tenant, Trace: d.Trace.ID, Proposal: d.Provisional})
 		}
+
 		r.decided, r.traces, r.outcomes = append(r.decided, d), append(r.traces, d.Trace), append(r.outcomes, o)
 	}
 	return nil
@@ -344,6 +350,7 @@ func (fl *Flusher) commit(ctx context.Context, r *round) error {
 	r.done = fl.cfg.Ledger.Apply(&r.commit, r.outcomes)
 	fl.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
 	fl.detectControlFaults(r.decided, r.outcomes, &r.commit)
+
 	for i, t := range r.traces {
 		if t.Quality != nil {
 			fl.quality.Get(t.Tenant).record(t.Quality, &r.outcomes[i])
@@ -368,6 +375,7 @@ func (fl *Flusher) persist(ctx context.Context, r *round) error {
 		if err := fl.cfg.Forwarder.Append(context.Background(), r.commit.Fragments); err != nil {
 			return err
 		}
+
 		r.forwarded = true
 	}
 	if err := fl.cfg.Store.Commit(ctx, &r.commit); err != nil {

@@ -29,6 +29,7 @@ func (fl *Flusher) inspect(traces []*livetraces.Trace) {
 		if t.Inspected {
 			continue
 		}
+
 		t.Inspected = true
 		fl.load(t)
 		fl.examine(t, now)
@@ -80,6 +81,7 @@ func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 	if f, ok := tv.ReuseFault(t.ID); ok {
 		fl.report(t.Tenant, now, f)
 	}
+
 	for _, i := range tv.Tree.Order {
 		e, server := &tv.Entries[i], fl.unmatchedTarget(i)
 		if server == "" || !w.propagation.WantsCall(server, e.Start, e.End, now) {
@@ -90,6 +92,7 @@ func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 			URL: tv.AttrText(i, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
+
 	for _, i := range tv.Tree.Roots {
 		// A root with a link started a new trace deliberately.
 		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.WantsRequest(e.Start, e.End) {
@@ -108,6 +111,7 @@ func (fl *Flusher) unmatchedTarget(i int32) string {
 	if peer.Kind == spanclass.NoPeer || !tv.Tree.Spans[i].Kind.Sends() {
 		return ""
 	}
+
 	for _, child := range tv.Tree.Children(i) {
 		if s := &tv.Tree.Spans[child]; s.Kind > tree.Internal && !s.Connect {
 			return "" // the call continues in the child
@@ -138,6 +142,7 @@ func (fl *Flusher) detectControlFaults(decided []decision.DecidedTrace, outcomes
 		}
 		fl.detectConflict(r, &outcomes[i], c.Time)
 	}
+
 	c.Faults = make(map[string][]control.SavedFault)
 	for tenant, registry := range fl.cfg.Faults.All() {
 		var err error
@@ -154,6 +159,7 @@ func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 		before = r.Trace.Due // another replica may have kept it early while it was open here
 	}
+
 	elsewhere := decideTime != nil && decideTime.AsTime().UnixNano() < before
 	q := control.DecisionInfo{
 		Late: elsewhere || o.Late(), Failed: r.Trace.Failed, Unsampled: r.Trace.Signs.Unsampled,

@@ -33,6 +33,7 @@ func (fl *Flusher) merge(ctx context.Context, t *livetraces.Trace, key model.Tra
 	if err != nil {
 		return m, err
 	}
+
 	m.view = view
 
 	late := &fl.view

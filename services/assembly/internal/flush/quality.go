@@ -22,6 +22,7 @@ type qualityCounter struct {
 func (q *qualityCounter) record(t *model.TraceQuality, o *checkpoint.Outcome) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	late := o.Late()
 	for _, service := range t.Services {
 		if n := q.service(service); n != nil {
@@ -39,6 +40,7 @@ func (q *qualityCounter) service(serviceID string) *assemblyv1.TraceQuality {
 		if q.byService == nil {
 			q.byService = map[string]*assemblyv1.TraceQuality{}
 		}
+
 		n = &assemblyv1.TraceQuality{ServiceId: serviceID}
 		q.byService[serviceID] = n
 	}
@@ -49,6 +51,7 @@ func (q *qualityCounter) service(serviceID string) *assemblyv1.TraceQuality {
 func (q *qualityCounter) list() *assemblyv1.ListQualityResponse {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	resp := &assemblyv1.ListQualityResponse{}
 	for _, n := range q.byService {
 		resp.Services = append(resp.Services, proto.CloneOf(n))

@@ -24,18 +24,22 @@ func (fl *Flusher) storageKey(ctx context.Context, t *livetraces.Trace, now time
 		if err != nil || !startsAfterGap(summary, t) {
 			return key, summary, err
 		}
+
 		next := model.TraceKey{Tenant: t.Tenant, ID: model.SuccessorID(key.ID)}
 		if _, err := fl.stored.Summary(ctx, next); errors.Is(err, tracestore.ErrNotFound) {
 			f, reused, err := fl.collision(ctx, t, key)
 			if err != nil || !reused {
 				return key, summary, err
 			}
+
 			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next.ID)
 			fl.report(t.Tenant, now, f)
 			return next, nil, tracestore.ErrNotFound
 		}
+
 		key = next
 	}
+
 	summary, err := fl.stored.Summary(ctx, key)
 	return key, summary, err
 }
@@ -55,6 +59,7 @@ func (fl *Flusher) collision(ctx context.Context, t *livetraces.Trace, key model
 	if t.Opened-int64(combined.Received()) <= int64(model.ReuseGap) {
 		return f, false, nil // possibly just clock skew
 	}
+
 	all, sources := slices.Clone(combined.Entries), combined.Sources
 	for _, e := range t.Entries {
 		e.Part += int32(len(sources))
@@ -70,6 +75,7 @@ func rewriteID(f *tracestore.Fragment, from id.Trace) {
 	if f.Trace == from {
 		return
 	}
+
 	f.Summary.Proto.ReusedTraceId = from.String()
 	f.Spans.Request = bytes.ReplaceAll(f.Spans.Request, from[:], f.Trace[:])
 }

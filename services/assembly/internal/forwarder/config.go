@@ -32,19 +32,23 @@ func (c *Config) destinations() (all []export.Config, err error) {
 			e := export.Endpoint{URL: url, Priority: i}
 			dest.Endpoints = append(dest.Endpoints, e)
 		}
+
 		dest.Signal = handoffv1.Signal_SIGNAL_TRACES
 		if err := dest.Validate(); err != nil {
 			return nil, fmt.Errorf("assembly.forward: %w", err)
 		}
+
 		all = append(all, dest)
 	}
 	if c.ConfigFile == "" {
 		return all, nil
 	}
+
 	text, err := os.ReadFile(c.ConfigFile)
 	if err != nil {
 		return nil, fmt.Errorf("read assembly.forward-config-file: %w", err)
 	}
+
 	more, err := parseDestinations(text)
 	if err != nil {
 		return nil, fmt.Errorf("assembly.forward-config-file: %s: %w", c.ConfigFile, err)
@@ -66,6 +70,7 @@ func parseDestinations(text []byte) ([]export.Config, error) {
 	if len(file.Destinations) == 0 {
 		errs = append(errs, errors.New("destinations must not be empty"))
 	}
+
 	names := []string{defaultDestination}
 	for i := range file.Destinations {
 		dest := &file.Destinations[i]
@@ -73,6 +78,7 @@ func parseDestinations(text []byte) ([]export.Config, error) {
 		if slices.Contains(names, dest.Name) {
 			errs = append(errs, fmt.Errorf("destinations[%d].name %q is already in use", i, dest.Name))
 		}
+
 		names = append(names, dest.Name)
 		if err := dest.Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("destinations[%d]: %w", i, err))

@@ -70,15 +70,18 @@ func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) 
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create forwarding directory: %w", err)
 	}
+
 	f := &Forwarder{dropped: dropped, limit: cfg.MaxBytes, logger: deps.Log}
 	if f.wal, err = wal.Open(dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: cfg.MaxBytes, Log: deps.Log}); err != nil {
 		return nil, err
 	}
+
 	for _, dest := range backends {
 		w, err := f.open(dest, deps)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("forward to %s: %w", dest.Name, err), f.wal.Close())
 		}
+
 		f.destinations = append(f.destinations, w)
 	}
 	if err := f.pruneCheckpoints(); err != nil {
@@ -95,6 +98,7 @@ func (f *Forwarder) open(dest export.Config, deps export.Deps) (w destination, e
 	if w.checkpoint, err = f.wal.Checkpoint(dest.Name); err != nil {
 		return w, err
 	}
+
 	w.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{
 		Sender: senderName, Signal: dest.Signal, Source: &walSource{Checkpoint: w.checkpoint, wal: f.wal}, Consumer: w.exporter, Logger: deps.Log,
 	})
@@ -135,6 +139,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 		exporters.Go(func() { _ = w.exporter.Run(work) }) // returns only when canceled
 		dispatchers.Go(func() error { return w.dispatcher.Run(ctx) })
 	}
+
 	err := dispatchers.Wait()
 	stop()
 	exporters.Wait()
@@ -154,16 +159,19 @@ func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment)
 		for _, a := range spans.Arrivals {
 			request.Items += int(a.Spans)
 		}
+
 		parts, err := split(request)
 		if err != nil {
 			f.drop(ctx, fragments[i].Trace, request.Items, err)
 		}
+
 		for _, p := range parts {
 			if next.size+len(p.Bytes) > recordBytes || next.tenant != spans.Tenant {
 				if err := f.write(ctx, &next); err != nil {
 					return err
 				}
 			}
+
 			next.tenant, next.requests, next.trace = spans.Tenant, append(next.requests, p.Bytes), fragments[i].Trace
 			next.spans, next.size = next.spans+p.Items, next.size+len(p.Bytes)
 		}
@@ -195,6 +203,7 @@ func (f *Forwarder) write(ctx context.Context, r *record) error {
 	if len(r.requests) == 0 {
 		return nil
 	}
+
 	err := f.append(ctx, r.spans, append([][]byte{codec.AppendBytes(nil, []byte(r.tenant))}, r.requests...))
 	if errors.Is(err, wal.ErrTooLarge) { // only possible for a single request
 		f.drop(ctx, r.trace, r.spans, err)
@@ -203,6 +212,7 @@ func (f *Forwarder) write(ctx context.Context, r *record) error {
 	if err != nil {
 		return fmt.Errorf("forward %d spans: %w", r.spans, err)
 	}
+
 	*r = record{requests: r.requests[:0]}
 	return nil
 }
@@ -223,6 +233,7 @@ func (f *Forwarder) append(ctx context.Context, spans int, parts [][]byte) error
 		if err := f.discardOldest(ctx); err != nil {
 			return err
 		}
+
 		position, err = f.wal.Append(ctx, spans, parts...)
 	}
 	if err != nil {
@@ -275,6 +286,7 @@ func (s *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
 	if errors.Is(err, wal.ErrClosed) {
 		err = handoff.ErrSourceClosed
 	}
+
 	data := codec.Reader{Buf: r.Data}
 	tenant := string(data.Bytes())
 	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Tenant: tenant, Payload: data.Buf}, err

@@ -31,6 +31,7 @@ func newOfflineForwarder(t *testing.T, maxBytes int64, logs io.Writer) (*Forward
 	reader := sdkmetric.NewManualReader()
 	dropped, err := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test").Int64Counter("triflow.assembly.forward.dropped")
 	require.NoError(t, err)
+
 	deps := export.Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.NewTextHandler(logs, nil))}
 	f, err := New(Config{URLs: []string{"grpc://127.0.0.1:9"}, MaxBytes: maxBytes}, deps, t.TempDir(), dropped)
 	require.NoError(t, err)
@@ -41,6 +42,7 @@ func newOfflineForwarder(t *testing.T, maxBytes int64, logs io.Writer) (*Forward
 func droppedSpans(t *testing.T, reader sdkmetric.Reader) (spans uint64) {
 	var metrics metricdata.ResourceMetrics
 	require.NoError(t, reader.Collect(t.Context(), &metrics))
+
 	for _, m := range metrics.ScopeMetrics[0].Metrics {
 		if m.Name == "triflow.assembly.forward.dropped" {
 			spans = uint64(m.Data.(metricdata.Sum[int64]).DataPoints[0].Value)
@@ -71,6 +73,7 @@ func TestFullBacklogDropsOlderHalf(t *testing.T) {
 	for range records {
 		require.NoError(t, f.Append(t.Context(), []tracestore.Fragment{{Spans: model.Spans{Request: make([]byte, recordBytes), Arrivals: []model.Arrival{{Spans: 3}}}}}))
 	}
+
 	dropped := droppedSpans(t, reader)
 	require.Positive(t, dropped)
 	require.Equal(t, uint64(3*records), dropped+f.destinations[0].checkpoint.Stats().Weight, "every span is either queued or counted as dropped")
@@ -89,6 +92,7 @@ func TestLargeTraceIsSplit(t *testing.T) {
 		return WithAttrs(NewSpan(trace, n, n-1, "big", KindInternal, 0, 10), StringAttr("blob", strings.Repeat("x", size)))
 	}
 	var large []*tracev1.Span
+
 	for n := range uint64(17) {
 		large = append(large, blob(1, n+1, 1<<20))
 	}
@@ -108,10 +112,12 @@ func TestLargeTraceIsSplit(t *testing.T) {
 		require.NoError(t, view.Scan(r.Payload, otlp.LevelFraming))
 		require.Len(t, view.Spans, r.Items)
 		require.LessOrEqual(t, len(r.Payload), maxRequestBytes)
+
 		for _, s := range view.Spans {
 			require.Equal(t, fmt.Sprint("tenant-", s.Trace[15]), r.Tenant)
 			spans[s.Trace]++
 		}
+
 		total += len(view.Spans)
 	}
 	require.Equal(t, map[id.Trace]int{TraceID(1): 17, TraceID(2): 2, TraceID(4): 4}, spans)
@@ -127,11 +133,13 @@ func TestSplitDoesNotRepeatLargeResource(t *testing.T) {
 	for n := range uint64(100) {
 		spans = append(spans, WithAttrs(NewSpan(1, n+1, 0, "small", KindInternal, 0, 10), StringAttr("blob", strings.Repeat("x", 20<<10))))
 	}
+
 	large := ServiceSpans("cart", spans...)
 	large.Resource.Attributes = append(large.Resource.Attributes, StringAttr("blob", strings.Repeat("x", maxRequestBytes)))
 	request := otlp.Part{Bytes: EncodeRequest(t, large, large), Items: 2 * len(spans)}
 	parts, err := split(request)
 	require.NoError(t, err)
+
 	size, items := 0, 0
 	for _, p := range parts {
 		size, items = size+len(p.Bytes), items+p.Items

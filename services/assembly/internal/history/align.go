@@ -140,6 +140,7 @@ func (al aligner) rangeOf(key sender, activities map[sender]activity) (in interv
 	if own := al.presentEnd(key, activities[key]); own < present && al.progress[key].delayed() {
 		present, lags = own, true
 	}
+
 	end := al.end(activities[key], present)
 	return interval{end - al.length, end}, lags
 }
@@ -156,12 +157,14 @@ func (al aligner) trim(all []*series) {
 			ranges[key], lagging[key.service] = in, lagging[key.service] || lags
 		}
 	}
+
 	included := make(shares)
 	for _, s := range all {
 		if s.GetName() == spanseries.InstanceRequests && lagging[senderOf(s)] {
 			included.add(s, ranges[instanceOf(s)])
 		}
 	}
+
 	for _, s := range all {
 		in := ranges[instanceOf(s)]
 		if s.GetName() != spanseries.InstanceRequests && lagging[senderOf(s)] {
@@ -178,11 +181,13 @@ func activitiesOf(all []*series) map[sender]activity {
 		if s.GetName() != spanseries.InstanceRequests && s.GetName() != spanseries.EdgeClient {
 			continue
 		}
+
 		service := senderOf(s)
 		for _, key := range slices.Compact([]sender{{service, ""}, {service, s.GetLabels()[spanseries.Instance]}}) {
 			if activities[key] == nil {
 				activities[key] = make(activity)
 			}
+
 			for _, inc := range s.GetIncrements() {
 				activities[key][inc.GetTime()] += inc.GetCount()
 			}

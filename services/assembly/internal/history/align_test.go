@@ -12,6 +12,7 @@ import (
 // advance flushes, sets the clock to a number of seconds after writeTime and returns that offset.
 func (h *harness) advance(second int) time.Duration {
 	h.flush()
+
 	at := time.Duration(second) * time.Second
 	h.elapsed.Store(int64(at))
 	return at
@@ -55,6 +56,7 @@ func TestDelayedInstanceHasItsOwnRange(t *testing.T) {
 			if second < 175 {
 				h.serveSteadily(5, request{service: "api", instance: "b", at: at - delay})
 			}
+
 			switch second {
 			case 98, 173:
 				h.requireCounts(120, 0)
@@ -71,6 +73,7 @@ func TestReplacedInstanceIsNotTreatedAsDelayed(t *testing.T) {
 	h := newHarness(t)
 	h.serveSteadily(100, request{service: "api", instance: "recorded", at: -102 * time.Second})
 	h.serveSteadily(100, request{service: "api", instance: "old", at: -2 * time.Second})
+
 	for second := 3; second < 60; second += 5 {
 		r := request{service: "api", instance: "old", at: h.advance(second)}
 		if second > 30 {

@@ -30,16 +30,19 @@ func (rd *Reader) Entities(ctx context.Context, q EntityQuery) (page []*assembly
 	if err != nil {
 		return nil, "", err
 	}
+
 	byCursor := make(map[string]*record)
 	for _, r := range newInventory(found).records {
 		if cursor := fmt.Sprintf("%02d%s", r.kind, r.id); cursor > q.Cursor && q.matches(r) {
 			byCursor[cursor] = r
 		}
 	}
+
 	cursors := slices.Sorted(maps.Keys(byCursor))
 	if len(cursors) > q.Limit {
 		cursors, next = cursors[:q.Limit], cursors[q.Limit-1]
 	}
+
 	for _, cursor := range cursors {
 		page = append(page, byCursor[cursor].proto(now))
 	}
@@ -50,6 +53,7 @@ func (q *EntityQuery) matches(r *record) bool {
 	if q.Kind != assemblyv1.EntityKind_ENTITY_KIND_UNSPECIFIED && q.Kind != r.kind {
 		return false
 	}
+
 	for id := range r.services {
 		if entity.MatchService(q.Service, id) {
 			return true

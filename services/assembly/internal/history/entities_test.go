@@ -43,11 +43,13 @@ func (h *harness) entities(q EntityQuery) (lines []string) {
 	for q.Limit = 3; ; {
 		page, next, err := h.Entities(h.t.Context(), q)
 		require.NoError(h.t, err)
+
 		for _, e := range page {
 			line := fmt.Sprint(e.GetId(), " ", e.GetSignals())
 			for _, r := range e.GetRelations() {
 				line += " " + strings.TrimPrefix(r.GetKind().String(), "RELATION_KIND_") + " " + r.GetEntityId()
 			}
+
 			lines = append(lines, line)
 		}
 		if q.Cursor = next; next == "" {
@@ -61,6 +63,7 @@ func TestSignalsShareEntities(t *testing.T) {
 	sdk := entity.Resource{Service: entity.Service{Name: "api"}, Instance: "i", Version: "2", Container: "c1", ContainerID: "c1"}
 	h.count(entity.ItemsSeries, 0, 1, sdk.Labels(entity.Traces)...)
 	h.count(entity.ItemsSeries, 0, 1, sdk.Labels(entity.Logs)...)
+
 	for server, kind := range map[string]string{"postgresql@db": "database", "kafka@orders": "queue", "example.com": "external"} {
 		h.observe(spanseries.EdgeClient, 0, 0, spanseries.Client, "api", spanseries.Server, server, spanseries.ServerKind, kind)
 	}
@@ -107,9 +110,11 @@ func TestExportersAndAddressesAreNotListed(t *testing.T) {
 	h := newHarness(t)
 	orders := entity.Resource{Service: entity.Service{Name: "orders"}, IP: "10.1.0.7"}
 	h.count(entity.ItemsSeries, 0, 1, orders.Labels(entity.Traces)...)
+
 	for server, kind := range map[string]string{"postgresql@db": "database", "orders:8080": "external", "10.1.0.7:8080": "external"} {
 		h.observe(spanseries.EdgeClient, 0, 0, spanseries.Client, "web", spanseries.Server, server, spanseries.ServerKind, kind)
 	}
+
 	target := attributes{"service.name": "postgres", "service.instance.id": "tools:9187", "server.address": "tools", "url.scheme": "http"}
 	h.receive("pg_up", target, attributes{"server": "db:5432"})
 	h.receive("go_goroutines", target, nil)

@@ -88,10 +88,12 @@ func (g *graph) declare(s *series) {
 		}
 		return
 	}
+
 	client, server, ok := ends(g.index, s)
 	if !ok {
 		return
 	}
+
 	for _, r := range []entity.Resource{client, server} {
 		if r.Dependency == "" {
 			g.declareNode(r.Service.ID(), "", 0) // a call to a service does not show that it is running
@@ -99,6 +101,7 @@ func (g *graph) declare(s *series) {
 			g.declareNode(r.Service.ID(), r.Dependency, lastTime(s))
 		}
 	}
+
 	e := entry(g.edges, edgeKey{client.Service.ID(), server.Service.ID()})
 	for _, inc := range s.GetIncrements() {
 		if l[spanseries.Connection] == "messaging_system" {
@@ -115,6 +118,7 @@ func (g *graph) declareNode(id, kind string, seen int64) *node {
 		n = &node{kind: nodeKind(kind), operations: make(map[string]*operation)}
 		g.nodes[id] = n
 	}
+
 	n.kind = min(n.kind, nodeKind(kind)) // a service takes precedence over a dependency of its name
 	n.lastSeen = max(n.lastSeen, seen)
 	return n

@@ -46,6 +46,7 @@ func newHarness(t *testing.T) *harness {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
+
 	h.store = store
 	h.Reader = Reader{Series: h, Now: now}
 	return h
@@ -64,6 +65,7 @@ func (h *harness) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncremen
 func (h *harness) flush() {
 	entries, err := h.sums.Flush(h.sequence)
 	require.NoError(h.t, err)
+
 	for _, e := range entries {
 		req := new(anomalyv1.AddIncrementsRequest)
 		require.NoError(h.t, proto.Unmarshal(e.Data, req))
@@ -124,6 +126,7 @@ func (h *harness) promQL(query string, at time.Time) float64 {
 	q, err := h.store.InstantQuery(h.t.Context(), query, at, 0)
 	require.NoError(h.t, err)
 	defer q.Close()
+
 	vector, err := q.Exec(h.t.Context()).Vector()
 	require.NoError(h.t, err)
 	require.Len(h.t, vector, 1, query)

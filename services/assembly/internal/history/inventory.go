@@ -75,6 +75,7 @@ func newInventory(all []*series) *inventory {
 	for _, s := range resources {
 		inv.addResource(s)
 	}
+
 	for _, s := range all {
 		if s.GetName() != entity.ItemsSeries {
 			inv.addEdge(s)
@@ -154,6 +155,7 @@ func (o observation) record(kind assemblyv1.EntityKind, path ...string) *record 
 	if name == "" {
 		return nil
 	}
+
 	id := entityID(kind, path...)
 	r := o.records[id]
 	if r == nil {
@@ -163,6 +165,7 @@ func (o observation) record(kind assemblyv1.EntityKind, path ...string) *record 
 		}
 		o.records[id] = r
 	}
+
 	r.first, r.last = min(r.first, o.series.GetFirstTime()), max(r.last, lastTime(o.series))
 	r.signals[string(o.signal)] = true
 	return r
@@ -179,6 +182,7 @@ func (o observation) node(id, kindLabel string) *record {
 	case entity.Queue:
 		kind = assemblyv1.EntityKind_ENTITY_KIND_QUEUE
 	}
+
 	r := o.record(kind, id)
 	if r != nil {
 		r.name, o.owners[r] = entity.ServiceName(id), id

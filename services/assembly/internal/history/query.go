@@ -41,14 +41,17 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 	if r.End.IsZero() {
 		in.start = min(in.start, roundDown(now-idleListing, step))
 	}
+
 	names := []string{spanseries.Spans, spanseries.EdgeClient, spanseries.EdgeConnect, tracedResources}
 	if q.relative {
 		names = append(names, spanseries.InstanceRequests)
 	}
+
 	found, err := rd.read(ctx, in, total, names...)
 	if err != nil {
 		return nil, err
 	}
+
 	q.graph.index = newIndex(found)
 	for _, s := range found {
 		if s.GetName() == entity.ItemsSeries {
@@ -57,6 +60,7 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 		if s.GetName() != spanseries.InstanceRequests {
 			q.graph.declare(s)
 		}
+
 		for _, key := range []sender{{service: senderOf(s)}, instanceOf(s)} {
 			q.progress[key] = q.progress[key].with(s)
 		}
@@ -77,11 +81,13 @@ func (q *query) readAll(ctx context.Context) (all []*series, err error) {
 	if !q.relative {
 		return q.readTotals(ctx, q.in, q.selectors(""))
 	}
+
 	for senders, ends := range q.groups() {
 		found, err := q.readAround(ctx, ends, q.selectors(senders))
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, found...)
 	}
 	q.trim(all)
@@ -99,11 +105,13 @@ func (q *query) groups() map[string]interval {
 		if ends.start < current-punctual || ends.end > current+punctual {
 			group, patterns = &far, append(patterns, regexp.QuoteMeta(service))
 		}
+
 		*group = interval{min(group.start, ends.start), max(group.end, ends.end)}
 	}
 	if len(patterns) == 0 {
 		return map[string]interval{"": near}
 	}
+
 	pattern := strings.Join(patterns, "|")
 	return map[string]interval{fmt.Sprintf("!~%q", pattern): near, fmt.Sprintf("=~%q", pattern): far}
 }
@@ -116,6 +124,7 @@ func (q *query) endsByService() map[string]interval {
 		if other, ok := all[key.service]; ok {
 			ends = interval{min(ends.start, other.start), max(ends.end, other.end)}
 		}
+
 		all[key.service] = ends
 	}
 	return all
@@ -130,11 +139,13 @@ func (q *query) readAround(ctx context.Context, ends interval, sel selection) ([
 	if err != nil {
 		return nil, err
 	}
+
 	for _, in := range []interval{tail, head} {
 		found, err := q.read(ctx, in, step, slices.Concat(sel.durations, sel.load)...)
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, found...)
 	}
 	return all, nil
@@ -145,6 +156,7 @@ func (q *query) readTotals(ctx context.Context, in interval, sel selection) ([]*
 	if err != nil {
 		return nil, err
 	}
+
 	load, err := q.read(ctx, in, peakResolution(q.length), sel.load...)
 	return append(durations, load...), err
 }
@@ -172,6 +184,7 @@ func (q *query) selectors(senders string) (sel selection) {
 		if senders != "" {
 			matchers = append(matchers, senderLabel+senders)
 		}
+
 		*to = append(*to, name+"{"+strings.Join(matchers, ",")+"}")
 	}
 	addEdges := func(to *[]string, name string) {
@@ -179,9 +192,11 @@ func (q *query) selectors(senders string) (sel selection) {
 		add(to, name, spanseries.Server, spanseries.ClientKind+`!=""`)
 	}
 	add(&sel.durations, spanseries.InstanceRequests, spanseries.Service)
+
 	for _, name := range []string{spanseries.EdgeClient, spanseries.EdgeTransit, spanseries.EdgeConnect} {
 		addEdges(&sel.durations, name)
 	}
+
 	for _, name := range []string{spanseries.InFlight, spanseries.Busy} {
 		add(&sel.load, name, spanseries.Service, spanseries.SpanName+`=""`)
 		addEdges(&sel.load, name)

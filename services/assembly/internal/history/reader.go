@@ -63,6 +63,7 @@ func (r Range) resolve(now int64) (in interval, length int64) {
 		end = roundDown(r.End.UnixMilli(), step)
 		in.end = end
 	}
+
 	in.start = end - roundUp(r.Window.Milliseconds(), step)
 	if !r.Start.IsZero() {
 		in.start = roundDown(r.Start.UnixMilli(), step)
@@ -83,16 +84,20 @@ func (rd *Reader) read(ctx context.Context, in interval, resolution int64, selec
 	if in.start = max(in.start, 0); in.start >= in.end {
 		return nil, nil
 	}
+
 	req := &anomalyv1.ReadIncrementsRequest{Selectors: selectors, StartTime: timestamp(in.start), EndTime: timestamp(in.end)}
 	if resolution != total {
 		req.Step = durationpb.New(time.Duration(resolution) * time.Millisecond)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+
 	resp, err := rd.Series.ReadIncrements(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("read the metric store: %w", err)
 	}
+
 	for _, s := range resp.GetSeries() {
 		for _, inc := range s.GetIncrements() {
 			inc.Time = min(inc.GetTime(), in.end)

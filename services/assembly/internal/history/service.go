@@ -27,15 +27,18 @@ func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assem
 	if err != nil {
 		return nil, err
 	}
+
 	g := q.graph
 	id, err := g.find(idOrName)
 	if err != nil {
 		return nil, err
 	}
+
 	q.operationsOf = id
 	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}
+
 	n := g.nodes[id]
 	resp := &assemblyv1.GetServiceResponse{
 		Service: g.service(id), Operations: g.operations(n), Instances: g.instances(n), Versions: g.versions(n),

@@ -33,6 +33,7 @@ func (sh shares) apportion(s *series, in interval) {
 			kept = append(kept, inc)
 		}
 	}
+
 	s.Increments = kept
 }
 

@@ -36,6 +36,7 @@ func (st *stats) addAs(c spanseries.Class, s *series) {
 	for _, inc := range s.GetIncrements() {
 		st.totals.Add(c, inc)
 	}
+
 	st.last = max(st.last, lastTime(s))
 }
 
@@ -51,14 +52,17 @@ func (st *stats) red(length int64) *assemblyv1.Red {
 	if ratio, count := spanseries.ErrorRatio(t); count > 0 {
 		red.ErrorRatio = ratio
 	}
+
 	resolution := peakResolution(length)
 	var inFlight, peak, busy float64
 	for _, sum := range sumByInterval(st.inFlight, resolution) {
 		inFlight, peak = inFlight+sum, max(peak, sum)
 	}
+
 	for _, sum := range sumByInterval(st.busy, resolution) {
 		busy += min(sum, seconds(resolution))
 	}
+
 	red.MeanConcurrency = inFlight / seconds(length)
 	red.PeakConcurrency = max(peak/seconds(resolution), red.GetMeanConcurrency())
 	red.Utilisation = min(busy/seconds(length), 1)
@@ -73,6 +77,7 @@ func sumByInterval(all []*increment, resolution int64) (sums []float64) {
 		if _, ok := indexes[end]; !ok {
 			indexes[end], sums = len(sums), append(sums, 0)
 		}
+
 		sums[indexes[end]] += inc.GetCount()
 	}
 	return sums

@@ -22,6 +22,7 @@ func TestSkewAndDelayDoNotChangeStatistics(t *testing.T) {
 		h.serveSteadily(23, request{service: fmt.Sprint("new", at), at: at})
 		h.serve(request{service: fmt.Sprint("single", at), at: at})
 	}
+
 	for _, at := range offsets {
 		for _, window := range []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute} {
 			s := h.service(fmt.Sprint("steady(", at), Range{Window: window})
@@ -50,6 +51,7 @@ func TestWrongClockDoesNotHideOtherRequests(t *testing.T) {
 func TestStoppedServiceIsListedWithoutRequests(t *testing.T) {
 	h := newHarness(t)
 	h.serveSteadily(100, request{service: "api"})
+
 	now := writeTime.Add(2 * time.Minute)
 	h.Now = func() time.Time { return now }
 	s := h.service("api", lastMinute)
@@ -78,10 +80,12 @@ func TestServicesAreIdentifiedByID(t *testing.T) {
 
 	s := h.service("api,namespace=shop", lastMinute)
 	assert.Equal(t, 0.5, s.GetService().GetRed().GetErrorRatio())
+
 	for i := range 2 {
 		assert.EqualValues(t, i, s.GetInstances()[i].GetRed().GetErrors())
 		assert.EqualValues(t, i, s.GetVersions()[i].GetRed().GetErrors())
 	}
+
 	foreign, err := h.Graph(tenant.NewContext(t.Context(), "other"), lastMinute)
 	require.NoError(t, err)
 	assert.Empty(t, foreign.GetServices())
@@ -114,6 +118,7 @@ func TestStatisticsAgreeWithPromQL(t *testing.T) {
 		duration := time.Duration(random.ExpFloat64()*20) * time.Millisecond // sometimes zero
 		h.serve(request{service: "api,namespace=shop", instance: "a", at: at, duration: duration, failed: random.IntN(4) == 0})
 	}
+
 	for _, length := range []time.Duration{47 * time.Second, time.Minute, 17 * time.Minute, 7 * time.Hour} {
 		end := writeTime.Add(-time.Duration(random.IntN(1800)) * time.Second)
 		increase := func(format, selector string) float64 {

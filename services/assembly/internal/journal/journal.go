@@ -60,11 +60,13 @@ func Open(opts Options, extents []Extent, now time.Time) (*Journal, error) {
 	if len(extents) == 0 {
 		extents = []Extent{{Number: 1, Created: now}}
 	}
+
 	for _, e := range extents {
 		s, err := openSegment(&opts, e)
 		if err != nil {
 			return nil, errors.Join(err, j.Close())
 		}
+
 		j.segments = append(j.segments, s)
 		if err := s.load(); err != nil {
 			opts.OnCorruption(err)
@@ -93,6 +95,7 @@ func (j *Journal) Get(key uint64) []byte {
 		if buffered := int64(at.offset) - s.SizeBytes; buffered >= 0 {
 			return record(j.buffer[buffered:][:at.size]).value()
 		}
+
 		j.read = slices.Grow(j.read[:0], int(at.size))[:at.size]
 		if err := s.readAt(j.read, at); err != nil {
 			j.opts.OnCorruption(err)
@@ -134,15 +137,18 @@ func (j *Journal) Rotate(now time.Time) (bool, error) {
 	if !current.full() && now.Sub(current.Created) < j.opts.Retention/(segmentCount-1) {
 		return false, nil
 	}
+
 	next, err := openSegment(&j.opts, Extent{Number: current.Number + 1, Created: now})
 	if err != nil {
 		return false, err
 	}
+
 	next.index = make(map[uint64]location, len(current.index))
 	if len(j.segments) == segmentCount {
 		err = j.segments[segmentCount-1].file.Close()
 		j.segments, j.expired = j.segments[:segmentCount-1], true
 	}
+
 	j.segments = slices.Insert(j.segments, 0, next)
 	return true, err
 }
@@ -155,6 +161,7 @@ func (j *Journal) Prune() error {
 	if !j.expired {
 		return nil
 	}
+
 	fs := j.opts.FS
 	names, err := fs.List(j.opts.Dir)
 	for _, name := range names {
@@ -162,6 +169,7 @@ func (j *Journal) Prune() error {
 			err = errors.Join(err, fs.Remove(fs.PathJoin(j.opts.Dir, name)))
 		}
 	}
+
 	j.expired = false
 	return err
 }

@@ -55,6 +55,7 @@ func TestValuesExpire(t *testing.T) {
 		require.Nil(t, j.Get(0), name)
 		require.NotNil(t, j.Get(1), name)
 		require.NoError(t, j.Prune())
+
 		files, err := opts.FS.List("")
 		require.NoError(t, err)
 		require.Len(t, files, segmentCount)
@@ -70,6 +71,7 @@ func TestCorruptValuesAreReported(t *testing.T) {
 	extents := mustSync(t, j)
 	_, err := j.segments[0].file.WriteAt([]byte{0}, extents[0].SizeBytes-1)
 	require.NoError(t, err)
+
 	for _, j := range []*Journal{j, mustOpen(t, opts, extents)} {
 		require.Equal(t, "intact", string(j.Get(1)))
 		require.Nil(t, j.Get(2))

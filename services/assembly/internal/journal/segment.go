@@ -26,6 +26,7 @@ func appendRecord(dst []byte, key uint64, value []byte, tags []uint64) []byte {
 	for _, tag := range tags {
 		dst = le.AppendUint64(dst, tag)
 	}
+
 	dst = append(dst, value...)
 	le.PutUint32(dst[from:], record(dst[from:]).checksum())
 	return dst
@@ -60,6 +61,7 @@ func openSegment(opts *Options, e Extent) (*segment, error) {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
 	defer dir.Close()
+
 	file, err := opts.FS.OpenReadWrite(opts.FS.PathJoin(opts.Dir, segmentName(e.Number)), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
@@ -98,10 +100,12 @@ func (s *segment) load() error {
 		if err != nil {
 			return s.corrupt(s.SizeBytes, err)
 		}
+
 		size := record(header).size()
 		if size < headerBytes || int64(size) > end-s.SizeBytes {
 			return s.corrupt(s.SizeBytes, nil)
 		}
+
 		r = slices.Grow(r[:0], size)[:size]
 		if _, err := io.ReadFull(in, r); err != nil || !r.valid() {
 			return s.corrupt(s.SizeBytes, err)
@@ -133,6 +137,7 @@ func (s *segment) append(records []byte) error {
 	if err := s.file.SyncData(); err != nil {
 		return err
 	}
+
 	s.SizeBytes += int64(len(records))
 	return nil
 }

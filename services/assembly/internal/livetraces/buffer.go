@@ -133,6 +133,7 @@ func (buf *Buffer) Len() int {
 	buf.waitingMu.Lock()
 	n := len(buf.waiting)
 	buf.waitingMu.Unlock()
+
 	for i := range buf.shards {
 		buf.shards[i].mu.Lock()
 		n += buf.shards[i].index.count
@@ -148,6 +149,7 @@ func (buf *Buffer) TenantLen(tenant string) (n int) {
 		n += model.BoolToInt(t.Tenant == tenant)
 	}
 	buf.waitingMu.Unlock()
+
 	for i := range buf.shards {
 		buf.shards[i].mu.Lock()
 		n += buf.shards[i].open[tenant]
@@ -170,6 +172,7 @@ func (buf *Buffer) Advance(traces []*Trace, events ...control.Event) {
 			if err != nil && invalid == nil {
 				invalid = fmt.Errorf("trace %s: %w", t.ID, err)
 			}
+
 			t.State = next
 		}
 	}
@@ -186,12 +189,15 @@ func (buf *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
 	for _, t := range traces {
 		t.released = true
 	}
+
 	buf.waiting = slices.DeleteFunc(buf.waiting, func(t *Trace) bool { return t.released })
 	buf.waitingMu.Unlock()
 	buf.deps.Ledger.MarkCommitted()
+
 	for _, t := range traces {
 		buf.shardOf(&t.ID).slots.recycle(t)
 	}
+
 	for _, b := range batches {
 		for _, done := range buf.deps.Ledger.Release(b) {
 			done()

@@ -33,6 +33,7 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 				Deps{Ledger: ledger, Spans: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
 			)
 			require.NoError(t, b.memory.acquire(t.Context(), reserved))
+
 			for n := range uint64(260) {
 				if n < 200 {
 					var parts []*tracev1.ResourceSpans
@@ -41,6 +42,7 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 					}
 					require.NoError(t, b.Push(t.Context(), handoff.Batch{Position: n + 1, Items: 100, Payload: EncodeRequest(t, parts...), Done: func() {}}))
 				}
+
 				now = now.Add(time.Second)
 				b.CloseDue(0, math.MaxInt)
 				var outcomes []checkpoint.Outcome
@@ -51,6 +53,7 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 			}
 			require.Zero(t, b.Len())
 			require.Equal(t, reserved, b.SizeBytes())
+
 			for i := range b.shards {
 				for _, timers := range b.shards[i].wheel.slots {
 					require.Empty(t, timers)
@@ -74,8 +77,10 @@ func TestMemoryPressureFreesOldestBatchFirst(t *testing.T) {
 		for i := range uint64(tracesPerBatch) {
 			spans = append(spans, NewSpan(1+tracesPerBatch*n+i, 1, 0, "work", KindServer, 0, 1))
 		}
+
 		done := func() { acknowledged = append(acknowledged, n+1) }
 		require.NoError(t, b.Push(t.Context(), handoff.Batch{Position: n + 1, Items: tracesPerBatch, Payload: EncodeRequest(t, ServiceSpans("api", spans...)), Done: done}))
+
 		now = now.Add(time.Second)
 	}
 

@@ -22,6 +22,7 @@ func Collect(requests [][]byte) ([]*Trace, error) {
 		if err := parser.parse(request); err != nil {
 			return nil, fmt.Errorf("parse request %d: %w", n+1, err)
 		}
+
 		b := &checkpoint.Batch{Source: parser.source(tenant.Default, &entities)}
 		for _, g := range parser.groups {
 			t := byID[parser.traceID(g)]
@@ -29,6 +30,7 @@ func Collect(requests [][]byte) ([]*Trace, error) {
 				t = &Trace{Tenant: tenant.Default, ID: parser.traceID(g)}
 				byID[t.ID], traces = t, append(traces, t)
 			}
+
 			t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 			for i := g.first; i >= 0; i = parser.next[i] {
 				t.add(parser.entry(i, len(t.Parts)-1))

@@ -26,6 +26,7 @@ func (x *traceIndex) find(s *slotTable, tenant string, t *id.Trace) (slot uint32
 	if x.count == 0 {
 		return 0, false
 	}
+
 	h, mask := indexHash(t), uint32(len(x.table)-1)
 	for at := h & mask; x.table[at].slot != 0; at = (at + 1) & mask {
 		if e := x.table[at]; e.hash == h && s.at(e.slot-1).id == *t && s.tenant(e.slot-1) == tenant {
@@ -55,6 +56,7 @@ func (x *traceIndex) put(e indexEntry) {
 	for x.table[at].slot != 0 {
 		at = (at + 1) & mask
 	}
+
 	x.table[at] = e
 }
 
@@ -66,11 +68,13 @@ func (x *traceIndex) remove(t *id.Trace, slot uint32) {
 	for x.table[hole].slot != slot+1 {
 		hole = (hole + 1) & mask
 	}
+
 	for at := (hole + 1) & mask; x.table[at].slot != 0; at = (at + 1) & mask {
 		if home := x.table[at].hash & mask; (at-home)&mask >= (at-hole)&mask {
 			x.table[hole], hole = x.table[at], at
 		}
 	}
+
 	x.table[hole] = indexEntry{}
 }
 

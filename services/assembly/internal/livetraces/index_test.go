@@ -38,15 +38,18 @@ func TestIndexMatchesMap(t *testing.T) {
 				s.promote(s.at(want[key])).Tenant = "acme"
 				x.add(&key, want[key])
 			}
+
 			slot, found := x.find(&s, "acme", &key)
 			require.Equal(t, !known, found)
 			require.Equal(t, want[key], slot)
 			require.Equal(t, len(want), x.count)
 		}
+
 		for key, slot := range want {
 			got, found := x.find(&s, "acme", &key)
 			require.True(t, found)
 			require.Equal(t, slot, got)
+
 			_, found = x.find(&s, "globex", &key)
 			require.False(t, found)
 		}
@@ -62,6 +65,7 @@ func TestHashSpreadsSymmetricIDs(t *testing.T) {
 		binary.BigEndian.PutUint64(trace[8:], n+1)
 		shards[hashTrace(&trace)%64]++
 	}
+
 	for _, n := range shards {
 		require.Less(t, n, 300)
 	}
@@ -82,6 +86,7 @@ func TestHashSpreadsSequentialIDs(t *testing.T) {
 			shards[hashTrace(&trace)%places]++
 			table[hashSpan(span)%places]++
 		}
+
 		for i := range places {
 			require.Less(t, shards[i], 3*each, "shift %d", shift)
 			require.Less(t, table[i], 3*each, "shift %d", shift)

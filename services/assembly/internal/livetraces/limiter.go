@@ -27,6 +27,7 @@ func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
 		freed := m.freed
 		m.waiting++
 		m.mu.Unlock()
+
 		select {
 		case <-freed:
 		case <-ctx.Done():
@@ -38,6 +39,7 @@ func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
 			return ctx.Err()
 		}
 	}
+
 	m.used += n
 	m.mu.Unlock()
 	return nil
@@ -49,6 +51,7 @@ func (m *memoryLimiter) release(n int64) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.used -= n
 	close(m.freed)
 	m.freed = make(chan struct{})
@@ -69,6 +72,7 @@ const (
 func (m *memoryLimiter) usage() (used int64, p pressure) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	switch {
 	case m.waiting > 0:
 		return m.used, pressureFull

@@ -16,6 +16,7 @@ func (buf *Buffer) delayed(now int64) bool {
 	if buf.deps.LastInterruption == nil {
 		return false
 	}
+
 	d := &buf.delay
 	step := min(now-d.checked, int64(time.Second)) // a pause of this process does not count
 	d.checked = now
@@ -23,6 +24,7 @@ func (buf *Buffer) delayed(now int64) bool {
 		d.elapsed = 0
 		return false
 	}
+
 	d.elapsed += step
 	return d.elapsed <= int64(maxCloseDelay)
 }
@@ -36,15 +38,18 @@ func (buf *Buffer) Revoke(match func(sender string) bool, decided []*Trace) (dis
 		return 0
 	}
 	defer buf.memory.release(bytes)
+
 	for i := range buf.shards {
 		discarded += buf.shards[i].discardRevoked()
 	}
+
 	keep := make(map[*Trace]bool, len(decided))
 	for _, t := range decided {
 		keep[t] = true
 	}
 	buf.waitingMu.Lock()
 	defer buf.waitingMu.Unlock()
+
 	before := len(buf.waiting)
 	buf.waiting = slices.DeleteFunc(buf.waiting, func(t *Trace) bool { return t.Parts[0].Batch.Revoked() && !keep[t] })
 	return discarded + before - len(buf.waiting)
@@ -60,6 +65,7 @@ func (s *shard) discardRevoked() int {
 			revoked = append(revoked, at)
 		}
 	}
+
 	for _, at := range revoked {
 		t := s.slots.remove(at)
 		s.index.remove(&t.ID, at)

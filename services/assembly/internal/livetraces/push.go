@@ -35,12 +35,15 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	if err := buf.memory.acquire(ctx, b.Bytes); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
 	}
+
 	parser := buf.parsers.Get().(*batchParser)
 	defer buf.parsers.Put(parser)
+
 	parseErr := parser.parse(hb.Payload)
 	if parseErr != nil {
 		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
+
 	replay, accepted, ackNow := buf.deps.Ledger.Begin(&hb, b, parser)
 	switch {
 	case !accepted:
@@ -73,6 +76,7 @@ func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchP
 		if received == 0 {
 			received = now
 		}
+
 		b.MetricsRound = buf.deps.Spans.Record(hb.Sender, b.Position, &spancount.Request{
 			Tenant: b.Tenant, Received: time.Unix(0, received),
 			View: &parser.view, Resources: b.Resources, Classes: parser.classes, Spans: parser.spansByTrace(),
@@ -123,16 +127,19 @@ func (parser *batchParser) parse(payload []byte) error {
 	if err := parser.view.Scan(payload, otlp.LevelFields); err != nil {
 		return err
 	}
+
 	n := len(parser.view.Spans)
 	size := 16
 	for size < 2*n {
 		size *= 2
 	}
+
 	parser.table = append(parser.table[:0], make([]int32, size)...)
 	parser.next = slices.Grow(parser.next[:0], n)[:n]
 	parser.traitIndex, parser.traits = slices.Grow(parser.traitIndex[:0], n)[:n], parser.traits[:0]
 	parser.classes = slices.Grow(parser.classes[:0], n)[:n]
 	clear(parser.traitCache[:])
+
 	for i := range parser.view.Spans {
 		if s := &parser.view.Spans[i]; s.Violation == 0 {
 			parser.addToGroup(int32(i))
@@ -162,6 +169,7 @@ func (parser *batchParser) intern(t *model.Traits) int32 {
 	if len(t.Endpoint.Location) > 0 {
 		h += maphash.Bytes(seed, t.Endpoint.Location) + 4*uint64(t.Endpoint.Port)
 	}
+
 	at := &parser.traitCache[h%uint64(len(parser.traitCache))]
 	if *at == 0 || !parser.traits[*at-1].Equal(t) {
 		parser.traits = append(parser.traits, *t)
@@ -192,6 +200,7 @@ func (parser *batchParser) addToGroup(i int32) {
 			return
 		}
 	}
+
 	parser.next[i] = -1
 	parser.groups = append(parser.groups, spanGroup{first: i, last: i, spans: 1})
 	parser.table[at] = int32(len(parser.groups))
@@ -207,6 +216,7 @@ func (parser *batchParser) source(tenant string, entities *entity.Cache) model.S
 	if !slices.Equal(parser.resolved, parser.resources) { // consecutive batches usually have the same resources
 		parser.resources = slices.Clone(parser.resolved)
 	}
+
 	s.Resources = parser.resources
 	return s
 }

@@ -70,6 +70,7 @@ func (buf *Buffer) newest(tenant string) newestTraces {
 func (s *shard) collect(from, number uint32, to *newestTraces) (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	until := min(from+scanBatch, s.slots.count)
 	for i := from; i < until; i++ {
 		if at := s.slots.at(i).Opened; at != 0 && s.slots.tenant(i) == to.tenant {
@@ -104,6 +105,7 @@ func (sc *liveTraceScanner) scan(t *Trace, limit int) (more bool) {
 		if at := model.EventTime(e.Start, e.End, 0); at != 0 {
 			sc.start = min(sc.start, at)
 		}
+
 		sc.end = max(sc.end, e.Start, e.End)
 	}
 	return until < len(t.Entries)
@@ -125,9 +127,11 @@ func (sc *liveTraceScanner) finish(t id.Trace, opened int64) {
 // scanOpen scans a trace unless it closes first.
 func (sc *liveTraceScanner) scanOpen(s *shard, o slotRef) {
 	sc.reset()
+
 	step := func() (more bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+
 		l := s.slots.at(o.slot)
 		if l.Opened != o.opened || s.slots.tenant(o.slot) != sc.query.Tenant {
 			return false
@@ -148,6 +152,7 @@ func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 	step := func(until int) (from int) {
 		buf.waitingMu.Lock()
 		defer buf.waitingMu.Unlock()
+
 		from = min(until, len(buf.waiting))
 		for spans := 0; from > 0 && spans < scanBatch; {
 			from--
@@ -180,6 +185,7 @@ func (buf *Buffer) Search(q *tracestore.Query) (found []model.Match, more bool) 
 	for _, o := range last.all {
 		g.scanOpen(&buf.shards[o.shard], o)
 	}
+
 	more = buf.scanWaiting(&g) || last.more
 	return g.found, more
 }

@@ -43,6 +43,7 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
 		s.failed = append(s.failed, model.TraceKey{Tenant: b.Tenant, ID: *key})
 	}
+
 	p.lastPush = now
 
 	due := limits.due(p, pressureNone)
@@ -61,6 +62,7 @@ func (s *shard) schedule(slot uint32, at int64) {
 func (s *shard) close(now int64, limits *Limits, p pressure, dst []*Trace) []*Trace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	due := s.due[:0]
 	if p != pressureNone {
 		for at := range s.index.all() {
@@ -68,9 +70,11 @@ func (s *shard) close(now int64, limits *Limits, p pressure, dst []*Trace) []*Tr
 				due = append(due, at)
 			}
 		}
+
 		dst = s.closeSlots(due, now, limits, dst)
 		due = due[:0]
 	}
+
 	for _, c := range s.wheel.advance(now) {
 		if !s.slots.isCurrent(c) {
 			continue
@@ -79,8 +83,10 @@ func (s *shard) close(now int64, limits *Limits, p pressure, dst []*Trace) []*Tr
 			s.schedule(c.slot, at)
 			continue
 		}
+
 		due = append(due, c.slot)
 	}
+
 	s.due = due
 	return s.closeSlots(due, now, limits, dst)
 }
@@ -88,6 +94,7 @@ func (s *shard) close(now int64, limits *Limits, p pressure, dst []*Trace) []*Tr
 func (s *shard) closeSlots(due []uint32, now int64, limits *Limits, dst []*Trace) []*Trace {
 	for chunk := range slices.Chunk(due, prefetchBatch) {
 		s.slots.prefetch(chunk)
+
 		for _, slot := range chunk {
 			t := s.slots.remove(slot)
 			switch t.Due = limits.due(&t.progress, pressureNone); {
@@ -146,10 +153,12 @@ func (buf *Buffer) DrainFailed(visit func(*Trace)) {
 func (s *shard) drainFailed(visit func(*Trace)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for i := 0; visit != nil && i < len(s.failed); i++ {
 		if at, open := s.index.find(&s.slots, s.failed[i].Tenant, &s.failed[i].ID); open && s.slots.progress(at).spans <= maxEarlySpans {
 			visit(s.slots.peek(at, new(Trace)))
 		}
 	}
+
 	s.failed = s.failed[:0]
 }

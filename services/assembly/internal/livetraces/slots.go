@@ -146,6 +146,7 @@ func (s *slotTable) alloc(key id.Trace, received, now int64) uint32 {
 			s.pages = append(s.pages, make([]slot, slotsPerPage))
 		}
 	}
+
 	l := s.at(i)
 	*l = slot{id: key, progress: progress{Opened: now, firstPush: now, lastPush: now}, generation: l.generation, block: s.slabs[0].alloc(0)}
 	if received != 0 {
@@ -186,11 +187,13 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g sp
 			return
 		}
 	}
+
 	t := s.promote(l)
 	if !small {
 		t.Tenant = b.Tenant
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
+
 	for ; at >= 0; at = parser.next[at] {
 		t.add(parser.entry(at, len(t.Parts)-1))
 	}
@@ -204,6 +207,7 @@ func (s *slotTable) addRef(l *slot, parser *batchParser, i int32) bool {
 	if !fits {
 		return false
 	}
+
 	refs := s.refs(l)
 	for j := range refs {
 		if refs[j].fingerprint == ref.fingerprint && s.idOf(l, &refs[j]) == span.ID {
@@ -216,6 +220,7 @@ func (s *slotTable) addRef(l *slot, parser *batchParser, i int32) bool {
 		s.slabs[l.slab].release(l.block)
 		l.slab, l.block = to, block
 	}
+
 	_ = append(refs, ref) // writes into the block's spare capacity
 	l.observe(span)
 	l.spans++
@@ -239,6 +244,7 @@ func (s *slotTable) promote(l *slot) *Trace {
 	if l.large != 0 {
 		return s.large[l.large-1]
 	}
+
 	t := s.detach(l)
 	if n := len(s.freeLarge); n > 0 {
 		l.large, s.freeLarge = s.freeLarge[n-1], s.freeLarge[:n-1]
@@ -258,6 +264,7 @@ func (s *slotTable) detach(l *slot) *Trace {
 	}
 	s.decode(l, t)
 	s.slabs[l.slab].release(l.block)
+
 	for _, b := range l.batch[:l.parts] {
 		s.batches.release(b)
 	}
@@ -270,9 +277,11 @@ func (s *slotTable) decode(l *slot, t *Trace) {
 	if l.parts > 0 {
 		t.Tenant = s.batches.all[l.batch[0]].Tenant
 	}
+
 	for i, b := range l.batch[:l.parts] {
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: s.batches.all[b], Spans: uint64(l.counts[i])})
 	}
+
 	refs := s.refs(l)
 	t.Entries = slices.Grow(t.Entries, len(refs))
 	for i := range refs {
@@ -293,16 +302,19 @@ func (s *slotTable) prefetch(due []uint32) {
 			sum += refs[0].offset + refs[len(refs)-1].offset
 		}
 	}
+
 	for _, at := range due {
 		l := s.at(at)
 		if l.large != 0 {
 			continue
 		}
+
 		for _, span := range s.refs(l) {
 			b := s.batches.all[l.batch[span.size&(slotParts-1)]].View.Bytes[span.offset:]
 			sum += uint32(b[0]) + uint32(b[min(64, len(b)-1)])
 		}
 	}
+
 	s.sink = sum
 }
 
@@ -362,6 +374,7 @@ func (s *slab) alloc(n int) uint32 {
 		s.free = s.free[:last]
 		return i
 	}
+
 	i := s.count
 	if s.count++; int(i/blocksPerPage) == len(s.pages) {
 		s.pages = append(s.pages, make([]spanRef, blocksPerPage*slabSizes[n]))
@@ -398,6 +411,7 @@ func (b *batchTable) acquire(batch *checkpoint.Batch) uint32 {
 		b.last = uint32(len(b.all))
 		b.all, b.refs = append(b.all, nil), append(b.refs, 0)
 	}
+
 	b.all[b.last], b.refs[b.last] = batch, 1
 	return b.last
 }

@@ -73,10 +73,12 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 				want.add(in.entry(i, len(want.Parts)-1))
 			}
 			s.add(at, b, in, in.groups[0])
+
 			for i, w := range existing {
 				check(s.peek(i, new(Trace)), w)
 			}
 		}
+
 		for i := range existing {
 			s.remove(i)
 		}
@@ -90,10 +92,12 @@ func TestTraceDetectsDuplicates(t *testing.T) {
 		resources := []*entity.Resolved{{ServiceID: "a", Resource: one}, {ServiceID: "a", Resource: two}, {ServiceID: "b", Resource: one}}
 		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Resources: resources}}}}}
 		seen := make(map[[10]byte]bool)
+
 		for range rapid.IntRange(0, 300).Draw(t, "n") {
 			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 2).Draw(t, "resource")}
 			key := [10]byte(append(e.ID[:], e.Kind, byte(e.Resource)))
 			tr.add(e)
+
 			seen[key] = true
 		}
 		require.Len(t, tr.Entries, len(seen))

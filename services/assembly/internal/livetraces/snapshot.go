@@ -23,6 +23,7 @@ func (buf *Buffer) Snapshots(tenant string, traces ...id.Trace) []Snapshot {
 	}
 	buf.waitingMu.Lock()
 	defer buf.waitingMu.Unlock()
+
 	for _, w := range buf.waiting {
 		if i, wanted := at[w.ID]; wanted && w.Tenant == tenant {
 			all[i].Spans, all[i].State = append(all[i].Spans, w.encode(0, len(w.Entries))), max(all[i].State, w.State)
@@ -40,10 +41,12 @@ func (buf *Buffer) copyOpen(tenant string, t id.Trace) (all []model.Spans) {
 	step := func(from int) (more bool) {
 		shard.mu.Lock()
 		defer shard.mu.Unlock()
+
 		at, open := shard.index.find(&shard.slots, tenant, &t)
 		if !open {
 			return false
 		}
+
 		found := shard.slots.peek(at, new(Trace))
 		until := min(from+copyBatch, len(found.Entries))
 		if from < until {
@@ -51,6 +54,7 @@ func (buf *Buffer) copyOpen(tenant string, t id.Trace) (all []model.Spans) {
 		}
 		return until < len(found.Entries)
 	}
+
 	for from := 0; step(from); {
 		from += copyBatch
 	}

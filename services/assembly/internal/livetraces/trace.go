@@ -78,6 +78,7 @@ func (t *Trace) add(e model.Entry) {
 	if !t.supersedes(&e, existing) {
 		return
 	}
+
 	t.Bytes += int64(e.Raw.Len) - int64(existing.Raw.Len)
 	*existing = e
 }
@@ -116,6 +117,7 @@ func (t *Trace) find(e *model.Entry) *model.Entry {
 		}
 		return nil
 	}
+
 	for at := hashSpan(e.ID) & uint32(len(t.table)-1); t.table[at] != 0; at = (at + 1) & uint32(len(t.table)-1) {
 		if existing := &t.Entries[t.table[at]-1]; t.sameSpan(existing, e) {
 			return existing
@@ -135,13 +137,16 @@ func (t *Trace) indexLast() {
 		} else {
 			t.table = make([]int32, size)
 		}
+
 		from = 0
 	}
+
 	for i := from; i < len(t.Entries); i++ {
 		at := hashSpan(t.Entries[i].ID) & uint32(len(t.table)-1)
 		for t.table[at] != 0 {
 			at = (at + 1) & uint32(len(t.table)-1)
 		}
+
 		t.table[at] = int32(i + 1)
 	}
 }
@@ -168,6 +173,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 	if !t.Linked {
 		return target, false
 	}
+
 	for i := range t.Entries {
 		e := &t.Entries[i]
 		v := &t.Parts[e.Part].Batch.View
@@ -179,6 +185,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 		if e.Links == 0 || ok {
 			continue
 		}
+
 		for l := range v.Links(&otlp.Span{Raw: e.Raw}) {
 			if other, _ := v.LinkTarget(l); !other.IsZero() && other != t.ID {
 				target, ok = other, true

@@ -37,6 +37,7 @@ func (w *timingWheel) advance(now int64) []timer {
 		w.due = append(w.due, w.slots[i]...)
 		w.slots[i] = w.slots[i][:0]
 	}
+
 	w.tick = max(w.tick, to)
 	return w.due
 }

@@ -15,6 +15,7 @@ func TestWheelFiresOnceAndOnTime(t *testing.T) {
 		var w timingWheel
 		start := BaseTime().UnixNano()
 		w.advance(start)
+
 		due := make(map[uint32]int64)
 		now, count := start, uint32(0)
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -24,12 +25,14 @@ func TestWheelFiresOnceAndOnTime(t *testing.T) {
 				due[count] = max(at, now)
 				w.add(at, timer{slot: count})
 			}
+
 			now += int64(rapid.IntRange(0, 5000).Draw(t, "pass")) * int64(time.Millisecond)
 			for _, c := range w.advance(now) {
 				require.Contains(t, due, c.slot)
 				require.LessOrEqual(t, due[c.slot], now)
 				delete(due, c.slot)
 			}
+
 			for _, at := range due {
 				require.Greater(t, at+2*int64(Tick), now)
 			}

@@ -21,6 +21,7 @@ func (ts *TraceSummary) Clocks() clocks.Clocks {
 		if isGuessed(c) {
 			o.Status, o.Guessed = skew.Known, true
 		}
+
 		all[c.GetHost()] = o
 	}
 	return all
@@ -42,6 +43,7 @@ func (tv *TraceView) host(i int32) []byte {
 		if tv.hosts == nil || len(tv.hosts) == maxCachedHosts {
 			tv.hosts = make(map[*entity.Resolved][]byte)
 		}
+
 		name = bytes.Clone(clocks.Host(tv.Request(i), tv.Entries[i].Resource))
 		tv.hosts[resource] = name
 	}
@@ -66,6 +68,7 @@ func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummar
 	if stored != nil && len(stored.Proto.GetClocks()) >= len(ts.Proto.GetClocks()) {
 		ts.Proto.Clocks = stored.Proto.GetClocks()
 	}
+
 	recorded := ts.Start()
 	ts.CorrectTimes(tv)
 	if !ts.Start().Equal(recorded) {
@@ -82,6 +85,7 @@ func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
 			recorded = append(recorded, c)
 		}
 	}
+
 	ts.Proto.Clocks = recorded
 
 	timed := tv.ClockTrace()

@@ -39,10 +39,12 @@ func (t *ControlTrace) Argument(i int32) (digest uint64, known bool) {
 	kind := t.TraceView.Tree.Spans[i].Kind
 	var h xxhash.Digest
 	h.Reset()
+
 	for key, value := range t.Request(i).SpanAttrs(&otlp.Span{Raw: t.Entries[i].Raw}) {
 		if kind.Receives() && !isURLAttr(key) {
 			continue
 		}
+
 		known = true
 		_, _ = h.Write(key)
 		if text, ok := value.Bytes(); ok {

@@ -56,6 +56,7 @@ func Deduplicate(spans []Spans) ([]Spans, *TraceView, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	at, best := make(map[SpanKey]int, len(tv.Entries)), make([]Entry, 0, len(tv.Entries))
 	for i := range tv.Entries {
 		e, name := &tv.Entries[i], tv.Key(int32(i))
@@ -68,6 +69,7 @@ func Deduplicate(spans []Spans) ([]Spans, *TraceView, error) {
 	if len(best) == len(tv.Entries) {
 		return spans, tv, nil
 	}
+
 	unique := []Spans{Encode(new(otlp.Writer), tv.Sources, best, threshold.State{})}
 	tv, err = ParseView(unique)
 	return unique, tv, err

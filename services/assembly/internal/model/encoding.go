@@ -27,11 +27,13 @@ func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode summary of trace %s: %w", r.Proto.GetTraceId(), err)
 	}
+
 	dst = binary.AppendUvarint(dst, uint64(len(r.Groups)))
 	for _, g := range r.Groups {
 		dst = codec.AppendBytes(codec.AppendBytes(dst, []byte(g.Service)), []byte(g.Operation))
 		dst = codec.AppendBool(dst, g.Failed)
 	}
+
 	dst = codec.AppendBytes(codec.AppendBool(dst, r.MoreGroups), []byte(r.Tenant))
 	return codec.AppendBytes(dst, r.Outline), nil
 }
@@ -41,18 +43,22 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 	if len(b) == 0 || b[0] != SummaryVersion {
 		return nil, ErrCorruptSummary
 	}
+
 	r := codec.Reader{Buf: b[1:]}
 	summary := &TraceSummary{Proto: new(assemblyv1.TraceSummary)}
 	if err := proto.Unmarshal(r.Bytes(), summary.Proto); err != nil {
 		return nil, errors.Join(ErrCorruptSummary, err)
 	}
+
 	n := r.Uvarint()
 	if n > MaxGroups {
 		return nil, ErrCorruptSummary
 	}
+
 	for range n {
 		summary.Groups = append(summary.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
 	}
+
 	summary.MoreGroups = r.Bool()
 	summary.Tenant = string(r.Bytes())
 	summary.Outline = slices.Clone(r.Bytes())
@@ -94,6 +100,7 @@ func ParseChunk(b []byte) (spans Spans, kind ChunkKind, err error) {
 	if len(b) == 0 || b[0] != chunkVersion {
 		return Spans{}, 0, errors.New("stored spans have an unknown version")
 	}
+
 	r := codec.Reader{Buf: b[1:]}
 	kind = ChunkKind(r.Byte())
 	spans.Tenant = string(r.Bytes())
@@ -104,6 +111,7 @@ func ParseChunk(b []byte) (spans Spans, kind ChunkKind, err error) {
 	if r.Failed {
 		return Spans{}, 0, errors.New("stored spans have a corrupt header")
 	}
+
 	spans.Request = r.Buf
 	return spans, kind, nil
 }

@@ -16,6 +16,7 @@ func TestSummaryRoundTrip(t *testing.T) {
 		for range rapid.IntRange(0, 5).Draw(t, "groups") {
 			summary.Groups = append(summary.Groups, Group{rapid.String().Draw(t, "s"), rapid.String().Draw(t, "o"), rapid.Bool().Draw(t, "f")})
 		}
+
 		b, err := AppendSummary(nil, summary)
 		require.NoError(t, err)
 		got, err := ParseSummary(b)
@@ -35,6 +36,7 @@ func TestChunkRoundTrip(t *testing.T) {
 			spans.Arrivals = append(spans.Arrivals, Arrival{rapid.Uint64().Draw(t, "spans"), rapid.Int64().Draw(t, "time")})
 			spans.Tenant = rapid.String().Draw(t, "tenant")
 		}
+
 		kind := ChunkKind(rapid.IntRange(0, 2).Draw(t, "kind"))
 		got, gotKind, err := ParseChunk(AppendChunk(nil, &spans, kind))
 		require.NoError(t, err)

@@ -34,6 +34,7 @@ func (tv *TraceView) deepestFailure() int32 {
 			depth[i] = depth[parentIndex] + 1
 		}
 	}
+
 	best, bestRank := tree.None, -1
 	for _, i := range tv.Tree.Order {
 		rank := int(depth[i]) + len(depth)*BoolToInt(tv.spans[i].Failed)
@@ -62,6 +63,7 @@ func (tv *TraceView) RecordedError(i int32) string {
 		if tv.spans[top].Kind > tree.Internal || tv.Tree.LocalRoot(top) {
 			break
 		}
+
 		top = p
 	}
 
@@ -77,6 +79,7 @@ func (tv *TraceView) errorBelow(i int32) string {
 		if text := tv.ownError(queue[n]); text != "" {
 			return text
 		}
+
 		for _, c := range tv.Tree.Children(queue[n]) {
 			if tv.spans[c].Kind <= tree.Internal {
 				queue = append(queue, c)

@@ -29,6 +29,7 @@ func (tv *TraceView) outline(summary *TraceSummary) (b []byte) {
 	if summary.MoreGroups || len(tv.Entries) > maxOutlineSpans {
 		return nil
 	}
+
 	begin := summary.Start().UnixNano()
 	b = make([]byte, 0, 16*len(tv.Entries))
 	for i := range tv.Entries {

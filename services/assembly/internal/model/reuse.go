@@ -42,6 +42,7 @@ func (tv *TraceView) findReuse(t id.Trace) (earlier, later int32, ok bool) {
 		if !tv.Tree.Timed(i) || gaps == MaxReuses {
 			break // spans without timestamps sort last
 		}
+
 		s := &tv.Tree.Spans[i]
 		if k > 0 && s.Start > end && s.Start-end > uint64(ReuseGap) {
 			gaps++
@@ -49,6 +50,7 @@ func (tv *TraceView) findReuse(t id.Trace) (earlier, later int32, ok bool) {
 				return earlier, later, true
 			}
 		}
+
 		end = max(end, s.End)
 	}
 	return 0, 0, false
@@ -68,6 +70,7 @@ func (tv *TraceView) unrelated(t id.Trace, count int) (earlier, later int32, ok 
 			roots[side] = i
 		}
 	}
+
 	for k, i := range tv.Tree.Order {
 		own, other := sides[BoolToInt(k >= count)], sides[BoolToInt(k < count)]
 		for ref := range tv.references(t, i) {
@@ -77,6 +80,7 @@ func (tv *TraceView) unrelated(t id.Trace, count int) (earlier, later int32, ok 
 			if _, across := other[ref]; across {
 				return 0, 0, false
 			}
+
 			own[ref] = false
 		}
 	}
@@ -99,6 +103,7 @@ func (tv *TraceView) ReuseFault(t id.Trace) (f control.Fault, ok bool) {
 	if !ok {
 		return f, false
 	}
+
 	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{tv.Entries[earlier].ID, tv.Entries[later].ID}}
 	f.Client, f.Service, f.Operation = tv.ServiceID(earlier), tv.ServiceID(later), tv.Operation(later)
 	f.Detail = fmt.Sprintf("%s and %s share a trace ID but are unconnected and started %v apart",

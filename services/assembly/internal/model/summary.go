@@ -93,6 +93,7 @@ func Summarize(t id.Trace, tv *TraceView, phase assemblyv1.TracePhase, d *sampli
 		s.Policy, s.AdjustedCount = d.GetPolicy(), d.GetAdjustedCount()
 		s.State, s.IncompleteReason = completeness(tv.Tree)
 	}
+
 	result := &TraceSummary{Tenant: tv.Tenant(), Proto: s}
 	result.Groups, result.MoreGroups = tv.groups()
 	result.Outline = tv.outline(result)
@@ -106,6 +107,7 @@ func (ts *TraceSummary) Annotate(truncated, conflicting uint32) {
 	s.ConflictingCopies += conflicting
 	if s.TruncatedSpanCount > 0 {
 		ts.markIncomplete(ReasonTruncated)
+
 		s.Completeness = float64(s.SpanCount) / (float64(s.SpanCount) + float64(s.MissingSpanCount) + float64(s.TruncatedSpanCount))
 	}
 }
@@ -181,12 +183,14 @@ func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 	if len(t.Roots) == 0 {
 		missing = append(missing, "the root span is missing")
 	}
+
 	orphans := 0
 	for _, f := range t.Findings {
 		if f.Kind == tree.Orphan {
 			orphans++
 		}
 	}
+
 	switch {
 	case orphans == 1:
 		missing = append(missing, "the parent of 1 span is missing")
@@ -228,6 +232,7 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 	for i, m := range tv.seenGroups {
 		tv.sortedIndex[m.number] = int32(i)
 	}
+
 	for i, number := range tv.spanGroup {
 		tv.spanGroup[i] = tv.sortedIndex[number]
 	}
@@ -257,6 +262,7 @@ func (tv *TraceView) groupNumber(service int32, name []byte) int32 {
 	} else if number, known := tv.groupNumbers[operationKey{service, string(name)}]; known {
 		return number
 	}
+
 	g := numberedGroup{Group{Service: tv.Services[service], Operation: string(name)}, int32(len(tv.seenGroups))}
 	if tv.seenGroups = append(tv.seenGroups, g); !small {
 		tv.groupNumbers[operationKey{service, g.Operation}] = g.number

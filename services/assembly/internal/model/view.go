@@ -58,27 +58,32 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 		if i > 0 && entries[i].sameResource(&entries[i-1]) {
 			continue
 		}
+
 		service := tv.ServiceID(int32(i))
 		if at, found := slices.BinarySearch(tv.Services, service); !found {
 			tv.Services = slices.Insert(tv.Services, at, service)
 		}
 	}
+
 	number := 0
 	for i := range entries {
 		e := &entries[i]
 		if i == 0 || !e.sameResource(&entries[i-1]) {
 			number, _ = slices.BinarySearch(tv.Services, tv.ServiceID(int32(i)))
 		}
+
 		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
 			Failed: e.failed, Connect: e.connect,
 		})
 	}
+
 	tv.Tree = tv.builder.Build(tv.spans)
 	if tv.Tree.Ambiguous { // rare, so instances are not computed in advance
 		for i := range entries {
 			tv.spans[i].Instance = tv.Key(int32(i)).instance
 		}
+
 		tv.Tree = tv.builder.Build(tv.spans)
 	}
 }
@@ -158,18 +163,22 @@ func ParseView(fragments []Spans) (*TraceView, error) {
 func ParseViewCached(fragments []Spans, entities *entity.Cache) (*TraceView, error) {
 	var sources []*Source
 	count := 0
+
 	for _, f := range fragments {
 		count += f.Count()
 	}
+
 	entries := make([]Entry, 0, count)
 	for _, f := range fragments {
 		s := Source{View: otlp.Traces{Spans: make([]otlp.Span, 0, f.Count())}}
 		if err := s.View.Scan(f.Request, otlp.LevelFraming); err != nil {
 			return nil, err
 		}
+
 		for r := range s.View.Resources {
 			s.Resources = append(s.Resources, entities.Resolve(&s.View.Groups, int32(r)))
 		}
+
 		spans := s.View.Spans
 		s.View.Spans = nil
 		for _, a := range slices.Concat(f.Arrivals, []Arrival{{Spans: uint64(len(spans))}}) {
@@ -177,15 +186,18 @@ func ParseViewCached(fragments []Spans, entities *entity.Cache) (*TraceView, err
 			if n == 0 {
 				continue
 			}
+
 			for i := range spans[:n] {
 				traits := NewTraits(&s.View, &spans[i], nil)
 				entries = append(entries, NewEntry(&spans[i], &traits, int32(len(sources))))
 			}
+
 			source := s
 			source.Received, source.Tenant = a.Time, f.Tenant
 			sources, spans = append(sources, &source), spans[n:]
 		}
 	}
+
 	tv := new(TraceView)
 	tv.Reset(sources, entries)
 	return tv, nil
@@ -225,6 +237,7 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 			w.AddSpan(v, &span)
 			continue
 		}
+
 		state = threshold.AppendState(state[:0], v.BytesOf(e.State), sampled)
 		w.AddSpanWithTraceState(v, &span, state)
 	}
@@ -274,6 +287,7 @@ func (tv *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 		if tv.Entries[i].Links == 0 {
 			return
 		}
+
 		view := tv.Request(i)
 		for l := range view.Links(&otlp.Span{Raw: tv.Entries[i].Raw}) {
 			if t, span := view.LinkTarget(l); t == trace && !yield(span) {

@@ -24,6 +24,7 @@ func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.P
 	if err != nil {
 		return tracestore.Page{}, false, err
 	}
+
 	stored, err := qr.SearchStored(ctx, q)
 	if err != nil {
 		return tracestore.Page{}, false, err
@@ -60,6 +61,7 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 	}
 	var all []keyed
 	end := ""
+
 	for _, p := range pages {
 		for _, summary := range p.Traces {
 			all = append(all, keyed{tracestore.FormatCursor(summary.Position()), summary})
@@ -106,6 +108,7 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 				found = append(found, model.TraceKey{Tenant: q.Tenant, ID: id.Trace(t)}.Match(p.GetStart()))
 			}
 		}
+
 		more = more || o.GetMore()
 	}
 
@@ -119,10 +122,12 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 		if len(live) > q.Limit {
 			break
 		}
+
 		traces, err := qr.readUnstored(ctx, batch)
 		if err != nil {
 			return nil, false, err
 		}
+
 		for _, t := range traces {
 			if !confirm || t.matches(&q) {
 				t.Summary.SetClocks(qr.local.Clocks.Peek(q.Tenant), nil, t.View, qr.local.Now())
@@ -143,6 +148,7 @@ func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Tr
 	for i, at := range found {
 		keys[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: at.Trace}
 	}
+
 	stored, err := qr.local.Store.Prefetch(ctx, keys)
 	if err != nil {
 		return nil, err
@@ -165,6 +171,7 @@ func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Tr
 		if t == nil { // flushed concurrently
 			continue
 		}
+
 		t.Summary.FoundAt = unstored[i].Position
 		live = append(live, t)
 	}

@@ -42,10 +42,12 @@ func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, ex
 		if ctx.Err() != nil {
 			return c, ctx.Err()
 		}
+
 		found, err := qr.SearchStored(ctx, q)
 		if err != nil {
 			return c, err
 		}
+
 		for _, summary := range found.Traces {
 			t := summary.ID()
 			if exclude[t] {
@@ -55,6 +57,7 @@ func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, ex
 				c.More = true
 				return c, nil
 			}
+
 			c.Traces = append(c.Traces, Selected{
 				ID: t, Weight: max(summary.Proto.GetAdjustedCount(), 1), Start: summary.Proto.GetStartTime().AsTime(),
 				Duration: summary.Proto.GetDuration().AsDuration(), spans: int(summary.Proto.GetSpanCount()),
@@ -84,6 +87,7 @@ func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i in
 				return false, err
 			}
 		}
+
 		r, err := readStored(ctx, stored, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t.ID}, &entities)
 		if errors.Is(err, tracestore.ErrNotFound) || errors.Is(err, errCorrupt) {
 			continue // deleted concurrently, or unreadable
@@ -120,6 +124,7 @@ func (qr *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selec
 	if n == 0 {
 		return c, nil
 	}
+
 	first, last := traces[len(traces)-1].Start, traces[0].Start
 	margin := max(last.Sub(first)/baselineStrata, baselineMargin)
 	part := q
@@ -132,10 +137,12 @@ func (qr *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selec
 		if !part.From.Before(part.Until) {
 			continue
 		}
+
 		stratum, err := qr.Select(ctx, part, (i+1)*limit/n-i*limit/n, selected.IDs())
 		if err != nil {
 			return c, err
 		}
+
 		c.Traces, c.More = append(c.Traces, stratum.Traces...), c.More || stratum.More
 		part.Until = part.From
 	}

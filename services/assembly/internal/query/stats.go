@@ -32,6 +32,7 @@ func (qr *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *
 		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
 	})
 	qr.peers.ReportDeparted(ctx)
+
 	for _, o := range remote {
 		addLedger(ledger, o.GetLedger())
 		quality.Services = append(quality.Services, o.GetQuality().GetServices()...)
@@ -56,12 +57,15 @@ func addLedger(to, l *assemblyv1.GetLedgerResponse) {
 		if to.Uncounted == nil {
 			to.Uncounted = make(map[string]uint64)
 		}
+
 		to.Uncounted[reason] += spans
 	}
+
 	dropped := make(map[string]uint64)
 	for _, d := range slices.Concat(to.GetDropped(), l.GetDropped()) {
 		dropped[d.GetReason()] += d.GetSpans()
 	}
+
 	to.Dropped = DroppedCounts(dropped)
 }
 
@@ -76,11 +80,13 @@ func DroppedCounts(dropped map[string]uint64) (all []*assemblyv1.DroppedCount) {
 // sumQuality merges the counts of each service and sorts them by name.
 func sumQuality(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality) {
 	slices.SortStableFunc(all, func(a, b *assemblyv1.TraceQuality) int { return strings.Compare(a.GetServiceId(), b.GetServiceId()) })
+
 	for _, q := range all {
 		if n := len(sums); n == 0 || sums[n-1].GetServiceId() != q.GetServiceId() {
 			sums = append(sums, q)
 			continue
 		}
+
 		sum := sums[len(sums)-1]
 		sum.Traces += q.GetTraces()
 		sum.Incomplete += q.GetIncomplete()
@@ -106,6 +112,7 @@ func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assembl
 		return nil, "", err
 	}
 	qr.peers.ReportDeparted(ctx)
+
 	for _, o := range remote {
 		lists = append(lists, o.GetFaults())
 	}
@@ -126,6 +133,7 @@ func (qr *Querier) DeleteTenant(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	traces, err := qr.local.Store.Delete(ctx, name)
 	if err == nil && missing.Any() {
 		err = fmt.Errorf("%w: %s; deleted %d traces, retry to delete the control-flow faults of these replicas", fanout.ErrUnreachable, missing, traces)

@@ -41,6 +41,7 @@ func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
 	if r, err := readStored(ctx, qr.local.Store, key, &entities); !errors.Is(err, tracestore.ErrNotFound) {
 		return r, err
 	}
+
 	live, err := qr.readLive(ctx, []id.Trace{t})
 	if err != nil {
 		return nil, err
@@ -66,6 +67,7 @@ func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, e
 	if len(spans) == 0 {
 		return nil, fmt.Errorf("read trace %s: %w", t.ID, errCorrupt)
 	}
+
 	view, err := model.ParseViewCached(spans, entities)
 	return &Trace{Summary: summary, Spans: spans, View: view}, err
 }
@@ -88,6 +90,7 @@ func (qr *Querier) readLive(ctx context.Context, traces []id.Trace) ([]*Trace, e
 	if err != nil {
 		return nil, err
 	}
+
 	results := make([]*Trace, len(traces))
 	for i, live := range merged {
 		for _, o := range remote {
@@ -99,10 +102,12 @@ func (qr *Querier) readLive(ctx context.Context, traces []id.Trace) ([]*Trace, e
 		if len(remote) > 0 { // so that every replica returns the same result
 			slices.SortFunc(live.Spans, func(a, b model.Spans) int { return bytes.Compare(a.Request, b.Request) })
 		}
+
 		spans, view, err := model.Deduplicate(live.Spans)
 		if err != nil {
 			return nil, err
 		}
+
 		results[i] = &Trace{Summary: model.Summarize(traces[i], view, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), Spans: spans, View: view, State: live.State}
 	}
 	return results, nil
@@ -123,6 +128,7 @@ func fetchLive(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.
 	for i := range traces {
 		ids[i] = traces[i][:]
 	}
+
 	for len(p.parts) < len(traces) {
 		resp, err := c.ReadLiveTraces(ctx, &assemblyv1.ReadLiveTracesRequest{TraceIds: ids[len(p.parts):]})
 		if err != nil {
@@ -131,13 +137,16 @@ func fetchLive(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.
 		if n := len(resp.GetParts()); n == 0 || n > len(traces)-len(p.parts) {
 			return nil, fmt.Errorf("peer returned %d parts for %d traces", n, len(traces)-len(p.parts))
 		}
+
 		for _, part := range resp.GetParts() {
 			live, err := parsePart(part)
 			if err != nil {
 				return nil, err
 			}
+
 			p.parts = append(p.parts, live)
 		}
+
 		p.node = resp.GetNode()
 	}
 	return p, nil

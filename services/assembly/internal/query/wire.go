@@ -26,12 +26,15 @@ func searchRequest(q *tracestore.Query) *assemblyv1.SearchTracesRequest {
 	if !q.Until.IsZero() {
 		req.EndTime = timestamppb.New(q.Until)
 	}
+
 	for _, a := range q.Attributes {
 		req.Attribute = append(req.Attribute, a.Key+"="+a.Value)
 	}
+
 	for _, e := range q.Filters {
 		req.Filter = append(req.Filter, e.String())
 	}
+
 	for _, e := range q.Excluded {
 		req.Exclude = append(req.Exclude, e.String())
 	}
@@ -55,6 +58,7 @@ func parsePart(part *assemblyv1.LiveTracePart) (live livetraces.Snapshot, err er
 		if err != nil {
 			return live, err
 		}
+
 		live.Spans = append(live.Spans, spans)
 	}
 	return live, nil

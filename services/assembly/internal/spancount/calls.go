@@ -13,10 +13,12 @@ func (g *graphBuilder) matchServer(i int32) {
 	if parent == tree.None {
 		return
 	}
+
 	call := parent
 	if g.spans[parent].op.Role == spanclass.Internal {
 		call = g.enclosingCall(parent)
 	}
+
 	client := &g.spans[parent].op.service
 	if call != tree.None && g.spans[call].op.Role == spanclass.Call {
 		caller, state := &g.spans[call], &g.states[call]
@@ -47,6 +49,7 @@ func (g *graphBuilder) inferCall(i int32) {
 		g.matchServer(i)
 		return
 	}
+
 	server, client, call := &g.spans[i], &g.spans[parent], i
 	if len(g.tree.Children(parent)) == 1 && !g.tree.LocalRoot(parent) && server.end != 0 {
 		call = parent
@@ -130,6 +133,7 @@ func (s *span) omitsSuccessCode(server *span) bool {
 	if s.op.Outcome != spanclass.NoResponse || s.op.Status == otlp.StatusError || tree.Truncated(s.start, s.end) {
 		return false
 	}
+
 	serverEndedFirst := server.end != 0 && server.end < s.end
 	return serverEndedFirst && !server.op.failed()
 }

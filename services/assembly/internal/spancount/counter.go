@@ -15,6 +15,7 @@ func (u Uncounted) Add(tenant, reason string, spans int64) {
 	if u[tenant] == nil {
 		u[tenant] = make(map[string]int64)
 	}
+
 	u[tenant][reason] += spans
 }
 
@@ -80,10 +81,12 @@ func (c *Counter) Count(batches []*Batch) {
 			if last := c.byTrace[f.trace]; last != nil {
 				last.next, f.chained = f, true
 			}
+
 			c.byTrace[f.trace] = f
 		}
 	}
 	clear(c.byTrace)
+
 	for _, b := range batches {
 		for i := range b.fragments {
 			if f := &b.fragments[i]; !f.chained {
@@ -101,8 +104,10 @@ func (c *Counter) countTrace(first *fragment) {
 		for f := first; f != nil; f = f.next {
 			c.arrived = append(c.arrived, f.spans...)
 		}
+
 		arrived = c.arrived
 	}
+
 	key, t := first.trace, &c.current
 	c.traces.get(key, t)
 	if !c.merge(t, c.removeCopiesInParts(key, t, arrived)) {
@@ -133,6 +138,7 @@ func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 func (c *Counter) recountDependents() {
 	changed := maps.Clone(c.facts.changed)
 	clear(c.facts.changed)
+
 	for key, at := range changed {
 		c.recount(c.journal.AppendTagged(nil, key), at-min(at, factLookback))
 	}
@@ -142,6 +148,7 @@ func (c *Counter) recountDependents() {
 
 func (c *Counter) recount(keys []uint64, since uint64) {
 	slices.Sort(keys)
+
 	for _, key := range slices.Compact(keys) {
 		if c.traces.get(key, &c.current); c.update(key, &c.current, since) {
 			c.traces.put(key, &c.current, c.graph.tags)

@@ -94,6 +94,7 @@ func (t *edgeTable) admit(s *span, r route) bool {
 	if owner.kind == spanclass.Queue {
 		owner, other = other, owner
 	}
+
 	service := combine(s.op.TenantKey, owner.key)
 	if other.kind != spanclass.NoPeer && !t.limiter.admit(combine(service, uint64(other.kind)), other.key, s.end, maxDependencies) {
 		return false

@@ -52,6 +52,7 @@ func (ts *traceStore) put(key uint64, t *trace, tags []uint64) {
 			e.symbol = ts.putSymbol(&e.edgeFields)
 			ts.edges.put(e.symbol.key, e)
 		}
+
 		b, previousEnd = appendSpan(b, s, previousEnd), s.end
 	}
 	ts.journal.Put(key, b, tags...)
@@ -95,6 +96,7 @@ func (ts *traceStore) get(key uint64, t *trace) {
 	if ts.buffer = append(ts.buffer[:0], ts.journal.Get(key)...); len(ts.buffer) == 0 {
 		return
 	}
+
 	r := codec.Reader{Buf: ts.buffer}
 	t.written, t.parts, t.partsEnd = r.Uvarint(), r.Uvarint(), r.Uvarint()
 	for previousEnd := uint64(0); len(r.Buf) > 0 && !r.Failed; {
@@ -127,6 +129,7 @@ func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
 	if flags&hasSelf != 0 {
 		s.counted.self = r.Uvarint()
 	}
+
 	s.counted.flags = flags &^ (hasEdge | hasWeight | hasLink)
 	return s
 }
@@ -142,6 +145,7 @@ func readSymbol[F, T any](r *codec.Reader, j Journal, known *cache[uint64, *T], 
 		r.Failed = true
 		return nil
 	}
+
 	value := build(fields)
 	known.put(key, value)
 	return value

@@ -13,6 +13,7 @@ import (
 // OfferExemplars offers the spans and calls of a counted trace as exemplars.
 func (c *Counter) OfferExemplars(tenant string, t id.Trace) {
 	c.traces.get(traceKey(tenantKey(c.salt, tenant), t), &c.current)
+
 	for i := range c.current.spans {
 		s := &c.current.spans[i]
 		if s.end == 0 {

@@ -89,6 +89,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID, res.Commit)
 		x.resources = append(x.resources, resource{tenant, service, all, process})
 	}
+
 	*b = Batch{spans: slices.Grow(b.spans[:0], len(r.Spans))[:len(r.Spans)], fragments: b.fragments[:0]}
 	latest, from := uint64(r.Received.Add(eventtime.MaxSkew).UnixNano()), 0
 	for n, i := range r.Spans {
@@ -103,6 +104,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 		if s.op = x.operation(r, i, s); in.Links > 0 && s.op.consumes() {
 			s.setLink(r.View, in)
 		}
+
 		b.Cost += 1 + int(min(s.duration(), maxLoadDuration)/step)
 		if n+1 == len(r.Spans) || r.View.Spans[r.Spans[n+1]].Trace != in.Trace {
 			b.fragments = append(b.fragments, fragment{trace: traceKey(tenant, in.Trace), spans: b.spans[from : n+1]})
@@ -165,6 +167,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)
 		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(codec.AppendBool(key, p.IsHost), p.Port), p.System), p.Location)
 	}
+
 	x.key = append(key, t.name...)
 
 	op := x.byKey[string(x.key)]

@@ -125,6 +125,7 @@ func (t *factTable) insert(key uint64, f *Fact) {
 	if t.byTenant[f.Tenant] == nil {
 		t.byTenant[f.Tenant] = make(map[uint64]*Fact)
 	}
+
 	t.all[key], t.byTenant[f.Tenant][key] = f, f
 }
 
@@ -140,11 +141,13 @@ func (t *factTable) evict(candidates map[uint64]*Fact) {
 			break
 		}
 	}
+
 	tenant := t.all[oldest].Tenant
 	delete(t.all, oldest)
 	if delete(t.byTenant[tenant], oldest); len(t.byTenant[tenant]) == 0 {
 		delete(t.byTenant, tenant)
 	}
+
 	t.dirty[oldest] = nil
 }
 

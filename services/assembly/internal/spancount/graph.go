@@ -53,6 +53,7 @@ type spanState struct {
 func (g *graphBuilder) build(key uint64, spans []span) []result {
 	g.reset(key, spans)
 	spanclass.Mark(g.tree, g.topDown, g.nodes)
+
 	for _, i := range g.topDown {
 		switch op := spans[i].op; {
 		case op.Kind == otlp.KindServer:
@@ -65,16 +66,19 @@ func (g *graphBuilder) build(key uint64, spans []span) []result {
 			g.inferCall(i)
 		}
 	}
+
 	for _, i := range g.topDown {
 		if spans[i].op.Role == spanclass.Call {
 			g.markTransport(i)
 		}
 	}
+
 	for _, i := range slices.Backward(g.topDown) {
 		if spans[i].op.Role == spanclass.Call {
 			g.countCall(i)
 		}
 	}
+
 	for _, i := range g.topDown {
 		if spans[i].op.Role == spanclass.Connect {
 			g.countConnect(i)
@@ -89,6 +93,7 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 	g.results, g.states, g.treeSpans = g.results[:0], g.states[:0], g.treeSpans[:0]
 	g.nodes = g.nodes[:0]
 	delete(g.producers, key)
+
 	for i := range spans {
 		s, op := &spans[i], spans[i].op
 		g.hasProducer = g.hasProducer || op.produces()
@@ -100,6 +105,7 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 			Error: op.Status == otlp.StatusError, Failed: op.failed(), Connect: op.Role == spanclass.Connect,
 		})
 	}
+
 	g.tree = g.builder.Build(g.treeSpans)
 	g.topDown = append(g.topDown[:0], g.tree.Tops...)
 	for next := 0; next < len(g.topDown); next++ {
@@ -108,10 +114,12 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		if spans[parent].op.Role == spanclass.Internal {
 			outer = g.states[parent].outer
 		}
+
 		for _, child := range g.tree.Children(parent) {
 			if spans[child].op.ServiceKey == spans[parent].op.ServiceKey {
 				g.states[child].outer = outer
 			}
+
 			g.topDown = append(g.topDown, child)
 		}
 	}
@@ -119,16 +127,19 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 
 func (g *graphBuilder) measureRequests() {
 	g.workload.Measure(g.tree)
+
 	for _, request := range g.workload.Requests {
 		r := &g.results[request.Root]
 		if r.flags&isAuxiliary != 0 {
 			continue
 		}
+
 		r.self = request.Self
 		r.flags |= hasSelf | uint16(g.nodes[request.Root].Marks)<<marksShift
 		if request.OwnError {
 			r.flags |= isOwnError
 		}
+
 		first := request.Root
 		if p := g.tree.Parent[first]; p != tree.None && g.results[p].flags&isAuxiliary != 0 {
 			first = p

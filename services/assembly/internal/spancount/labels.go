@@ -31,6 +31,7 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		host.Port = 0
 		f.PeerHost = res.ResolvePeer(host).ID()
 	}
+
 	switch {
 	case in.End == 0:
 		f.Unusable = ReasonNoEndTime

@@ -51,12 +51,14 @@ func (l *limiter) admit(set, value, at uint64, limit int) bool {
 	if l.sets == nil || l.size >= maxSlots {
 		*l = limiter{sets: make(map[uint64]*slots)}
 	}
+
 	s := l.sets[set]
 	if s == nil {
 		s = &slots{seen: make(map[uint64]uint64)}
 		l.sets[set] = s
 		l.size += 8 // the set itself is as large as several values
 	}
+
 	seen, known := s.seen[value]
 	if !known {
 		if l.size -= s.expire(at); len(s.seen) >= limit {
@@ -64,6 +66,7 @@ func (l *limiter) admit(set, value, at uint64, limit int) bool {
 		}
 		l.size++
 	}
+
 	s.seen[value], s.oldest = max(seen, at), min(s.oldest, max(seen, at))
 	return true
 }
@@ -106,5 +109,6 @@ func (c *cache[K, V]) put(key K, value V) {
 	if *c == nil || len(*c) >= maxCacheEntries {
 		*c = make(cache[K, V])
 	}
+
 	(*c)[key] = value
 }

@@ -56,6 +56,7 @@ func (c *Counter) countLoad(s *span, sign float64, series ...*loadSeries) {
 		// The phase differs between windows, so periodic traffic does not bias the estimate.
 		origin := number*step - number*0x9e3779b97f4a7c15>>32*sampleInterval>>32
 		first, last := (from-origin)/sampleInterval, (to-origin)/sampleInterval
+
 		for _, l := range series {
 			c.sums.AddDuration(l.inFlight, end, to-from, sign*s.weight)
 			if first != last {
@@ -64,6 +65,7 @@ func (c *Counter) countLoad(s *span, sign float64, series ...*loadSeries) {
 				w.deltas[last] -= int32(sign)
 			}
 		}
+
 		to = from
 	}
 }

@@ -35,6 +35,7 @@ func (x *spanIndex) find(spans []span, s *span) *span {
 	if x.byKey == nil {
 		x.byKey = make(map[spanKey]int, 2*len(spans))
 	}
+
 	for ; x.indexed < len(spans); x.indexed++ {
 		x.byKey[spanKey{spans[x.indexed].id, spans[x.indexed].op.Identity}] = x.indexed
 	}
@@ -61,6 +62,7 @@ func (c *Counter) merge(t *trace, arrived []span) (changed bool) {
 			continue
 		}
 		c.countSpan(s, add)
+
 		changed = true
 	}
 	return changed
@@ -73,9 +75,11 @@ func (c *Counter) split(key uint64, t *trace) {
 		return
 	}
 	c.traces.put(combine(key, t.parts), t, nil)
+
 	for i := range t.spans {
 		t.partsEnd = max(t.partsEnd, t.spans[i].end)
 	}
+
 	t.spans, t.written = t.spans[:0], 0
 	t.parts++
 }

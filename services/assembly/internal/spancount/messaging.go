@@ -132,6 +132,7 @@ func (g *graphBuilder) loadProducers(key uint64) map[id.Span]*span {
 		g.traces.get(key, &g.linked)
 		spans = g.linked.spans
 	}
+
 	producers := make(map[id.Span]*span)
 	for i := range spans {
 		if spans[i].op.produces() {

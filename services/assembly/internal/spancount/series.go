@@ -62,6 +62,7 @@ func (c *Counter) operationSeries(o *operation, marks spanclass.Marks) *operatio
 	if o.series[marks] != nil {
 		return o.series[marks]
 	}
+
 	labels := withMarks(marks,
 		spanseries.Service, o.Service, spanseries.Version, o.Version, spanseries.SpanName, o.Name,
 		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status])
@@ -69,6 +70,7 @@ func (c *Counter) operationSeries(o *operation, marks spanclass.Marks) *operatio
 	if o.Kind == otlp.KindConsumer {
 		s.auxiliary = increments.NewSeries(o.Tenant, spanseries.Spans, append(labels, spanseries.Auxiliary, spanseries.True)...)
 	}
+
 	s.resource = increments.NewSeries(o.Tenant, entity.ItemsSeries, o.Resource.Labels(entity.Traces)...)
 	if o.isRequest() {
 		s.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests, withMarks(marks,
@@ -79,6 +81,7 @@ func (c *Counter) operationSeries(o *operation, marks spanclass.Marks) *operatio
 		s.serviceLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service)
 		s.operationLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service, spanseries.SpanName, o.Name)
 	}
+
 	o.series[marks] = s
 	return s
 }
@@ -111,12 +114,14 @@ func (c *Counter) edgeSeries(e *edge) *edgeSeries {
 	if e.series != nil {
 		return e.series
 	}
+
 	connection := connections[e.ServerKind]
 	transitMarks := e.Marks
 	if e.Messaging {
 		transitMarks &^= spanclass.LongRunning // the delay of a message excludes the wait for it
 		connection = connections[spanclass.Queue]
 	}
+
 	labels := []string{
 		spanseries.Client, e.Client, spanseries.ClientKind, nodeKinds[e.ClientKind],
 		spanseries.Server, e.Server, spanseries.ServerKind, nodeKinds[e.ServerKind],
@@ -144,6 +149,7 @@ func (c *Counter) countSpan(s *span, sign float64) {
 	if s.op.Overflow && sign == add {
 		c.changes.Overflow++
 	}
+
 	window := eventtime.WindowEnd(s.end)
 	c.sums.Add(c.operationSeries(s.op, 0).resource, window, sign)
 	if !s.op.isRequest() {
@@ -176,6 +182,7 @@ func (c *Counter) countResult(s *span, sign float64) {
 	if r.edge == nil && r.flags == 0 {
 		return
 	}
+
 	window, weight := eventtime.WindowEnd(s.end), sign*s.weight
 	if s.op.isRequest() { // has either hasSelf or isAuxiliary
 		c.countDuration(s, window, sign)
@@ -189,6 +196,7 @@ func (c *Counter) countResult(s *span, sign float64) {
 	if r.edge == nil {
 		return
 	}
+
 	series := c.edgeSeries(r.edge)
 	if s.op.Role == spanclass.Connect {
 		c.sums.Observe(series.connect, window, s.duration(), weight)

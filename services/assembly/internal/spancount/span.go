@@ -138,6 +138,7 @@ func newOperation(f operationFields) *operation {
 	if f.PeerKind == spanclass.Endpoint {
 		subject = f.Peer // all instances of a service share the addresses that they learn
 	}
+
 	host := f.PeerHost
 	if host == "" {
 		host = f.PeerID

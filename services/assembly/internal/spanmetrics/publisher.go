@@ -58,6 +58,7 @@ func (p *publisher) track(sequence uint64, batches []*progress.Batch) {
 		p.tracker.Release(batches...)
 		return
 	}
+
 	for _, b := range batches {
 		p.unsent = append(p.unsent, unsentBatch{sequence, b})
 	}
@@ -67,6 +68,7 @@ func (p *publisher) track(sequence uint64, batches []*progress.Batch) {
 func (p *publisher) report(sent uint64) *anomalyv1.ReportProgressRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	n := 0
 	for ; n < len(p.unsent) && p.unsent[n].sequence <= sent; n++ {
 		p.tracker.Release(p.unsent[n].times)
@@ -87,12 +89,15 @@ func (rec *Recorder) Publish(ctx context.Context) (err error) {
 			break
 		}
 	}
+
 	report := p.report(s.sent.Load())
 	if report == nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+
 	_, reportErr := rec.cfg.Anomaly.ReportProgress(ctx, report)
 	return errors.Join(err, reportErr)
 }

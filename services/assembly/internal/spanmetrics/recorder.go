@@ -89,10 +89,12 @@ func Open(cfg Config) (*Recorder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cp, facts, err := s.load()
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("load span metrics: %w", err), s.db.Close())
 	}
+
 	j, err := journal.Open(journal.Options{
 		FS: cfg.FS, Dir: cfg.Dir, Retention: eventtime.MaxLateness, MaxBytes: cfg.MaxJournalBytes,
 		OnCorruption: func(err error) { cfg.Log.Error("span metrics journal is corrupt", "error", err) },
@@ -100,6 +102,7 @@ func Open(cfg Config) (*Recorder, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.db.Close())
 	}
+
 	rec := &Recorder{
 		cfg: cfg, store: s, journal: j, checkpoint: cp, recovered: maps.Clone(cp.Positions), next: &round{number: 1},
 		extractor: spancount.NewExtractor(cfg.Limits, cp.Salt), counter: spancount.NewCounter(cfg.Limits, cp.Salt, j, facts),
@@ -123,6 +126,7 @@ func (rec *Recorder) Close() error {
 	if rec.closed {
 		return nil
 	}
+
 	rec.closed = true
 	return errors.Join(rec.journal.Close(), rec.store.db.Close())
 }
@@ -157,6 +161,7 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 		counted()
 		return 0
 	}
+
 	b := rec.batches.Get().(*spancount.Batch)
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
@@ -165,6 +170,7 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 	if len(next.batches) == 0 {
 		next.opened = rec.cfg.Now()
 	}
+
 	next.batches, next.times = append(next.batches, b), append(next.times, times)
 	next.origins = append(next.origins, origin{r.Tenant, sender, position, counted})
 	next.cost += b.Cost
@@ -178,6 +184,7 @@ func (rec *Recorder) Revoke(match func(sender string) bool) {
 	defer rec.roundMu.Unlock()
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
+
 	next, n := rec.next, 0
 	for i, o := range next.origins {
 		if match(o.sender) {
@@ -185,9 +192,11 @@ func (rec *Recorder) Revoke(match func(sender string) bool) {
 			rec.publisher.tracker.Release(next.times[i])
 			continue
 		}
+
 		next.batches[n], next.origins[n], next.times[n] = next.batches[i], o, next.times[i]
 		n++
 	}
+
 	next.batches, next.origins, next.times = next.batches[:n], next.origins[:n], next.times[:n]
 }
 
@@ -197,6 +206,7 @@ func eventTimes(r *spancount.Request) *progress.Batch {
 	for i, res := range r.Resources {
 		senders[i] = times.Sender(res.ServiceID, res.Instance)
 	}
+
 	for _, i := range r.Spans {
 		senders[r.View.Spans[i].Resource].Observe(r.View.Spans[i].End)
 	}
@@ -229,6 +239,7 @@ func (rec *Recorder) ServiceAt(tenant, client, endpoint string) string {
 func (rec *Recorder) Uncounted(tenant string) map[string]uint64 {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
+
 	reasons := make(map[string]uint64)
 	for reason, n := range rec.uncounted[tenant] {
 		if n > 0 {
@@ -242,6 +253,7 @@ func (rec *Recorder) Uncounted(tenant string) map[string]uint64 {
 func (rec *Recorder) Stats() Stats {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
+
 	stats := rec.stats
 	stats.OutboxBytes = rec.store.outboxBytes.Load()
 	return stats

@@ -68,6 +68,7 @@ func (rec *Recorder) Sync(number uint64) error {
 	if err := rec.rotate(); err != nil {
 		return err
 	}
+
 	r, err := rec.takeRound()
 	if r == nil {
 		return err
@@ -91,6 +92,7 @@ func (rec *Recorder) takeRound() (*round, error) {
 	err := diskspace.CheckWritable(rec.cfg.Dir)
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
+
 	rec.stats.JournalStart = rec.journal.Oldest()
 	r := rec.next
 	if len(r.batches) == 0 && len(r.kept) == 0 {
@@ -99,6 +101,7 @@ func (rec *Recorder) takeRound() (*round, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rec.next = &round{number: r.number + 1}
 	return r, nil
 }
@@ -108,20 +111,24 @@ func (rec *Recorder) count(r *round) {
 	cp, discard := &rec.checkpoint, rec.outboxFull() && rec.publisher.failing.Load()
 	if !discard {
 		rec.counter.Count(r.batches)
+
 		for tenant, traces := range r.kept {
 			for _, t := range traces {
 				rec.counter.OfferExemplars(tenant, t)
 			}
 		}
 	}
+
 	r.changes, r.err = rec.counter.Flush(cp.Sequence)
 	for i, o := range r.origins {
 		if discard {
 			r.changes.Uncounted.Add(o.tenant, ReasonOutboxFull, int64(r.batches[i].Len()))
 		}
+
 		cp.Positions[o.sender] = max(cp.Positions[o.sender], o.position)
 		rec.batches.Put(r.batches[i])
 	}
+
 	cp.Sequence += uint64(len(r.changes.Entries))
 	cp.Uncounted.Merge(r.changes.Uncounted)
 }
@@ -138,7 +145,9 @@ func (rec *Recorder) finish() error {
 	if err := rec.persist(&r.changes); err != nil {
 		return err
 	}
+
 	rec.unfinished = nil
+
 	for _, o := range r.origins {
 		o.counted()
 	}

@@ -84,6 +84,7 @@ func (s *store) load() (cp checkpoint, facts map[uint64]*spancount.Fact, err err
 func (s *store) commit(cp *checkpoint, changes *spancount.Changes) error {
 	b := s.db.NewBatch()
 	defer b.Close()
+
 	err, sizeBytes := setJSON(b, storeKey(prefixCheckpoint, 0), cp), 0
 	for key, f := range changes.Facts {
 		if f == nil {
@@ -92,6 +93,7 @@ func (s *store) commit(cp *checkpoint, changes *spancount.Changes) error {
 			err = errors.Join(err, setJSON(b, storeKey(prefixFact, key), f))
 		}
 	}
+
 	for _, e := range changes.Entries {
 		err = errors.Join(err, b.Set(storeKey(prefixOutbox, e.Sequence), e.Value(), nil))
 		sizeBytes += len(e.Data)
@@ -121,11 +123,13 @@ func (s *store) Next(after uint64) (e increments.Entry, ok bool, err error) {
 	if next > s.committed.Load() {
 		return e, false, nil
 	}
+
 	value, closer, err := s.db.Get(storeKey(prefixOutbox, next))
 	if err != nil {
 		return e, false, fmt.Errorf("read outbox entry %d: %w", next, err)
 	}
 	defer closer.Close()
+
 	e, err = increments.ParseEntry(next, value)
 	return e, err == nil, err
 }

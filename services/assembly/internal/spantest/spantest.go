@@ -116,6 +116,7 @@ func NewFragment(t require.TestingT, trace uint64, request []byte, earlier ...[]
 	for _, w := range earlier {
 		spans = append(spans, model.Spans{Tenant: tenant.Default, Request: w})
 	}
+
 	tv, err := model.ParseView(spans)
 	require.NoError(t, err)
 	return tracestore.Fragment{

@@ -31,6 +31,7 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Tr
 		topDown = append(topDown, t.Children(i)...)
 	}
 	spanclass.Mark(t, topDown, nodes)
+
 	for _, i := range topDown {
 		span := convertSpan(tv, i, &classes[i], &nodes[i])
 		if t.Timed(i) {
@@ -41,8 +42,10 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Tr
 		} else {
 			span.Orphan = !t.Spans[i].Parent.IsZero()
 		}
+
 		position[i], out.Spans = int32(len(out.Spans)), append(out.Spans, span)
 	}
+
 	for _, segment := range critical.Find(t, tv.Links(trace)).Segments {
 		if segment.Span != tree.None {
 			out.Spans[position[segment.Span]].Critical += int64(segment.End - segment.Start)
@@ -75,6 +78,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		if text == "" { // as for a constraint violation
 			text = "invalid request"
 		}
+
 		out.Error = truncate.Valid(text, maxTextBytes)
 	}
 	return out

@@ -35,18 +35,22 @@ func Select(candidates, extras []*model.TraceSummary, total float64, limit int) 
 	for _, c := range candidates {
 		spans += int(c.Proto.GetSpanCount())
 	}
+
 	limit = min(limit, max(1, limit*spansPerTrace*len(candidates)/max(spans, 1)))
 	uniform := len(candidates)
 	if uniform > limit {
 		uniform = limit - limit/rareShare
 	}
+
 	s := sample{covered: map[model.Group]bool{}}
 	for _, c := range candidates[:uniform] {
 		s.add(c)
 	}
+
 	rest := slices.Concat(candidates[uniform:], shuffled(extras))
 	s.cover(rest, limit, func(g model.Group) bool { return g.Failed })
 	s.cover(rest, limit, func(model.Group) bool { return true })
+
 	for i := range uniform {
 		s.picks[i].Weight = max(1, (total-float64(len(s.picks)-uniform))/float64(uniform))
 	}
@@ -86,6 +90,7 @@ func (s *sample) cover(traces []*model.TraceSummary, limit int, wanted func(mode
 		if len(s.picks) >= limit {
 			return
 		}
+
 		for _, g := range t.Groups {
 			if wanted(g) && !s.covered[g] {
 				s.add(t)

@@ -23,6 +23,7 @@ func withEvent(s *tracev1.Span, name string, pairs ...string) *tracev1.Span {
 	for i := 0; i < len(pairs); i += 2 {
 		event.Attributes = append(event.Attributes, StringAttr(pairs[i], pairs[i+1]))
 	}
+
 	s.Events = append(s.Events, event)
 	return s
 }

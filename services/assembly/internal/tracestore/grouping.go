@@ -91,6 +91,7 @@ func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
 	case BySpan:
 		return v.SpanAttr(s, k.Attribute)
 	}
+
 	for e := range v.Events(s) {
 		if value, ok := v.EventOrLinkAttr(e, k.Attribute); ok {
 			return value, true

@@ -59,6 +59,7 @@ func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 	if !entity.MatchService(m.query.Service, service) {
 		return
 	}
+
 	m.hasService = true
 	m.hasError = m.hasError || s.Status == otlp.StatusError
 	m.hasOperation = m.hasOperation || string(v.BytesOf(s.Name)) == m.query.Operation
@@ -69,6 +70,7 @@ func (m *Matcher) Matches() bool {
 	if !m.hasService || !m.hasOperation {
 		return false
 	}
+
 	filtersMatch := len(m.unsatisfied) == 0 && !m.violated
 	return len(m.missing) == 0 && filtersMatch && statusMatches(m.query.Status, m.hasError)
 }

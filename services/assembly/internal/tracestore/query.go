@@ -69,6 +69,7 @@ func ParseCursor(cursor string) (*blockstore.Position, error) {
 	if len(cursor) != cursorLen {
 		return nil, fmt.Errorf("search cursor must be %d bytes, got %d", cursorLen, len(cursor))
 	}
+
 	b := []byte(cursor)
 	return &blockstore.Position{Start: int64(^binary.BigEndian.Uint64(b)), ID: id.Trace(b[8:])}, nil
 }

@@ -90,6 +90,7 @@ func ReadView(ctx context.Context, s Getter, t model.TraceKey) (*model.TraceSumm
 	if err != nil {
 		return nil, nil, err
 	}
+
 	view, err := model.ParseView(spans)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read stored trace %s: %w", t.ID, err)

@@ -48,6 +48,7 @@ type Indexer struct {
 func (x *Indexer) AppendTerms(dst []uint64, tenant string, groups []model.Group, all []model.Spans) ([]uint64, error) {
 	x.terms = append(dst, TenantTerm(tenant))
 	x.groups(groups)
+
 	for i := range all {
 		if err := x.attributes(&all[i]); err != nil {
 			return dst, err
@@ -72,14 +73,17 @@ func (x *Indexer) attributes(spans *model.Spans) error {
 	if err := x.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
 		return err
 	}
+
 	for i := range x.view.Resources {
 		x.resource(int32(i))
 	}
+
 	for i := range x.view.Scopes {
 		for key, value := range x.view.ScopeAttrs(int32(i)) {
 			x.attribute(key, value)
 		}
 	}
+
 	for i := range x.view.Spans {
 		s := &x.view.Spans[i]
 		for key, value := range x.view.SpanAttrs(s) {
@@ -110,6 +114,7 @@ func (x *Indexer) resource(i int32) {
 		x.terms = append(x.terms, known...)
 		return
 	}
+
 	from := len(x.terms)
 	for key, value := range x.view.ResourceAttrs(i) {
 		x.attribute(key, value)
@@ -120,6 +125,7 @@ func (x *Indexer) resource(i int32) {
 	if x.resources == nil || len(x.resources) == maxCachedResources {
 		x.resources = make(map[string][]uint64)
 	}
+
 	x.resources[string(bytes)] = slices.Clone(x.terms[from:])
 }
 
@@ -151,6 +157,7 @@ func (q *Query) Terms() []uint64 {
 	if q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
 		all = append(all, blockstore.Term(termFailed, service, nil))
 	}
+
 	for _, t := range q.Equalities() {
 		switch {
 		case t.Intrinsic == "":

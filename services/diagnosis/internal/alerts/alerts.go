@@ -103,6 +103,7 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 		if stored == nil { // deleted during the analysis
 			return nil
 		}
+
 		next = proto.CloneOf(next)
 		next.EndTime = stored.GetEndTime()
 		return next
@@ -117,6 +118,7 @@ func isDue(a *diagnosisv1.Alert, now time.Time) bool {
 	if a.GetAnalysisTime() == nil {
 		return true
 	}
+
 	settled := settleTime(a)
 	return a.GetAnalysisTime().AsTime().Before(settled) && !now.Before(settled)
 }
@@ -129,13 +131,16 @@ func (d *Diagnoser) analyze(ctx context.Context, r evidence.Range) (entities []e
 			err = fmt.Errorf("analysis panicked: %v\n%s", p, debug.Stack())
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
 	defer cancel()
+
 	extent, err := d.Source.Extent(ctx)
 	r.End = min(r.End, extent.End)
 	if err != nil || r.End <= r.Start {
 		return nil, nil, err
 	}
+
 	err = d.Source.AdHoc(ctx, r, "", func(in analysis.Input) (err error) {
 		entities = in.Snapshot.Entities
 		found, err = in.Diagnose(r, "")
@@ -149,6 +154,7 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, id string) (fault *diagnos
 	if report.FirstCause(found.GetDiagnosis()) == nil {
 		return nil, found.GetDiagnosis().GetTitle() + "."
 	}
+
 	for _, i := range append([]*diagnosisv1.Incident{found.GetDiagnosis()}, found.GetConcurrent()...) {
 		if report.FirstCause(i).GetServiceId() == id || slices.Contains(i.GetServiceIds(), id) {
 			return report.Summary(i), ""
@@ -194,6 +200,7 @@ func hasName(e evidence.Entity, name string) bool {
 	if entity.ServiceName(e.ID) == name {
 		return true
 	}
+
 	for _, instance := range e.Instances {
 		if instance.ID == name {
 			return true

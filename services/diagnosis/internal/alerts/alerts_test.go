@@ -18,6 +18,7 @@ func TestLabelsIdentifyEntity(t *testing.T) {
 		{ID: "postgresql@db", Instances: []evidence.Instance{{ID: "db:9187"}}},
 	}
 	type labels = map[string]string
+
 	for _, c := range []struct {
 		labels labels
 		want   string

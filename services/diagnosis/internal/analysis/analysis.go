@@ -47,6 +47,7 @@ func (in Input) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode parameters: %w", err)
 	}
+
 	s := *in.Snapshot
 	s.Parameters = parameters
 	var bundle bytes.Buffer
@@ -85,6 +86,7 @@ func (in Input) Report() ([]*diagnosisv1.Incident, error) {
 			out.Id = s.ID
 			return []*diagnosisv1.Incident{out}, nil
 		}
+
 		all = append(all, out)
 	}
 	return all, nil
@@ -132,6 +134,7 @@ func affects(d rca.Diagnosis, service string) bool {
 	if entity.MatchService(service, cause.Entity) {
 		return true
 	}
+
 	for _, id := range cause.Affected {
 		if entity.MatchService(service, id) {
 			return true

@@ -55,6 +55,7 @@ var seriesNames = map[symptom.Kind]string{
 func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{
 		StartTime: i.GetStartTime(), EndTime: timestamppb.New(i.GetLastTime().AsTime().Add(eventtime.Step)), PageSize: pageSize, OmitLogTemplates: true,
 	})
@@ -110,9 +111,11 @@ func mayShowHarm(a *anomalyv1.Anomaly) bool {
 	if severity := a.GetSeries().GetLabels()["severity"]; name == "log.template.rate" {
 		return severity == "error" && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
 	}
+
 	for _, statistic := range []string{".rate", ".mean", ".p90"} {
 		name = strings.TrimSuffix(name, statistic)
 	}
+
 	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
 	return slices.Contains(harms, semantics.Default().Resolve(semantics.Series{Name: name}).Class)
 }
@@ -151,6 +154,7 @@ func describes(a *anomalyv1.Anomaly, e *diagnosisv1.Evidence) bool {
 	if service == "" {
 		service = e.GetServiceId()
 	}
+
 	labels := a.GetSeries().GetLabels()
 	client := labels["client_id"]
 	if client == "" {

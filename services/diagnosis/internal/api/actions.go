@@ -26,6 +26,7 @@ func (srv *server) AcknowledgeIncident(ctx context.Context, in *diagnosisv1.Ackn
 		if r.GetIncident().GetAcknowledgement() != nil {
 			return errUnchanged
 		}
+
 		r.Incident.Acknowledgement = a
 		return nil
 	})
@@ -40,6 +41,7 @@ func (srv *server) ResolveIncident(ctx context.Context, in *diagnosisv1.ResolveI
 		if !report.IsOpen(report.Public(r)) {
 			return errUnchanged
 		}
+
 		r.Incident.ManualResolution, r.ManualEnd = a, int64(report.Fault(r.GetIncident()).End)
 		return nil
 	})
@@ -54,10 +56,12 @@ func (srv *server) applyUserAction(ctx context.Context, id, comment string, appl
 	if err := checkLength(comment); err != nil {
 		return nil, rpc.InvalidArgument("comment", err.Error())
 	}
+
 	action := &diagnosisv1.UserAction{Actor: auth.Actor(ctx), Time: timestamppb.New(srv.Now()), Comment: comment}
 	if err := srv.edit(ctx, id, func(r *diagnosisv1.IncidentRecord) error { return apply(r, action) }); err != nil {
 		return nil, err
 	}
+
 	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
 	return out.GetIncident(), err
 }

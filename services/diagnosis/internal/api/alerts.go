@@ -46,6 +46,7 @@ func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAle
 		if stored == nil {
 			return proto.CloneOf(next)
 		}
+
 		merged := proto.CloneOf(stored)
 		merged.EndTime = next.GetEndTime()
 		return merged
@@ -89,12 +90,14 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	name := tenant.FromContext(ctx)
 	view := srv.Store.View(name)
 	page, next, err := srv.Store.ListAlerts(name, before, size, nil)
 	if err != nil {
 		return nil, writeError(err)
 	}
+
 	for _, a := range page {
 		if record, err := srv.Store.Get(name, alerts.MatchIncident(view, a)); err == nil {
 			a.Diagnosis, a.Reason = report.Summary(report.Public(record)), ""

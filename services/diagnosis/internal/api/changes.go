@@ -62,6 +62,7 @@ func (srv *server) ListChanges(ctx context.Context, in *diagnosisv1.ListChangesR
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	changes, next, err := srv.Store.ListChanges(tenant.FromContext(ctx), before, size, func(c *diagnosisv1.Change) bool {
 		at := evidence.TimeOf(c.GetTime().AsTime())
 		return at >= during.start && at < during.end &&

@@ -22,10 +22,12 @@ func (srv *server) Diagnose(ctx context.Context, in *diagnosisv1.DiagnoseRequest
 	if err != nil {
 		return nil, status.Convert(err).Err()
 	}
+
 	latest := extent.End
 	if latest == 0 {
 		latest = evidence.TimeOf(srv.Now())
 	}
+
 	r, err := DiagnosisRange(in, latest)
 	if err != nil {
 		return nil, err
@@ -46,10 +48,12 @@ func DiagnosisRange(in *diagnosisv1.DiagnoseRequest, defaultEnd evidence.Time) (
 	var violations rpc.Violations
 	violations.Check("start_time", checkTime(in.GetStartTime()))
 	violations.Check("end_time", checkTime(in.GetEndTime()))
+
 	r := evidence.Range{End: defaultEnd}
 	if in.GetEndTime() != nil {
 		r.End = evidence.TimeOf(in.GetEndTime().AsTime())
 	}
+
 	r.Start = r.End.Add(-defaultRange)
 	if in.GetStartTime() != nil {
 		r.Start = evidence.TimeOf(in.GetStartTime().AsTime())

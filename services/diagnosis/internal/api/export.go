@@ -21,10 +21,12 @@ func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvi
 	if in.GetIncidentId() != "" {
 		return srv.exportIncident(ctx, in)
 	}
+
 	r, err := srv.parseRange(ctx, in)
 	if err != nil {
 		return nil, err
 	}
+
 	out := new(diagnosisv1.ExportEvidenceResponse)
 	return out, srv.Source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
 		out.Bundle, err = input.Encode()
@@ -36,6 +38,7 @@ func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvi
 	if in.GetStartTime() != nil || in.GetEndTime() != nil {
 		return nil, rpc.InvalidArgument("incident_id", "cannot be combined with start_time or end_time")
 	}
+
 	switch bundle, err := srv.incidentBundle(tenant.FromContext(ctx), in.GetIncidentId()); {
 	case errors.Is(err, store.ErrNotFound):
 		return nil, rpc.NotFound("bundle of incident", in.GetIncidentId())
@@ -52,14 +55,17 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	stored, err := srv.Store.Bundle(tenant, id)
 	if err != nil {
 		return nil, err
 	}
+
 	in, err := analysis.Decode(stored)
 	if err != nil {
 		return nil, fmt.Errorf("stored bundle of incident %s is corrupt; export its time range instead: %w", id, err)
 	}
+
 	i := record.GetIncident()
 	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId()}
 	return in.Encode()

@@ -32,6 +32,7 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 		if kind == "" {
 			kind = diagnosedType(i, service)
 		}
+
 		first := report.FirstCause(i)
 		report.SetFeedback(i, &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
@@ -60,6 +61,7 @@ func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (know
 	if kind == "" {
 		kind = report.FaultType(in.GetKind())
 	}
+
 	switch {
 	case kind != "" && kind != knowledge.Unknown && srv.Knowledge.Fault(kind) == nil:
 		var names []string

@@ -23,12 +23,14 @@ type MetricClient interface {
 func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListMetricMeaningsRequest) (*diagnosisv1.ListMetricMeaningsResponse, error) {
 	var violations rpc.Violations
 	violations.Check("name", checkLength(in.GetName()))
+
 	labels := map[string]string{}
 	for _, label := range in.GetLabels() {
 		name, value, ok := strings.Cut(label, "=")
 		if !ok {
 			violations.Add("labels", fmt.Sprintf("must have the form NAME=VALUE, got %q", label))
 		}
+
 		labels[name] = value
 	}
 	if err := violations.Err(); err != nil {
@@ -39,6 +41,7 @@ func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListM
 	if err != nil {
 		return nil, err
 	}
+
 	metrics := sent.GetMetrics()
 	if in.GetName() != "" {
 		metrics = []*evidencev1.Metric{findMetric(metrics, in.GetName())}

@@ -25,6 +25,7 @@ func TestMuteFollowsTheCause(t *testing.T) {
 	}
 	withoutCause := func(i *incident) { i.Causes, i.Namespace = nil, "" }
 	correct := func(i *incident) { i.Feedback = &diagnosisv1.Feedback{ServiceId: front} }
+
 	for name, test := range map[string]struct {
 		mutes mutes
 		edit  func(*incident)
@@ -51,6 +52,7 @@ func TestMuteFollowsTheCause(t *testing.T) {
 		if test.edit != nil {
 			test.edit(i)
 		}
+
 		for _, m := range test.mutes {
 			if m.CreateTime = at(-10); m.GetEndTime() == nil {
 				m.EndTime = at(10)

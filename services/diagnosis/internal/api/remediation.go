@@ -37,11 +37,13 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	name := tenant.FromContext(ctx)
 	record, err := srv.Store.Get(name, in.GetIncidentId())
 	if err != nil {
 		return nil, incidentError(in.GetIncidentId(), err)
 	}
+
 	shared := sharedEntities(record.GetIncident(), srv.Store.View(name))
 	check := recovery.Input{
 		Window: reconcile.Known(record).Window, Subjects: ownSubjects(record, shared), Shared: shared,
@@ -52,6 +54,7 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 		if s.Partial {
 			return status.Error(codes.Unavailable, "traces or logs are unavailable")
 		}
+
 		check.Snapshot = s
 		out = report.Recovery(recovery.Check(check))
 		return nil
@@ -95,6 +98,7 @@ func (srv *server) ReportOutcome(ctx context.Context, in *diagnosisv1.ReportOutc
 	if in.GetRecovered() {
 		result = "Recovery verified: "
 	}
+
 	remediation := &diagnosisv1.IncidentRecord_Remediation{Id: in.GetRemediationId(), Outcome: in}
 	if err := srv.putRemediation(ctx, in.GetIncidentId(), remediation, result+in.GetTitle()); err != nil {
 		return nil, err

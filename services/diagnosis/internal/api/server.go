@@ -71,6 +71,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
 		violations.Add("state", fmt.Sprintf("unknown IncidentState %d", in.GetState()))
 	}
+
 	during := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err
@@ -86,6 +87,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		if before != "" && e.ID >= before {
 			return false
 		}
+
 		startedBeforeEnd := e.Window.Fault.Start < during.end
 		lastedUntilStart := isOpen(e) || e.Window.Fault.End >= during.start
 		return startedBeforeEnd && lastedUntilStart && matches(in, e)
@@ -98,6 +100,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		records = records[:size]
 		out.NextPageToken = pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
+
 	for _, r := range records {
 		out.Incidents = append(out.Incidents, report.Summary(report.Public(r)))
 	}
@@ -143,6 +146,7 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	if err != nil {
 		return nil, incidentError(in.GetId(), err)
 	}
+
 	i := report.Public(record)
 	if err := anomalies.Refresh(ctx, srv.Anomaly, i); err != nil {
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
@@ -188,10 +192,12 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 	if err != nil {
 		return nil, rpc.Unavailable(time.Second, err.Error())
 	}
+
 	records, err := srv.Store.Select(name, maxPage, isOpen)
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
+
 	open := make([]*diagnosisv1.Incident, len(records))
 	for i, r := range records {
 		open[i] = r.GetIncident()

@@ -74,6 +74,7 @@ func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
 	if e.sizeBytes > c.maxBytes {
 		return
 	}
+
 	c.byKey[e.key] = c.byUse.PushBack(e)
 	c.sizeBytes += e.sizeBytes
 	for c.sizeBytes > c.maxBytes {
@@ -85,6 +86,7 @@ func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
 func (c *cache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for c.byUse.Len() > 0 && c.now().Sub(c.byUse.Front().Value.(cacheEntry).used) > maxCacheIdle {
 		c.remove(c.byUse.Front())
 	}
@@ -100,6 +102,7 @@ func (c *cache) remove(element *list.Element) {
 func (c *cache) forget(tenant string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for key, element := range c.byKey {
 		if key.tenant == tenant {
 			c.remove(element)

@@ -82,6 +82,7 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	if err != nil {
 		return nil, err
 	}
+
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
 	run.Services = slices.Clone(req.Services)
 	for name, target := range c.knowledge.Aliases {
@@ -93,10 +94,12 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	if req.Fresh {
 		run.cache = newCache(0, c.now)
 	}
+
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
 	if err := run.readSeries(ctx); err != nil {
 		return nil, err
 	}
+
 	withLogs := run.activeStrata(evidence.Logs)
 	if !req.OnlySeries {
 		run.readTraces(ctx, withLogs)
@@ -125,6 +128,7 @@ func (c *collection) warn(what string, err error) {
 func call[In, Out any](ctx context.Context, operation string, method func(context.Context, In, ...grpc.CallOption) (Out, error), in In) (Out, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	out, err := method(ctx, in)
 	if err != nil {
 		return out, fmt.Errorf("%s: %w", operation, err)

@@ -71,10 +71,12 @@ func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRe
 	if in.GetHistory() {
 		start -= time.Minute.Milliseconds()
 	}
+
 	s := &evidencev1.Series{Resource: &evidencev1.Resource{ServiceId: tenant.FromContext(ctx)}, Signal: string(evidence.Items)}
 	if s.Times = f.times(in.GetSource(), cmp.Or(in.GetAfter(), start), in.GetRange().GetEnd()); len(s.GetTimes()) == 0 {
 		return nil, nil
 	}
+
 	for _, t := range s.GetTimes() {
 		s.Values = append(s.Values, f.values[in.GetSource()][t])
 		f.points++
@@ -86,6 +88,7 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 	if f.strata++; f.traceErr != nil {
 		return nil, f.traceErr
 	}
+
 	out := new(evidencev1.SampleTracesResponse)
 	for _, t := range f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
 		out.Traces = append(out.Traces, &evidencev1.Trace{
@@ -143,6 +146,7 @@ func TestSlidingRangeReadsOnlyNewData(t *testing.T) {
 		f.write(n, spans, traces)
 	}
 	collectFor(t, c, "a", Request{Range: windows(0, 100)})
+
 	f.points, f.strata = 0, 0
 	f.write(101, spans, traces)
 	require.Len(t, collectFor(t, c, "a", Request{Range: windows(1, 101)}).Traces, 102)
@@ -154,6 +158,7 @@ func TestBaselineAddsSeriesAndTraces(t *testing.T) {
 	for _, n := range []int{1, 100, 500} {
 		f.write(n, spans, traces)
 	}
+
 	s := collectFor(t, c, "a", Request{Range: windows(490, 500), Baselines: []evidence.Range{windows(0, 10)}})
 	require.Equal(t, []evidence.Time{window(1), window(500)}, s.Series[0].Times)
 	require.Len(t, s.Traces, 2)
@@ -165,6 +170,7 @@ func TestTraceErrorIsWarningAndNotCached(t *testing.T) {
 	f.traceErr = errors.New("unavailable")
 	req := Request{Range: windows(0, 10)}
 	require.Equal(t, []string{"Traces are incomplete: sample traces: unavailable."}, collectFor(t, c, "a", req).Warnings)
+
 	f.traceErr = nil
 	require.Len(t, collectFor(t, c, "a", req).Traces, 1)
 }
@@ -175,6 +181,7 @@ func TestCompleteFollowsWatermarkUntilWritesEnd(t *testing.T) {
 	f.watermark = int64(window(5))
 	req := Request{Range: windows(0, 10)}
 	require.Equal(t, window(5), collectFor(t, c, "a", req).Complete)
+
 	f.now = f.now.Add(time.Minute)
 	require.Equal(t, window(8), collectFor(t, c, "a", req).Complete)
 }
@@ -182,11 +189,13 @@ func TestCompleteFollowsWatermarkUntilWritesEnd(t *testing.T) {
 func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(50, spans)
+
 	_, cursor, err := c.Updates(t.Context(), 0)
 	require.NoError(t, err)
 	f.write(9, traces)
 	f.write(2, logs)
 	f.write(1, spans)
+
 	got, _, err := c.Updates(t.Context(), cursor)
 	require.NoError(t, err)
 	require.Equal(t, map[string][]evidence.Range{"a": {windows(0, 2), windows(8, 9)}}, got)
@@ -195,10 +204,12 @@ func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
 func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
 	now := time.Unix(0, 0)
 	c := newCache(2*entryBytes, func() time.Time { return now })
+
 	for _, name := range []string{"a", "b", "a", "c"} {
 		c.put(c.get(cacheKey{tenant: name}), name, 0, 0)
 	}
 	require.ElementsMatch(t, []cacheKey{{tenant: "a"}, {tenant: "c"}}, slices.Collect(maps.Keys(c.byKey)))
+
 	now = now.Add(2 * maxCacheIdle)
 	c.expire()
 	require.Zero(t, c.sizeBytes)

@@ -36,6 +36,7 @@ func (c *collection) readEvents(ctx context.Context, strata map[evidence.Time]bo
 	for start := range strata {
 		periods[floor(start, eventPeriod)] = true
 	}
+
 	for start := range periods {
 		r, entry := evidence.Range{Start: start, End: start.Add(eventPeriod)}, c.cache.get(cacheKey{c.tenant, "events", start})
 		out, ok := entry.value.(*evidencev1.ListKubernetesEventsResponse)

@@ -30,17 +30,21 @@ func (c *collection) readSeries(ctx context.Context) error {
 		for _, r := range union(slices.Clone(c.Baselines)) {
 			requests = append(requests, &evidencev1.ReadSeriesRequest{Source: source, Range: toProto(r), Services: c.Services, Exclusive: c.OnlySeries})
 		}
+
 		byID := map[uint64]snapshot.Series{}
 		for _, req := range requests {
 			set, err := c.cachedSeries(ctx, req)
 			if err != nil {
 				return err
 			}
+
 			for id, s := range set.byID {
 				byID[id] = s.Overlay(byID[id])
 			}
+
 			c.input.Warnings = append(c.input.Warnings, set.warnings...)
 		}
+
 		for _, id := range slices.Sorted(maps.Keys(byID)) {
 			c.input.Series = append(c.input.Series, byID[id])
 		}
@@ -58,6 +62,7 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 	if req.GetExclusive() {
 		key.kind += " of " + strings.Join(req.GetServices(), ",")
 	}
+
 	entry := c.cache.get(key)
 	set, _ := entry.value.(seriesSet)
 	valid := c.unchangedUntil(req.GetSource(), evidence.Range{End: min(set.end, r.End)}, entry.revision)
@@ -70,6 +75,7 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 			return set, err
 		}
 	}
+
 	sizeBytes := 0
 	for _, s := range set.byID {
 		sizeBytes += s.SizeBytes()
@@ -93,6 +99,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 	if capacity == 0 {
 		capacity = len(out.GetSeries())
 	}
+
 	byID := make(map[uint64]snapshot.Series, capacity)
 	for id, s := range old.byID {
 		s = s.Until(evidence.Time(req.GetAfter()))
@@ -107,6 +114,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 		if series.Meaning == nil && series.Signal == "" {
 			series.Meaning = series.Resolve(c.metrics)
 		}
+
 		byID[s.GetId()] = series
 	}
 	return seriesSet{byID, evidence.Time(req.GetRange().GetEnd()), out.GetSelection(), out.GetWarnings()}, nil

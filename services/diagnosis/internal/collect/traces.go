@@ -49,6 +49,7 @@ func planSample(active map[evidence.Time]bool) (starts []evidence.Time, quota in
 	for group := range slices.Chunk(slices.Sorted(maps.Keys(active)), stride) {
 		starts = append(starts, group[len(group)-1])
 	}
+
 	for quota = maxQuota; quota*len(starts) > maxTraces; {
 		quota /= 2
 	}
@@ -85,6 +86,7 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace
 			return st.traces
 		}
 	}
+
 	sizeBytes := 0
 	for i := range st.traces {
 		sizeBytes += st.traces[i].SizeBytes()
@@ -99,6 +101,7 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	if s.traceErr == nil {
 		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota)})
 	}
+
 	req, end := &evidencev1.ReadTraceLogsRequest{OthersRange: toProto(r)}, r.End
 	for _, t := range sample.GetTraces() {
 		req.TraceIds = append(req.TraceIds, t.GetId())
@@ -109,6 +112,7 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	if !sample.GetMore() {
 		req.MaxOthers = int32(s.quota - len(sample.GetTraces()))
 	}
+
 	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
 	req.Range = toProto(logRange)
 	var logs *evidencev1.ReadTraceLogsResponse

@@ -23,10 +23,12 @@ func (c *Collector) Updates(ctx context.Context, cursor uint64) (ranges map[stri
 	if err != nil {
 		return nil, cursor, err
 	}
+
 	ranges = map[string][]evidence.Range{}
 	for _, u := range out.GetUpdates() {
 		ranges[u.GetTenant()] = append(ranges[u.GetTenant()], fromProto(u.GetRange()))
 	}
+
 	for name := range ranges {
 		ranges[name] = union(ranges[name])
 	}
@@ -42,6 +44,7 @@ func (c *Collector) Extent(ctx context.Context) (extent evidence.Range, err erro
 		if extent.Start == 0 || r.Start < extent.Start {
 			extent.Start = r.Start
 		}
+
 		extent.End = max(extent.End, r.End)
 	}
 	return extent, err
@@ -50,6 +53,7 @@ func (c *Collector) Extent(ctx context.Context) (extent evidence.Range, err erro
 // union sorts ranges and merges those that overlap or touch.
 func union(ranges []evidence.Range) (merged []evidence.Range) {
 	slices.SortFunc(ranges, func(a, b evidence.Range) int { return cmp.Compare(a.Start, b.Start) })
+
 	for _, r := range ranges {
 		if last := len(merged) - 1; last >= 0 && r.Start <= merged[last].End {
 			merged[last].End = max(merged[last].End, r.End)

@@ -57,6 +57,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err != nil {
 		return outcome, err
 	}
+
 	s := in.Snapshot
 	points := mostPoints(s, task.Range)
 	if task.Range.Duration() > schedule.MinChunk && points > densePoints {
@@ -67,6 +68,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err != nil {
 		return outcome, err
 	}
+
 	found, err := m.findUnusual(ctx, state, in, model)
 	if err != nil {
 		return outcome, err
@@ -76,6 +78,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err != nil {
 		return outcome, err
 	}
+
 	updates, deferred := reconcile.Reconcile(reconcile.Pass{
 		Snapshot: s, Found: found, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(in.Examples)+len(in.Outcomes) > 0,
 		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: m.deps.Now(),
@@ -114,9 +117,11 @@ func hasActiveIncident(incidents []rca.Incident) bool {
 func (m *Monitor) prepare(name string, view store.View) *tenantState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	state := m.state(name)
 	if state.redactions != view.Redactions {
 		m.deps.Source.Forget(name)
+
 		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
 	}
 	return state
@@ -144,9 +149,11 @@ func (m *Monitor) assess(name string, state *tenantState, s *evidence.Snapshot, 
 	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
+
 	assessment := assessHealth(s, model, m.deps.Store.View(name).Known(), now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	state.health = assessment
 }
 
@@ -155,6 +162,7 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 	if len(updates) == 0 {
 		return nil
 	}
+
 	name, encode := tenant.FromContext(ctx), sync.OnceValues(in.Encode)
 	for _, u := range updates {
 		i := u.New.GetIncident()
@@ -167,6 +175,7 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 			if errEncode != nil {
 				return errEncode
 			}
+
 			err = errors.Join(err, m.deps.Store.PutBundle(name, view, u.ID(), bundle))
 		}
 		if errors.Is(err, table.ErrUnavailable) { // the analysis is repeated, so that the bundle matches
@@ -184,6 +193,7 @@ func (m *Monitor) store(ctx context.Context, view store.View, updates []reconcil
 	if err := m.deps.Store.Commit(tenant.FromContext(ctx), view, updates); err != nil {
 		return err
 	}
+
 	for _, u := range updates {
 		m.Announce(ctx, report.Public(u.Old), report.Public(u.New))
 	}
@@ -196,6 +206,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 	if i == nil {
 		i = before
 	}
+
 	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", i.GetTitle(),
 		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
 

@@ -38,6 +38,7 @@ func (m *Monitor) save() {
 		m.deps.Log.Warn("failed to store the checkpoint", "error", err)
 		return
 	}
+
 	m.saved = value
 }
 
@@ -50,12 +51,14 @@ func (m *Monitor) restore() error {
 	if err := json.Unmarshal(value, &c); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
 	}
+
 	m.cursor = c.Cursor
 	for name, ranges := range c.Pending {
 		for _, r := range ranges {
 			m.schedule.Repeat(name, r, time.Time{}, m.deps.Now())
 		}
 	}
+
 	for name, services := range c.Services {
 		state := m.state(name)
 		for _, service := range services {

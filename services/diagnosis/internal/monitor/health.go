@@ -56,6 +56,7 @@ func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known,
 	if !anyOngoing {
 		s = withoutDetail(s)
 	}
+
 	health := rca.Diagnose(s, r, "", model, known...).Health
 	services := slices.DeleteFunc(health, func(h rank.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
@@ -76,6 +77,7 @@ func withoutDetail(s *evidence.Snapshot) *evidence.Snapshot {
 		if isDerived && isDetail {
 			continue
 		}
+
 		summary.Series = append(summary.Series, series)
 	}
 	return &summary
@@ -118,6 +120,7 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 					h.Failing += h.Unknown * c.GetConfidence()
 					h.Unknown *= 1 - c.GetConfidence()
 				}
+
 				s.IncidentId = i.GetId()
 				s.Reason = h.Reason
 				if h.Reason == "" {
@@ -148,6 +151,7 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 		if s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
 			s.Reason = ""
 		}
+
 		states[n] = s
 	}
 

@@ -121,6 +121,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if m.deps.Now().Sub(m.savedAt) >= checkpointInterval {
 		m.save()
 	}
+
 	err := m.poll(ctx)
 	if err != nil {
 		m.reportFailure(ctx, m.pollErr == nil, err)
@@ -147,6 +148,7 @@ func (m *Monitor) wake(ctx context.Context) {
 	m.mu.Lock()
 	idle := m.schedule.Idle(m.deps.Now())
 	m.mu.Unlock()
+
 	for name, end := range idle {
 		if anomalies.HasNewHarm(tenant.NewContext(ctx, name), m.deps.Anomaly, end.UTC()) {
 			m.mu.Lock()
@@ -172,6 +174,7 @@ func (m *Monitor) reportDelay(delay time.Duration) {
 func (m *Monitor) poll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	started := m.deps.Now()
 	written, cursor, err := m.deps.Source.Updates(ctx, m.cursor)
 	if err != nil {
@@ -189,6 +192,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 	now := m.deps.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for name, ranges := range coverage {
 		m.state(name).coverage = ranges
 	}
@@ -197,23 +201,27 @@ func (m *Monitor) poll(ctx context.Context) error {
 	if m.polled.IsZero() {
 		add = m.schedule.Repeat // the checkpoint may be older than the last analysis
 	}
+
 	for name, state := range m.tenants {
 		for _, r := range written[name] {
 			if now.Sub(state.written) > maxPause {
 				state.steadySince = now
 			}
+
 			state.written = now
 			add(name, r, m.polled, now)
 			if next, ok := state.following(r.End, now); ok {
 				add(name, next, m.polled, now)
 			}
 		}
+
 		for _, t := range state.invalidated {
 			if r, ok := state.following(t, now); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
 			}
 		}
+
 		state.invalidated = nil
 	}
 
@@ -238,6 +246,7 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	m.duration.Record(ctx, now.Sub(started).Seconds())
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	switch {
 	case err == nil:
 		m.schedule.Done(task, outcome, now)
@@ -315,6 +324,7 @@ func (m *Monitor) Health(tenant string) (HealthReport, error) {
 	redactions := m.deps.Store.View(tenant).Redactions
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	switch state := m.tenants[tenant]; {
 	case state == nil || len(state.health.Services) == 0:
 		return HealthReport{}, m.pollErr

@@ -36,6 +36,7 @@ func (m *Monitor) reportOutages(ctx context.Context) {
 		if m.AnalyzedTime(name).Before(state.written) {
 			continue // a pending analysis would resolve the incident
 		}
+
 		state.outageReported = now
 		if state.written.Sub(state.coverage[len(state.coverage)-1].End.UTC()).Abs() > maxPause {
 			continue // a recording was replayed
@@ -53,11 +54,13 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 		outage.Impact.Entities = append(outage.Impact.Entities, h.Entity)
 		outage.Episodes = append(outage.Episodes, symptom.Episode{Kind: symptom.Silence, Entity: h.Entity, Range: silent, Ongoing: true})
 	}
+
 	view := m.deps.Store.View(name)
 	stored, err := m.deps.Store.Select(name, 1, func(e store.Entry) bool { return e.Window.Fault.Start == silent.Start })
 	if err != nil {
 		return err
 	}
+
 	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: rank.Inconclusive}}
 	updates, _ := reconcile.Reconcile(reconcile.Pass{Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, Now: now})
 	return m.store(ctx, view, updates)

@@ -27,6 +27,7 @@ func (m *Monitor) input(ctx context.Context, state *tenantState, r evidence.Rang
 			known = append(known, incident.Known{Window: u.Window, Ongoing: true})
 		}
 	}
+
 	in, err := m.deps.Source.Input(ctx, req, view)
 	in.Known = append(in.Known, known...)
 	return in, err
@@ -52,6 +53,7 @@ func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analys
 			state.usual = append(state.usual, i.Incident)
 		}
 	}
+
 	state.usual = state.usual[max(0, len(state.usual)-maxUsual):]
 	return unusual, nil
 }

@@ -29,6 +29,7 @@ func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
 	if lag.Abs() <= maxLiveLag {
 		return true
 	}
+
 	steady := r.Provisional && before != nil && (lag-before.GetUpdateTime().AsTime().Sub(previous)).Abs() <= lagJitter
 	return steady && lag.Abs() <= maxSteadyLag
 }

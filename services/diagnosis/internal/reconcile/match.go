@@ -36,9 +36,11 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 			}
 		}
 	}
+
 	matches, unmatched = map[*diagnosisv1.IncidentRecord]*diagnosisv1.IncidentRecord{}, slices.Clone(found)
 	for _, pairs := range [][]pair{byCause, byStart} {
 		slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(a.distance, b.distance) })
+
 		for _, p := range pairs {
 			if i := slices.Index(unmatched, p.next); i >= 0 && matches[p.old] == nil {
 				matches[p.old], unmatched = p.next, slices.Delete(unmatched, i, i+1)
@@ -60,6 +62,7 @@ func (r *reconciler) onset(f rca.Incident) evidence.Time {
 	if len(f.Diagnosis.Causes) == 0 {
 		return start
 	}
+
 	later := symptomRange(f, f.Diagnosis.Causes[0].Entity)
 	for _, old := range r.Stored {
 		trusted := r.isEstablished(old) && !r.isRewritten(old) && old.GetIncident().GetVerdict() >= diagnosisv1.Verdict_VERDICT_LIKELY
@@ -85,6 +88,7 @@ func symptomRange(f rca.Incident, entity string) (r evidence.Range) {
 		if r.Start == 0 || e.Range.Start < r.Start {
 			r.Start = e.Range.Start
 		}
+
 		r.End = max(r.End, e.Range.End)
 	}
 	return r

@@ -80,6 +80,7 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 		f.Window.Fault.Start = r.onset(f)
 		r.found = append(r.found, newRecord(p.Snapshot, f))
 	}
+
 	matches, unmatched := r.match(r.found)
 	for _, old := range p.Stored {
 		switch next := matches[old]; {
@@ -91,6 +92,7 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 			r.retire(old, unmatched)
 		}
 	}
+
 	for _, next := range unmatched {
 		r.open(next)
 	}
@@ -120,6 +122,7 @@ func (r *reconciler) open(next *diagnosisv1.IncidentRecord) {
 	for n := uint32(0); r.isTaken(i.GetId()); n++ {
 		i.Id = id.New(i.GetStartTime().AsTime(), n)
 	}
+
 	next.CreateTime = timestamppb.New(r.Now)
 	r.put(Update{New: next, Diagnosed: true})
 }
@@ -130,6 +133,7 @@ func (r *reconciler) isTaken(id string) bool {
 			return true
 		}
 	}
+
 	for _, stored := range r.Stored {
 		if stored.GetIncident().GetId() == id {
 			return true
@@ -167,6 +171,7 @@ func contradicts(after, before *diagnosisv1.Incident) bool {
 	if was == nil {
 		return false
 	}
+
 	refined := was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
 	return !refined && !report.SameCause(after, before)
 }
@@ -178,6 +183,7 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 		r.showRecovery(old, found)
 		return
 	}
+
 	next := proto.CloneOf(old)
 	i := next.GetIncident()
 	i.Severity = max(i.GetSeverity(), found.GetSeverity())
@@ -188,6 +194,7 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 		report.ContinueChart(i, found)
 		report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
 	}
+
 	next.DisputeTime = nil
 	r.put(Update{Old: old, New: next})
 }
@@ -212,6 +219,7 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 	if r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil {
 		withdraw = tentative || r.isRefuted(old) || r.isRewritten(old)
 	}
+
 	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
 
 	switch {
@@ -255,6 +263,7 @@ func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
 		next.DisputeTime = timestamppb.New(r.Now)
 		r.put(Update{Old: old, New: next})
 	}
+
 	r.deferred = true
 	return true
 }

@@ -147,6 +147,7 @@ func apply(passes []Pass) string {
 		if words = append(words, fmt.Sprint(r.GetCreateTime().GetSeconds()), causeOf(r)); report.IsOpen(r.GetIncident()) {
 			words = append(words, "open")
 		}
+
 		for _, e := range r.GetIncident().GetTimeline() {
 			if e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED {
 				words = append(words, "revised")

@@ -26,6 +26,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 	for _, e := range f.Episodes[:min(len(f.Episodes), maxSignals)] {
 		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer})
 	}
+
 	remaining := baselineLength
 	for _, r := range slices.Backward(f.Window.Baseline) {
 		r.Start = max(r.Start, r.End.Add(-remaining))
@@ -34,11 +35,13 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 			remaining -= r.Duration()
 		}
 	}
+
 	for _, e := range s.Entities {
 		strengths := map[string]float64{}
 		for kind, strength := range f.Diagnosis.Symptoms[e.ID] {
 			strengths[string(kind)] = strength
 		}
+
 		record.Symptoms[e.ID] = &diagnosisv1.IncidentRecord_Symptoms{Strengths: strengths}
 	}
 	return record
@@ -59,6 +62,7 @@ func measureSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.Inciden
 		from, to := s.Series[i].Bounds(r)
 		support.Points += int64(to - from)
 	}
+
 	for _, t := range s.Traces {
 		if r.Contains(t.Start) {
 			support.Spans = support.GetSpans() || len(t.Spans) > 0

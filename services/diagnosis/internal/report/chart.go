@@ -32,6 +32,7 @@ func newConverter(s *evidence.Snapshot, fault evidence.Range) converter {
 	if fault.Contains(s.Complete) {
 		fault.End = s.Complete
 	}
+
 	windows := map[evidence.Time]bool{}
 	for i := range s.Series {
 		if isEventRate(&s.Series[i]) {
@@ -68,10 +69,12 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 	if isEventRate(s) {
 		s = v.withZeros(s)
 	}
+
 	from, to := s.Bounds(v.fault)
 	if to == 0 {
 		return nil
 	}
+
 	stride := max(1, (to-from+faultPoints-1)/faultPoints)
 	out := &diagnosisv1.Chart{Title: text(chartTitle(s)), Unit: chartUnit(s)}
 	for i := from - stride*min(baselinePoints, from/stride); i < to; i += stride {
@@ -79,6 +82,7 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 		for _, v := range s.Values[i:end] {
 			mean += v / float64(end-i)
 		}
+
 		out.Points = append(out.Points, &diagnosisv1.ChartPoint{Time: timestamp(s.Times[end-1]), Value: mean})
 	}
 	return out
@@ -118,6 +122,7 @@ func symptomSeries(s *evidence.Snapshot, in rca.Incident) *evidence.Series {
 			}
 		}
 	}
+
 	for i, items := range s.Series {
 		if in.TelemetryLost && items.Signal == evidence.Items && slices.Contains(in.Impact.Entities, items.Entity) {
 			return &s.Series[i]
@@ -133,6 +138,7 @@ func ContinueChart(i, found *diagnosisv1.Incident) {
 	if chart == nil || chart.GetTitle() != later.GetTitle() {
 		return
 	}
+
 	for _, p := range later.GetPoints() {
 		if p.GetTime().AsTime().After(chart.GetPoints()[len(chart.GetPoints())-1].GetTime().AsTime()) {
 			chart.Points = append(chart.Points, p)
@@ -147,6 +153,7 @@ func ContinueChart(i, found *diagnosisv1.Incident) {
 				closest = n
 			}
 		}
+
 		chart.Points = slices.Delete(points, closest, closest+1)
 	}
 }

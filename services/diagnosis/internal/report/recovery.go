@@ -32,6 +32,7 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 		if s.State != recovery.NoData {
 			signal.Current = &s.Current
 		}
+
 		out.Signals = append(out.Signals, signal)
 	}
 

@@ -69,11 +69,13 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 		setServices(out, d.Causes[0].Affected)
 		setLocation(out, s)
 	}
+
 	for _, r := range d.Rejected {
 		out.RejectedCauses = append(out.RejectedCauses, &diagnosisv1.RejectedCause{
 			Service: entity.ServiceName(r.Entity), ServiceId: r.Entity, Kind: CauseKind(r.Kind), FaultType: string(r.Kind), Reason: text(r.Reason),
 		})
 	}
+
 	for _, c := range d.Changes {
 		out.Changes = append(out.Changes, &diagnosisv1.Change{
 			Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
@@ -97,6 +99,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	for _, o := range c.Evidence {
 		out.Evidence = append(out.Evidence, v.observation(o))
 	}
+
 	for _, step := range c.Why {
 		out.WhyChain = append(out.WhyChain, &diagnosisv1.WhyStep{
 			Question: text(step.Question), Answer: text(step.Answer), Service: entity.ServiceName(step.Entity), ServiceId: step.Entity,
@@ -136,6 +139,7 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 	for _, service := range ids {
 		names[entity.ServiceName(service)] = true
 	}
+
 	i.Services = slices.Sorted(maps.Keys(names))
 }
 
@@ -149,6 +153,7 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 			clusters.Add(isCause, e.Cluster)
 		}
 	}
+
 	i.Namespace = cmp.Or(namespaces[true], namespaces[false])
 	i.Cluster = cmp.Or(clusters[true], clusters[false])
 }
@@ -161,6 +166,7 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	if i.GetImpact() != nil {
 		i.Impact.Chart = nil
 	}
+
 	for _, c := range i.GetCauses() {
 		c.Evidence, c.WhyChain = nil, nil
 	}

@@ -25,9 +25,11 @@ func TestConstantsHaveTheNamesOfAPIValues(t *testing.T) {
 	for _, v := range []rank.Verdict{rank.Inconclusive, rank.Likely, rank.Confirmed} {
 		require.NotZero(t, enumValue[int32](diagnosisv1.Verdict_value, "VERDICT_", v), v)
 	}
+
 	for _, s := range []incident.Severity{incident.Info, incident.Warning, incident.Critical} {
 		require.NotZero(t, enumValue[int32](diagnosisv1.Severity_value, "SEVERITY_", s), s)
 	}
+
 	for _, k := range []evidence.ChangeKind{evidence.Deploy, evidence.Config, evidence.Flag, evidence.Restart, evidence.Scale, evidence.Event} {
 		require.Equal(t, k, ChangeType(enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", k)))
 	}

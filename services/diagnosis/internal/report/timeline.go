@@ -61,11 +61,13 @@ func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 		if seen[e.Entity] || len(seen) == maxEventsPerKind {
 			continue
 		}
+
 		seen[e.Entity] = true
 		description := "Symptom in " + entity.ServiceName(e.Entity) + ": " + words(e.Kind)
 		if e.Peer != "" {
 			description += " (calls to " + entity.ServiceName(e.Peer) + ")"
 		}
+
 		events = append(events, event(max(start, e.Range.Start), affected, description))
 	}
 	return events
@@ -79,6 +81,7 @@ func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
 		setEvents(i, resolved)
 		return
 	}
+
 	i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamp(last)
 	setEvents(i, resolved, event(last, resolved, "The symptoms ended"))
 }
@@ -90,6 +93,7 @@ func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
 	if f.GetConfirmed() {
 		action, title = "Cause confirmed", FirstCause(i).GetTitle()
 	}
+
 	description := fmt.Sprintf("%s by %s: %s", action, f.GetActor(), cause)
 	i.Feedback, i.Title = f, title
 	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: f.GetCreateTime(), Kind: reviewed, Description: description})

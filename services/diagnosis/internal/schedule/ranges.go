@@ -62,6 +62,7 @@ func (c Coverage) Expand(task evidence.Range, known []incident.Known) evidence.R
 			r.End = max(r.End, fault.End.Add(margin))
 		}
 	}
+
 	r.End = max(task.End, c.lastUntil(r.End))
 	return r
 }

@@ -94,6 +94,7 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 			distant = append(distant, other)
 		}
 	}
+
 	q.jobs = distant
 
 	j.chunk = retryChunk(max(0, j.failures-1))
@@ -119,6 +120,7 @@ func (q *queue) insert(j *job) {
 	if len(q.jobs) <= maxJobs {
 		return
 	}
+
 	closest := 0
 	for i := range len(q.jobs) - 1 {
 		if gap(q.jobs[i].Range, q.jobs[i+1].Range) < gap(q.jobs[closest].Range, q.jobs[closest+1].Range) {
@@ -221,10 +223,12 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 			q.nextLive = t.started.Add(minInterval)
 		}
 	}
+
 	j.chunk = min(2*j.chunk, maxChunk)
 	if !o.Sparse {
 		j.chunk = MinChunk
 	}
+
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool { return other.Start >= other.End })
 	if again := s.repetition(t, o, now); again != nil {
 		q.insert(again)
@@ -249,6 +253,7 @@ func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	default:
 		return nil
 	}
+
 	again.deadline = now.Add(maxDelay)
 	return again
 }
@@ -282,6 +287,7 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 	if q == nil {
 		return polled
 	}
+
 	for _, j := range q.jobs {
 		polled = earlier(polled, j.since)
 	}

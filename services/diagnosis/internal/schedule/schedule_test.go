@@ -52,10 +52,12 @@ func TestReplayIsDebouncedAndSparseChunksGrow(t *testing.T) {
 func TestTenantsTakeTurnsWithoutPauses(t *testing.T) {
 	s := New(settleTime)
 	s.Add("one range", seconds(0, 1e7), second(0), second(0))
+
 	for n := range 2 * maxJobs {
 		s.Add("many ranges", seconds(n*1e5, n*1e5+1e4), second(0), second(0))
 	}
 	require.Len(t, s.Pending()["many ranges"], maxJobs)
+
 	busy := map[string]int{}
 	for now := range 1000 {
 		if task, ok := s.Next(second(now)); ok {
@@ -70,6 +72,7 @@ func TestTenantsTakeTurnsWithoutPauses(t *testing.T) {
 func TestPartialAnalysisIsRepeatedForALimitedTime(t *testing.T) {
 	s := New(settleTime)
 	s.Add("a", seconds(0, 600), second(0), second(0))
+
 	last := 0
 	for now := range 2000 {
 		if task, ok := s.Next(second(now)); ok {

@@ -34,6 +34,7 @@ func locateTargets(series []Series) {
 		value := cmp.Or(s.attr(keys...), absent)
 		common.Add(label{s.Entity, s.Instance, name}, value)
 	}
+
 	for i := range series {
 		if s := &series[i]; s.Meaning != nil && s.resource.Target != "" {
 			add(s, "pod", "k8s.pod.name", "pod", "kubernetes_pod_name", "pod_name")
@@ -76,6 +77,7 @@ func (s *Series) subject() entity.Resource {
 	if m == nil {
 		m = &semantics.Meaning{}
 	}
+
 	sender := s.resource.WithMeaning(m)
 	name := m.Subject[semantics.Service]
 	pod := m.Subject[semantics.Pod]
@@ -97,11 +99,13 @@ func (s *Series) subject() entity.Resource {
 	if sender.Pod == "" && sender.Host != "" { // an agent reports on its own node
 		host = sender.Host
 	}
+
 	scope := sender.Service
 	if name == "" && (pod != "" || sender.IsUnnamed()) {
 		if pod == "" {
 			pod = sender.Pod
 		}
+
 		name = entity.WorkloadName(pod)
 	}
 	if name == "" && sender.IsUnnamed() && sender.Container != sender.ContainerID {
@@ -117,6 +121,7 @@ func (s *Series) subject() entity.Resource {
 			if sender.Host != "" {
 				r.Host = sender.Host
 			}
+
 			r.ContainerID = sender.ContainerID
 			if pod == "" {
 				r.Instance = sender.Instance
@@ -157,12 +162,14 @@ func (d *directory) attribute(s *Series) bool {
 		if peer == d.id(s.Entity, s.resource.Dependency) {
 			return false
 		}
+
 		s.Peer = d.add(peer, entityKind(d.nodes[peer]))
 	}
 
 	if s.Signal == evidence.Items && s.Source == evidence.Logs && !s.resource.IsUnnamed() {
 		s.resource = d.index.Resolve(s.resource)
 	}
+
 	s.resource.Service = r.Service
 	s.resource.Dependency = r.Dependency
 	s.resource = d.alias(s.resource)
@@ -182,6 +189,7 @@ func (d *directory) assign(s *Series, r entity.Resource) bool {
 	default:
 		s.Entity, s.Instance = d.addResource(r), r.Instance
 	}
+
 	s.resource = r
 	return true
 }
@@ -271,6 +279,7 @@ func (d *directory) peerOf(s *Series) string {
 		if strings.Contains(address, ":") { // IPv6
 			address = "[" + address + "]"
 		}
+
 		address += ":" + port
 	}
 	return d.callee(target{s.Entity, scope.PeerAt(s.attr("db.system.name", "db.system"), address).ID()})

@@ -55,6 +55,7 @@ func Build(in *Input) *evidence.Snapshot {
 	if len(in.Events) > 0 { // events are changes of their objects, not logs of a service
 		in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && s.resource.IsUnnamed() })
 	}
+
 	entities, templates := newDirectory(in), newTemplateTable(in.Templates)
 	kept := in.Series[:0]
 	for i := range in.Series {
@@ -66,6 +67,7 @@ func Build(in *Input) *evidence.Snapshot {
 			kept = append(kept, *s)
 		}
 	}
+
 	in.Series = kept
 	setTemplateVersions(in.Series)
 	out := &evidence.Snapshot{
@@ -99,6 +101,7 @@ func edges(series []Series, entities *directory, out []evidence.Edge) []evidence
 		if s.Peer == "" {
 			continue
 		}
+
 		allAsync, seen := async[e]
 		mayBecomeSync := allAsync && s.Signal == evidence.Requests
 		if !seen || mayBecomeSync {
@@ -127,6 +130,7 @@ func compareEdges(a, b evidence.Edge) int {
 func mergeSeries(series []Series) []evidence.Series {
 	type key = [7]string
 	groups := map[key][]evidence.Series{}
+
 	for i := range series {
 		s := &series[i]
 		k := key{s.Entity, string(s.Source), s.Peer, s.Operation, s.Instance, string(s.Signal), s.Name}
@@ -149,12 +153,14 @@ func mergeSeries(series []Series) []evidence.Series {
 func limitOperations(series []evidence.Series) []evidence.Series {
 	type operation struct{ entity, name string }
 	totals := map[evidence.Signal]map[operation]float64{evidence.Errors: {}, evidence.Latency: {}}
+
 	for i := range series {
 		if s := &series[i]; s.Operation != "" && totals[s.Signal] != nil {
 			total := 0.0
 			for j, v := range s.Values {
 				total += v * s.Counts[j]
 			}
+
 			totals[s.Signal][operation{s.Entity, s.Operation}] = total
 		}
 	}

@@ -32,6 +32,7 @@ func series(source evidencev1.Source, s *evidencev1.Series, first, last, step in
 	for t := first; t <= last; t += step {
 		s.Times, s.Values, s.Counts = append(s.Times, t*1000), append(s.Values, 1), append(s.Counts, 5)
 	}
+
 	out := NewSeries(source, s)
 	if out.Signal == "" {
 		out.Meaning = out.Resolve(semantics.Default())
@@ -130,6 +131,7 @@ func TestExportersAndProcessesAreNotEntities(t *testing.T) {
 	for _, r := range []*resource{exporter, ksm, process} {
 		in = append(in, series(evidencev1.Source_SOURCE_METRICS, &evidencev1.Series{Resource: r, Signal: "items"}, 5, 5, 5))
 	}
+
 	s := build(t, Input{Series: in})
 	require.Equal(t, []string{cartID, "postgresql@db:6432", "web"}, entityIDs(s))
 	require.Equal(t, "node1", s.Entities[0].Instances[0].Host)

@@ -108,6 +108,7 @@ func processes(in *Input) map[string][]*process {
 		if s.Signal != evidence.Items {
 			continue
 		}
+
 		key := s.processKey()
 		seen := s.extent()
 		p := byKey[key]
@@ -116,6 +117,7 @@ func processes(in *Input) map[string][]*process {
 			byKey[key] = p
 			byEntity[s.Entity] = append(byEntity[s.Entity], p)
 		}
+
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, s)
 		if p.commit == "" {
@@ -128,6 +130,7 @@ func processes(in *Input) map[string][]*process {
 			p.observe(s, windows[s.Source])
 		}
 	}
+
 	for _, group := range byEntity {
 		slices.SortStableFunc(group, func(a, b *process) int { return cmp.Compare(a.seen.Start, b.seen.Start) })
 	}
@@ -141,6 +144,7 @@ func (p *process) observe(items *Series, windows []evidence.Time) {
 	for i := 1; i < len(items.Times); i++ {
 		pause = max(pause, items.Times[i].Sub(items.Times[i-1]))
 	}
+
 	absence := max(minAbsence, absenceFactor*pause)
 	hasData := func(from evidence.Time) bool {
 		i, _ := slices.BinarySearch(windows, from)
@@ -188,10 +192,12 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	if old != nil {
 		old.replaced = true
 	}
+
 	previous := previousVersion(old, preceding)
 	if old == nil && previous == p.version {
 		previous = p.outgoingVersion(preceding)
 	}
+
 	switch {
 	case p.version != "" && previous != "" && previous != p.version:
 		change = deploy(p.seen.Start, p, previous)
@@ -227,6 +233,7 @@ func (p *process) predecessor(candidates []*process) (closest *process) {
 		if !o.stopped || o.replaced {
 			continue
 		}
+
 		d := downtime(o)
 		if d < -maxOverlap || d > maxDowntime {
 			continue
@@ -244,6 +251,7 @@ func previousVersion(predecessor *process, preceding []*process) string {
 	if predecessor != nil && predecessor.version != "" {
 		return predecessor.version
 	}
+
 	for _, o := range slices.Backward(preceding) {
 		if o.version != "" {
 			return o.version
@@ -338,6 +346,7 @@ func (p *process) ranOnlyDuring(pause evidence.Range) bool {
 		if start > pause.Start.Add(-minAbsence) && start < own.Start && pause.Contains(own.Start) {
 			return true
 		}
+
 		start = own.End
 	}
 	return false

@@ -44,17 +44,20 @@ func newDirectory(in *Input) *directory {
 			*to = append(*to, r)
 		}
 	}
+
 	for i := range in.Series {
 		if s := &in.Series[i]; s.Source == evidence.Spans {
 			add(&traced, s.resource)
 			add(&traced, entity.Resource{Service: entity.ParseService(s.Peer), Dependency: s.peerKind})
 		}
 	}
+
 	for _, r := range traced {
 		if known, ok := d.nodes[r.Service.ID()]; !ok || known == entity.External {
 			d.nodes[r.Service.ID()] = r.Dependency
 		}
 	}
+
 	for i := range in.Series {
 		if s := &in.Series[i]; s.Meaning != nil {
 			add(&others, s.resource.WithMeaning(s.Meaning))
@@ -63,6 +66,7 @@ func newDirectory(in *Input) *directory {
 			add(&others, s.resource)
 		}
 	}
+
 	d.index = entity.NewIndex(traced, others)
 	return d
 }
@@ -144,6 +148,7 @@ func (d *directory) callee(t target) string {
 	case d.responders[t] != "":
 		return d.id(d.responders[t], "")
 	}
+
 	dependency = entity.External
 	if strings.Contains(t.address, "@") {
 		dependency = entity.Database
@@ -172,10 +177,12 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 		if instances[s.Entity] == nil {
 			instances[s.Entity] = map[string]evidence.Instance{}
 		}
+
 		instance := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Seen: s.extent()}
 		if known, ok := instances[s.Entity][s.Instance]; ok {
 			instance = mergeInstances(known, instance)
 		}
+
 		instances[s.Entity][s.Instance] = instance
 	}
 
@@ -200,6 +207,7 @@ func mergeInstances(a, b evidence.Instance) evidence.Instance {
 	if newer.Host == "" {
 		newer.Host = older.Host
 	}
+
 	newer.Seen.Start = min(newer.Seen.Start, older.Seen.Start)
 	return newer
 }

@@ -28,6 +28,7 @@ func eventChanges(in *Input, entities *directory) (out []evidence.Change) {
 		if change.Kind == "" || change.Time > in.Range.End {
 			continue
 		}
+
 		change.Entity, change.Instance = entities.objectOf(e)
 		out = append(out, change)
 	}
@@ -73,6 +74,7 @@ func (d *directory) objectOf(e *evidencev1.KubernetesEvent) (id, instance string
 			name = groups[1]
 		}
 	}
+
 	r := d.resolve(workloadResource(name, pod, e.GetNamespace(), entity.Service{}))
 	isWorkload := slices.Contains([]string{"Pod", "ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob"}, e.GetKind())
 	if e.GetWarning() && isWorkload {

@@ -25,9 +25,11 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		evidencev1.Source_SOURCE_SPANS: evidence.Spans, evidencev1.Source_SOURCE_METRICS: evidence.Metrics, evidencev1.Source_SOURCE_LOGS: evidence.Logs,
 	}
 	times := make([]evidence.Time, len(in.GetTimes()))
+
 	for i, t := range in.GetTimes() {
 		times[i] = evidence.Time(t)
 	}
+
 	r := in.GetResource()
 	resource := entity.Resource{
 		Service: entity.ParseService(r.GetServiceId()), Dependency: r.GetKind(), Instance: r.GetInstance(), Version: r.GetVersion(), Commit: r.GetCommit(),
@@ -83,6 +85,7 @@ func combine(parts []evidence.Series) evidence.Series {
 	if len(parts) == 1 {
 		return out
 	}
+
 	isRate := out.Signal == evidence.Requests || out.Signal == evidence.Items || out.Signal == evidence.LogRecords
 	values, counts := map[evidence.Time]float64{}, map[evidence.Time]float64{}
 	for _, s := range parts {
@@ -95,6 +98,7 @@ func combine(parts []evidence.Series) evidence.Series {
 			}
 		}
 	}
+
 	out.Times = slices.Sorted(maps.Keys(counts))
 	out.Values = nil
 	out.Counts = nil

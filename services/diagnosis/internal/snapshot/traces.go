@@ -43,6 +43,7 @@ func (in interner) intern(s string) string {
 	if known, ok := in[s]; ok {
 		return known
 	}
+
 	in[s] = s
 	return s
 }
@@ -53,10 +54,12 @@ func NewTraces(stored []*evidencev1.Trace, logs *evidencev1.ReadTraceLogsRespons
 	for _, t := range logs.GetTraces() {
 		byTrace[string(t.GetTraceId())] = t.GetLogs()
 	}
+
 	for _, t := range stored {
 		out = append(out, newTrace(t, byTrace[string(t.GetId())], texts))
 		delete(byTrace, string(t.GetId()))
 	}
+
 	for id, records := range byTrace {
 		start := records[0].GetTimeUnixNano() / int64(time.Millisecond)
 		out = append(out, newTrace(&evidencev1.Trace{Id: []byte(id), Start: start, Weight: logs.GetOthersWeight()}, records, texts))
@@ -72,6 +75,7 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 		if peer == "" {
 			peer = s.GetAddress()
 		}
+
 		span := evidence.Span{
 			Parent: int(s.GetParent()), Entity: texts.intern(s.GetEntity()), Instance: texts.intern(s.GetInstance()),
 			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(peer),
@@ -82,6 +86,7 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 		if s.GetUnidentified() {
 			t.unidentified = append(t.unidentified, len(t.Spans))
 		}
+
 		t.Spans = append(t.Spans, span)
 		if s.GetCallee() != "" && s.GetAddress() != "" {
 			t.responses = append(t.responses, response{target{span.Entity, texts.intern(s.GetAddress())}, span.Peer})
@@ -142,6 +147,7 @@ func markExcludedTemplates(traces []evidence.Trace, templates []evidence.Templat
 			}
 		}
 	}
+
 	for i := range templates {
 		templates[i].Excluded = balance[i] > 0
 	}
@@ -157,6 +163,7 @@ func distinctTraces(in *Input) (out []*Trace) {
 			seen[t.ID] = true
 		}
 	}
+
 	for i := range in.Traces {
 		if t := &in.Traces[i]; t.Start <= in.Complete && !seen[t.ID] {
 			out = append(out, t)
@@ -198,6 +205,7 @@ func (d *directory) resolveSpans(spans []evidence.Span) []evidence.Span {
 				spans = slices.Clone(spans)
 				copied = true
 			}
+
 			spans[i].Entity = id
 			spans[i].Peer = peer
 		}

@@ -18,6 +18,7 @@ var productPattern = regexp.MustCompile(`(?i)mongo|memcache|redis|postgres|mysql
 func addUnidentified(traces []*Trace, out []evidence.Trace, entities *directory) (edges []evidence.Edge) {
 	type site struct{ caller, name string }
 	peers := map[site]string{} // "" if identified
+
 	for _, t := range traces {
 		for i := range t.Spans {
 			if s := &t.Spans[i]; s.Peer != "" {
@@ -25,10 +26,12 @@ func addUnidentified(traces []*Trace, out []evidence.Trace, entities *directory)
 			}
 		}
 	}
+
 	for n, t := range traces {
 		if len(t.unidentified) > 0 {
 			out[n].Spans = slices.Clone(out[n].Spans)
 		}
+
 		for _, i := range t.unidentified {
 			s := &out[n].Spans[i]
 			peer, known := peers[site{s.Entity, s.Name}]
@@ -38,6 +41,7 @@ func addUnidentified(traces []*Trace, out []evidence.Trace, entities *directory)
 				peers[site{s.Entity, s.Name}] = peer
 				edges = append(edges, evidence.Edge{Caller: s.Entity, Callee: peer})
 			}
+
 			s.Peer = peer
 		}
 	}

@@ -44,10 +44,12 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 		for _, onset := range today.Baselines {
 			req.Baselines = append(req.Baselines, shift(onset, lag))
 		}
+
 		e, err := s.Collect(ctx, req)
 		if err != nil {
 			return nil, err
 		}
+
 		days = append(days, evidence.Earlier{Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Templates: e.Templates})
 	}
 	return days, nil
@@ -67,6 +69,7 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 			req.Services = append(req.Services, i.Impact.Entities...)
 		}
 	}
+
 	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
 
 	var step time.Duration
@@ -75,6 +78,7 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 			step = max(step, min(maxStep, baseline.Interval(series.Times)))
 		}
 	}
+
 	widened := func(r evidence.Range) evidence.Range {
 		return evidence.Range{Start: r.Start.Add(-baseline.Lead(step)), End: r.End.Add(max(baseline.Jitter, step))}
 	}
@@ -89,6 +93,7 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 			req.Baselines = append(req.Baselines, widened(evidence.Range{Start: onset, End: onset.Add(maxLookback)}))
 		}
 	}
+
 	req.Range = widened(r)
 	return req
 }

@@ -71,6 +71,7 @@ func (s *Source) Latest(ctx context.Context, record *diagnosisv1.IncidentRecord,
 	if err != nil {
 		return status.Convert(err).Err()
 	}
+
 	w := reconcile.Known(record).Window
 	end := max(w.Fault.End, min(extent.End, evidence.TimeOf(now)))
 	req := collect.Request{Range: evidence.Range{Start: w.Fault.Start, End: end}, Services: slices.Clone(record.GetIncident().GetServiceIds())}
@@ -88,6 +89,7 @@ func (s *Source) withInput(ctx context.Context, req collect.Request, use func(an
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
 	}
+
 	in, err := s.Input(ctx, req, s.store.View(tenant.FromContext(ctx)))
 	if err != nil {
 		return status.Convert(err).Err()
@@ -119,6 +121,7 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 		if isFoundAgain || exceedsLimit {
 			continue
 		}
+
 		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active, Dismissed: e.Dismissed})
 		if active && len(req.Baselines) < maxBaselines {
 			req.Baselines = append(req.Baselines, e.Window.Baseline...)
@@ -129,6 +132,7 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
 		return in, err
 	}
+
 	reported, err := s.store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
 	addChanges(in.Snapshot, reported, s.aliases)
 	return in, err

@@ -21,6 +21,7 @@ func (s *Store) Export() ([]*backupv1.Table, error) { return s.backupSet().Expor
 func (s *Store) Restore(tables []*backupv1.Table) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	err := s.backupSet().Restore(tables, func(row proto.Message) {
 		if r, ok := row.(*diagnosisv1.IncidentRecord); ok {
 			r.Incident.Restored = true

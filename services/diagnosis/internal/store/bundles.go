@@ -35,6 +35,7 @@ func openBundles(shared *table.Shared, dir string) (bundleStore, error) {
 	if shared == nil {
 		return bundleDir(dir), nil
 	}
+
 	t, err := table.Open(shared, "diagnosis_bundles", dir, maxSharedBundles, func() *wrapperspb.BytesValue { return new(wrapperspb.BytesValue) })
 	return bundleTable{t}, err
 }
@@ -97,6 +98,7 @@ func (d bundleDir) put(tenant, id string, bundle []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	temporary := filepath.Join(dir, "tmp")
 	err := os.WriteFile(temporary, bundle, 0o600)
 	if err == nil {
@@ -121,6 +123,7 @@ func trim(dir string, maxBytes int64) error {
 	if err != nil {
 		return err
 	}
+
 	files := make([]fs.FileInfo, len(entries))
 	for i, e := range entries {
 		if files[i], err = e.Info(); err != nil {
@@ -128,6 +131,7 @@ func trim(dir string, maxBytes int64) error {
 		}
 	}
 	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+
 	for _, f := range files {
 		maxBytes -= f.Size()
 		if maxBytes < 0 {

@@ -29,6 +29,7 @@ func (s *Store) AddMute(tenant string, m *diagnosisv1.Mute) error {
 	if err := checkTenantLimit(s.mutes.Tenants(), tenant); err != nil {
 		return err
 	}
+
 	all, err := s.Mutes(tenant)
 	if err != nil {
 		return err
@@ -55,10 +56,12 @@ func (s *Store) AddMute(tenant string, m *diagnosisv1.Mute) error {
 func (s *Store) EndMute(tenant, id string, now time.Time) (*diagnosisv1.Mute, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	m, err := s.mutes.Get(tenant, id)
 	if err != nil || !m.GetEndTime().AsTime().After(now) {
 		return m, err
 	}
+
 	m.EndTime = timestamppb.New(now)
 	return m, s.commitMutes(tenant, map[string]*diagnosisv1.Mute{id: m})
 }

@@ -22,14 +22,17 @@ func TestLimitsNeverEvictAnActiveMute(t *testing.T) {
 			Id: fmt.Sprintf("%04d", now), CreateTime: &timestamppb.Timestamp{Seconds: now}, EndTime: &timestamppb.Timestamp{Seconds: now + seconds},
 		})
 	}
+
 	for range maxActiveMutes - 1 {
 		require.NoError(t, add(1e6))
 	}
+
 	for range maxMutes - maxActiveMutes + 10 {
 		require.NoError(t, add(1))
 	}
 	require.NoError(t, add(1e6))
 	require.ErrorIs(t, add(1), ErrTooManyMutes)
+
 	_, err = s.EndMute("a", "0001", time.Unix(now, 0))
 	require.NoError(t, err)
 	require.NoError(t, add(1))

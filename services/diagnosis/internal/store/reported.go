@@ -39,6 +39,7 @@ func (s *Store) PutChange(tenant string, c *diagnosisv1.Change) error {
 	if err := checkTenantLimit(s.changes.Tenants(), tenant); err != nil {
 		return err
 	}
+
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
 	if err != nil {
 		return fmt.Errorf("encode change: %w", err)
@@ -69,6 +70,7 @@ func (s *Store) MergeAlerts(tenant string, alerts []*diagnosisv1.Alert, merge fu
 	if err := checkTenantLimit(s.AlertTenants(), tenant); err != nil {
 		return err
 	}
+
 	rows := map[string]*diagnosisv1.Alert{}
 	for _, a := range alerts {
 		stored, err := s.alerts.Get(tenant, a.GetId())

@@ -77,18 +77,22 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 	if err != nil {
 		return nil, err
 	}
+
 	changes, err := table.Open(shared, "diagnosis_changes", filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close())
 	}
+
 	mutes, err := table.Open(shared, "diagnosis_mutes", filepath.Join(dir, "mutes"), maxMutes, func() *diagnosisv1.Mute { return new(diagnosisv1.Mute) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close())
 	}
+
 	bundles, err := openBundles(shared, filepath.Join(dir, "bundles"))
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close())
 	}
+
 	s := &Store{incidents: incidents, changes: changes, mutes: mutes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
 	if s.alerts, err = openAlerts(shared, dir); err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close())
@@ -187,6 +191,7 @@ func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records
 		if !keep(e) {
 			continue
 		}
+
 		switch r, err := s.Get(tenant, e.ID); {
 		case err == nil:
 			records = append(records, r)
@@ -205,6 +210,7 @@ func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) err
 	if s.views[tenant].conflicts(base) {
 		return ErrConflict
 	}
+
 	rows := map[string]*diagnosisv1.IncidentRecord{}
 	for _, u := range updates {
 		rows[u.ID()] = u.New
@@ -221,6 +227,7 @@ func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) err
 func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r, err := s.Get(tenant, id)
 	if err != nil {
 		return err
@@ -228,6 +235,7 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 	if err := edit(r); err != nil {
 		return err
 	}
+
 	v := s.views[tenant]
 	v.Edits++
 	s.views[tenant] = v
@@ -238,6 +246,7 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 func (s *Store) Redact(tenant string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	v, known := s.views[tenant]
 	if !known && len(s.views) >= maxTenants {
 		return nil
@@ -275,6 +284,7 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 			entries = append(entries, e)
 		}
 	}
+
 	v.Entries = entries
 	for id, r := range rows {
 		if r != nil {
@@ -288,6 +298,7 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 	for ; len(v.Entries) > s.limit; v.Entries = v.Entries[1:] { // the table has evicted these rows
 		err = errors.Join(err, s.bundles.remove(tenant, v.Entries[0].ID))
 	}
+
 	s.views[tenant] = v
 	return err
 }

@@ -45,6 +45,7 @@ func (a Allowance) Grant(now time.Time, share float64) {
 func (ctrl *Controller) Claims(now time.Time) (all []Allowance) {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	for _, t := range ctrl.tenants {
 		claims := now.Sub(t.lastSeen) < idleTimeout
 		if claims {
@@ -52,6 +53,7 @@ func (ctrl *Controller) Claims(now time.Time) (all []Allowance) {
 		} else if t.claiming {
 			ctrl.grantEqualShare(now, t)
 		}
+
 		t.claiming = claims
 	}
 	return all
@@ -64,6 +66,7 @@ func (ctrl *Controller) SetInstances(now time.Time, instances int) {
 	}
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	for _, t := range ctrl.tenants {
 		if !t.claiming {
 			ctrl.grantEqualShare(now, t)
@@ -96,11 +99,13 @@ func (ctrl *Controller) retryDelay(wait time.Duration, b *limiter, rate float64)
 	if wait == 0 {
 		return 0
 	}
+
 	even := rate / float64(ctrl.instances.Load())
 	share := b.perSecond()
 	if share >= even {
 		return wait
 	}
+
 	rebalanced := time.Duration(float64(wait) * (share / even))
 	return rebalanced + min(rebalanceTime, wait-rebalanced)
 }

@@ -45,9 +45,11 @@ func TestRetryDelayAnticipatesRebalancing(t *testing.T) {
 	ctrl := limited(admission.Limit{RequestsPerSecond: 10, ItemsPerSecond: 100})
 	ctrl.SetInstances(start, 2)
 	begin(t, ctrl, start, "acme")
+
 	for _, a := range ctrl.Claims(start) {
 		a.Grant(start, a.Rate/1000)
 	}
+
 	r := begin(t, ctrl, start, "acme")
 	require.False(t, r.Charge(start, 100, 0).Rejected(), "a full bucket admits an oversized request")
 	wait := r.Charge(start, 100, 0).Wait

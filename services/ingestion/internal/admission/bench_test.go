@@ -37,6 +37,7 @@ func TestAdmissionDoesNotAllocate(t *testing.T) {
 		now = now.Add(time.Millisecond)
 		require.True(t, take(now, "acme"))
 	}))
+
 	for _, signal := range []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics} {
 		ctrl.SetBacklog(signal, 1, 0)
 	}
@@ -49,6 +50,7 @@ func BenchmarkAdmit(b *testing.B) {
 	_, take := newWorkload(b)
 	now := start
 	b.ReportAllocs()
+
 	for b.Loop() {
 		now = now.Add(time.Microsecond)
 		take(now, "acme")
@@ -72,6 +74,7 @@ func BenchmarkReject(b *testing.B) {
 	take(start, "acme")
 	ctrl.SetBacklog(otlp.SignalTraces, 1, 0)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		take(start, "acme")
 	}

@@ -52,15 +52,18 @@ func New(cfg Settings) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid admission settings: %w", err)
 	}
+
 	pool := float64(cfg.Bytes) * (1 - cfg.Reserve)
 	ctrl := &Controller{
 		settings: cfg, poolBytes: pool, thresholdBytes: cfg.Threshold * pool,
 		tenants: map[string]*tenantState{}, lru: list.New(), turnover: math.Inf(1),
 	}
 	ctrl.instances.Store(1)
+
 	for _, name := range slices.Sorted(maps.Keys(cfg.Limits.Tenants)) {
 		ctrl.add(time.Time{}, name)
 	}
+
 	ctrl.other = ctrl.add(time.Time{}, Other)
 	return ctrl, nil
 }
@@ -70,6 +73,7 @@ func New(cfg Settings) (*Controller, error) {
 func (ctrl *Controller) SetBacklog(signal otlp.Signal, u, drainPerSecond float64) {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	ctrl.wals[signal].utilization, ctrl.wals[signal].drainRate = u, drainPerSecond
 }
 
@@ -85,6 +89,7 @@ func (ctrl *Controller) Begin(now time.Time, name string, signal otlp.Signal) (R
 	random := ctrl.settings.Random()
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	t := ctrl.find(now, name)
 	if t == nil {
 		ctrl.other.rejected[Malformed]++
@@ -174,6 +179,7 @@ func (ctrl *Controller) fairLevel() float64 {
 		for _, t := range ctrl.holders {
 			ctrl.inFlight = append(ctrl.inFlight, demand{float64(t.held), t.limit.Weight})
 		}
+
 		ctrl.level, ctrl.turnover = fairLevel(ctrl.thresholdBytes, ctrl.inFlight), 0
 	}
 	return ctrl.level
@@ -209,6 +215,7 @@ func (ctrl *Controller) rotate(now time.Time) {
 	if elapsed < usagePeriod {
 		return
 	}
+
 	ctrl.periodStart = now
 	for s := range numSignals {
 		var demands []demand
@@ -223,6 +230,7 @@ func (ctrl *Controller) rotate(now time.Time) {
 				sum += t.previous[s]
 			}
 		}
+
 		ctrl.wals[s].level = 0
 		if sum > 0 {
 			ctrl.wals[s].level = fairLevel(ctrl.settings.Threshold*sum, demands)

@@ -175,8 +175,10 @@ func TestShedProbability(t *testing.T) {
 		}
 		ctrl := newController(t, cfg)
 		require.False(t, begin(t, ctrl, start, "a").Reserve(start, int64(u*8e5)).Rejected())
+
 		neverShed = false
 		dropped := 0
+
 		for range 10000 {
 			next, verdict := ctrl.Begin(start, "a", otlp.SignalTraces)
 			if verdict.Rejected() {
@@ -232,6 +234,7 @@ func TestParseReason(t *testing.T) {
 		require.True(t, known, name)
 		require.Equal(t, name, r.String())
 	}
+
 	for _, name := range []string{"", "admitted", "bored"} {
 		_, known := admission.ParseReason(name)
 		require.False(t, known)

@@ -26,10 +26,12 @@ func fairLevel(capacity float64, demands []demand) float64 {
 		if weight == 0 {
 			return math.Inf(1)
 		}
+
 		next := left / weight
 		if next <= level {
 			return level
 		}
+
 		level = next
 	}
 }

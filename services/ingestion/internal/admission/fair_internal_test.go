@@ -35,8 +35,10 @@ func TestFairLevelUsesFullCapacity(t *testing.T) {
 			d := demand{rapid.Float64Range(0, 1e9).Draw(t, "amount"), rapid.Float64Range(0.1, 10).Draw(t, "weight")}
 			demands, all = append(demands, d), all+d.amount
 		}
+
 		capacity := rapid.Float64Range(1, 5e10).Draw(t, "capacity")
 		level, used := fairLevel(capacity, demands), 0.0
+
 		for _, d := range demands {
 			used += min(d.amount, level*d.weight)
 		}
@@ -48,6 +50,7 @@ func TestRateMeterExpires(t *testing.T) {
 	var f rateMeter
 	now := time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC)
 	require.Zero(t, f.perSecond(now))
+
 	for range 30 {
 		f.add(now, 10)
 		now = now.Add(100 * time.Millisecond)

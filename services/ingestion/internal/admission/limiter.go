@@ -97,6 +97,7 @@ func (l *limiter) perSecond() float64 { return float64(l.bucket.Limit()) }
 func (l *limiter) takeDemand() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	demand := l.demand
 	l.demand = 0
 	return demand

@@ -83,6 +83,7 @@ func TestLimiterGrantsAfterWaitWithinRate(t *testing.T) {
 				at += wait
 				requireWait(t, l, at, n, 0)
 			}
+
 			granted += float64(n)
 			require.LessOrEqual(t, granted, max(largest, perSecond)+perSecond*at.Seconds()+1e-3)
 		}

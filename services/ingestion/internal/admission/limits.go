@@ -47,6 +47,7 @@ func (l Limits) Validate() error {
 		if err := checkName(name); err != nil {
 			errs = append(errs, err)
 		}
+
 		errs = append(errs, l.Tenants[name].validate("tenants."+name)...)
 	}
 	return errors.Join(errs...)

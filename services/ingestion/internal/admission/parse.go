@@ -56,6 +56,7 @@ func (p *parser) limits(n *yaml.Node) (l Limits) {
 			l.Default = p.limit("default", e.value, Limit{})
 		}
 	}
+
 	for _, e := range parts {
 		switch e.key {
 		case "default":
@@ -123,6 +124,7 @@ func (p *parser) mapping(path string, n *yaml.Node) (entries []entry) {
 		p.errorf("%s must be a mapping, got %s", path, describe(n))
 		return nil
 	}
+
 	seen := map[string]bool{}
 	for i := 0; i < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]

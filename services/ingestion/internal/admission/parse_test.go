@@ -96,6 +96,7 @@ func FuzzParseLimits(f *testing.F) {
 			require.Zero(t, l, "no limits are returned with an error")
 			return
 		}
+
 		cfg := settings()
 		cfg.Limits = l
 		newController(t, cfg) // parsed limits must be valid

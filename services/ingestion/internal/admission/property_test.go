@@ -21,6 +21,7 @@ func TestMemoryInvariants(t *testing.T) {
 		cfg.Limits.Tenants = map[string]admission.Limit{"t0": {Weight: 3}, "t1": {Weight: 0.1}}
 		ctrl, now, open := newController(t, cfg), start, []*admission.Request{}
 		holds := map[*admission.Request]int64{}
+
 		for range rapid.IntRange(1, 100).Draw(t, "moves") {
 			now = now.Add(time.Duration(rapid.IntRange(0, 2e9).Draw(t, "passed")))
 			if len(open) == 0 || rapid.IntRange(0, 2).Draw(t, "move") == 0 {
@@ -29,15 +30,18 @@ func TestMemoryInvariants(t *testing.T) {
 				}
 				continue
 			}
+
 			i := rapid.IntRange(0, len(open)-1).Draw(t, "request")
 			r, before := open[i], ctrl.InFlightBytes()
 			if rapid.Bool().Draw(t, "end") {
 				r.End(now)
 				require.Equal(t, before-holds[r], ctrl.InFlightBytes())
 				delete(holds, r)
+
 				open = append(open[:i], open[i+1:]...)
 				continue
 			}
+
 			n := int64(rapid.IntRange(1, 300).Draw(t, "bytes"))
 			if verdict := r.Reserve(now, n); verdict.Rejected() {
 				require.GreaterOrEqual(t, verdict.Wait, 100*time.Millisecond)
@@ -45,6 +49,7 @@ func TestMemoryInvariants(t *testing.T) {
 				require.Equal(t, before, ctrl.InFlightBytes())
 				continue
 			}
+
 			holds[r] += n
 			require.Equal(t, before+n, ctrl.InFlightBytes())
 			require.LessOrEqual(t, ctrl.InFlightBytes(), int64(1000))
@@ -53,6 +58,7 @@ func TestMemoryInvariants(t *testing.T) {
 				require.LessOrEqual(t, u.InFlightBytes, u.InFlightShareBytes, "only tenants within their share may use the reserve")
 			}
 		}
+
 		for _, r := range open {
 			r.End(now)
 		}
@@ -75,6 +81,7 @@ func TestConcurrentRequestsReleaseAllMemory(t *testing.T) {
 	cfg.Limits.Default = admission.Limit{RequestsPerSecond: 1e9, ItemsPerSecond: 1e9}
 	ctrl := newController(t, cfg)
 	var wg sync.WaitGroup
+
 	for i := range 8 {
 		wg.Go(func() {
 			for n := range 2000 {
@@ -83,6 +90,7 @@ func TestConcurrentRequestsReleaseAllMemory(t *testing.T) {
 				if verdict.Rejected() {
 					continue
 				}
+
 				for k := range 4 {
 					if r.Reserve(now, int64(1000*k)).Rejected() {
 						break
@@ -101,6 +109,7 @@ func TestConcurrentRequestsReleaseAllMemory(t *testing.T) {
 	}
 	wg.Wait()
 	require.Zero(t, ctrl.InFlightBytes())
+
 	for _, u := range ctrl.Usage(start) {
 		require.Zero(t, u.InFlightBytes)
 	}

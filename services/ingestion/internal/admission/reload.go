@@ -38,6 +38,7 @@ func (ctrl *Controller) SetLimits(now time.Time, limits Limits) error {
 	}
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	ctrl.settings.Limits = limits
 	for _, t := range ctrl.tenants {
 		if limit := limits.forTenant(t.name); limit != t.limit {
@@ -46,13 +47,16 @@ func (ctrl *Controller) SetLimits(now time.Time, limits Limits) error {
 		}
 		ctrl.updateEvictable(t)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(limits.Tenants)) {
 		if ctrl.tenants[name] == nil {
 			ctrl.add(now, name)
 		}
 	}
+
 	for ctrl.lru.Len() > ctrl.settings.Tenants && ctrl.evict(now) {
 	}
+
 	ctrl.weight, ctrl.turnover = 0, math.Inf(1)
 	for _, t := range ctrl.holders {
 		ctrl.weight += t.limit.Weight

@@ -23,6 +23,7 @@ func TestUnchangedLimitKeepsTokens(t *testing.T) {
 	require.NoError(t, ctrl.SetLimits(start, admission.Limits{Tenants: map[string]admission.Limit{
 		"same": {RequestsPerSecond: 1}, "other-rate": {RequestsPerSecond: 1, ItemsPerSecond: 6}, "more": {RequestsPerSecond: 2}, "new": {RequestsPerSecond: 3},
 	}}))
+
 	for name, rejected := range map[string]bool{"same": true, "other-rate": true, "more": false, "free": false} {
 		_, verdict := ctrl.Begin(start, name, otlp.SignalTraces)
 		require.Equal(t, rejected, verdict.Rejected(), name)
@@ -62,6 +63,7 @@ func TestTenantsStayBoundedAcrossReloads(t *testing.T) {
 	cfg := settings()
 	cfg.Tenants = 3
 	ctrl := newController(t, cfg)
+
 	for round := range 5 {
 		limits := admission.Limits{Tenants: map[string]admission.Limit{}}
 		for i := range 10 {

@@ -44,6 +44,7 @@ func (r *Request) Reserve(now time.Time, n int64) Verdict {
 	if n <= 0 {
 		return Verdict{}
 	}
+
 	ctrl := r.controller
 	ctrl.mu.Lock()
 	v := ctrl.checkMemory(now, r.tenant, n, r.random)
@@ -65,6 +66,7 @@ func (r *Request) Charge(now time.Time, items, bytes int) Verdict {
 	if r.controller == nil {
 		return Verdict{Reason: Overload, Wait: defaultWait, limit: ended}
 	}
+
 	itemsWait, okItems := r.rates.items.take(now, items)
 	bytesWait, okBytes := r.rates.bytes.take(now, bytes)
 	if okItems {
@@ -84,6 +86,7 @@ func (r *Request) Charge(now time.Time, items, bytes int) Verdict {
 	if bytesWait > itemsWait {
 		v.limit, v.actual, v.allowed = byteLimit, float64(bytes), r.rates.limit.BytesPerSecond
 	}
+
 	v.Wait = addJitter(max(itemsWait, bytesWait), r.random)
 	return v
 }
@@ -106,6 +109,7 @@ func (r *Request) Accept(items, size int) {
 	}
 	r.controller.mu.Lock()
 	defer r.controller.mu.Unlock()
+
 	r.tenant.accepted += uint64(max(0, items))
 	r.tenant.current[r.signal] += float64(max(0, size))
 }
@@ -117,6 +121,7 @@ func (r *Request) Reject(reason Reason, items int) {
 	}
 	r.controller.mu.Lock()
 	defer r.controller.mu.Unlock()
+
 	r.tenant.rejected[reason] += uint64(max(0, items))
 }
 
@@ -124,10 +129,12 @@ func (r *Request) Reject(reason Reason, items int) {
 func (ctrl *Controller) Reject(now time.Time, name string, reason Reason, items int) {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
+
 	t := ctrl.find(now, name)
 	if t == nil {
 		t = ctrl.other
 	}
+
 	t.rejected[reason] += uint64(max(0, items))
 }
 
@@ -144,5 +151,6 @@ func (r *Request) End(now time.Time) {
 		r.controller.drained.add(now, float64(r.held))
 		r.held = 0
 	}
+
 	r.controller = nil
 }

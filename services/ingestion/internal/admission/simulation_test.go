@@ -84,6 +84,7 @@ func (s *simulation) send(tenant string, size int64) admission.Verdict {
 	now, l := start.Add(s.now), s.load(tenant)
 	l.offered++
 	r, verdict := s.ctrl.Begin(now, tenant, otlp.SignalTraces)
+
 	for _, n := range []int64{size / 2, size - size/2} {
 		if !verdict.Rejected() {
 			verdict = r.Reserve(now, n)
@@ -130,6 +131,7 @@ func TestQuietTenantsAreIsolated(t *testing.T) {
 		s.offer("quiet1", 500*time.Millisecond, time.Second, 4<<10, mebi/2)
 		s.offer("quiet2", 700*time.Millisecond, time.Second, 32<<10, mebi/4)
 		s.run()
+
 		sum := int64(0)
 		for name, l := range s.loads {
 			sum += l.bytes
@@ -148,6 +150,7 @@ func TestQuietTenantsAreIsolated(t *testing.T) {
 func TestThroughputFollowsWeights(t *testing.T) {
 	s := simulate(t, 1, admission.Limits{Tenants: map[string]admission.Limit{"heavy": {Weight: 2}}})
 	s.offer("noisy", 0, 4*time.Second, 8<<10, 200*mebi)
+
 	before := int64(0)
 	s.at(time.Second, func() { before = s.load("noisy").bytes })
 	s.offer("heavy", time.Second, 4*time.Second, 8<<10, 20*mebi)
@@ -164,6 +167,7 @@ func TestThroughputFollowsWeights(t *testing.T) {
 func TestUnusedSharesAreRedistributed(t *testing.T) {
 	s := simulate(t, 1, admission.Limits{})
 	s.offer("noisy", 0, 3*time.Second, 8<<10, 200*mebi)
+
 	for i := range 8 {
 		s.offer(fmt.Sprint("small", i), 500*time.Millisecond, 3*time.Second, 2<<10, mebi/20)
 	}
@@ -185,6 +189,7 @@ func (s *simulation) client(tenant string, from time.Duration, requests int, siz
 			s.at(s.now+verdict.Wait, next)
 			return
 		}
+
 		*tries = append(*tries, try)
 		try, requests = 0, requests-1
 		*done = max(*done, s.now)
@@ -206,6 +211,7 @@ func TestRetriesSucceedAfterOverload(t *testing.T) {
 		s.offer("t0", 0, 5*time.Second, 8<<10, 100*mebi)
 		s.run()
 		require.Len(t, tries, 200*50, "all requests were admitted")
+
 		sum := 0
 		for _, n := range tries {
 			sum += n

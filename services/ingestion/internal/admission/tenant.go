@@ -39,18 +39,21 @@ func (ctrl *Controller) find(now time.Time, name string) *tenantState {
 		if t.lruEntry != nil {
 			ctrl.lru.MoveToBack(t.lruEntry)
 		}
+
 		t.lastSeen = now
 		return t
 	}
 	if tenant.Validate(name) != nil {
 		return nil
 	}
+
 	for ctrl.lru.Len() >= ctrl.settings.Tenants { // can exceed the limit after a reload removes overrides
 		if !ctrl.evict(now) {
 			ctrl.other.lastSeen = now
 			return ctrl.other
 		}
 	}
+
 	t := ctrl.add(now, strings.Clone(name)) // name may alias a large buffer
 	t.lruEntry = ctrl.lru.PushBack(t)
 	return t
@@ -74,6 +77,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 		if e == nil {
 			return false
 		}
+
 		t := e.Value.(*tenantState)
 		if t.open == 0 && t.bucketsFull(now) {
 			ctrl.lru.Remove(e)
@@ -81,6 +85,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 			ctrl.other.inherit(t)
 			return true
 		}
+
 		e = e.Next()
 	}
 	return false

@@ -31,6 +31,7 @@ func TestIdleTenantsAreEvicted(t *testing.T) {
 	cfg.Limits.Tenants = map[string]admission.Limit{"own": {Weight: 2}}
 	ctrl := newController(t, cfg)
 	var open []*admission.Request
+
 	for i := range 3 {
 		open = append(open, begin(t, ctrl, start, fmt.Sprint("t", i)))
 	}
@@ -62,6 +63,7 @@ func TestUsageIsSortedByVolume(t *testing.T) {
 		require.False(t, r.Reserve(start, 10).Rejected())
 		r.Accept(i, 100*i)
 	}
+
 	all := ctrl.Usage(start)
 	require.Equal(t, []string{"c", "b", admission.Other, "a"}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
 	require.EqualExportedValues(t, &ingestionv1.Tenant{Name: "c", InFlightBytes: 10, InFlightShareBytes: 213, Accepted: 2, RecentBytes: 200}, all[0].Tenant)

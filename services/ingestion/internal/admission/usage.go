@@ -33,6 +33,7 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 				m.Rejected = append(m.Rejected, &ingestionv1.RejectedCount{Reason: Reason(r).String(), Items: n})
 			}
 		}
+
 		all = append(all, Usage{m, t.allowances(ctrl.settings.Burst)})
 	}
 	return all

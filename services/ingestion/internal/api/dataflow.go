@@ -48,6 +48,7 @@ func (r *edgeRates) due(now time.Time) bool {
 func (r *edgeRates) update(now time.Time, edges []*ingestionv1.FlowEdge) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	counts := make(map[edgeKey]edgeCounts, len(edges))
 	elapsed := now.Sub(r.prevTime).Seconds()
 	for _, e := range edges {
@@ -62,6 +63,7 @@ func (r *edgeRates) update(now time.Time, edges []*ingestionv1.FlowEdge) {
 			e.BytesPerSecond = float64(e.GetBytes()-min(e.GetBytes(), before.bytes)) / elapsed
 		}
 	}
+
 	switch {
 	case r.prevTime.IsZero():
 		r.prevTime = now
@@ -89,6 +91,7 @@ func (s *Server) dataFlow(v view) ([]*ingestionv1.FlowNode, []*ingestionv1.FlowE
 			g.edges = append(g.edges, edge(id, "received/"+signal.String(), signal, f.Accepted, f.Bytes))
 		}
 	}
+
 	for _, st := range s.deps.Router.Streams() {
 		g.addStream(st, v)
 	}
@@ -96,6 +99,7 @@ func (s *Server) dataFlow(v view) ([]*ingestionv1.FlowNode, []*ingestionv1.FlowE
 	if !v.shared {
 		return g.nodes, g.edges
 	}
+
 	n, e := s.deps.Attestor.DataFlow()
 	return append(g.nodes, n...), append(g.edges, e...)
 }
@@ -147,6 +151,7 @@ func (g *graph) addStream(st *router.Stream, v view) {
 		if e.GetTo() == service {
 			e.To = consumer
 		}
+
 		g.edges = append(g.edges, e)
 	}
 
@@ -161,6 +166,7 @@ func (g *graph) addStream(st *router.Stream, v view) {
 func (g *graph) addRoute(rt *router.Route, signal otlp.Signal, set *pipeline.Set, kind ingestionv1.FlowType) {
 	batch, sink := "batch/"+rt.Name, "sink/"+rt.Name
 	g.addNode(batch, ingestionv1.FlowRole_FLOW_ROLE_STAGE, rt.Name+": batch")
+
 	_, edges := set.Graph()
 	for _, e := range edges {
 		if e.GetTo() == sink && e.GetType() == kind {
@@ -168,6 +174,7 @@ func (g *graph) addRoute(rt *router.Route, signal otlp.Signal, set *pipeline.Set
 			g.edges = append(g.edges, e)
 		}
 	}
+
 	items, bytes := rt.Sent()
 	e := edge(batch, sink, signal, items, bytes)
 	e.Transform = ingestionv1.FlowTransform_FLOW_TRANSFORM_BATCH

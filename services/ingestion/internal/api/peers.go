@@ -60,6 +60,7 @@ func (s *Server) Run(ctx context.Context) error {
 func pollPeers(ctx context.Context, deps Deps) *peerStats {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+
 	t := &peerStats{traces: map[string]*assemblyv1.TraceQuality{}}
 	if deps.Assembly != nil {
 		if got, err := deps.Assembly.ListQuality(ctx, &assemblyv1.ListQualityRequest{}); err == nil {
@@ -96,6 +97,7 @@ func (t *peerStats) addTo(g *graph) {
 			configured[service]++
 		}
 	}
+
 	for service, agents := range configured {
 		g.addConfigEdge(opamp, "OpAMP", g.resolve(service), agents)
 	}
@@ -109,6 +111,7 @@ func (t *peerStats) addSampling(g *graph) {
 			n.Role = ingestionv1.FlowRole_FLOW_ROLE_STAGE
 		}
 	}
+
 	out := func(id, name string, spans uint64) {
 		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_SINK, name)
 		e := edge(assembly, id, otlp.SignalTraces, spans, 0)
@@ -117,6 +120,7 @@ func (t *peerStats) addSampling(g *graph) {
 		g.edges = append(g.edges, e)
 	}
 	dropped := uint64(0)
+
 	for _, d := range t.ledger.GetDropped() {
 		if strings.HasSuffix(d.GetReason(), "sampled_out") {
 			dropped += d.GetSpans()

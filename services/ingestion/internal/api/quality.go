@@ -15,10 +15,12 @@ func (s *Server) fillQuality(tenant string, signal handoffv1.Signal, service str
 	if signal != handoffv1.Signal_SIGNAL_TRACES || q.Accuracy == nil {
 		return
 	}
+
 	traces := s.tenants.Peek(tenant).peerStats().traces[service]
 	if traces.GetTraces() == 0 {
 		return
 	}
+
 	complement := func(part uint64) *float64 {
 		share := 1 - float64(min(part, traces.GetTraces()))/float64(traces.GetTraces())
 		return &share

@@ -76,6 +76,7 @@ func (s *Server) SampleRates(now time.Time) {
 		}
 	}
 	sample(view{tenant: tenant.Default, shared: true}, &s.sharedRates)
+
 	for _, name := range s.deps.Router.Tenants() {
 		sample(view{tenant: name}, &s.tenants.Get(name).rates)
 	}
@@ -89,9 +90,11 @@ func (s *Server) GetLedger(ctx context.Context, _ *ingestionv1.GetLedgerRequest)
 		if !v.shared {
 			l.WalBytes = 0
 		}
+
 		l.Requests, l.Rejected = s.deps.Receiver.Counts(st.Signal).Tenant(v.tenant)
 		out.Signals = append(out.Signals, l)
 	}
+
 	_, out.Rejected = s.deps.Receiver.Unrouted().Tenant(v.tenant)
 	return out, nil
 }
@@ -103,6 +106,7 @@ func (s *Server) ListSenders(ctx context.Context, req *ingestionv1.ListSendersRe
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}
+
 	v := viewOf(ctx)
 	found, next, err := s.deps.Senders.List(s.deps.Now(), senderstats.Query{
 		Signal: req.GetSignal(), Tenant: v.tenant, Shared: v.shared && req.GetTenant() == "", Service: req.GetService(), Cursor: cursor, Limit: size,
@@ -110,6 +114,7 @@ func (s *Server) ListSenders(ctx context.Context, req *ingestionv1.ListSendersRe
 	if err != nil {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
+
 	for _, sender := range found {
 		s.fillQuality(v.tenant, sender.GetSignal(), sender.GetServiceId(), sender.GetQuality())
 	}
@@ -148,6 +153,7 @@ func (s *Server) ListDestinations(context.Context, *ingestionv1.ListDestinations
 	for _, st := range s.deps.Router.Streams() {
 		out.Destinations = append(out.Destinations, st.Status())
 	}
+
 	for _, st := range s.deps.Router.Streams() {
 		for _, rt := range st.Routes() {
 			out.Destinations = append(out.Destinations, rt.Status())
@@ -162,6 +168,7 @@ func (s *Server) GetDataFlow(ctx context.Context, _ *ingestionv1.GetDataFlowRequ
 	if !v.shared {
 		rates = &s.tenants.Peek(v.tenant).rates
 	}
+
 	nodes, edges := s.dataFlow(v)
 	rates.update(s.deps.Now(), edges)
 	return &ingestionv1.GetDataFlowResponse{Nodes: nodes, Edges: edges}, nil
@@ -184,11 +191,13 @@ func (s *Server) ListFaults(ctx context.Context, req *ingestionv1.ListFaultsRequ
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}
+
 	v := viewOf(ctx)
 	found, next, err := s.deps.Faults.List(fault.Query{Tenant: v.tenant, Shared: v.shared, Class: req.GetClass(), Cursor: cursor, Limit: size})
 	if err != nil {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
+
 	out := &ingestionv1.ListFaultsResponse{NextPageToken: pagination.Encode(req, next)}
 	for _, f := range found {
 		out.Faults = append(out.Faults, &ingestionv1.Fault{

@@ -12,6 +12,7 @@ func Write(name string, text []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err

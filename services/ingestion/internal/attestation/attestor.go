@@ -80,14 +80,17 @@ func New(cfg Config, deps Deps) (_ *Attestor, err error) {
 	if cfg.PeersFile == "" {
 		return nil, nil //nolint:nilnil // a nil Attestor is valid
 	}
+
 	signer, err := openSigner(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	known, err := readPeers(cfg.PeersFile, signer)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &Attestor{
 		name: cfg.Name, deps: deps, store: receipt.NewStore(signer, known.ring, cfg.Batches), peers: map[string]*peerClient{},
 		queue: make(chan signRequest, maxQueued), verifySem: make(chan struct{}, 1),
@@ -111,6 +114,7 @@ func (a *Attestor) Offer(tenant string, r *otlp.Request, b *buffer.Buffer) {
 	if a == nil || r.Rejected == r.Items {
 		return
 	}
+
 	batch, markers := batchOf(tenant, r)
 	switch {
 	case markers == 0:
@@ -119,6 +123,7 @@ func (a *Attestor) Offer(tenant string, r *otlp.Request, b *buffer.Buffer) {
 		a.skipped.Add(1)
 		return
 	}
+
 	size := int64(cap(b.Bytes))
 	if a.queuedBytes.Add(size) <= maxQueuedBytes {
 		select {
@@ -147,6 +152,7 @@ func batchOf(tenant string, r *otlp.Request) (b receipt.Batch, markers int) {
 	if markers != 1 {
 		return receipt.Batch{}, markers
 	}
+
 	mark := from.Sequences[0]
 	stream := tenant + "/" + senderstats.ServiceOf(from) + "/" + string(mark.Stream)
 	if len(mark.Stream) != streamIDBytes || len(stream) > receipt.MaxName || mark.Count != uint64(r.Items) {
@@ -166,9 +172,11 @@ func parseStream(stream string) (tenant, service, id string) {
 func (a *Attestor) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	for _, p := range a.peers {
 		wg.Go(func() { p.run(ctx) })
 	}
+
 	for {
 		select {
 		case q := <-a.queue:
@@ -193,6 +201,7 @@ func (a *Attestor) sign(q signRequest) {
 	}
 	a.signed.Add(1)
 	a.report(c)
+
 	for _, p := range a.peers {
 		p.enqueue(r)
 	}
@@ -213,10 +222,12 @@ func (a *Attestor) report(c *receipt.Contradiction) {
 		return
 	}
 	a.contradictions.Add(1)
+
 	tenant, service, stream := parseStream(c.Batch.Stream)
 	if c.First {
 		a.deps.Senders.RecordContradiction(tenant, service, stream)
 	}
+
 	subjects := c.Suspects
 	if len(subjects) == 0 {
 		subjects = c.Instances()
@@ -236,11 +247,13 @@ func (a *Attestor) compare(ctx context.Context, from string, receipts []receipt.
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	found, err := a.store.Add(receipts...)
 	if err != nil {
 		a.reportForged(from, err)
 		return nil, err
 	}
+
 	for _, c := range found {
 		a.report(c)
 	}
@@ -249,6 +262,7 @@ func (a *Attestor) compare(ctx context.Context, from string, receipts []receipt.
 		if p := a.peers[r.Instance]; p != nil {
 			p.received.Add(1)
 		}
+
 		conflicting = append(conflicting, a.store.Conflicting(r)...)
 	}
 	return conflicting, nil

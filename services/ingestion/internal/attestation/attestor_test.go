@@ -103,6 +103,7 @@ func TestPeerQueueDropsOldest(t *testing.T) {
 	batch := p.dequeue()
 	require.Len(t, batch, maxReceiptsPerCall)
 	require.EqualValues(t, maxReceiptsPerCall, batch[0].Sequence)
+
 	for n := range uint64(maxReceiptsPerCall) {
 		r.Sequence = maxPending + 1 + n
 		p.enqueue(r)
@@ -150,6 +151,7 @@ func TestSigningQueueIsBounded(t *testing.T) {
 	var r otlp.Request
 	body := ingesttest.Request(t, ingesttest.SequencedSpans(1, ingesttest.Span(1))...)
 	require.NoError(t, r.Scan(otlp.SignalTraces, body, nil))
+
 	retained := func(size int) bool {
 		freed := false
 		bufs.OnFree = func([]byte) { freed = true }
@@ -190,6 +192,7 @@ func BenchmarkOffer(b *testing.B) {
 	for name, n := range map[string]*Attestor{"without peers": nil, "with peers": {queue: make(chan signRequest, 1)}} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
+
 			for b.Loop() {
 				n.Offer("default", &r, buf)
 				if n != nil {

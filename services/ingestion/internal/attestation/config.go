@@ -35,6 +35,7 @@ func readPeers(path string, local *receipt.Signer) (peerSet, error) {
 	if err != nil {
 		return peerSet{}, fmt.Errorf("read ingestion.attestation-peers: %w", err)
 	}
+
 	known, err := parsePeers(text, local)
 	if err != nil {
 		return peerSet{}, fmt.Errorf("ingestion.attestation-peers: %s: %w", path, err)
@@ -61,6 +62,7 @@ func parsePeers(text []byte, local *receipt.Signer) (peerSet, error) {
 		for _, err := range c.validate(local, owners) {
 			errs = append(errs, fmt.Errorf("instances[%d].%w", i, err))
 		}
+
 		owners[c.PublicKey] = c.Name
 		if c.Name == local.Instance() {
 			continue
@@ -68,6 +70,7 @@ func parsePeers(text []byte, local *receipt.Signer) (peerSet, error) {
 		if keys[c.Name] != "" {
 			errs = append(errs, fmt.Errorf("instances[%d].name %q is already in use", i, c.Name))
 		}
+
 		keys[c.Name] = c.PublicKey
 		known.others = append(known.others, c)
 	}

@@ -25,13 +25,16 @@ func TestConcurrentKeyCreation(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	for _, public := range keys {
 		require.Equal(t, keys[0], public)
 		require.Len(t, public, 44)
 	}
+
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode())
+
 	left, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
 	require.Len(t, left, 1, "no temporary files remain")
@@ -63,6 +66,7 @@ func TestKeyFileValidation(t *testing.T) {
 			require.ErrorContains(t, err, test.want)
 		})
 	}
+
 	_, err := PublicKey(filepath.Join(t.TempDir(), "nowhere", "key"))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -72,6 +76,7 @@ func TestPeersFileValidation(t *testing.T) {
 	require.NoError(t, err)
 	other, err := receipt.NewSigner("b", []byte(strings.Repeat("b", 32)))
 	require.NoError(t, err)
+
 	b := fmt.Sprintf("{name: b, address: 'b:7401', public_key: '%s'}", other.PublicKey())
 	for text, wants := range map[string][]string{
 		"":                       {"at least one instance other than a"},
@@ -92,6 +97,7 @@ func TestPeersFileValidation(t *testing.T) {
 			require.NoError(t, err, text)
 			require.Len(t, known.others, 1, text)
 		}
+
 		for _, want := range wants {
 			require.ErrorContains(t, err, want, text)
 		}

@@ -28,6 +28,7 @@ func PublicKey(path string) (public string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	signer, err := receipt.NewSigner("any", seed)
 	if err != nil {
 		return "", fmt.Errorf("key file %s: %w", path, err)
@@ -57,10 +58,12 @@ func readKey(path string) ([]byte, error) {
 	if mode := info.Mode().Perm(); mode&0o037 != 0 {
 		return nil, fmt.Errorf("key file %s: permissions %04o are too open, use 0600", path, mode)
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
+
 	block, _ := pem.Decode(text)
 	switch {
 	case block == nil || block.Type != keyType:
@@ -78,11 +81,13 @@ func createKey(path string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.CreateTemp(filepath.Dir(path), ".attestation-key-*") // mode 0600
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.Remove(f.Name())) }()
+
 	err = pem.Encode(f, &pem.Block{Type: keyType, Bytes: key.Seed()})
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err

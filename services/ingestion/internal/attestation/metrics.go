@@ -32,6 +32,7 @@ func (a *Attestor) registerMetrics(m metric.Meter) error {
 		o.ObserveInt64(rejected, int64(a.rejected.Load()))
 		_, old := a.store.Counts()
 		o.ObserveInt64(stale, int64(old))
+
 		for name, p := range a.peers {
 			attrs := metric.WithAttributeSet(attribute.NewSet(attribute.String("peer", name)))
 			o.ObserveInt64(sent, int64(p.sent.Load()), attrs)
@@ -51,6 +52,7 @@ func (a *Attestor) DataFlow() (nodes []*ingestionv1.FlowNode, edges []*ingestion
 	if a == nil {
 		return nil, nil
 	}
+
 	lateral := func(from, to string, receipts uint64) *ingestionv1.FlowEdge {
 		return &ingestionv1.FlowEdge{
 			From: from, To: to, Items: receipts, Type: ingestionv1.FlowType_FLOW_TYPE_EVENT,

@@ -52,6 +52,7 @@ func (a *Attestor) openPeer(c instance) (*peerClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to peer %s: %w", c.Name, err)
 	}
+
 	pause := func(failures int) time.Duration { return backoff(failures, a.deps.Rand()) }
 	return &peerClient{
 		attestor: a, name: c.Name, client: ingestionv1.NewAttestationServiceClient(conn), closeConn: closeConn,
@@ -72,6 +73,7 @@ func (p *peerClient) enqueue(r receipt.Receipt) {
 		p.pending = slices.Delete(p.pending, 0, maxReceiptsPerCall)
 		p.lost.Add(maxReceiptsPerCall)
 	}
+
 	p.pending = append(p.pending, r)
 }
 
@@ -79,6 +81,7 @@ func (p *peerClient) enqueue(r receipt.Receipt) {
 func (p *peerClient) dequeue() []receipt.Receipt {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	receipts := slices.Clone(p.pending[:min(len(p.pending), maxReceiptsPerCall)])
 	p.pending = slices.Delete(p.pending, 0, len(receipts))
 	return receipts
@@ -88,6 +91,7 @@ func (p *peerClient) dequeue() []receipt.Receipt {
 func (p *peerClient) requeue(receipts []receipt.Receipt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	excess := max(len(receipts)+len(p.pending)-maxPending, 0)
 	p.lost.Add(uint64(excess))
 	p.pending = slices.Insert(p.pending, 0, receipts[excess:]...)
@@ -107,17 +111,21 @@ func (p *peerClient) send(ctx context.Context) bool {
 	if len(receipts) == 0 {
 		return false
 	}
+
 	permit, err := p.breaker.Allow(p.attestor.deps.Now())
 	if err != nil {
 		p.requeue(receipts)
 		return false
 	}
+
 	request := &ingestionv1.CompareRequest{}
 	for _, r := range receipts {
 		request.Receipts = append(request.Receipts, r.Proto())
 	}
+
 	callCtx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
+
 	resp, err := p.client.Compare(callCtx, request)
 	now := p.attestor.deps.Now()
 	switch {

@@ -35,10 +35,12 @@ func (s *server) Compare(ctx context.Context, req *ingestionv1.CompareRequest) (
 	if count := len(req.GetReceipts()); count > maxReceiptsPerCall {
 		return nil, rpc.InvalidArgument("receipts", fmt.Sprintf("must have at most %d entries, got %d", maxReceiptsPerCall, count))
 	}
+
 	receipts, err := parseReceipts(req.GetReceipts())
 	if err != nil {
 		return nil, err
 	}
+
 	conflicting, err := a.compare(ctx, peerHost(ctx), receipts)
 	var rej *receipt.VerifyError
 	switch {
@@ -47,6 +49,7 @@ func (s *server) Compare(ctx context.Context, req *ingestionv1.CompareRequest) (
 	case err != nil:
 		return nil, status.FromContextError(err).Err()
 	}
+
 	out := &ingestionv1.CompareResponse{}
 	for _, r := range conflicting {
 		out.Conflicts = append(out.Conflicts, r.Proto())
@@ -81,6 +84,7 @@ func peerHost(ctx context.Context) string {
 	if !ok {
 		return ""
 	}
+
 	host, _, _ := net.SplitHostPort(p.Addr.String())
 	return cmp.Or(host, p.Addr.String())
 }

@@ -45,6 +45,7 @@ func (p *Pool) Get(n int) *Buffer {
 	if n > maxBytes {
 		return p.Adopt(make([]byte, 0, n))
 	}
+
 	class, capacity := sizeClass(n)
 	if b, ok := p.free[class].Get().(*Buffer); ok {
 		return p.acquire(b)
@@ -71,10 +72,12 @@ func (b *Buffer) Release() {
 	if b == nil || b.refs.Add(-1) > 0 {
 		return
 	}
+
 	p := b.pool
 	if p.OnFree != nil {
 		p.OnFree(b.Bytes)
 	}
+
 	b.Bytes = b.Bytes[:0]
 	class, capacity := sizeClass(cap(b.Bytes))
 	if capacity == cap(b.Bytes) && capacity <= maxBytes {
@@ -88,6 +91,7 @@ func (b *Buffer) Grow(n int) *Buffer {
 	if cap(b.Bytes)-len(b.Bytes) >= n {
 		return b
 	}
+
 	grown := b.pool.Get(len(b.Bytes) + n)
 	grown.Bytes = append(grown.Bytes, b.Bytes...)
 	b.Release()

@@ -33,6 +33,7 @@ func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for e := r.recent.Front(); e != nil; e = e.Next() {
 		f := e.Value.(*Fault)
 		if f.rank >= below || !q.matches(f) {
@@ -41,6 +42,7 @@ func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 		if len(page) == q.Limit {
 			return page, strconv.FormatUint(page[len(page)-1].rank, 10), nil
 		}
+
 		page = append(page, *f)
 	}
 	return page, "", nil

@@ -161,6 +161,7 @@ func (r *Registry) remove(e *list.Element) {
 func (r *Registry) Delete(tenant string, signal handoffv1.Signal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for key, e := range r.known {
 		if key.tenant == tenant && key.signal == signal {
 			r.remove(e)

@@ -77,6 +77,7 @@ func TestFaultIdentity(t *testing.T) {
 		change(&f)
 		r.Report(start, f)
 	}
+
 	all, _ := list(t, r, fault.Query{Limit: 10})
 	require.Len(t, all, 5)
 	some, _ := list(t, r, fault.Query{Class: crash, Limit: 10})
@@ -88,6 +89,7 @@ func TestOldestFaultIsEvicted(t *testing.T) {
 	for _, subject := range []string{"a", "b", "a", "c"} {
 		r.Report(start, gap(subject))
 	}
+
 	page, _ := list(t, r, fault.Query{Limit: 10})
 	require.Equal(t, []string{"c", "a"}, subjects(page))
 }
@@ -99,6 +101,7 @@ func TestOnReport(t *testing.T) {
 		calls = append(calls, fmt.Sprint(f.Subject, " ", first))
 		list(t, r, fault.Query{Limit: 1}) // the callback runs without the lock
 	})
+
 	for _, subject := range []string{"a", "a", "b", "a"} {
 		r.Report(start, gap(subject))
 	}
@@ -128,11 +131,13 @@ func TestPaginationDuringReports(t *testing.T) {
 		for _, name := range rapid.SliceOfN(names, 1, 30).Draw(t, "before") {
 			r.Report(start, gap(name))
 		}
+
 		initial, _ := list(t, r, fault.Query{Limit: 100})
 		stayed := map[string]bool{}
 		for _, f := range initial {
 			stayed[f.Subject] = true
 		}
+
 		seen := map[string]int{}
 		for cursor, more := "", true; more; more = cursor != "" {
 			var page []fault.Fault
@@ -141,11 +146,13 @@ func TestPaginationDuringReports(t *testing.T) {
 				seen[f.Subject]++
 				require.Equal(t, 1, seen[f.Subject])
 			}
+
 			for _, name := range rapid.SliceOfN(names, 0, 2).Draw(t, "meanwhile") {
 				r.Report(start, gap(name))
 				delete(stayed, name)
 			}
 		}
+
 		for name := range stayed {
 			require.Contains(t, seen, name)
 		}
@@ -164,6 +171,7 @@ func TestConcurrentReports(t *testing.T) {
 		}
 	})
 	var wg sync.WaitGroup
+
 	for seed := range uint64(4) {
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(seed, 0))
@@ -175,6 +183,7 @@ func TestConcurrentReports(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	page, _ := list(t, r, fault.Query{Limit: 100})
 	var count uint64
 	for _, f := range page {
@@ -189,6 +198,7 @@ func BenchmarkReport(b *testing.B) {
 	r := fault.NewRegistry(1000, nil)
 	f := gap("cart")
 	b.ReportAllocs()
+
 	for b.Loop() {
 		r.Report(start, f)
 	}

@@ -49,9 +49,11 @@ func (c *Client) Do(t testing.TB, method, path, kind, encoding string, b []byte)
 	if encoding != "" {
 		req.Header.Set("Content-Encoding", encoding)
 	}
+
 	resp, err := c.http.Do(req)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, resp.Body.Close()) }()
+
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	return resp, strings.ToValidUTF8(string(body), "")
@@ -72,6 +74,7 @@ func (c *Client) RequireServing(t testing.TB) {
 	require.Empty(t, out)
 	resp, body := c.Do(t, http.MethodPost, "/v1/traces", "application/x-protobuf", "", Request(t, Span(1)))
 	require.Equal(t, http.StatusOK, resp.StatusCode, body)
+
 	for range 2 {
 		require.Equal(t, 1, (<-c.Sink.Got).Items)
 	}
@@ -133,15 +136,19 @@ func (c *RawClient) Send(t testing.TB, path, encoding string, body []byte) (code
 	if encoding != "" {
 		req.Header.Set("Grpc-Encoding", encoding)
 	}
+
 	resp, err := c.Do(req)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, resp.Body.Close()) }()
+
 	_, err = io.ReadAll(resp.Body)
 	require.NoError(t, err)
+
 	end := resp.Trailer
 	if resp.Header.Get("Grpc-Status") != "" { // trailers-only response
 		end = resp.Header
 	}
+
 	code, err := strconv.Atoi(end.Get("Grpc-Status"))
 	require.NoError(t, err)
 	text, err := url.PathUnescape(end.Get("Grpc-Message"))

@@ -47,6 +47,7 @@ func Compress(t testing.TB, encoding string, b []byte) []byte {
 	if encoding == "gzip" {
 		return Gzip(t, b)
 	}
+
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	require.NoError(t, err)
 	defer z.Close()
@@ -59,6 +60,7 @@ func LogRequest(t require.TestingT, bodies ...string) []byte {
 	for _, b := range bodies {
 		records = append(records, &logsv1.LogRecord{Body: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: b}}, TimeUnixNano: 1})
 	}
+
 	p, err := proto.Marshal(&logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: records}}}}})
 	require.NoError(t, err)
 	return p
@@ -87,6 +89,7 @@ func intAttr(key string, value int64) *commonv1.KeyValue {
 func SignReceipt(t testing.TB, instance, seed string, number uint64, contents string) receipt.Receipt {
 	s, err := receipt.NewSigner(instance, []byte(strings.Repeat(seed, 32)))
 	require.NoError(t, err)
+
 	b := receipt.Batch{Stream: "default/cart/" + SDKStream, Sequence: number, Signal: handoffv1.Signal_SIGNAL_TRACES}
 	r, _, err := receipt.NewStore(s, receipt.Keyring{}, 1).Sign(time.Now(), b, sha256.Sum256([]byte(contents)))
 	require.NoError(t, err)

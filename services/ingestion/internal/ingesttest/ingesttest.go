@@ -37,6 +37,7 @@ func (s *Sink) Push(ctx context.Context, b handoff.Batch) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	b.Payload = bytes.Clone(b.Payload) // tests read it after Done
 	s.Got <- b
 	b.Done()
@@ -49,9 +50,11 @@ func ExhaustMemory(t testing.TB, ctrl *admission.Controller) (release func()) {
 	for i := range 64 {
 		in, v := ctrl.Begin(time.Now(), "filler-"+strconv.Itoa(i), otlp.SignalTraces)
 		require.NotEqual(t, admission.Malformed, v.Reason)
+
 		for !v.Rejected() {
 			v = in.Reserve(time.Now(), 512)
 		}
+
 		all = append(all, &in)
 	}
 	return func() {
@@ -75,6 +78,7 @@ func StartRedis(t *testing.T) (rdb *redis.Client, stop func()) {
 	require.NoError(t, err)
 	server := exec.Command(path, "--port", ports[0], "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	require.NoError(t, server.Start())
+
 	rdb = redis.NewClient(&redis.Options{Addr: net.JoinHostPort("127.0.0.1", ports[0]), MaxRetries: -1, DialerRetries: 1})
 	stop = func() {
 		if server.ProcessState == nil {

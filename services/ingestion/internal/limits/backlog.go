@@ -30,6 +30,7 @@ func (m *BacklogMonitor) Update(elapsed time.Duration) {
 		if primary.Records > 0 {
 			drained = float64(primary.Released-m.released[i]) * float64(primary.Bytes) / float64(primary.Records)
 		}
+
 		m.released[i] = primary.Released
 		size := float64(m.WALBytes)
 		m.Controller.SetBacklog(otlp.Signal(i), min(1, float64(backlog)/size), drained/size/elapsed.Seconds())

@@ -59,11 +59,13 @@ func newQuotaDivider(rdb *redis.Client, process string) *quotaDivider {
 func (d *quotaDivider) Divide(ctx context.Context, claims []quotaClaim) (shares []float64, processes int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, claimTTL)
 	defer cancel()
+
 	all := append([]quotaClaim{{Rate: 1}}, claims...) // every process claims the unnamed rate, to be counted
 	for part := range slices.Chunk(all, maxClaimsPerCall) {
 		results := make([]*redis.Cmd, len(part))
 		_, err := d.rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
 			p.ScriptLoad(ctx, source) // Redis may have restarted
+
 			for i, c := range part {
 				results[i] = p.EvalSha(ctx, d.scriptHash, []string{prefix + c.Name}, d.process, c.Rate, c.Demand, claimTTL.Milliseconds())
 			}
@@ -84,6 +86,7 @@ func (d *quotaDivider) Divide(ctx context.Context, claims []quotaClaim) (shares 
 			if len(shares) == 0 {
 				processes = int(result[1])
 			}
+
 			shares = append(shares, result[0])
 		}
 	}

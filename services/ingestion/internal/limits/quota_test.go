@@ -60,6 +60,7 @@ func TestIntegrationSharesStayWithinRate(t *testing.T) {
 		renew := func(process string) (others float64) {
 			demand := rapid.Float64Range(0, 3*rate).Draw(rt, "asked")
 			shares[process] = claim(t, rdb, process, quotaClaim{Name: fmt.Sprint(t.Name(), run), Rate: rate, Demand: demand})
+
 			for name, s := range shares {
 				if name != process {
 					others += s
@@ -67,6 +68,7 @@ func TestIntegrationSharesStayWithinRate(t *testing.T) {
 			}
 			return others
 		}
+
 		for _, process := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d"}), 1, 30).Draw(rt, "turns") {
 			_, known := shares[process]
 			limit := max(0, rate-renew(process))
@@ -75,9 +77,11 @@ func TestIntegrationSharesStayWithinRate(t *testing.T) {
 			}
 			require.LessOrEqual(rt, shares[process], limit+rounding)
 		}
+
 		for process := range maps.Clone(shares) {
 			renew(process)
 		}
+
 		for process := range maps.Clone(shares) {
 			require.LessOrEqual(rt, renew(process)+shares[process], rate+rounding)
 		}
@@ -112,10 +116,12 @@ func TestIntegrationManyClaims(t *testing.T) {
 	rdb, _ := ingesttest.StartRedis(t)
 	var claims []quotaClaim
 	var want []float64
+
 	for i := range 1234 {
 		claims = append(claims, quotaClaim{Name: fmt.Sprint(i), Rate: float64(i + 1)})
 		want = append(want, float64(i+1))
 	}
+
 	shares, _, err := newQuotaDivider(rdb, "a").Divide(t.Context(), claims)
 	require.NoError(t, err)
 	require.Equal(t, want, shares)
@@ -124,6 +130,7 @@ func TestIntegrationManyClaims(t *testing.T) {
 func TestRedisUnreachable(t *testing.T) {
 	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, DialerRetries: 1})
 	defer func() { require.NoError(t, rdb.Close()) }()
+
 	_, _, err := newQuotaDivider(rdb, "a").Divide(t.Context(), []quotaClaim{{Name: "acme/items", Rate: 1}})
 	require.ErrorContains(t, err, "divide 1 rates: ")
 }
@@ -131,11 +138,13 @@ func TestRedisUnreachable(t *testing.T) {
 func TestRedisTimeout(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	require.NoError(t, err)
+
 	rdb := redis.NewClient(&redis.Options{Addr: silent.Addr().String(), MaxRetries: -1})
 	defer func() {
 		require.NoError(t, rdb.Close())
 		require.NoError(t, silent.Close())
 	}()
+
 	_, _, err = newQuotaDivider(rdb, "a").Divide(t.Context(), nil)
 	require.Error(t, err)
 }

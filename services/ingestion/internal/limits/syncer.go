@@ -53,9 +53,11 @@ func (s *QuotaSyncer) sync(ctx context.Context) error {
 	s.lastSync = now
 	allowances := s.controller.Claims(now)
 	claims := make([]quotaClaim, len(allowances))
+
 	for i, a := range allowances {
 		claims[i] = quotaClaim{Name: a.Tenant + "/" + a.Resource, Rate: a.Rate, Demand: a.TakeDemand() / elapsed}
 	}
+
 	shares, processes, err := s.quota.Divide(ctx, claims)
 	if err != nil {
 		for _, a := range allowances {
@@ -63,9 +65,11 @@ func (s *QuotaSyncer) sync(ctx context.Context) error {
 		}
 		return err
 	}
+
 	for i, a := range allowances {
 		a.Grant(now, shares[i])
 	}
+
 	s.processes = processes
 	s.controller.SetInstances(now, processes)
 	return nil

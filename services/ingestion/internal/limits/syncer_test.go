@@ -36,6 +36,7 @@ func newCluster(t *testing.T, rdb *redis.Client, instances int) *cluster {
 			Limits: admission.Limits{Default: admission.Limit{ItemsPerSecond: tenantRate}},
 		})
 		require.NoError(t, err)
+
 		c.syncers = append(c.syncers, NewQuotaSyncer(controller, rdb, slog.New(slog.DiscardHandler), now, rand.Float64))
 	}
 	return c
@@ -54,6 +55,7 @@ func (c *cluster) send(seconds int, offered ...int) []float64 {
 			if c.steps%int(admission.SyncInterval/step) == 7*i { // stagger the instances
 				_ = s.sync(c.t.Context()) // fails during the simulated outage
 			}
+
 			for owed[i] += float64(offered[i]) * step.Seconds(); owed[i] >= request; owed[i] -= request {
 				r, v := s.controller.Begin(c.now, "acme", otlp.SignalTraces)
 				require.False(c.t, v.Rejected())
@@ -64,6 +66,7 @@ func (c *cluster) send(seconds int, offered ...int) []float64 {
 			}
 		}
 	}
+
 	for i := range admitted {
 		admitted[i] /= float64(seconds)
 	}
@@ -100,9 +103,11 @@ func TestIntegrationGlobalRateLimit(t *testing.T) {
 		t.Logf("%d: offered %v, admitted %.0f while rebalancing and %.0f afterwards", i, load.offered, moving, steady)
 		total += seconds * (moving + sumOf(steady))
 		require.GreaterOrEqual(t, moving, 0.7*float64(load.want[0]+load.want[1]))
+
 		for controller, want := range load.want {
 			require.InDelta(t, want, steady[controller], 0.02*tenantRate)
 		}
+
 		limit += 2 * seconds * tenantRate
 		if load.joins {
 			limit += tenantRate / 2 * (burst + 2*admission.SyncInterval).Seconds() // temporary overshoot by an equal share
@@ -127,6 +132,7 @@ func TestIntegrationNewTenantGetsEqualShare(t *testing.T) {
 	rdb, _ := ingesttest.StartRedis(t)
 	c := newCluster(t, rdb, 3)
 	c.send(1, 0, 0, 0)
+
 	for _, s := range c.syncers {
 		r, v := s.controller.Begin(c.now, "new", otlp.SignalTraces)
 		require.False(t, v.Rejected())

@@ -47,6 +47,7 @@ func (c *compiler) aggregate(s otlp.Signal, cfg *aggregateConfig, f *configError
 			f.at("window").add("%s, want %s to %s", a.window, minWindow, maxWindow)
 		}
 	}
+
 	switch s {
 	case otlp.SignalMetrics:
 		a.merger = newPointMerger(cfg, f)
@@ -74,6 +75,7 @@ func (r *run) parentID(e *entry) string {
 	if id, ok := r.parentIDs[key]; ok {
 		return id
 	}
+
 	scope := e.Scope.Scope()
 	id := fmt.Sprintf("%#v %#v %q", e.Resource.Resource().Attributes().AsRaw(), scope.Attributes().AsRaw(),
 		[]string{e.Resource.SchemaUrl(), e.Scope.SchemaUrl(), scope.Name(), scope.Version()})
@@ -81,6 +83,7 @@ func (r *run) parentID(e *entry) string {
 		monotonic := m.Type() == pmetric.MetricTypeSum && m.Sum().IsMonotonic()
 		id += fmt.Sprintf("%q %d %d %t %#v", []string{m.Name(), m.Unit(), m.Description()}, m.Type(), temporality(m), monotonic, m.Metadata().AsRaw())
 	}
+
 	r.parentIDs[key] = id
 	return id
 }
@@ -111,6 +114,7 @@ func (s *Set) Window(signal otlp.Signal, destination string) (longest time.Durat
 				}
 			}
 		}
+
 		reaches[p] = reachable
 	}
 	return longest

@@ -41,6 +41,7 @@ func addTotals(dst, src histogram) bool {
 		return false
 	}
 	dst.SetCount(dst.Count() + src.Count())
+
 	update := func(known bool, value float64, set func(float64), remove func()) {
 		if known {
 			set(value)
@@ -60,6 +61,7 @@ func sumsTo(total uint64, counts []uint64) bool {
 		if n > total {
 			return false
 		}
+
 		total -= n
 	}
 	return total == 0
@@ -103,6 +105,7 @@ func addHistogram(dst, src pmetric.HistogramDataPoint) bool {
 			if i < p.ExplicitBounds().Len() {
 				bucket, _ = slices.BinarySearch(bounds, p.ExplicitBounds().At(i))
 			}
+
 			counts[bucket] += n
 		}
 	}
@@ -133,6 +136,7 @@ func addExponential(dst, src pmetric.ExponentialHistogramDataPoint) bool {
 	if !validExponential(dst) || !validExponential(src) || !addTotals(dst, src) {
 		return false
 	}
+
 	scale := int(min(dst.Scale(), src.Scale()))
 	positive := mergeRanges(rangeOf(dst.Positive(), dst.Scale(), scale), rangeOf(src.Positive(), src.Scale(), scale))
 	negative := mergeRanges(rangeOf(dst.Negative(), dst.Scale(), scale), rangeOf(src.Negative(), src.Scale(), scale))
@@ -147,6 +151,7 @@ func addExponential(dst, src pmetric.ExponentialHistogramDataPoint) bool {
 		for h.Scale > scale {
 			h.Downscale()
 		}
+
 		bound := func(index int) float64 { return min(math.Exp2(math.Ldexp(float64(index), -scale)), math.MaxFloat64) }
 
 		// Drop the leading buckets that are empty or overlap the widened zero bucket.
@@ -159,6 +164,7 @@ func addExponential(dst, src pmetric.ExponentialHistogramDataPoint) bool {
 				dst.SetZeroCount(dst.ZeroCount() + h.Buckets[0])
 				dst.SetZeroThreshold(max(dst.ZeroThreshold(), bound(h.First+1)))
 			}
+
 			h.Buckets = h.Buckets[1:]
 			h.First++
 		}

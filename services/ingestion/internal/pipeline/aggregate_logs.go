@@ -59,6 +59,7 @@ func (l *logMerger) apply(r *run, e *entry) outcome {
 	if len(l.by) == 0 {
 		key.content = fmt.Sprintf("%d %q %q %x %x", record.SeverityNumber(), record.SeverityText(), record.EventName(), xhash.ValueHash(record.Body()), xhash.MapHash(record.Attributes()))
 	}
+
 	for _, p := range l.by {
 		value, out := r.evaluate(p, &e.item)
 		switch v := value.(type) {
@@ -71,17 +72,21 @@ func (l *logMerger) apply(r *run, e *entry) outcome {
 			v.CopyTo(array.Slice())
 			value = xhash.ValueHash(array)
 		}
+
 		key.content += fmt.Sprintf("%T %#[1]v,", value)
 	}
+
 	count := int64(1)
 	if v, ok := record.Attributes().Get(l.count); ok && v.Int() > 0 && v.Int() < maxLogCount {
 		count = v.Int()
 	}
+
 	g := r.groups[key]
 	if g == nil {
 		r.groups[key] = &group{item: e.item, count: count, first: at, last: at}
 		return outcomeKept
 	}
+
 	g.count += count
 	g.first = min(g.first, at)
 	g.last = max(g.last, at)

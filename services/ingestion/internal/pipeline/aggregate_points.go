@@ -24,6 +24,7 @@ func newPointMerger(cfg *aggregateConfig, f *configErrors) *pointMerger {
 	if cfg.By != nil || cfg.Count != "" {
 		f.add("by and count apply only to logs")
 	}
+
 	switch {
 	case p.keep == (cfg.Drop != nil):
 		f.add("exactly one of keep and drop is required")
@@ -53,6 +54,7 @@ func (p *pointMerger) apply(r *run, e *entry) outcome {
 	if !mergeable {
 		return outcomeKept
 	}
+
 	key := groupKey{parent: r.parentID(e), time: point.Timestamp()}
 	method := "sum"
 	switch t := temporality(e.Metric); {
@@ -63,6 +65,7 @@ func (p *pointMerger) apply(r *run, e *entry) outcome {
 	case t != pmetric.AggregationTemporalityCumulative:
 		return outcomeKept
 	}
+
 	remaining := pcommon.NewMap()
 	point.Attributes().CopyTo(remaining)
 	remaining.RemoveIf(func(name string, _ pcommon.Value) bool { return p.keys.contains(name) != p.keep })

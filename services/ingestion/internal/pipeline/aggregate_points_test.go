@@ -28,6 +28,7 @@ func aggregatePoints[P proto.Message](t require.TestingT, method string, points 
 			ExponentialHistogram: &metricsv1.ExponentialHistogram{AggregationTemporality: cumulativeTemporality, DataPoints: points},
 		}
 	}
+
 	s := otlp.SignalMetrics
 	in := &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: []*metricsv1.Metric{metric}}}}}}
 	out := &pipeline.Output{}
@@ -101,6 +102,7 @@ func bin(bounds, values []float64) *metricsv1.HistogramDataPoint {
 	if len(values) > 0 {
 		h.Min, h.Max = &lowest, &highest
 	}
+
 	h.Sum = &sum
 	return h
 }
@@ -119,15 +121,18 @@ func TestMergeHistogramsKeepsCommonBounds(t *testing.T) {
 					bounds, has[b] = append(bounds, b), true
 				}
 			}
+
 			for _, b := range common {
 				if has[b] {
 					left = append(left, b)
 				}
 			}
+
 			common = left
 			some := rapid.SliceOfN(rapid.SampledFrom([]float64{-3.5, -1.5, 0.5, 2.5, 7.5, 12.5}), 1, 9).Draw(t, "values")
 			points, values = append(points, bin(bounds, some)), append(values, some...)
 		}
+
 		want := bin(common, values)
 		if got := merge(t, "sum", points...); !proto.Equal(want, got) {
 			require.Equal(t, want.String(), got.String())
@@ -171,10 +176,12 @@ func bucketsOf(scale int32, values []int32) *side {
 	if len(values) == 0 {
 		return nil
 	}
+
 	low, high := int32(math.MaxInt32), int32(math.MinInt32)
 	for _, v := range values {
 		low, high = min(low, v>>(finest-scale)), max(high, v>>(finest-scale))
 	}
+
 	b := &side{Offset: low, BucketCounts: make([]uint64, high-low+1)}
 	for _, v := range values {
 		b.BucketCounts[v>>(finest-scale)-low]++
@@ -201,12 +208,14 @@ func TestMergeExponentialHistograms(t *testing.T) {
 			points = append(points, exponentialOf(s, z, p, n))
 			positive, negative, zero, scale = append(positive, p...), append(negative, n...), zero+z, min(scale, s)
 		}
+
 		got := merge(t, "sum", points...)
 		require.LessOrEqual(t, got.Scale, scale)
 		if got.Scale < scale { // allowed only to meet the bucket limit
 			finer := exponentialOf(got.Scale+1, zero, positive, negative)
 			require.Greater(t, max(len(finer.GetPositive().GetBucketCounts()), len(finer.GetNegative().GetBucketCounts())), 160)
 		}
+
 		want := exponentialOf(got.Scale, zero, positive, negative)
 		require.Equal(t, want.String(), got.String())
 	})

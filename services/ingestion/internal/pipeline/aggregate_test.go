@@ -54,6 +54,7 @@ func read(t require.TestingT, payload []byte) (all []requests) {
 						r.path = kv.Value.GetStringValue()
 					}
 				}
+
 				all = append(all, r)
 			}
 		}
@@ -114,11 +115,13 @@ func TestAggregateSums(t *testing.T) {
 func TestAggregateGauges(t *testing.T) {
 	s := otlp.SignalMetrics
 	var points []*metricsv1.NumberDataPoint
+
 	for i, n := range []int64{4, 9, 2} {
 		points = append(points, &metricsv1.NumberDataPoint{
 			TimeUnixNano: 7, Attributes: []*commonv1.KeyValue{pair("pod", number(int64(i)))}, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: n},
 		})
 	}
+
 	payload := encode(t, &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: []*metricsv1.Metric{
 		{Name: "queue", Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{DataPoints: points}}},
 		{Name: "latency", Data: &metricsv1.Metric_Summary{Summary: &metricsv1.Summary{DataPoints: []*metricsv1.SummaryDataPoint{

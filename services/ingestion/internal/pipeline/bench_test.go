@@ -22,9 +22,11 @@ func BenchmarkRun(b *testing.B) {
 		for a := range 9 {
 			it.Attributes = append(it.Attributes, pair(fmt.Sprintf("http.attribute.%d", a), text(fmt.Sprintf("value of attribute %d in span %d", a, i))))
 		}
+
 		it.Attributes = append(it.Attributes, pair("http.status_code", number(int64(200+i%10))))
 		items = append(items, it)
 	}
+
 	payload := encode(b, message(otlp.SignalTraces, []*commonv1.KeyValue{pair("service.name", text("cart"))}, items...))
 	for name, text := range map[string]string{
 		"none":      "",
@@ -39,11 +41,13 @@ func BenchmarkRun(b *testing.B) {
 			if text != "" {
 				config = stages(otlp.SignalTraces, text)
 			}
+
 			set := load(b, config, "backend")
 			in := pipeline.Input{Signal: otlp.SignalTraces, Payload: payload, Items: spans, Tenant: "acme"}
 			out := &pipeline.Output{}
 			b.ReportAllocs()
 			b.SetBytes(int64(len(payload)))
+
 			for b.Loop() {
 				if err := set.Run(in, out); err != nil || out.Overrun > 0 || out.Dropped[pipeline.OverLimit] > 0 {
 					b.Fatal(err, out)
@@ -61,6 +65,7 @@ func BenchmarkAggregate(b *testing.B) {
 		m := &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{}}}}}
 		scope := m.ResourceMetrics[0].ScopeMetrics[0]
 		sum, buckets := &metricsv1.Sum{AggregationTemporality: cumulativeTemporality, IsMonotonic: true}, &metricsv1.Histogram{AggregationTemporality: cumulativeTemporality}
+
 		for i := range items / 2 {
 			attrs := []*commonv1.KeyValue{pair("pod", text(fmt.Sprint("pod-", i%pods))), pair("route", text(fmt.Sprint("/route/", i/pods))), pair("method", text("GET"))}
 			sum.DataPoints = append(sum.DataPoints, &metricsv1.NumberDataPoint{
@@ -71,6 +76,7 @@ func BenchmarkAggregate(b *testing.B) {
 				BucketCounts: []uint64{1, 1, 1, 1, 1, 1, 1, 1, 1, 1},
 			})
 		}
+
 		scope.Metrics = []*metricsv1.Metric{{Name: "requests", Data: &metricsv1.Metric_Sum{Sum: sum}}, {Name: "latency", Data: &metricsv1.Metric_Histogram{Histogram: buckets}}}
 		return m
 	}
@@ -98,6 +104,7 @@ func BenchmarkAggregate(b *testing.B) {
 			out := &pipeline.Output{}
 			b.ReportAllocs()
 			b.SetBytes(int64(len(payload)))
+
 			for b.Loop() {
 				if err := set.Run(in, out); err != nil || out.Overrun > 0 {
 					b.Fatal(err, out)

@@ -21,6 +21,7 @@ func parseExpressions(s otlp.Signal, value expressions, f *configErrors) (texts 
 	if text := fmt.Sprint(value); text == "true" || text == "false" {
 		return []string{text}
 	}
+
 	switch {
 	case !isList:
 		f.add(`CEL is no longer supported; write a list of OTTL expressions, such as ['%s.attributes["env"] == "dev"']`, itemContext(s))
@@ -54,6 +55,7 @@ func (c *compiler) program(s otlp.Signal, context string, src ottlexpr.Source, f
 		f.add("context %q, want one of %s", context, strings.Join(contexts, ", "))
 		return nil
 	}
+
 	p, err := ottlexpr.Compile(src, contexts...)
 	if err != nil {
 		f.add("%w", err)
@@ -71,6 +73,7 @@ func (c *compiler) condition(s otlp.Signal, value expressions, f *configErrors) 
 	if value == nil {
 		return condition{}
 	}
+
 	texts := parseExpressions(s, value, f)
 	if text := strings.Join(texts, " or "); text == "true" || text == "false" {
 		return condition{never: text == "false"}
@@ -83,6 +86,7 @@ func (c condition) matches(r *run, e *entry) (bool, outcome) {
 	if c.program == nil {
 		return !c.never, outcomeKept
 	}
+
 	result, out := r.evaluate(c.program, &e.item)
 	return result == true, out
 }

@@ -113,18 +113,21 @@ func (c limitsConfig) build(f *configErrors) limits {
 		if *c.MaxHops < 1 || *c.MaxHops > maxPipelines {
 			f.at("max_hops").add("%d, want 1 to %d", *c.MaxHops, maxPipelines)
 		}
+
 		l.hops = int32(*c.MaxHops)
 	}
 	if c.MaxSteps != nil {
 		if *c.MaxSteps < 1 || *c.MaxSteps > 1e9 {
 			f.at("max_steps").add("%d, want 1 to 1000000000", *c.MaxSteps)
 		}
+
 		l.steps = *c.MaxSteps
 	}
 	if c.Timeout != nil {
 		if *c.Timeout < time.Millisecond || *c.Timeout > time.Minute {
 			f.at("timeout").add("%s, want 1ms to 1m", *c.Timeout)
 		}
+
 		l.timeout = *c.Timeout
 	}
 	return l
@@ -160,6 +163,7 @@ func decode(text []byte) (*fileConfig, error) {
 	if len(text) > maxConfigBytes {
 		return nil, fmt.Errorf("pipelines: %d bytes, want at most %d", len(text), maxConfigBytes)
 	}
+
 	c := &fileConfig{}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)

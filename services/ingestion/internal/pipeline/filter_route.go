@@ -44,6 +44,7 @@ func (f *filter) apply(r *run, e *entry) outcome {
 	if out != outcomeKept || len(f.events) == 0 {
 		return out
 	}
+
 	span := e.Data.(ptrace.Span)
 	span.Events().RemoveIf(func(event ptrace.SpanEvent) bool {
 		e.Event = event
@@ -66,6 +67,7 @@ func (f *filter) decide(r *run, e *entry, conditions []*ottlexpr.Program) outcom
 		if out != outcomeKept {
 			return out
 		}
+
 		matched = result == true
 	}
 	if len(conditions) > 0 && matched != f.keep {
@@ -95,12 +97,14 @@ func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) opera
 	if !f.at("to").checkLen(len(cfg.To), maxEntries) {
 		return r
 	}
+
 	for i, to := range cfg.To {
 		at := f.at("to[%d]", i)
 		r.to = append(r.to, &target{})
 		if slices.Contains(cfg.To[:i], to) {
 			at.add("%q is listed more than once", to)
 		}
+
 		name, isPipeline := strings.CutPrefix(to, pipelinePrefix)
 		if !isPipeline {
 			r.to[i].destination = slices.Index(c.set.destinations, to)
@@ -109,6 +113,7 @@ func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) opera
 			}
 			continue
 		}
+
 		p := c.byName[name]
 		switch {
 		case p == nil:
@@ -116,6 +121,7 @@ func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) opera
 		case p.signal != s:
 			at.add("pipeline %q processes %s, not %s", name, p.signal, s)
 		}
+
 		r.to[i].pipeline = p
 	}
 	return r
@@ -128,6 +134,7 @@ func (ro *route) apply(r *run, e *entry) outcome {
 	if !r.meter.Charge(len(ro.to)) {
 		return outcomeOverLimit
 	}
+
 	for _, to := range ro.to {
 		to.routed.add(1, e.SizeBytes)
 		if to.pipeline == nil {

@@ -16,6 +16,7 @@ import (
 func allStages() string {
 	var b strings.Builder
 	b.WriteString("pipelines:\n")
+
 	for _, s := range signals {
 		aggregate := map[otlp.Signal]string{otlp.SignalTraces: `filter: {drop: ['spanevent.name == "a"']}`, otlp.SignalLogs: "aggregate: {by: [log.event_name]}", otlp.SignalMetrics: "aggregate: {drop: [a, \"*b\"]}"}[s]
 		fmt.Fprintf(&b, `
@@ -56,6 +57,7 @@ func FuzzRun(f *testing.F) {
 	for s, payload := range examples(f) {
 		f.Add(uint8(s), payload)
 	}
+
 	set := load(f, allStages(), "backend")
 	f.Fuzz(func(t *testing.T, signal uint8, payload []byte) {
 		s := otlp.Signal(signal % 3)
@@ -63,20 +65,24 @@ func FuzzRun(f *testing.F) {
 		if r.Scan(s, payload, nil) != nil {
 			return
 		}
+
 		out := &pipeline.Output{}
 		in := pipeline.Input{Signal: s, Payload: r.Sanitized(), Items: r.Items - r.Rejected, Tenant: "acme", To: []string{"", "backend", pipeline.DefaultDestination}[signal/3%3]}
 		if err := set.Run(in, out); err != nil {
 			require.ErrorContains(t, err, "decode") // pdata rejects known fields with another wire type
 			return
 		}
+
 		for _, f := range out.Counts {
 			require.EqualValues(t, r.Items-r.Rejected, f.Items())
 		}
+
 		for _, p := range out.Parts {
 			got := &otlp.Request{}
 			require.NoError(t, got.Scan(s, p.Payload, nil))
 			require.Empty(t, got.Rejections())
 		}
+
 		again := &pipeline.Output{}
 		require.NoError(t, set.Run(in, again))
 		require.Equal(t, out, again)
@@ -85,19 +91,23 @@ func FuzzRun(f *testing.F) {
 
 func FuzzLoad(f *testing.F) {
 	f.Add(allStages())
+
 	for _, s := range []string{`{filter: {keep: 'true'}}`, `{route: {to: [service]}}`, `{mask: {keys: ["a*"]}}`, `{transform: {statements: ['set(span.name, "a")']}}`} {
 		f.Add(stages(otlp.SignalTraces, s))
 	}
+
 	payloads := examples(f)
 	f.Fuzz(func(t *testing.T, text string) {
 		set, err := pipeline.Load([]byte(text), []string{"backend"}, lookup)
 		if err != nil {
 			return
 		}
+
 		for s, payload := range payloads {
 			out := runValid(t, set, otlp.Signal(s), payload)
 			require.Equal(t, out, runValid(t, set, otlp.Signal(s), payload))
 		}
+
 		nodes, edges := set.Graph()
 		require.NotEmpty(t, nodes)
 		require.NotEmpty(t, edges)

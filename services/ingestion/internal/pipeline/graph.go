@@ -35,13 +35,16 @@ func (s *Set) Graph() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 		source := nodeReceived + signal.String()
 		g.node(source, ingestionv1.FlowRole_FLOW_ROLE_STAGE, signal.String())
 		g.edge(source, nodeSink+DefaultDestination, &s.unmatched[signal], edgeLabel{})
+
 		for _, p := range s.bySignal[signal] {
 			g.edge(source, p.node(0), &p.matched, edgeLabel{})
+
 			for i := range p.stages {
 				g.stage(s, p, i)
 			}
 		}
 	}
+
 	for _, d := range s.destinations {
 		g.node(nodeSink+d, ingestionv1.FlowRole_FLOW_ROLE_SINK, d)
 	}
@@ -108,6 +111,7 @@ func (g *graph) edge(from, to string, c *counter, m edgeLabel) {
 			return
 		}
 	}
+
 	g.edges = append(g.edges, &ingestionv1.FlowEdge{
 		From: from, To: to, Type: flow, Transform: m.transform, Effect: m.effect,
 		Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_FORWARD, Items: items, Bytes: bytes,
@@ -130,6 +134,7 @@ func (g *graph) stage(s *Set, p *pipeline, i int) {
 	if st.bypassed.items.Load() > 0 {
 		g.edge(id, nodeSink+DefaultDestination, &st.bypassed, edgeLabel{}) // these items bypassed the stage
 	}
+
 	for _, target := range st.targets() {
 		to := nodeSink + s.destinations[target.destination]
 		if target.pipeline != nil {

@@ -36,11 +36,13 @@ pipelines:
 	runValid(t, set, s, encode(t, message(s, nil, item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}, item{Name: "d"})))
 	nodes, edges := set.Graph()
 	require.EqualValues(t, 5, receivedItems(edges))
+
 	known := map[string]int{}
 	for _, n := range nodes {
 		require.NotContains(t, known, n.Id)
 		known[n.Id] = 0
 	}
+
 	got := map[[2]string]uint64{}
 	labels := map[[2]string][2]string{}
 	for _, e := range edges {

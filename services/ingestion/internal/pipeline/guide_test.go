@@ -22,11 +22,14 @@ func TestDocumentedTransforms(t *testing.T) {
 	type pairs = []*commonv1.KeyValue
 	guide, err := os.ReadFile("../../../../docs/how-to/pipelines.md")
 	require.NoError(t, err)
+
 	_, section, found := strings.Cut(string(guide), "## Transforming telemetry\n")
 	require.True(t, found)
+
 	_, example, _ := strings.Cut(section, "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	set := load(t, example)
+
 	for s, c := range map[otlp.Signal][2]proto.Message{
 		otlp.SignalTraces: {
 			&tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{{

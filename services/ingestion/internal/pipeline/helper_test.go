@@ -59,6 +59,7 @@ func message(s otlp.Signal, attrs []*commonv1.KeyValue, items ...item) proto.Mes
 		}
 		return &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{Resource: r, ScopeLogs: []*logsv1.ScopeLogs{group}}}}
 	}
+
 	group := &metricsv1.ScopeMetrics{Scope: scope}
 	for i, it := range items {
 		point := &metricsv1.NumberDataPoint{TimeUnixNano: uint64(i + 1), Attributes: it.Attributes}
@@ -149,6 +150,7 @@ func run(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) *
 	out := &pipeline.Output{}
 	n := len(itemsOf(t, s, payload))
 	require.NoError(t, set.Run(pipeline.Input{Signal: s, Payload: payload, Items: n, Tenant: "acme"}, out))
+
 	for _, p := range out.Parts {
 		require.Len(t, itemsOf(t, s, p.Payload), p.Items)
 	}
@@ -216,6 +218,7 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	if rapid.IntRange(0, 3).Draw(t, "unknown") == 0 {
 		m.SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 999, protowire.BytesType), "new"))
 	}
+
 	for i := range fields.Len() {
 		fd := fields.Get(i)
 		isStringIndex := strings.HasSuffix(string(fd.Name()), "_strindex")
@@ -240,6 +243,7 @@ func scalar(t *rapid.T, m protoreflect.Message, fd protoreflect.FieldDescriptor)
 	if !rapid.Bool().Draw(t, "set") {
 		return
 	}
+
 	switch fd.Kind() {
 	case protoreflect.StringKind:
 		m.Set(fd, protoreflect.ValueOfString(rapid.SampledFrom(words).Draw(t, "text")))

@@ -23,6 +23,7 @@ func decodeItems(signal otlp.Signal, payload []byte) (items []item, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, resource := range request.ResourceSpans().All() {
 			for _, scope := range resource.ScopeSpans().All() {
 				items = appendItems(items, item{Resource: resource, Scope: scope}, scope.Spans().All())
@@ -33,6 +34,7 @@ func decodeItems(signal otlp.Signal, payload []byte) (items []item, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, resource := range request.ResourceLogs().All() {
 			for _, scope := range resource.ScopeLogs().All() {
 				items = appendItems(items, item{Resource: resource, Scope: scope}, scope.LogRecords().All())
@@ -43,6 +45,7 @@ func decodeItems(signal otlp.Signal, payload []byte) (items []item, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, resource := range request.ResourceMetrics().All() {
 			for _, scope := range resource.ScopeMetrics().All() {
 				for _, metric := range scope.Metrics().All() {
@@ -122,6 +125,7 @@ func (b *builder) add(it item) item {
 		scope := copyParent(b, it.Scope, resource.ScopeLogs().AppendEmpty)
 		return item{Resource: resource, Scope: scope, Data: copyData(data, scope.LogRecords().AppendEmpty()), SizeBytes: it.SizeBytes}
 	}
+
 	resource := copyParent(b, it.Resource, b.metrics.ResourceMetrics().AppendEmpty)
 	scope := copyParent(b, it.Scope, resource.ScopeMetrics().AppendEmpty)
 	m := copyParent(b, it.Metric, scope.Metrics().AppendEmpty)
@@ -151,6 +155,7 @@ func copyParent[T any](b *builder, src any, create func() T) T {
 	if dst, ok := b.copies[src]; ok {
 		return dst.(T)
 	}
+
 	dst := any(create())
 	b.copies[src] = dst
 	switch src := src.(type) {
@@ -172,6 +177,7 @@ func copyMetric(src, dst pmetric.Metric) {
 	dst.SetDescription(src.Description())
 	dst.SetUnit(src.Unit())
 	src.Metadata().CopyTo(dst.Metadata())
+
 	switch src.Type() {
 	case pmetric.MetricTypeGauge:
 		dst.SetEmptyGauge()
@@ -206,6 +212,7 @@ func encodeItems(signal otlp.Signal, entries []entry) ([]byte, error) {
 	for i := range entries {
 		b.add(entries[i].item)
 	}
+
 	switch signal {
 	case otlp.SignalTraces:
 		return new(ptrace.ProtoMarshaler).MarshalTraces(b.traces)

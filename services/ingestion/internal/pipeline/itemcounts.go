@@ -63,6 +63,7 @@ func (r *run) countItems() {
 			r.results[r.outbox[d][i].index].routed++
 		}
 	}
+
 	results := r.results
 	for _, n := range r.in.Requests {
 		n = min(n, len(results))
@@ -99,6 +100,7 @@ func (o *Output) passThrough(in *Input) {
 	if routed {
 		o.Parts = append(o.Parts, Part{Destination: DefaultDestination, Payload: in.Payload, Items: in.Items})
 	}
+
 	requests := in.Requests
 	if in.To == "" {
 		return
@@ -106,6 +108,7 @@ func (o *Output) passThrough(in *Input) {
 	if len(requests) == 0 {
 		requests = []int{in.Items}
 	}
+
 	for _, n := range requests {
 		if routed {
 			o.Counts = append(o.Counts, ItemCounts{Routed: uint64(n)})

@@ -17,11 +17,13 @@ import (
 func anyPipelines(t *rapid.T, s otlp.Signal) string {
 	var b strings.Builder
 	b.WriteString("pipelines:\n")
+
 	conditions := []string{fmt.Sprintf(`%s == "a"`, nameField(s)), attributesField(s) + `["a"] != nil`, "Len(" + attributesField(s) + ") > 1", `HasPrefix(resource.attributes["password"], "a")`, "true"}
 	n := rapid.IntRange(1, 4).Draw(t, "pipelines")
 	for i := range n {
 		when := func() string { return rapid.SampledFrom(conditions).Draw(t, "condition") }
 		fmt.Fprintf(&b, "- name: p%d\n  signal: %s\n  match: ['%s']\n  limits: {max_steps: %d}\n  stages:\n", i, s, when(), rapid.SampledFrom([]int{5, 100, 1e6}).Draw(t, "steps"))
+
 		for range rapid.IntRange(1, 4).Draw(t, "stages") {
 			switch kind := rapid.IntRange(0, 4).Draw(t, "kind"); {
 			case kind == 0:
@@ -59,11 +61,14 @@ func TestItemCountsBalance(t *testing.T) {
 			payload, requests = append(payload, one...), append(requests, len(itemsOf(t, s, one)))
 			all += requests[len(requests)-1]
 		}
+
 		full := &pipeline.Output{}
 		require.NoError(t, load(t, text, "backend", "other").Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests}, full))
+
 		for _, to := range []string{pipeline.DefaultDestination, "backend", "other"} {
 			set, out := load(t, text, "backend", "other"), &pipeline.Output{}
 			require.NoError(t, set.Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests, To: to}, out))
+
 			routed := 0
 			for i, f := range out.Counts {
 				require.EqualValues(t, requests[i], f.Items())
@@ -87,6 +92,7 @@ func requireBalanced(t require.TestingT, set *pipeline.Set) {
 			require.Zero(t, e.GetBytes())
 		}
 	}
+
 	for _, n := range nodes {
 		if n.GetRole() != ingestionv1.FlowRole_FLOW_ROLE_STAGE || in[n.GetId()] == 0 {
 			continue

@@ -19,6 +19,7 @@ func newKeySet(cfg []string, f *configErrors) keySet {
 	if !f.checkLen(len(cfg), maxEntries) {
 		return k
 	}
+
 	for i, key := range cfg {
 		switch {
 		case key == "" || len(key) > maxKey:

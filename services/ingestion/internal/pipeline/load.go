@@ -77,10 +77,12 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
 	}
+
 	file, err := decode(text)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &compiler{lookup: lookup, set: &Set{destinations: []string{DefaultDestination}}, byName: map[string]*pipeline{}}
 	for _, d := range destinations {
 		if !slices.Contains(c.set.destinations, d) {
@@ -92,6 +94,7 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	if !f.checkLen(len(file.Pipelines), maxPipelines) {
 		return nil, errors.Join(all...)
 	}
+
 	pipelines := c.declare(file, f)
 	for i := range file.Pipelines {
 		c.pipeline(pipelines[i], &file.Pipelines[i], f.at("[%d]", i))
@@ -116,6 +119,7 @@ func (c *compiler) declare(file *fileConfig, f *configErrors) []*pipeline {
 		if p.signal, known = parseSignal(cfg.Signal); !known {
 			at.at("signal").add("%q, want traces, logs or metrics", cfg.Signal)
 		}
+
 		switch {
 		case !valid.MatchString(cfg.Name):
 			at.at("name").add("%q, want 1 to 64 characters from a-z, 0-9 and -", cfg.Name)
@@ -124,6 +128,7 @@ func (c *compiler) declare(file *fileConfig, f *configErrors) []*pipeline {
 		default:
 			c.byName[cfg.Name] = p
 		}
+
 		c.set.bySignal[p.signal] = append(c.set.bySignal[p.signal], p)
 	}
 	return pipelines
@@ -138,12 +143,14 @@ func (c *compiler) pipeline(p *pipeline, cfg *pipelineConfig, f *configErrors) {
 	if !f.at("stages").checkLen(len(cfg.Stages), maxStages) {
 		return
 	}
+
 	for i := range cfg.Stages {
 		at := f.at("stages[%d]", i)
 		s := c.stage(p.signal, &cfg.Stages[i], at)
 		if to := cfg.Stages[i].Route; to != nil && to.When == nil && i < len(cfg.Stages)-1 {
 			at.at("route.when").add("required unless the route is the last stage")
 		}
+
 		p.stages = append(p.stages, s)
 	}
 }
@@ -170,6 +177,7 @@ func (c *compiler) stage(s otlp.Signal, cfg *stageConfig, f *configErrors) *stag
 		f.add("%d operations, want one of filter, mask, transform, aggregate and route", len(built))
 		return &stage{}
 	}
+
 	c.set.decodes[s] = c.set.decodes[s] || built[0].edits
 	return built[0]
 }
@@ -188,12 +196,14 @@ func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 		if state[p] == done {
 			return true
 		}
+
 		path = append(path, p.name)
 		defer func() { path = path[:len(path)-1] }()
 		if state[p] == open {
 			f.add("routing cycle %s", strings.Join(path[slices.Index(path, p.name):], " -> "))
 			return false
 		}
+
 		state[p] = open
 		masked := false
 		for _, s := range slices.Backward(p.stages) {
@@ -209,19 +219,23 @@ func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 					masked = true
 				}
 			}
+
 			masked = masked || s.kind == "mask"
 			s.redactionAhead = masked
 		}
+
 		state[p] = done
 		c.set.pipelines = append(c.set.pipelines, p)
 		return true
 	}
+
 	for _, p := range pipelines {
 		if state[p] == unseen && !visit(p) {
 			return
 		}
 	}
 	slices.Reverse(c.set.pipelines)
+
 	for i, p := range c.set.pipelines {
 		p.index = int32(i)
 	}

@@ -84,6 +84,7 @@ pipelines:
       - aggregate: {when: `+cel+`, by: scope.name}
       - transform: {when: `+cel+`, set: {a: '1'}, hash: {keys: [a]}, typo: 1}
 `), nil, lookup)
+
 	for _, want := range []string{
 		`pipelines[0].match: CEL is no longer supported; write a list of OTTL expressions, such as ['log.attributes[`,
 		"stages[0].filter.drop: CEL", "stages[0].filter.on: no longer supported; write context:", "stages[1].route.when: CEL",

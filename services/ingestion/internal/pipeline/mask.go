@@ -45,6 +45,7 @@ func (c *compiler) mask(cfg *maskConfig, f *configErrors) operation {
 	if salt, ok := c.lookup(cfg.SaltEnv); ok {
 		m.salt = []byte(salt)
 	}
+
 	validSalt := len(m.salt) >= minSalt && len(m.salt) <= maxSalt
 	if cfg.Action == "hash" && !validSalt {
 		f.at("salt_env").add("%d bytes in environment variable %q, want %d to %d", len(m.salt), cfg.SaltEnv, minSalt, maxSalt)
@@ -84,6 +85,7 @@ func (m *mask) apply(r *run, e *entry) outcome {
 	if !r.meter.Charge(e.SizeBytes / ottlexpr.BytesPerStep) {
 		return outcomeOverLimit
 	}
+
 	maskParent := func(attributes pcommon.Map) {
 		r.once(attributes, func() outcome {
 			m.attributes(attributes, "")
@@ -93,14 +95,17 @@ func (m *mask) apply(r *run, e *entry) outcome {
 	maskParent(e.Resource.Resource().Attributes())
 	maskParent(e.Scope.Scope().Attributes())
 	m.attributes(e.Data.Attributes(), "")
+
 	switch data := e.Data.(type) {
 	case ptrace.Span:
 		data.SetName(m.text(data.Name()))
 		data.Status().SetMessage(m.text(data.Status().Message()))
+
 		for _, event := range data.Events().All() {
 			event.SetName(m.text(event.Name()))
 			m.attributes(event.Attributes(), "")
 		}
+
 		for _, link := range data.Links().All() {
 			m.attributes(link.Attributes(), "")
 		}
@@ -212,6 +217,7 @@ func (m *mask) text(text string) string {
 	if !m.matches(text) {
 		return text
 	}
+
 	text = m.union.ReplaceAllLiteralString(text, redacted)
 	if m.matches(text) {
 		return redacted

@@ -240,6 +240,7 @@ func TestMaskHashesEachValueOnce(t *testing.T) {
 	}
 	in := []*commonv1.KeyValue{pair("user", list(number(7), kvlist(pair("name", text("ann"))))), pair("x", text(card)), pair("y", text("ann"))}
 	want := []*commonv1.KeyValue{pair("user", list(hash("7"), kvlist(pair("name", hash("ann"))))), pair("x", hash(card)), in[2]}
+
 	for _, s := range signals {
 		set := load(t, stages(s, `{mask: {keys: [user], patterns: ['\d{16}'], action: hash, salt_env: SALT}}`))
 		out := runValid(t, set, s, encode(t, message(s, in, item{"a", in}, item{"b", in})))

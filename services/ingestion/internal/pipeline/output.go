@@ -55,6 +55,7 @@ func (r *run) finish() (err error) {
 		}
 
 		slices.SortStableFunc(entries, func(a, b entry) int { return int(a.index) - int(b.index) })
+
 		payload := r.in.Payload
 		if !r.untouched(entries) {
 			payload, err = r.encode(entries)
@@ -83,10 +84,12 @@ func (r *run) encode(entries []entry) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for i := range entries {
 			entries[i].item = items[entries[i].index]
 		}
 	}
+
 	payload, err := encodeItems(r.in.Signal, entries)
 	if err != nil || !r.transformed {
 		return payload, err
@@ -111,6 +114,7 @@ func (r *run) untouched(entries []entry) bool {
 	if len(entries) != len(r.results) {
 		return false
 	}
+
 	for i := range entries {
 		if entries[i].edited || int(entries[i].index) != i {
 			return false

@@ -85,20 +85,25 @@ func (s *Set) Run(in Input, out *Output) (err error) {
 	} else if items, err = decodeItems(in.Signal, in.Payload); err != nil {
 		return fmt.Errorf("decode %s: %w", in.Signal, err)
 	}
+
 	r := s.newRun(in, out, len(items))
 	for i, it := range items {
 		r.assign(&entry{item: it, index: int32(i)})
 	}
+
 	for _, p := range s.pipelines {
 		entries := r.inbox[p.index]
 		for _, st := range p.stages {
 			entries = r.stage(st, entries)
 		}
+
 		r.outbox[0] = append(r.outbox[0], entries...)
 	}
+
 	for _, m := range r.meters {
 		out.Failed += m.Failed
 	}
+
 	err = r.finish()
 	r.countItems()
 	return err
@@ -127,6 +132,7 @@ func (r *run) assign(e *entry) {
 		if r.meter.Charge(1) {
 			matched, out = p.match.matches(r, e)
 		}
+
 		switch {
 		case matched:
 			e.first = p.index
@@ -154,10 +160,12 @@ func (r *run) stage(s *stage, entries []entry) []entry {
 	clear(r.visited)
 	clear(r.groups)
 	clear(r.parentIDs)
+
 	working := entries
 	if s.edits {
 		working = r.copyEntries(entries)
 	}
+
 	kept := entries[:0]
 	for i := range entries {
 		original := &entries[i]
@@ -166,6 +174,7 @@ func (r *run) stage(s *stage, entries []entry) []entry {
 		if r.meter.Charge(1) {
 			out = s.op.apply(r, &working[i])
 		}
+
 		switch out {
 		case outcomeKept:
 			kept = append(kept, working[i])
@@ -182,6 +191,7 @@ func (r *run) stage(s *stage, entries []entry) []entry {
 			r.overLimit(s, original)
 		}
 	}
+
 	for i := range kept {
 		if s.edits {
 			kept[i].SizeBytes = encodedSize(kept[i].Data)
@@ -240,5 +250,6 @@ func (r *run) enter(p *pipeline, e entry) {
 		r.overLimit(p.stages[0], &e)
 		return
 	}
+
 	r.inbox[p.index] = append(r.inbox[p.index], e)
 }

@@ -36,6 +36,7 @@ func TestConcurrentRuns(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	_, edges := set.Graph()
 	require.EqualValues(t, 3*(3+8*60), receivedItems(edges))
 }
@@ -48,12 +49,14 @@ func fanOut(s otlp.Signal, n int, limits, last string) string {
 		if i == 0 {
 			match = "'true'"
 		}
+
 		text += fmt.Sprintf("- {name: a%d, signal: %s, match: %s, limits: {%s}, stages: [{route: {to: ['pipeline:b%[1]d', 'pipeline:c%[1]d']}}]}\n", i, s, match, limits)
 		for _, path := range []string{"b", "c"} {
 			to := fmt.Sprintf("'pipeline:a%d'", i+1)
 			if i == n-1 {
 				to = last
 			}
+
 			text += fmt.Sprintf("- {name: %s%d, signal: %s, match: 'false', stages: [{route: {to: [%s]}}]}\n", path, i, s, to)
 		}
 	}

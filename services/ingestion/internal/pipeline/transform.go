@@ -25,6 +25,7 @@ func (c *compiler) transform(s otlp.Signal, cfg *transformConfig, f *configError
 	if !f.checkLen(len(cfg.Conditions)+len(cfg.Statements), maxEntries) {
 		return nil
 	}
+
 	src := ottlexpr.Source{Conditions: cfg.Conditions, Statements: cfg.Statements, ErrorMode: cfg.ErrorMode}
 	return &transform{c.program(s, cfg.Context, src, f), effectOf(cfg.Statements)}
 }
@@ -50,6 +51,7 @@ func effectOf(statements []string) ingestionv1.FlowEffect {
 		default:
 			return ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY
 		}
+
 		previous = text
 	}
 	if additions > 0 {

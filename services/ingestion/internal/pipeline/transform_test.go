@@ -20,6 +20,7 @@ func TestTransformStatements(t *testing.T) {
 	x := pair("x", text("1"))
 	const failing = `'set(ITEM["a"], ToUpperCase(ITEM["x"]))', 'set(ITEM["b"], 2)'`
 	b := pair("b", number(2))
+
 	for _, c := range []struct {
 		stage    string // ITEM stands for the item's attributes
 		resource pairs

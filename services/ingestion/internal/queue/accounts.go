@@ -71,6 +71,7 @@ func openAccounts(file string, log *wal.Log, limit int) (*accounts, error) {
 	if saved.WAL != log.ID() {
 		saved = savedAccounts{}
 	}
+
 	a := &accounts{file: file, walID: log.ID(), limit: limit, counts: make(map[string]*Counts)}
 	a.released = max(saved.Position, log.Released())
 	a.lastRead = a.released
@@ -78,11 +79,13 @@ func openAccounts(file string, log *wal.Log, limit int) (*accounts, error) {
 	if len(saved.Done) > 0 {
 		backlog = countRecords(log.Reader(a.released + 1))
 	}
+
 	rest := log.Stats().Total
 	for name, done := range saved.Done {
 		a.counts[name] = &Counts{Accepted: done + backlog[name], Read: done, Done: done}
 		rest -= min(rest, done+backlog[name])
 	}
+
 	done := rest - min(rest, backlog[tenant.Default])
 	a.counts[tenant.Default] = &Counts{Accepted: rest, Read: done, Done: done}
 	return a, nil
@@ -92,6 +95,7 @@ func openAccounts(file string, log *wal.Log, limit int) (*accounts, error) {
 func countRecords(r *wal.Reader) map[string]uint64 {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // Next then fails at the end instead of blocking
+
 	items := make(map[string]uint64)
 	for rec, err := r.Next(ctx); err == nil; rec, err = r.Next(ctx) {
 		var e handoff.Entry
@@ -109,6 +113,7 @@ func (a *accounts) register(name string) error {
 	}
 	a.saveMu.Lock()
 	defer a.saveMu.Unlock()
+
 	saved := a.snapshot()
 	if _, known := saved.Done[name]; known {
 		return nil
@@ -116,12 +121,14 @@ func (a *accounts) register(name string) error {
 	if len(saved.Done) >= a.limit {
 		return fmt.Errorf("%w: the limit is %d", ErrTenantLimit, a.limit)
 	}
+
 	saved.Done[name] = 0
 	if err := a.save(saved); err != nil {
 		return err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.counts[strings.Clone(name)] = new(Counts)
 	return nil
 }
@@ -130,6 +137,7 @@ func (a *accounts) register(name string) error {
 func (a *accounts) accept(name string, items int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.counts[name].Accepted += uint64(items)
 }
 
@@ -153,6 +161,7 @@ func (a *accounts) release(position uint64) error {
 		a.counts[r.tenant].Done += r.items
 		a.dirty = a.dirty || r.tenant != tenant.Default
 	}
+
 	a.released = max(a.released, position)
 	a.mu.Unlock()
 	if !a.dirty {
@@ -164,6 +173,7 @@ func (a *accounts) release(position uint64) error {
 func (a *accounts) snapshot() savedAccounts {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	saved := savedAccounts{WAL: a.walID, Position: a.released, Done: make(map[string]uint64, len(a.counts))}
 	for name, c := range a.counts {
 		saved.Done[name] = c.Done
@@ -178,6 +188,7 @@ func (a *accounts) save(saved savedAccounts) error {
 	if err := atomicfile.Write(a.file, text); err != nil {
 		return fmt.Errorf("save tenant counts: %w", err)
 	}
+
 	a.dirty = false
 	return nil
 }

@@ -43,6 +43,7 @@ func TestTenantCountsSurviveRestarts(t *testing.T) {
 	}
 	check := func(want ...Counts) {
 		t.Helper()
+
 		for range 2 {
 			require.Equal(t, want, []Counts{q.Counts(tenant.Default), q.Counts("acme"), q.Counts("globex")})
 			require.ErrorIs(t, add("third", 1), ErrTenantLimit)
@@ -50,6 +51,7 @@ func TestTenantCountsSurviveRestarts(t *testing.T) {
 		}
 	}
 	reopen()
+
 	for i, name := range []string{tenant.Default, "acme", "globex", "acme", tenant.Default} {
 		require.NoError(t, add(name, 1<<i))
 	}

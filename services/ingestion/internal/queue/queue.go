@@ -36,10 +36,12 @@ func Open(dir string, opts wal.Options, maxTenants int, buffers *buffer.Pool) (*
 	if err != nil {
 		return nil, err
 	}
+
 	accounts, err := openAccounts(dir+".tenants.json", log, maxTenants)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
+
 	cacheBytes := int64(tailBytes)
 	if opts.Sync == wal.SyncInterval {
 		cacheBytes = 0 // never deliver a record that a power failure could still undo
@@ -60,6 +62,7 @@ func (q *Queue) Append(ctx context.Context, now time.Time, tenant string, items 
 	if err := q.accounts.register(tenant); err != nil {
 		return err
 	}
+
 	digest := handoff.Checksum(payload) // computed once, while the payload is in the CPU cache
 	position, err := q.wal.AppendWithChecksum(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
 	if err != nil {

@@ -81,6 +81,7 @@ func (r *Reader) nextEntry(ctx context.Context, after uint64) (handoff.Entry, er
 		r.reader = r.queue.wal.Reader(after + 1)
 		r.reader.Alloc = r.allocate
 	}
+
 	rec, err := r.reader.Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
 		return handoff.Entry{}, handoff.ErrSourceClosed
@@ -88,6 +89,7 @@ func (r *Reader) nextEntry(ctx context.Context, after uint64) (handoff.Entry, er
 	if err != nil {
 		return handoff.Entry{}, err
 	}
+
 	r.next, r.total, r.totalKnown = rec.Position+1, rec.Total, true
 	e := handoff.Entry{Position: rec.Position, Total: rec.Total, Items: int(rec.Weight)}
 	e.Err = decodeRecord(rec.Data, &e)
@@ -166,6 +168,7 @@ func decodeRecord(record []byte, e *handoff.Entry) error {
 	if n < trailerBytes || record[n-1] != recordVersion || n < trailerBytes+int(record[n-trailerBytes]) {
 		return fmt.Errorf("WAL record of %d bytes is truncated or not version %d", n, recordVersion)
 	}
+
 	end := n - trailerBytes
 	start := end - int(record[end])
 	e.Payload, e.Tenant = record[:start:start], string(record[start:end])

@@ -60,6 +60,7 @@ func newTailCache(position uint64, limit int64, readers int) *tailCache {
 func (t *tailCache) setReaders(readers int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.readers = readers
 }
 
@@ -68,6 +69,7 @@ func (t *tailCache) setReaders(readers int) {
 func (t *tailCache) put(s slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.last = max(t.last, s.position)
 	t.offset += uint64(len(s.payload))
 	s.offset = t.offset
@@ -77,6 +79,7 @@ func (t *tailCache) put(s slot) {
 		t.held += int64(len(s.payload))
 		s.buffer.Retain()
 	}
+
 	for ; t.held > t.limit && t.first <= t.last; t.first++ {
 		if old := &t.slots[t.first%tailSlots]; old.position == t.first {
 			t.evict(old)
@@ -91,6 +94,7 @@ func (t *tailCache) evict(s *slot) {
 	if s.buffer == nil {
 		return
 	}
+
 	t.held -= int64(len(s.payload))
 	s.buffer.Release()
 	s.buffer, s.payload = nil, nil
@@ -111,17 +115,20 @@ func (t *tailCache) throttle(ctx context.Context) {
 	if t.caughtUp == nil {
 		t.caughtUp = make(chan struct{})
 	}
+
 	caughtUp := t.caughtUp
 	t.mu.Unlock()
 
 	timer := time.NewTimer(maxThrottle)
 	defer timer.Stop()
+
 	select {
 	case <-caughtUp:
 	case <-ctx.Done():
 	case <-timer.C:
 		t.mu.Lock()
 		defer t.mu.Unlock()
+
 		t.stalled = t.primaryPosition == position
 	}
 }
@@ -153,6 +160,7 @@ func (t *tailCache) take(ctx context.Context, position uint64, primary bool) (sl
 		if found || changed == nil {
 			return s, found
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -166,10 +174,12 @@ func (t *tailCache) take(ctx context.Context, position uint64, primary bool) (sl
 func (t *tailCache) tryTake(position uint64, primary bool) (s slot, found bool, changed <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	cached := &t.slots[position%tailSlots]
 	if primary && position <= t.last {
 		t.advancePrimary(position, cached)
 	}
+
 	switch {
 	case position < t.first, cached.position > position, t.last > position+tailSlots/4 && cached.position != position:
 		return slot{}, false, nil
@@ -178,6 +188,7 @@ func (t *tailCache) tryTake(position uint64, primary bool) (s slot, found bool, 
 	case cached.buffer == nil:
 		return slot{}, false, nil
 	}
+
 	s = *cached
 	s.buffer.Retain()
 	if cached.taken++; cached.taken >= t.readers {
@@ -190,6 +201,7 @@ func (t *tailCache) tryTake(position uint64, primary bool) (s slot, found bool, 
 func (t *tailCache) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for i := range t.slots {
 		t.evict(&t.slots[i])
 	}

@@ -23,6 +23,7 @@ func TestTailCacheConcurrentReaders(t *testing.T) {
 		n := rapid.IntRange(1, 200).Draw(rt, "records")
 		order := rapid.Permutation(seq(n)).Draw(rt, "order")
 		var wg sync.WaitGroup
+
 		for range readers {
 			wg.Go(func() {
 				for i := range n {
@@ -30,6 +31,7 @@ func TestTailCacheConcurrentReaders(t *testing.T) {
 					if !ok {
 						continue // evicted
 					}
+
 					for _, b := range s.payload {
 						if b != byte(i) {
 							t.Errorf("record %d holds %d", i, b)
@@ -39,6 +41,7 @@ func TestTailCacheConcurrentReaders(t *testing.T) {
 				}
 			})
 		}
+
 		for _, i := range order {
 			b := filled(pool, 1+i*13%4096, byte(i))
 			tail.put(slot{position: first + uint64(i), items: 1, payload: b.Bytes, buffer: b})
@@ -67,12 +70,14 @@ func TestTailCacheMisses(t *testing.T) {
 	b := filled(pool, 10, 1)
 	tail.put(slot{position: 8, payload: b.Bytes, buffer: b})
 	b.Release()
+
 	_, ok := tail.take(t.Context(), 8, true)
 	require.False(t, ok)
 	_, ok = tail.take(t.Context(), 3, true)
 	require.False(t, ok, "position predates the cache")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	_, ok = tail.take(ended, 9, true)
 	require.False(t, ok)
 }
@@ -101,9 +106,11 @@ func TestThrottleByBytes(t *testing.T) {
 		require.Zero(t, time.Since(start), "no delay up to a quarter of the cache")
 
 		fill(tail, pool, 17, 4)
+
 		waiting := make(chan struct{})
 		go func() { tail.throttle(t.Context()); close(waiting) }()
 		synctest.Wait()
+
 		for p := uint64(1); p <= 12; p++ {
 			select {
 			case <-waiting:
@@ -122,6 +129,7 @@ func TestThrottleByBytes(t *testing.T) {
 		tail.throttle(t.Context())
 		require.Equal(t, maxThrottle, time.Since(start), "no delay for a stalled reader")
 		read(14)
+
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		tail.throttle(ended)
@@ -148,6 +156,7 @@ func TestThrottleByRecordCount(t *testing.T) {
 		s, ok := tail.take(t.Context(), 1, true)
 		require.True(t, ok)
 		s.buffer.Release()
+
 		start := time.Now()
 		tail.throttle(t.Context())
 		require.Zero(t, time.Since(start))

@@ -128,12 +128,14 @@ func (c *Contradiction) Evidence() string {
 func (c *Contradiction) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "batch %d of %s: ", c.Batch.Sequence, c.Batch.Stream)
+
 	for i, r := range c.Receipts {
 		if i > 0 {
 			b.WriteString(", ")
 		}
 		fmt.Fprintf(&b, "%s signed %x", r.Instance, r.Digest[:4])
 	}
+
 	switch {
 	case len(c.Suspects) == 0:
 		b.WriteString("; no majority")

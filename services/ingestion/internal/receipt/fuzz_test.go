@@ -22,10 +22,12 @@ func FuzzFromProto(f *testing.F) {
 		if proto.Unmarshal(b, &m) != nil {
 			return
 		}
+
 		r, err := receipt.FromProto(&m)
 		if err != nil {
 			return
 		}
+
 		again, err := receipt.FromProto(r.Proto())
 		require.NoError(t, err)
 		require.Equal(t, r, again)

@@ -23,11 +23,13 @@ func TestHonestInstanceIsNeverSuspected(t *testing.T) {
 					all = append(all, sign(t, name, batch(n), "true"))
 					continue
 				}
+
 				for _, contents := range rapid.SliceOfN(rapid.SampledFrom([]string{"true", "lie", "other"}), 0, 3).Draw(t, "lies") {
 					all = append(all, sign(t, name, batch(n), contents))
 				}
 			}
 		}
+
 		w := receipt.NewStore(nil, ring(t, names...), 100)
 		digests := map[string]map[receipt.Digest]bool{} // by instance and batch
 		for range rapid.IntRange(0, 2*len(all)).Draw(t, "shown") {
@@ -36,6 +38,7 @@ func TestHonestInstanceIsNeverSuspected(t *testing.T) {
 			if digests[key] == nil {
 				digests[key] = map[receipt.Digest]bool{}
 			}
+
 			second := len(digests[key]) == 1 && !digests[key][r.Digest]
 			digests[key][r.Digest] = true
 			c := add(t, w, r)
@@ -60,6 +63,7 @@ func history(t *rapid.T, names, faulty []string) []receipt.Receipt {
 			if slices.Contains(faulty, name) {
 				contents = rapid.SampledFrom([]string{"true", "lie", "other"}).Draw(t, "contents")
 			}
+
 			n := rapid.Uint64Range(0, 8).Draw(t, "batch")
 			all = append(all, signAt(t, seconds+int64(i), name, batch(n), contents))
 		}
@@ -75,6 +79,7 @@ func latest(all []receipt.Receipt, instance string, size int) map[receipt.Batch]
 			last[r.Batch] = max(last[r.Batch], r.Time)
 		}
 	}
+
 	kept := map[receipt.Batch]bool{}
 	for b, at := range last {
 		newer := 0
@@ -83,6 +88,7 @@ func latest(all []receipt.Receipt, instance string, size int) map[receipt.Batch]
 				newer++
 			}
 		}
+
 		kept[b] = newer < size
 	}
 	return kept
@@ -94,12 +100,14 @@ func TestRetentionIgnoresOrderAndReplays(t *testing.T) {
 		all := history(t, names, nil)
 		size := rapid.IntRange(1, 5).Draw(t, "size")
 		w := receipt.NewStore(signer(t, "c"), ring(t, names...), size)
+
 		for _, r := range rapid.Permutation(all).Draw(t, "order") {
 			require.Nil(t, add(t, w, r), "all are honest")
 			if len(all) > 0 && rapid.Bool().Draw(t, "again") {
 				require.Nil(t, add(t, w, rapid.SampledFrom(all).Draw(t, "replayed")))
 			}
 		}
+
 		want := 0
 		for _, name := range names {
 			kept := latest(all, name, size)
@@ -109,6 +117,7 @@ func TestRetentionIgnoresOrderAndReplays(t *testing.T) {
 				}
 				require.Equal(t, kept[r.Batch], w.Has(name, r.Batch), "batch %d of %s", r.Sequence, name)
 			}
+
 			for _, ok := range kept {
 				if ok {
 					want++
@@ -124,13 +133,16 @@ func TestReplayHasNoEffect(t *testing.T) {
 		names := []string{"a", "b", "c"}
 		all := history(t, names, names[:1])
 		w := receipt.NewStore(nil, ring(t, names...), rapid.IntRange(1, 4).Draw(t, "size"))
+
 		for _, r := range all {
 			add(t, w, r)
 		}
+
 		before := retained(w)
 		if len(all) == 0 {
 			return
 		}
+
 		for range rapid.IntRange(1, 20).Draw(t, "replays") {
 			require.Nil(t, add(t, w, rapid.SampledFrom(all).Draw(t, "replayed")))
 			require.Equal(t, before, retained(w))

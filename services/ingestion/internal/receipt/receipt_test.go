@@ -52,6 +52,7 @@ func TestFromProtoListsAllErrors(t *testing.T) {
 func TestSignatureCoversAllFields(t *testing.T) {
 	r, _, err := receipt.NewStore(signer(t, "a"), ring(t), 10).Sign(at(seconds), batch(1), digest("x"))
 	require.NoError(t, err)
+
 	for name, change := range map[string]func(*receipt.Receipt){
 		"instance":  func(r *receipt.Receipt) { r.Instance = "b" },
 		"stream":    func(r *receipt.Receipt) { r.Stream += "2" },
@@ -64,10 +65,12 @@ func TestSignatureCoversAllFields(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			changed := r
 			change(&changed)
+
 			w := receipt.NewStore(nil, ring(t, "a", "b"), 10)
 			_, err := w.Add(sign(t, "b", batch(2), "x"), changed)
 			require.ErrorIs(t, err, receipt.ErrSignature)
 			require.ErrorContains(t, err, "receipts[1]: ")
+
 			batches, _ := w.Counts()
 			require.Zero(t, batches, "one invalid receipt rejects the entire call")
 		})

@@ -41,6 +41,7 @@ func (s *Store) Sign(now time.Time, b Batch, d Digest) (Receipt, *Contradiction,
 	if known {
 		return checkUnchanged(first, d)
 	}
+
 	r := s.signer.sign(b, d, at)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,6 +65,7 @@ func (s *Store) begin(now time.Time, b Batch) (r Receipt, at int64, known bool) 
 	if r, known = s.localReceipt(b); known {
 		return r, 0, true
 	}
+
 	s.last = max(now.UnixNano(), s.last+1) // monotonic despite clock steps
 	return Receipt{}, s.last, false
 }
@@ -102,6 +104,7 @@ func (s *Store) Add(receipts ...Receipt) ([]*Contradiction, error) {
 func (s *Store) contains(r Receipt) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, known := range s.receipts(r.Instance, r.Batch) {
 		if known == r {
 			return true
@@ -127,6 +130,7 @@ func (s *Store) record(r Receipt) *Contradiction {
 	if s.signer != nil && r.Instance == s.signer.instance {
 		s.last = max(s.last, r.Time) // r may predate a restart
 	}
+
 	switch win.add(r) {
 	case duplicate:
 		return nil
@@ -160,6 +164,7 @@ func (s *Store) Conflicting(r Receipt) []Receipt {
 func (s *Store) Counts() (batches int, stale uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, win := range s.windows {
 		batches += len(win.known)
 	}

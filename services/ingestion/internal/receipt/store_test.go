@@ -31,6 +31,7 @@ func ring(t require.TestingT, names ...string) receipt.Keyring {
 	for _, name := range names {
 		keys[name] = signer(t, name).PublicKey()
 	}
+
 	k, err := receipt.NewKeyring(keys)
 	require.NoError(t, err)
 	return k
@@ -92,6 +93,7 @@ func TestTwoInstancesTie(t *testing.T) {
 		require.True(t, c.First)
 		require.Equal(t, []receipt.Receipt{own}, w.Conflicting(conflicting))
 		require.Empty(t, w.Conflicting(own))
+
 		for _, part := range []string{"a at 1970-01-01T00:00:01Z: sha256 2d711642b726b044", "b at 1970", "signed " + base64.StdEncoding.EncodeToString(conflicting.Signature[:])} {
 			require.Contains(t, c.Evidence(), part)
 		}
@@ -120,6 +122,7 @@ func TestThreeDigestsTie(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		add(t, w, sign(t, name, batch(1), name))
 	}
+
 	c := add(t, w, sign(t, "c", batch(1), "c"))
 	require.Empty(t, c.Suspects)
 	require.Equal(t, []string{"a", "b", "c"}, c.Instances())
@@ -145,6 +148,7 @@ func TestSignRejectsSecondDigest(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, c)
 	require.Equal(t, first, again)
+
 	_, _, err = w.Sign(at(seconds), batch(1), digest("y"))
 	require.ErrorIs(t, err, receipt.ErrChanged)
 	require.EqualError(t, err, `batch 1 of "cart": batch was resent with different contents`)
@@ -153,6 +157,7 @@ func TestSignRejectsSecondDigest(t *testing.T) {
 func TestEvictionIsPerInstance(t *testing.T) {
 	w := receipt.NewStore(nil, ring(t, "a", "b"), 3)
 	require.Nil(t, add(t, w, sign(t, "a", batch(1), "x")))
+
 	for n := range uint64(20) {
 		require.Nil(t, add(t, w, sign(t, "b", batch(100+n), "x")))
 	}
@@ -169,9 +174,11 @@ func TestStaleReceiptsEvictNothing(t *testing.T) {
 		require.Nil(t, add(t, w, r))
 		old = append(old, r)
 	}
+
 	found, err := w.Add(old...)
 	require.NoError(t, err)
 	require.Empty(t, found)
+
 	_, stale := w.Counts()
 	require.EqualValues(t, 17, stale)
 	require.NotNil(t, add(t, w, sign(t, "b", batch(19), "y")), "the latest receipt is retained")

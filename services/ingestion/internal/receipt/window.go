@@ -46,6 +46,7 @@ func (w *window) add(r Receipt) addResult {
 	if len(known.receipts) == 2 || known.receipts[0].Digest == r.Digest {
 		return duplicate
 	}
+
 	known.receipts = append(known.receipts, r)
 	return added
 }

@@ -32,6 +32,7 @@ func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buf
 	if rcv.draining.Load() {
 		return exportResult{}, req.rejectUnparsed(rejectf(draining, "server is shutting down"))
 	}
+
 	r, _ := rcv.requests.Get().(*otlp.Request)
 	if r == nil {
 		r = new(otlp.Request)
@@ -40,6 +41,7 @@ func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buf
 		r.Bytes = nil // owned by the buffer pool
 		rcv.requests.Put(r)
 	}()
+
 	r.ReceiveTime = rcv.deps.Now()
 	if err := r.Scan(signal, b.Bytes, marks); err != nil {
 		return exportResult{}, req.rejectUnparsed(parseRejection(err))
@@ -68,10 +70,12 @@ func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.
 	if items == 0 {
 		return nil
 	}
+
 	now := req.rcv.deps.Now()
 	if rej := admissionRejection(req.ticket.Charge(now, items, len(b.Bytes))); rej != nil {
 		return req.reject(rej, items)
 	}
+
 	kept := r.Sanitized()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -92,6 +96,7 @@ func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
 			return string(otlp.AppendItemJSON(nil, r.MessageTypeAt(f.Item), r.Bytes[f.Item.Off:f.Item.Off+f.Item.Len], sampleBytes))
 		}
 	}
+
 	for _, f := range req.rcv.deps.Senders.Record(now, b) {
 		req.rcv.deps.Faults.Report(now, f)
 	}
@@ -101,6 +106,7 @@ func (r exportResult) json(signal otlp.Signal) []byte {
 	if r.rejected == 0 && r.message == "" {
 		return []byte("{}")
 	}
+
 	message, _ := json.Marshal(r.message) // cannot fail for a string
 	name := [...]string{"rejectedSpans", "rejectedLogRecords", "rejectedDataPoints"}[signal]
 	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, r.rejected, message)

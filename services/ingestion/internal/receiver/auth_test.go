@@ -39,6 +39,7 @@ func startSecure(t *testing.T, sink *ingesttest.Sink) (*testReceiver, *tls.Confi
 	dir := t.TempDir()
 	a := testca.New(t, "acme")
 	a.Issue(dir, "triflow")
+
 	hashed := func(token string) string {
 		sum := sha256.Sum256([]byte(token))
 		return hex.EncodeToString(sum[:])
@@ -48,6 +49,7 @@ func startSecure(t *testing.T, sink *ingesttest.Sink) (*testReceiver, *tls.Confi
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), File: filepath.Join(dir, "access.yaml"),
 	}, auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
+
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AddCert(a.Cert)
 	return start(t, smallConfig(), sink, func(d *Deps) { d.Auth = control }), trust
@@ -61,6 +63,7 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 	conn, err := grpc.NewClient("passthrough:///"+g.String(), grpc.WithTransportCredentials(credentials.NewTLS(trust)))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	big := ingesttest.Span(1)
 	big.Name = strings.Repeat("x", 60_000) // spans several TLS records
 	export := map[string]func(header map[string]string) codes.Code{
@@ -73,13 +76,16 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 	for protocol, useHTTP2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2.0": true} {
 		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: useHTTP2}}
 		defer client.CloseIdleConnections()
+
 		export[protocol] = func(header map[string]string) codes.Code {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+h.String()+"/v1/traces", bytes.NewReader(ingesttest.Request(t, big)))
 			require.NoError(t, err)
 			req.Header.Set("Content-Type", typeProtobuf)
+
 			for name, value := range header {
 				req.Header.Set(name, value)
 			}
+
 			resp, err := client.Do(req)
 			require.NoError(t, err)
 			require.NoError(t, resp.Body.Close())
@@ -88,6 +94,7 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 			return map[int]codes.Code{http.StatusOK: codes.OK, http.StatusUnauthorized: codes.Unauthenticated, http.StatusForbidden: codes.PermissionDenied}[resp.StatusCode]
 		}
 	}
+
 	for protocol, send := range export {
 		for want, headers := range map[codes.Code][]map[string]string{
 			codes.OK:               {{"authorization": "Bearer " + sendToken}, {"authorization": "Bearer " + sendToken, "x-scope-orgid": "acme"}},
@@ -102,6 +109,7 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 			}
 		}
 	}
+
 	rejected := map[string]uint64{}
 	for _, c := range r.rejected(otlp.SignalTraces) {
 		rejected[c.GetReason()] = c.GetItems()
@@ -123,16 +131,19 @@ func TestReflectionRequiresSendRole(t *testing.T) {
 	conn, err := grpc.NewClient("passthrough:///"+r.grpcAddr.String(), grpc.WithTransportCredentials(credentials.NewTLS(trust)))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	for header, want := range map[string]codes.Code{
 		"": codes.Unauthenticated, "Bearer " + readToken: codes.PermissionDenied, "Bearer " + sendToken: codes.OK,
 	} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", header)
 		stream, err := reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
 		require.NoError(t, err)
+
 		_ = stream.Send(&reflectionv1.ServerReflectionRequest{MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{}}) // Recv returns the status
 		_, err = stream.Recv()
 		require.Equal(t, want, status.Code(err), header)
 	}
+
 	watch, err := healthv1.NewHealthClient(conn).Watch(t.Context(), new(healthv1.HealthCheckRequest))
 	require.NoError(t, err)
 	_, err = watch.Recv()

@@ -37,6 +37,7 @@ func (r *RequestCounts) addRejected(tenant, reason string, items int) {
 		if c.rejected == nil {
 			c.rejected = make(map[string]uint64)
 		}
+
 		c.rejected[reason] += uint64(items)
 	})
 }
@@ -54,6 +55,7 @@ func (r *RequestCounts) update(name string, change func(*counts)) {
 		if r.tenants == nil {
 			r.tenants = make(map[string]*counts)
 		}
+
 		c = new(counts)
 		r.tenants[strings.Clone(name)] = c
 	}
@@ -80,6 +82,7 @@ func (r *RequestCounts) Total() (requests uint64, rejected []*ingestionv1.Reject
 func (r *RequestCounts) Tenant(name string) (requests uint64, rejected []*ingestionv1.RejectedCount) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	tenantCounts := r.tenants[name]
 	if tenantCounts == nil {
 		tenantCounts = new(counts)

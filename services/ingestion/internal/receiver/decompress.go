@@ -15,8 +15,10 @@ func (req *exportRequest) decompress(encoding string, compressed []byte) (*buffe
 	if len(compressed) == 0 { // the zstd decoder accepts empty input
 		return nil, rejectf(malformed, "decompress %s: %v", encoding, io.ErrUnexpectedEOF)
 	}
+
 	u := req.rcv.decompressors.get()
 	defer req.rcv.decompressors.put(u)
+
 	src := bytes.NewReader(compressed) // gzip has a fast path for *bytes.Reader
 	var err error
 	var out io.Reader
@@ -28,6 +30,7 @@ func (req *exportRequest) decompress(encoding string, compressed []byte) (*buffe
 		if rej := req.reserve(int64(size)); rej != nil {
 			return nil, rej
 		}
+
 		out, err = u.zstd, u.zstd.Reset(src)
 	} else {
 		out, err = &u.gzip, u.gzip.Reset(src)

@@ -31,6 +31,7 @@ func formatOf(r *http.Request) (format, bool) {
 	if mediaType != typeProtobuf && mediaType != typeJSON { // slow path: parameters or different case
 		mediaType, _, _ = mime.ParseMediaType(mediaType)
 	}
+
 	switch {
 	case r.URL.Path == zipkinPath:
 		return zipkinJSON, mediaType == typeJSON

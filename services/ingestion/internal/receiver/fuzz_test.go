@@ -24,6 +24,7 @@ func startDiscarding(f *testing.F) *testReceiver {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+
 		for {
 			select {
 			case <-sink.Got:
@@ -51,8 +52,10 @@ func FuzzHTTP(f *testing.F) {
 		req.Method, req.URL.Path = method, path
 		req.Header.Set("Content-Type", kind)
 		req.Header.Set("Content-Encoding", encoding)
+
 		resp := httptest.NewRecorder()
 		r.ServeHTTP(resp, req)
+
 		known := []int{200, 202, 400, 404, 405, 413, 415, 503}
 		require.True(t, slices.Contains(known, resp.Code), "%d, want one of %v", resp.Code, known)
 		if resp.Code == http.StatusAccepted {
@@ -73,6 +76,7 @@ func FuzzGRPC(f *testing.F) {
 		f.Add(signal, "gzip", ingesttest.Frame(1, good))
 		f.Add(signal, "identity", ingesttest.Frame(2, good)[:7])
 	}
+
 	r := startDiscarding(f)
 	w := ingesttest.NewRawClient(f, r.Client)
 	known := []codes.Code{codes.OK, codes.InvalidArgument, codes.ResourceExhausted, codes.Unavailable, codes.Unimplemented}
@@ -80,6 +84,7 @@ func FuzzGRPC(f *testing.F) {
 		if encoding != "gzip" {
 			encoding = "" // grpc-go rejects unknown encodings
 		}
+
 		code, text := w.Send(t, ingesttest.ExportMethods[otlp.Signal(signal%3)], encoding, body)
 		if code == codes.Internal { // invalid message framing
 			require.NotContains(t, text, "internal error", "the handler panicked")

@@ -106,10 +106,12 @@ func newGRPCServer(rcv *Receiver) *grpcServer {
 func (g *grpcServer) serve(ctx context.Context, l net.Listener) error {
 	abortCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return g.server.Serve(timeoutListener{l, abortCtx}) })
 	<-ctx.Done()
 	g.health.Shutdown()
+
 	timer := time.AfterFunc(drainTimeout, func() {
 		abort()
 		g.server.Stop()
@@ -142,11 +144,13 @@ func (g *grpcServer) openStream(ctx context.Context, info *tap.Info) (context.Co
 	} else if isReflection(info.FullMethodName) {
 		slots = g.reflectionSlots
 	}
+
 	select {
 	case slots <- struct{}{}:
 	default:
 		return ctx, g.rejectUnhandled(ctx, info.FullMethodName, rejectf(overload, "too many concurrent calls"))
 	}
+
 	call := &callState{method: info.FullMethodName}
 	ctx, call.cancel = context.WithCancelCause(ctx)
 	stop := context.AfterFunc(ctx, func() { <-slots })
@@ -224,10 +228,12 @@ func (p *framePool) Get(n int) *[]byte {
 	if n <= frameBytes/4 || n > frameBytes {
 		return mem.DefaultBufferPool().Get(n)
 	}
+
 	b, ok := p.frames.Get().(*[]byte)
 	if !ok {
 		b = new(make([]byte, frameBytes))
 	}
+
 	*b = (*b)[:n]
 	return b
 }

@@ -111,12 +111,14 @@ func (req *exportRequest) readMessage(ctx context.Context) (b *buffer.Buffer, en
 	if rej != nil {
 		return nil, "", rej
 	}
+
 	for b = req.rcv.deps.Buffers.Get(0); len(b.Bytes) < size; {
 		have := len(b.Bytes)
 		n := min(size-have, max(maxPreallocBytes, have))
 		if rej := req.reserve(int64(n)); rej != nil {
 			return b, "", rej
 		}
+
 		b = b.Grow(n)
 		b.Bytes = b.Bytes[:have+n]
 		for chunk := range slices.Chunk(b.Bytes[have:], readChunkBytes) {
@@ -141,6 +143,7 @@ func readPrefix(ctx context.Context, src rawStream, maxBytes int) (size int, enc
 	var prefix [5]byte
 	err := src.ReadMessageHeader(prefix[:])
 	flag, length := prefix[0], binary.BigEndian.Uint32(prefix[1:])
+
 	switch {
 	case errors.Is(err, io.EOF):
 		return 0, "", rejectf(badFraming, "no request message")

@@ -48,6 +48,7 @@ func serveInMemory(t *testing.T, cfg Config, options ...func(*Deps)) *memServer 
 	ctx, cancel := context.WithCancel(t.Context())
 	var group errgroup.Group
 	group.Go(func() error { return s.server.serve(ctx, s.listener) })
+
 	s.stop = func() {
 		cancel()
 		require.NoError(t, group.Wait())
@@ -88,9 +89,11 @@ func (s *memServer) begin(size int, headers ...string) (*io.PipeWriter, <-chan h
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://memory"+ingesttest.TraceExport, src)
 	require.NoError(s.t, err)
 	req.Header.Set("Content-Type", "application/grpc")
+
 	for pair := range slices.Chunk(headers, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
+
 	result := make(chan http.Header, 1)
 	go func() {
 		defer close(result)
@@ -101,6 +104,7 @@ func (s *memServer) begin(size int, headers ...string) (*io.PipeWriter, <-chan h
 			result <- resp.Header
 		}
 	}()
+
 	_, _ = body.Write(binary.BigEndian.AppendUint32([]byte{0}, uint32(size))) // fails if already rejected
 	synctest.Wait()
 	return body, result
@@ -108,6 +112,7 @@ func (s *memServer) begin(size int, headers ...string) (*io.PipeWriter, <-chan h
 
 func requireRetryable(t *testing.T, h http.Header, message string) {
 	t.Helper()
+
 	encoded, err := base64.RawStdEncoding.DecodeString(h.Get("Grpc-Status-Details-Bin"))
 	require.NoError(t, err)
 	var st rpcstatus.Status
@@ -132,11 +137,13 @@ func TestStalledConnectionsDoNotBlockOtherTenants(t *testing.T) {
 		require.NoError(t, s.export(s.dial()))
 		req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/traces", bytes.NewReader(ingesttest.Request(t, ingesttest.Span(1))))
 		req.Header.Set("Content-Type", typeProtobuf)
+
 		resp := httptest.NewRecorder()
 		s.ServeHTTP(resp, req)
 		require.Equal(t, http.StatusOK, resp.Code)
 
 		requireRetryable(t, <-results[0], "timed out")
+
 		for _, result := range results[1:] {
 			requireRetryable(t, <-result, "")
 		}
@@ -150,6 +157,7 @@ func TestSlowMessageTimesOut(t *testing.T) {
 		body, result := s.begin(s.cfg.MaxBytes)
 		for started := time.Now(); time.Since(started) < requestTimeout; time.Sleep(stallTimeout - time.Second) {
 			require.Positive(t, s.reserved())
+
 			_, err := body.Write(make([]byte, readChunkBytes))
 			require.NoError(t, err)
 		}
@@ -185,10 +193,12 @@ func TestMemoryIsReservedAsMessageArrives(t *testing.T) {
 		body, result := s.begin(5 << 20)
 		for _, want := range []int{1 << 20, 2 << 20, 4 << 20} {
 			require.EqualValues(t, callOverheadBytes+want, s.reserved())
+
 			_, err := body.Write(make([]byte, 1<<20))
 			require.NoError(t, err)
 		}
 		defer ingesttest.ExhaustMemory(t, s.deps.Admission)()
+
 		_, _ = body.Write(make([]byte, 1<<20))
 		requireRetryable(t, <-result, "in-flight bytes")
 	})
@@ -201,6 +211,7 @@ func TestFragmentedMessage(t *testing.T) {
 		reader := q.PrimaryReader(q.WAL())
 		message := ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2))
 		body, result := s.begin(len(message))
+
 		for fragment := range slices.Chunk(message, 7) {
 			_, err := body.Write(fragment)
 			require.NoError(t, err)
@@ -221,10 +232,12 @@ func TestPendingExportsAreBounded(t *testing.T) {
 		})
 		conn := s.dial()
 		var group errgroup.Group
+
 		for range maxPendingExports {
 			group.Go(func() error { return s.export(conn) })
 		}
 		synctest.Wait()
+
 		_, result := s.begin(100)
 		requireRetryable(t, <-result, "too many concurrent calls")
 		close(resume)
@@ -244,9 +257,11 @@ func TestShutdownDrainsCalls(t *testing.T) {
 		require.NoError(t, err)
 		_, err = watch.Recv()
 		require.NoError(t, err)
+
 		finishing, result := s.begin(0)
 		s.begin(100) // never finishes
 		go s.stop()
+
 		update, err := watch.Recv()
 		require.NoError(t, err)
 		require.Equal(t, healthv1.HealthCheckResponse_NOT_SERVING, update.GetStatus())

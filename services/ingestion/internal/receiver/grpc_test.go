@@ -44,6 +44,7 @@ func TestConcurrentDecompressionStaysWithinMemoryLimit(t *testing.T) {
 		wg.Go(func() {
 			var out []byte
 			err := r.Conn.Invoke(ctx, ingesttest.TraceExport, bomb, &out, grpc.UseCompressor(gzip.Name), grpc.ForceCodecV2(ingesttest.RawCodec{}))
+
 			switch code := status.Code(err); code {
 			case codes.ResourceExhausted, codes.Unavailable:
 			default:
@@ -100,11 +101,13 @@ func TestHealthAndReflection(t *testing.T) {
 			require.NoError(t, proto.Unmarshal(encoded, file))
 			set.File = append(set.File, file)
 		}
+
 		files, err := protodesc.NewFiles(&set)
 		require.NoError(t, err, "all imports resolve")
 		_, err = files.FindDescriptorByName(protoreflect.FullName(service + ".Export"))
 		require.NoError(t, err)
 	}
+
 	for _, encoding := range encodings {
 		code, text := ingesttest.NewRawClient(t, r.Client).Send(t, healthv1.Health_Check_FullMethodName, encoding, ingesttest.Frame(1, ingesttest.Compress(t, encoding, []byte{0x0a, 0})))
 		require.Equal(t, codes.OK, code, text)

@@ -51,11 +51,14 @@ func newReceiver(t testing.TB, cfg Config, options ...func(*Deps)) *Receiver {
 		q, err := queue.Open(t.TempDir(), wal.Options{SegmentBytes: 4 << 20, MaxBytes: 64 << 20, Log: deps.Log}, 1000, deps.Buffers)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, q.Close()) })
+
 		deps.Queues[i] = q
 	}
+
 	for _, option := range options {
 		option(&deps)
 	}
+
 	rcv, err := New(cfg, deps)
 	require.NoError(t, err)
 	return rcv
@@ -79,11 +82,13 @@ func start(t testing.TB, cfg Config, sink *ingesttest.Sink, options ...func(*Dep
 		require.NoError(t, err)
 		group.Go(func() error { return dispatcher.Run(ctx) })
 	}
+
 	g, err := rcv.deps.Auth.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	h, err := rcv.deps.Auth.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	group.Go(func() error { return rcv.Serve(ctx, g, h) })
+
 	client := ingesttest.NewClient(t, g.Addr(), h.Addr(), sink)
 	t.Cleanup(func() { require.NoError(t, errors.Join(client.Close(), group.Wait())) })
 	return &testReceiver{rcv, client, g.Addr(), h.Addr()}

@@ -47,6 +47,7 @@ func (rcv *Receiver) withOriginChecks(h http.Handler) http.Handler {
 		})
 		h, isAllowed = c.Handler(h), c.OriginAllowed
 	}
+
 	crossOrigin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
@@ -75,6 +76,7 @@ func (rcv *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeRejection(w, f, req.rejectUnparsed(rejectf(wrongPath, "unknown path %q: use /v1/traces, /v1/logs, /v1/metrics or %s", r.URL.Path, zipkinPath)))
 		return
 	}
+
 	start := time.Now()
 	out, rej := rcv.exportHTTP(r, signal)
 	rcv.metrics.record(r.Context(), overHTTP, signal, time.Since(start), rej)
@@ -118,10 +120,12 @@ func (rcv *Receiver) exportHTTP(r *http.Request, signal otlp.Signal) (_ exportRe
 	if rej := req.begin(r.Context(), r.Header.Get("Authorization")); rej != nil {
 		return exportResult{}, req.rejectUnparsed(rej)
 	}
+
 	f, rej := req.checkHeaders(r)
 	if rej != nil {
 		return exportResult{}, req.rejectUnparsed(rej)
 	}
+
 	b, rej := req.readBody(r)
 	defer func() { b.Release() }()
 	if rej != nil {
@@ -174,11 +178,13 @@ func writeResult(w http.ResponseWriter, f format, signal otlp.Signal, out export
 		w.WriteHeader(http.StatusAccepted)
 		return
 	}
+
 	w.Header()["Content-Type"] = []string{f.contentType()}
 	if f == otlpJSON {
 		_, _ = w.Write(out.json(signal))
 		return
 	}
+
 	b, _ := proto.Marshal(out.proto(signal)) // cannot fail with valid UTF-8
 	_, _ = w.Write(b)
 }
@@ -189,6 +195,7 @@ func (rcv *Receiver) discardBody(w http.ResponseWriter, r *http.Request) {
 	if r.ProtoMajor != 1 || r.Header.Get("Expect") != "" {
 		return
 	}
+
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
 	_, _ = io.CopyN(io.Discard, r.Body, int64(rcv.cfg.MaxBytes)) // the response is sent regardless
 }
@@ -197,6 +204,7 @@ func writeRejection(w http.ResponseWriter, f format, r *rejection) {
 	if r.retryable() {
 		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(r.delay.Seconds()))))
 	}
+
 	switch r.http {
 	case http.StatusMethodNotAllowed:
 		w.Header().Set("Allow", http.MethodPost)
@@ -212,6 +220,7 @@ func writeStatus(w http.ResponseWriter, f format, code int, st *status.Status) {
 	if f != otlpProtobuf {
 		marshal = protojson.Marshal
 	}
+
 	b, _ := marshal(st.Proto()) // cannot fail for a status
 	w.Header().Set("Content-Type", f.contentType())
 	w.WriteHeader(code)

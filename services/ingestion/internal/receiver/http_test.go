@@ -13,9 +13,11 @@ import (
 func TestCORS(t *testing.T) {
 	sink := ingesttest.NewSink()
 	close(sink.Open)
+
 	cfg := smallConfig()
 	cfg.CORSOrigins = []string{"https://*.shop.example"}
 	r := start(t, cfg, sink)
+
 	for origin, allowed := range map[string]string{"https://www.shop.example": "https://www.shop.example", "https://other.example": ""} {
 		preflight, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, r.URL+"/v1/traces", nil)
 		require.NoError(t, err)
@@ -44,6 +46,7 @@ func TestCORS(t *testing.T) {
 		}
 		<-sink.Got
 	}
+
 	plain := start(t, smallConfig(), sink)
 	resp, _ := plain.Do(t, http.MethodOptions, "/v1/traces", typeProtobuf, "", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, resp.StatusCode)
@@ -57,6 +60,7 @@ func TestUnencryptedHTTP2(t *testing.T) {
 	p.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: &p}
 	defer transport.CloseIdleConnections()
+
 	client := http.Client{Transport: transport}
 	resp, err := client.Post(r.URL+"/v1/traces", typeProtobuf, bytes.NewReader(ingesttest.Request(t, ingesttest.Span(1))))
 	require.NoError(t, err)

@@ -20,6 +20,7 @@ func (l timeoutListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 	time.AfterFunc(handshakeTimeout, func() { stop() })
 	return timeoutConn{conn}, nil
@@ -31,6 +32,7 @@ func (c timeoutConn) Write(p []byte) (int, error) {
 	if err := c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return 0, err
 	}
+
 	n, err := c.Conn.Write(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		_ = c.Close()

@@ -60,6 +60,7 @@ func TestMalformedRequests(t *testing.T) {
 		{"long span id", modifiedRequest(t, func(s *tracev1.Span) { s.SpanId = make([]byte, 9) }), "9 bytes, want 8"},
 		{"long parent id", modifiedRequest(t, func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 16) }), "16 bytes, want 8"},
 	}
+
 	for _, c := range broken {
 		t.Run("gRPC "+c.name, func(t *testing.T) {
 			_, err := r.Export(t, c.body)
@@ -68,6 +69,7 @@ func TestMalformedRequests(t *testing.T) {
 			r.RequireServing(t)
 		})
 	}
+
 	for _, c := range invalidItems {
 		t.Run("gRPC "+c.name, func(t *testing.T) {
 			out, err := r.Export(t, c.body)
@@ -80,6 +82,7 @@ func TestMalformedRequests(t *testing.T) {
 			r.RequireServing(t)
 		})
 	}
+
 	large := ingesttest.Request(t, &tracev1.Span{Name: strings.Repeat("x", 1<<17)})
 	for name, opts := range map[string][]grpc.CallOption{"oversized": nil, "bomb": {grpc.UseCompressor(gzip.Name)}} {
 		t.Run("gRPC "+name, func(t *testing.T) {
@@ -125,9 +128,11 @@ func TestMalformedRequests(t *testing.T) {
 	for _, c := range broken {
 		cases = append(cases, bad{c.name, "POST", T, P, "", c.body, 400, c.text})
 	}
+
 	for _, c := range invalidItems {
 		cases = append(cases, bad{c.name, "POST", T, P, "", c.body, 200, c.text})
 	}
+
 	for _, c := range cases {
 		t.Run("HTTP "+c.name, func(t *testing.T) {
 			resp, body := r.Do(t, c.method, c.path, c.kind, c.encoding, c.body)
@@ -141,6 +146,7 @@ func TestMalformedRequests(t *testing.T) {
 			r.RequireServing(t)
 		})
 	}
+
 	resp, _ := r.Do(t, http.MethodPost, T, P, "", nil)
 	require.Equal(t, 200, resp.StatusCode, "an empty request is valid")
 }

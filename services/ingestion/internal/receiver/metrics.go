@@ -34,6 +34,7 @@ func newMetrics(m metric.Meter) (*requestMetrics, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create request metrics: %w", err)
 	}
+
 	all := &requestMetrics{duration: duration}
 	for t := range all.attrs {
 		for signal := range all.attrs[t] {

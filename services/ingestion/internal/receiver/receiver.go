@@ -107,6 +107,7 @@ func (rcv *Receiver) Serve(ctx context.Context, grpcListener, httpListener net.L
 	})
 	<-ctx.Done()
 	rcv.Drain()
+
 	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	if httpServer.Shutdown(drainCtx) != nil {

@@ -48,12 +48,14 @@ type sender struct {
 // begin authenticates and admits the request. The caller must call end, even on rejection.
 func (req *exportRequest) begin(ctx context.Context, authorization string) *rejection {
 	defer func() { req.target.counts.addRequest(req.tenant) }()
+
 	claimed := req.tenant
 	req.tenant = "" // unknown until authenticated
 	name, err := req.rcv.deps.Auth.AuthorizeSender(ctx, authorization, claimed)
 	if err != nil {
 		return authRejection(err)
 	}
+
 	req.tenant = cmp.Or(name, tenant.Default)
 	var v admission.Verdict
 	req.ticket, v = req.rcv.deps.Admission.Begin(req.rcv.deps.Now(), req.tenant, req.target.signal)
@@ -110,6 +112,7 @@ func (req *exportRequest) reject(rej *rejection, items int) *rejection {
 	} else {
 		req.rcv.unrouted.addRejected(req.tenant, rej.reason, items)
 	}
+
 	switch reason := reasonOf(rej.reason); {
 	case rej.counted, req.tenant == "":
 	case req.ticket.Tenant() == "": // not admitted, or already ended
@@ -128,6 +131,7 @@ func fingerprint(authorization string) string {
 	if authorization == "" {
 		return ""
 	}
+
 	sum := sha256.Sum256([]byte(authorization))
 	return hex.EncodeToString(sum[:4])
 }
@@ -151,14 +155,17 @@ func (req *exportRequest) readAll(op string, src io.Reader, length int64) (*buff
 	if rej := req.reserve(reserved); rej != nil {
 		return nil, rej
 	}
+
 	for b := req.rcv.deps.Buffers.Get(int(reserved)); ; {
 		if int64(len(b.Bytes)) == reserved {
 			if rej := req.reserve(reserved); rej != nil {
 				return b, rej
 			}
+
 			b = b.Grow(int(reserved))
 			reserved *= 2
 		}
+
 		n, err := src.Read(b.Bytes[len(b.Bytes):reserved])
 		b.Bytes = b.Bytes[:len(b.Bytes)+n]
 		switch {
@@ -181,6 +188,7 @@ func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer.B
 	if rej := req.reserve(size); rej != nil {
 		return nil, nil, rej
 	}
+
 	out := req.rcv.deps.Buffers.Get(len(body.Bytes))
 	b, marks, err := f.transcode(out.Bytes, signal, body.Bytes, req.rcv.cfg.MaxBytes)
 	switch {
@@ -189,6 +197,7 @@ func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer.B
 	case err != nil:
 		return out, nil, rejectf(malformed, "%v", err)
 	}
+
 	out.Bytes = b
 	return out, marks, req.reserve(max(int64(cap(b))-size, 0))
 }

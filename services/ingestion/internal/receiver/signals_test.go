@@ -51,9 +51,11 @@ func TestAllSignalsAndEncodings(t *testing.T) {
 			if encoding != "" {
 				body = ingesttest.Compress(t, encoding, body)
 			}
+
 			resp, text := r.Do(t, http.MethodPost, c.path, typeJSON, encoding, body)
 			require.Equal(t, http.StatusOK, resp.StatusCode, text)
 			require.Equal(t, "{}", text)
+
 			b := <-sink.Got
 			require.Equal(t, c.signal, b.Signal)
 			require.Equal(t, 1, b.Items)
@@ -82,6 +84,7 @@ func TestSizeLimitIsExact(t *testing.T) {
 	require.NoError(t, err)
 	_, err = r.Export(t, filled(r.cfg.MaxBytes+1))
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+
 	for size, code := range map[int]int{r.cfg.MaxBytes: 200, r.cfg.MaxBytes + 1: 413} {
 		for encoding, compress := range map[string]func(testing.TB, []byte) []byte{"": func(_ testing.TB, b []byte) []byte { return b }, "gzip": ingesttest.Gzip} {
 			resp, text := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, encoding, compress(t, filled(size)))

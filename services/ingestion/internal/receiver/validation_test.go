@@ -97,6 +97,7 @@ func TestMalformedRequestsOfAllSignals(t *testing.T) {
 			js, err = protojson.Marshal(m)
 			require.NoError(t, err)
 		}
+
 		large := make([]byte, r.cfg.MaxBytes+1)
 		for _, c := range []struct {
 			name, kind string
@@ -119,6 +120,7 @@ func TestMalformedRequestsOfAllSignals(t *testing.T) {
 					code, text := w.Send(t, ingesttest.ExportMethods[signal], "", ingesttest.Frame(0, c.body))
 					require.Equal(t, c.grpc, code, text)
 				}
+
 				for encoding, body := range map[string][]byte{"": c.body, "gzip": ingesttest.Gzip(t, c.body)} {
 					resp, text := r.Do(t, http.MethodPost, "/v1/"+signal.String(), c.kind, encoding, body)
 					require.Equal(t, c.http, resp.StatusCode, text)

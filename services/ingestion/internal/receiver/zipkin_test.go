@@ -32,6 +32,7 @@ func TestZipkinIsConvertedToOTLP(t *testing.T) {
 		resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON+"; charset=utf-8", encoding, b)
 		require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
 		require.Empty(t, text)
+
 		got := <-sink.Got
 		require.Equal(t, 2, got.Items)
 		var m collectorv1.ExportTraceServiceRequest
@@ -41,6 +42,7 @@ func TestZipkinIsConvertedToOTLP(t *testing.T) {
 		require.Equal(t, "out of stock", span.GetStatus().GetMessage())
 		require.EqualValues(t, 1431000, span.GetEndTimeUnixNano()-span.GetStartTimeUnixNano())
 	}
+
 	resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(`[]`))
 	require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
 	require.Zero(t, r.deps.Admission.InFlightBytes())
@@ -64,6 +66,7 @@ func TestMalformedZipkinRequests(t *testing.T) {
 	large := `[{"traceId":"1","id":"1","name":"` + strings.Repeat("x", r.cfg.MaxBytes) + `"}]`
 	grows := `[` + strings.Repeat(`{},`, r.cfg.MaxBytes/8) + `{}]`
 	require.Less(t, len(grows), r.cfg.MaxBytes)
+
 	for _, c := range []struct {
 		name, method, kind, encoding, body string
 		http                               int

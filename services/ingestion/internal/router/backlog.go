@@ -30,6 +30,7 @@ func (r *Router) ReportBacklogs(ctx context.Context, to AnomalyClient) error {
 				report.Backlogs = append(report.Backlogs, b)
 			}
 		}
+
 		callCtx, cancel := context.WithTimeout(ctx, backlogTimeout)
 		if _, err := to.ReportBacklog(callCtx, report); err != nil {
 			r.opts.Log.Debug("failed to report the backlog", "error", err) // the next report replaces it
@@ -46,6 +47,7 @@ func (l *ledger) backlog(accepted uint64) *anomalyv1.Backlog {
 	if l.done >= accepted {
 		return nil
 	}
+
 	b := &anomalyv1.Backlog{}
 	if n := len(l.pending); n > 0 {
 		b.ReceiveTime = timestamppb.New(l.pending[0].at)

@@ -42,8 +42,10 @@ func (bt *batcher) push(ctx context.Context, b handoff.Batch) error {
 // buffered when ctx is canceled remain unacknowledged.
 func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 	defer close(bt.done)
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for mode := Due; ; {
 		batches, wait := bt.buffer.Next(bt.route.stream.opts.Now(), mode)
 		if batches != nil {
@@ -56,6 +58,7 @@ func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
 		if wait > 0 {
 			timer.Reset(wait)
 		}
+
 		select {
 		case b := <-bt.in:
 			bt.buffer.Add(b, bt.route.stream.opts.Now())
@@ -80,6 +83,7 @@ func (bt *batcher) flush(ctx context.Context, batches []handoff.Batch) bool {
 			return false
 		}
 		bt.route.stream.opts.Log.Error("batches rejected permanently", "destination", bt.route.Name, "position", part[0].Position, "batches", len(part), "error", err)
+
 		for _, b := range part {
 			b.Done()
 		}

@@ -69,10 +69,12 @@ func (buf *batchBuffer) Next(now time.Time, mode batchMode) (batches []handoff.B
 	if len(buf.open) == 0 {
 		return nil, 0
 	}
+
 	oldest := buf.open[0]
 	if mode == Due && buf.bytes <= buf.limits.Bytes && oldest.due.After(now) {
 		return nil, oldest.due.Sub(now)
 	}
+
 	buf.open = slices.Delete(buf.open, 0, 1)
 	for _, b := range oldest.batches {
 		buf.bytes -= len(b.Payload)

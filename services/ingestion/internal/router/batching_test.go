@@ -26,6 +26,7 @@ func TestBufferInvariants(t *testing.T) {
 					require.LessOrEqual(t, wait, limits.Window)
 					return
 				}
+
 				for _, b := range batches {
 					require.Equal(t, batches[0].Tenant, b.Tenant)
 					require.Contains(t, pending, b.Position)
@@ -52,6 +53,7 @@ func TestBufferInvariants(t *testing.T) {
 			"wait": func(t *rapid.T) {
 				now = now.Add(time.Duration(rapid.IntRange(1, 12).Draw(t, "seconds")) * time.Second)
 				take(t, Due)
+
 				for _, b := range pending {
 					require.Less(t, now.Sub(b.ReceiveTime), limits.Window)
 				}

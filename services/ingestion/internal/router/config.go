@@ -75,6 +75,7 @@ func (o *Options) parse(text []byte) (*config, error) {
 	if cfg == nil {
 		return nil, err
 	}
+
 	for i, dest := range cfg.Destinations {
 		if dest.MaxBacklogBytes > o.backlogLimit() {
 			err = errors.Join(err, fmt.Errorf("destinations[%d].max_backlog_bytes must be at most %d to stay below the load shedding threshold, got %d",
@@ -103,10 +104,12 @@ func parseConfig(text []byte, lookup lookupFunc) (*config, error) {
 		if dest.MaxBacklogBytes < 0 {
 			errs = append(errs, fmt.Errorf("%s.max_backlog_bytes must not be negative, got %d", path, dest.MaxBacklogBytes))
 		}
+
 		errs = append(errs, dest.Split.validate(path+".split")...)
 		if err := dest.exportConfig(otlp.SignalTraces).Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", path, err))
 		}
+
 		cfg.names = append(cfg.names, dest.Name)
 	}
 	var err error
@@ -137,11 +140,13 @@ func (cfg *config) compile(signal otlp.Signal) (*pipelineVersion, error) {
 	if !cfg.hasPipelines[signal] {
 		return e, nil
 	}
+
 	for _, dest := range append([]string{pipeline.DefaultDestination}, cfg.names...) {
 		set, err := pipeline.Load(cfg.pipelinesYAML, cfg.names, cfg.lookup)
 		if err != nil {
 			return nil, err
 		}
+
 		e.sets[dest] = set
 	}
 	return e, nil
@@ -164,6 +169,7 @@ func (cfg *config) masks(signal otlp.Signal) bool {
 		if p.Signal != signal.String() {
 			continue
 		}
+
 		for _, stage := range p.Stages {
 			if stage["mask"] != nil || stage["transform"]["hash"] != nil {
 				return true

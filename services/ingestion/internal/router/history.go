@@ -81,11 +81,13 @@ func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, look
 		file.Versions = append(file.Versions, savedVersion{From: last + 1, Unknown: true})
 		h.write(file)
 	}
+
 	for i, saved := range file.Versions {
 		end := last
 		if i+1 < len(file.Versions) {
 			end = file.Versions[i+1].From - 1
 		}
+
 		r := &config{pipelinesYAML: []byte(saved.Pipelines), names: saved.Destinations, lookup: lookup}
 		r.hasPipelines[signal] = saved.Enabled
 		e, compileErr := r.compile(signal)
@@ -95,6 +97,7 @@ func (h *versionHistory) restore(released, last uint64, signal otlp.Signal, look
 			err = compileErr
 			h.lost = &lostVersions{from: saved.From}
 		}
+
 		switch {
 		case h.lost != nil:
 			h.lost.masks = h.lost.masks || r.masks(signal)
@@ -115,6 +118,7 @@ func (h *versionHistory) save() {
 	if h.file == "" {
 		return
 	}
+
 	file := historyFile{WALID: h.walID}
 	for _, e := range h.versions {
 		file.Versions = append(file.Versions, savedVersion{
@@ -135,6 +139,7 @@ func (h *versionHistory) write(file historyFile) {
 func (h *versionHistory) at(position uint64) *pipelineVersion {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.reached = max(h.reached, position)
 	for _, e := range slices.Backward(h.versions) {
 		if e.from <= position {
@@ -167,6 +172,7 @@ func (h *versionHistory) sets() map[string]*pipeline.Set {
 func (h *versionHistory) add(e *pipelineVersion, released uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	switch {
 	case h.lost != nil:
 		e.from = h.lost.from
@@ -174,6 +180,7 @@ func (h *versionHistory) add(e *pipelineVersion, released uint64) {
 	case len(h.versions) > 0:
 		e.from = h.reached + 1
 	}
+
 	h.versions = append(h.versions, e)
 	for len(h.versions) > 1 && (h.versions[1].from <= released+1 || len(h.versions) > maxVersions) {
 		h.versions = h.versions[1:]
@@ -188,6 +195,7 @@ func (h *versionHistory) split(batches []handoff.Batch) (parts [][]handoff.Batch
 		for n < len(batches) && h.at(batches[n].Position) == e {
 			n++
 		}
+
 		parts, batches = append(parts, batches[:n]), batches[n:]
 	}
 	return parts

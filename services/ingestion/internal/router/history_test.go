@@ -13,6 +13,7 @@ func TestPositionKeepsItsVersion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := &versionHistory{}
 		p.add(&pipelineVersion{}, 0)
+
 		versions := map[uint64]*pipelineVersion{}
 		readers := make([]uint64, 3) // last position of each reader
 		changes, reached := 0, uint64(0)
@@ -27,6 +28,7 @@ func TestPositionKeepsItsVersion(t *testing.T) {
 				if readers[reader] > reached {
 					require.Same(t, p.newest(), got, "new positions use the newest version")
 				}
+
 				versions[readers[reader]], reached = got, max(reached, readers[reader])
 			},
 			"change": func(t *rapid.T) {
@@ -56,6 +58,7 @@ func TestSplitAtVersionBoundary(t *testing.T) {
 	p.add(&pipelineVersion{}, 0)
 	p.at(4)
 	p.add(&pipelineVersion{}, 0)
+
 	all := make([]handoff.Batch, 4)
 	for i := range all {
 		all[i].Position = uint64(2*i + 1)

@@ -85,6 +85,7 @@ func (l *ledger) find(position uint64) *pendingBatch {
 func (l *ledger) Release(position uint64) error {
 	l.releaseMu.Lock()
 	defer l.releaseMu.Unlock()
+
 	err := l.Cursor.Release(position)
 	l.countReleased()
 	return err
@@ -123,6 +124,7 @@ func (l *ledger) countReleased() {
 	if n > 0 {
 		last = l.pending[n-1].at
 	}
+
 	l.pending = append(l.pending[:0], l.pending[n:]...)
 	l.mu.Unlock()
 	if n > 0 && l.onRelease != nil {
@@ -135,6 +137,7 @@ func (l *ledger) count(total uint64, f pipeline.ItemCounts) {
 	if total <= l.done {
 		return
 	}
+
 	items := total - l.done
 	if f.Items() > items { // inconsistent counts
 		f = pipeline.ItemCounts{}
@@ -157,6 +160,7 @@ func (l *ledger) fillStatus(d *ingestionv1.Destination, rejected uint64) {
 	checkpoint := l.checkpoint()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.delivered = max(l.delivered, l.counts.Routed-min(l.counts.Routed, rejected))
 	d.Done, d.DoneBefore, d.Delivered = l.done, l.doneAtStart, l.delivered
 	d.BacklogItems, d.BacklogBytes = checkpoint.ReleasedTotal+checkpoint.Weight-min(l.done, checkpoint.ReleasedTotal+checkpoint.Weight), uint64(checkpoint.Bytes)

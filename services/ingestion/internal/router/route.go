@@ -48,12 +48,14 @@ func (s *Stream) newRoute(dest destination, window time.Duration) (_ *Route, err
 	if rt.maxBacklogBytes == 0 {
 		rt.maxBacklogBytes = min(s.opts.WALBytes/2, s.opts.backlogLimit())
 	}
+
 	rt.exporter, err = export.New(dest.exportConfig(s.Signal), export.Deps{Now: opts.Now, Rand: opts.Rand, Log: opts.Log, LookupEnv: opts.LookupEnv, OnFault: func(f export.Fault) {
 		s.opts.Faults.Report(opts.Now(), fault.Finding{Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Items: f.Items, Text: f.Message})
 	}})
 	if err != nil {
 		return nil, err
 	}
+
 	rt.reader = s.queue.NewReader()
 	rt.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{Sender: s.senderID(), Signal: queue.ProtoSignal(s.Signal), Consumer: rt, Logger: opts.Log, Source: rt.reader})
 	return rt, err
@@ -70,6 +72,7 @@ func (rt *Route) attach(prev *Route) {
 		rt.sentItems.Store(prev.sentItems.Load())
 		rt.sentBytes.Store(prev.sentBytes.Load())
 	}
+
 	rt.runner = &pipelineRunner{signal: s.Signal, history: &s.history, destination: rt.Name, bounds: rt.config.Split.bounds(), ledger: rt.ledger, now: now}
 	if rt.window > 0 {
 		rt.batcher = newBatcher(rt)
@@ -110,16 +113,19 @@ func (c countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
 func (rt *Route) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	exportCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()
+
 		_ = rt.exporter.Run(exportCtx) // returns when exportCtx is canceled
 	})
 	if rt.batcher != nil {
 		wg.Go(func() { rt.batcher.run(exportCtx, ctx.Done()) })
 	}
+
 	err := rt.dispatcher.Run(ctx)
 	stop()
 	wg.Wait()
@@ -132,6 +138,7 @@ func (rt *Route) trimBacklog() {
 	if prev.Bytes <= rt.maxBacklogBytes {
 		return
 	}
+
 	position := rt.stream.wal.PositionWithin(rt.maxBacklogBytes)
 	rt.reader.SkipTo(position)
 	items, err := rt.ledger.skip(position)

@@ -60,6 +60,7 @@ func (r *Router) Open(queues [3]*queue.Queue, consumers [3]handoff.Consumer) err
 		if err != nil {
 			return fmt.Errorf("route %s: %w", otlp.Signal(i), err)
 		}
+
 		r.streams = append(r.streams, st)
 	}
 	if r.initial == nil {
@@ -81,6 +82,7 @@ func (r *Router) Load(text []byte) error {
 		r.initial = cfg
 		return nil
 	}
+
 	select {
 	case r.changed <- struct{}{}:
 	default:
@@ -125,6 +127,7 @@ func (r *Router) Run(ctx context.Context) error {
 	group.Go(func() error {
 		for {
 			r.startRoutes(ctx)
+
 			select {
 			case <-r.changed:
 			case err := <-r.failed:
@@ -138,6 +141,7 @@ func (r *Router) Run(ctx context.Context) error {
 	r.startRoutes(ctx) // a route added just now releases its exporter only by running
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, st := range r.streams {
 		stopRoutes(st.Routes())
 	}
@@ -148,6 +152,7 @@ func (r *Router) Run(ctx context.Context) error {
 func (r *Router) startRoutes(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, st := range r.streams {
 		for _, rt := range st.Routes() {
 			if rt.stop == nil {

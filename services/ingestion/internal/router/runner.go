@@ -40,12 +40,15 @@ func (p *pipelineRunner) push(ctx context.Context, batches []handoff.Batch, cons
 			}
 			return handoff.Permanent(fmt.Errorf("run pipelines on batch %d: %w", last, err))
 		}
+
 		p.position = last
 	}
+
 	for len(p.pending) > 0 {
 		if err := consumer.Push(ctx, p.pending[0]); err != nil {
 			return err
 		}
+
 		p.pending[0] = handoff.Batch{} // release the payload
 		p.pending = p.pending[1:]
 	}
@@ -66,29 +69,35 @@ func (p *pipelineRunner) process(batches []handoff.Batch) error {
 		if err := merge(batches, &in); err != nil {
 			return err
 		}
+
 		done = func() {
 			for _, b := range batches {
 				b.Done()
 			}
 		}
 	}
+
 	set := p.pipelinesAt(b.Position)
 	if set == nil { // the batch predates the destination, whose initial checkpoint was not persisted
 		for _, b := range batches {
 			p.ledger.record(b.Position, pipeline.ItemCounts{RoutedElsewhere: uint64(b.Items)})
 		}
+
 		p.pending = p.pending[:0]
 		done()
 		return nil
 	}
+
 	start := p.now()
 	in.Elapsed = func() time.Duration { return p.now().Sub(start) }
 	if err := set.Run(in, &p.out); err != nil {
 		return err
 	}
+
 	for i, b := range batches {
 		p.ledger.record(b.Position, p.out.Counts[i])
 	}
+
 	parts, err := p.split()
 	if err != nil {
 		return err
@@ -104,6 +113,7 @@ func (p *pipelineRunner) process(batches []handoff.Batch) error {
 			b.Checksum = 0
 		}
 	}
+
 	for _, part := range parts {
 		b.Payload = part.Bytes
 		b.Items = part.Items
@@ -128,6 +138,7 @@ func merge(batches []handoff.Batch, in *pipeline.Input) (err error) {
 		payloads[i], in.Requests[i] = b.Payload, b.Items
 		in.Items += b.Items
 	}
+
 	in.Payload, err = otlp.Join(in.Signal, payloads...)
 	return err
 }
@@ -141,10 +152,12 @@ func (p *pipelineRunner) split() (parts []otlp.Part, err error) {
 			parts = append(parts, otlp.Part{Bytes: part.Payload, Items: part.Items})
 			continue
 		}
+
 		chunks, err := otlp.Split(p.signal, part.Payload, p.bounds)
 		if err != nil {
 			return nil, err
 		}
+
 		parts = append(parts, chunks...)
 	}
 	return parts, nil

@@ -81,6 +81,7 @@ func (s *simulation) push(t *rapid.T) {
 		if len(s.current) == 0 {
 			return true
 		}
+
 		last := s.current[len(s.current)-1]
 		return n > len(s.current) && s.runner.position != last.Position
 	}
@@ -89,6 +90,7 @@ func (s *simulation) push(t *rapid.T) {
 		if s.at == uint64(len(s.batches)) {
 			break
 		}
+
 		b := s.batches[s.at]
 		s.at++
 		s.tracker.Begin(b.Position)
@@ -103,6 +105,7 @@ func (s *simulation) push(t *rapid.T) {
 	if len(s.current) == 0 {
 		return
 	}
+
 	err := s.runner.push(context.Background(), s.current, s)
 	if handoff.IsPermanent(err) {
 		for _, b := range s.current {
@@ -129,6 +132,7 @@ func (s *simulation) skip(t *rapid.T, position uint64) {
 	if position > s.at {
 		s.at = position
 	}
+
 	s.skipped = true
 }
 
@@ -159,6 +163,7 @@ func TestLedgerConservesItems(t *testing.T) {
 		change := func(p *versionHistory, to string) {
 			set, err := pipeline.Load([]byte(text()), []string{"mirror"}, nil)
 			require.NoError(t, err)
+
 			sets = append(sets, set)
 			p.add(&pipelineVersion{sets: map[string]*pipeline.Set{to: set}}, j.released)
 		}
@@ -169,6 +174,7 @@ func TestLedgerConservesItems(t *testing.T) {
 			bounds: otlp.Limits{Items: rapid.IntRange(0, 3).Draw(t, "max items")}, ledger: j.ledger, now: func() time.Time { return time.Time{} },
 		}
 		change(j.runner.history, to)
+
 		final := false
 		snapshot := func() *ingestionv1.Destination {
 			d := &ingestionv1.Destination{}
@@ -200,16 +206,20 @@ func TestLedgerConservesItems(t *testing.T) {
 			},
 			"": func(t *rapid.T) { ingesttest.RequireConserved(t, snapshot(), j.total(uint64(len(j.batches)))) },
 		})
+
 		for j.outcome = nil; len(j.current) > 0 || j.at < uint64(len(j.batches)); {
 			j.push(t)
 		}
+
 		for len(j.pending) > 0 {
 			j.finish(0)
 		}
 		require.NoError(t, j.ledger.Release(j.tracker.Position()))
+
 		d := snapshot()
 		ingesttest.RequireConserved(t, d, j.total(uint64(len(j.batches))))
 		require.Zero(t, d.GetBacklogItems())
+
 		received := uint64(0)
 		for _, set := range sets {
 			_, edges := set.Graph()
@@ -234,6 +244,7 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 		a.begin(j.batches[i])
 		a.record(i+1, pipeline.ItemCounts{Routed: 10})
 	}
+
 	snapshot := func(rejected uint64) [3]uint64 {
 		d := &ingestionv1.Destination{}
 		a.fillStatus(d, rejected)
@@ -250,6 +261,7 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
 	history := &versionHistory{}
 	history.add(&pipelineVersion{}, 0)
+
 	l := newLedger(nil, func() wal.CheckpointStats { return wal.CheckpointStats{} })
 	p := &pipelineRunner{signal: otlp.SignalLogs, history: history, destination: "mirror", ledger: l, now: time.Now}
 	done := 0
@@ -261,6 +273,7 @@ func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
 	}
 	require.NoError(t, p.push(t.Context(), all, nil), "nothing is pushed")
 	require.Equal(t, 2, done)
+
 	for _, b := range all {
 		require.Equal(t, pipeline.ItemCounts{RoutedElsewhere: 1}, l.find(b.Position).counts)
 	}

@@ -73,6 +73,7 @@ func (s *Stream) Status() *ingestionv1.Destination {
 			if !m.Changed.IsZero() {
 				e.ChangedTime = timestamppb.New(m.Changed)
 			}
+
 			d.Endpoints = append(d.Endpoints, e)
 		}
 	}

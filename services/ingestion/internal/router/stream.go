@@ -51,6 +51,7 @@ func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Con
 	if client, ok := to.(remoteConsumer); ok {
 		client.OnFault(st.reportRemoteFault)
 	}
+
 	st.runner = &pipelineRunner{signal: signal, history: &st.history, destination: pipeline.DefaultDestination, ledger: st.ledger, now: opts.Now}
 	st.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{
 		Sender: st.senderID(), Signal: queue.ProtoSignal(signal), Source: q.PrimaryReader(st.ledger),
@@ -75,6 +76,7 @@ func (s *Stream) Push(ctx context.Context, b handoff.Batch) error {
 	} else {
 		err = s.runner.push(ctx, []handoff.Batch{b}, s.consumer)
 	}
+
 	switch {
 	case err == nil:
 		sent := s.sent.Get(b.Tenant)
@@ -107,6 +109,7 @@ func (s *Stream) TenantLedger(name string) *ingestionv1.SignalLedger {
 	if slices.Equal(s.queue.Tenants(), []string{name}) {
 		return l // also accounts for corrupt records, whose tenant is unknown
 	}
+
 	c := s.queue.Counts(name)
 	l.Accepted = c.Accepted
 	l.Done = c.Done

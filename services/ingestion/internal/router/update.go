@@ -26,6 +26,7 @@ func (r *Router) apply(cfg *config) (err error) {
 			}
 		}
 	}()
+
 	for _, st := range r.streams {
 		u := &update{Stream: st}
 		updates = append(updates, u)
@@ -38,9 +39,11 @@ func (r *Router) apply(cfg *config) (err error) {
 		obsolete = append(obsolete, u.obsoleteRoutes()...)
 	}
 	stopRoutes(obsolete)
+
 	for _, u := range updates {
 		u.commit()
 	}
+
 	select {
 	case <-r.loaded:
 	default:
@@ -60,6 +63,7 @@ func (u *update) prepare(cfg *config) (err error) {
 			return err
 		}
 	}
+
 	for _, dest := range cfg.destinationsFor(u.Signal) {
 		window := u.version.sets[dest.Name].Window(u.Signal, dest.Name)
 		rt := u.route(dest.Name)
@@ -68,6 +72,7 @@ func (u *update) prepare(cfg *config) (err error) {
 				return fmt.Errorf("destination %s: %w", dest.Name, err)
 			}
 		}
+
 		u.next = append(u.next, rt)
 		if rt.checkpoint != nil {
 			continue
@@ -141,6 +146,7 @@ func (u *update) commit() {
 	if u.version != u.history.newest() {
 		u.history.add(u.version, u.minCheckpoint())
 	}
+
 	for _, rt := range u.next {
 		if slices.Contains(before, rt) {
 			continue
@@ -187,11 +193,13 @@ func (u *update) rollback() error {
 	var errs []error
 	canceledCtx, cancel := context.WithCancel(context.Background())
 	cancel()
+
 	for _, rt := range u.next {
 		if !slices.Contains(u.Stream.Routes(), rt) {
 			errs = append(errs, rt.exporter.Run(canceledCtx))
 		}
 	}
+
 	for _, name := range u.created {
 		errs = append(errs, u.wal.DeleteCheckpoint(name))
 	}

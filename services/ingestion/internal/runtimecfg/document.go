@@ -52,6 +52,7 @@ func openDocument(name, setting string, deps Deps) (*document, error) {
 	if name == "" || deps.Documents == nil {
 		return nil, fmt.Errorf("%s: %q requires a document name and a connection to the sampling service", setting, documentPrefix+name)
 	}
+
 	d := &document{name: name, file: filepath.Join(deps.Dir, setting+".document"), client: deps.Documents, log: deps.Log}
 	text, err := os.ReadFile(d.file)
 	cached := &samplingv1.Document{}
@@ -68,6 +69,7 @@ func (d *document) String() string { return documentPrefix + d.name }
 func (d *document) read() (text []byte, version string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.lastRead = d.latest
 	switch {
 	case d.latest == nil:
@@ -101,10 +103,12 @@ func (d *document) run(ctx context.Context) error {
 func (d *document) watch(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	changes, err := d.client.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: d.name})
 	if err != nil {
 		return err
 	}
+
 	for {
 		change, err := changes.Recv()
 		if err != nil {

@@ -104,6 +104,7 @@ func (s *Setting) Run(ctx context.Context) error {
 	if d, ok := s.source.(*document); ok {
 		group.Go(func() error { return d.run(ctx) })
 	}
+
 	for range ctxtime.Ticks(ctx, pollInterval) {
 		s.publish(s.poll())
 	}
@@ -151,6 +152,7 @@ func (s *Setting) poll() error {
 func (s *Setting) publish(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now, prev := timestamppb.New(s.deps.Now()), s.state
 	next := &ingestionv1.RuntimeConfig{Name: s.name, Source: s.source.String(), Version: s.version, ActivateTime: now}
 	if s.active == nil || prev.GetVersion() == next.GetVersion() {
@@ -167,6 +169,7 @@ func (s *Setting) publish(err error) {
 			s.deps.Log.Warn("failed to reload configuration", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion(), "error", next.GetError())
 		}
 	}
+
 	s.state = next
 }
 

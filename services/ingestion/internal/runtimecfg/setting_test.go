@@ -34,6 +34,7 @@ func TestPartialWriteIsNotApplied(t *testing.T) {
 		used = append(used, string(text))
 		return nil
 	}}
+
 	for range 6 {
 		require.NoError(t, s.poll())
 	}
@@ -49,6 +50,7 @@ func TestRejectedContentIsRetried(t *testing.T) {
 		}
 		return nil
 	}}
+
 	for range all - 1 {
 		require.ErrorContains(t, s.poll(), "no such file")
 	}
@@ -76,6 +78,7 @@ func TestAppliedVersionIsCachedDespiteNewerVersion(t *testing.T) {
 		return nil
 	}}
 	require.NoError(t, s.poll())
+
 	data, err := os.ReadFile(d.file)
 	require.NoError(t, err)
 	var cached samplingv1.Document

@@ -29,6 +29,7 @@ func explain(b *Batch) map[int][]rejection {
 	if b.Request.Rejected == 0 {
 		return nil
 	}
+
 	all := map[int][]rejection{}
 	for i, s := range b.Request.Sources() {
 		switch {
@@ -58,6 +59,7 @@ func (r *row) recordRejection(now time.Time, f rejection) fault.Finding {
 	if f.path == "" {
 		return r.finding(fault.Validation, uint64(f.items), fmt.Sprintf("%d invalid items (reason: %s)", f.items, f.reason))
 	}
+
 	r.sample = &ingestionv1.RejectedItem{Time: timestamppb.New(now), Reason: f.reason, Path: f.path, Text: f.text, Item: f.item}
 	return r.finding(fault.Validation, uint64(f.items), f.path+": "+f.text)
 }

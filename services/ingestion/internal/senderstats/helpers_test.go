@@ -50,6 +50,7 @@ func sequenced(first, count int64) *tracev1.ResourceSpans {
 	for i := range spans {
 		spans[i] = span(start)
 	}
+
 	spans[0].Attributes = []*commonv1.KeyValue{
 		stringAttr("triflow.sequence.stream", stream), intAttr("triflow.sequence.first", first), intAttr("triflow.sequence.count", count),
 	}
@@ -59,6 +60,7 @@ func sequenced(first, count int64) *tracev1.ResourceSpans {
 func request(t require.TestingT, sources ...*tracev1.ResourceSpans) *otlp.Request {
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: sources})
 	require.NoError(t, err)
+
 	r := &otlp.Request{}
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
 	return r

@@ -31,6 +31,7 @@ func bucket(lag uint64) int {
 	case lag >= maxLag:
 		return buckets - 1
 	}
+
 	octave := bits.Len64(lag) - 1
 	return (octave-minExponent)<<subBucketBits + int(lag>>(octave-subBucketBits)&(1<<subBucketBits-1))
 }
@@ -40,6 +41,7 @@ func midpoint(i int) time.Duration {
 	if i == buckets-1 {
 		return maxLag
 	}
+
 	width := uint64(1) << (minExponent + i>>subBucketBits - subBucketBits)
 	low := uint64(1<<subBucketBits+i&(1<<subBucketBits-1)) * width
 	return time.Duration(low + width/2)
@@ -72,6 +74,7 @@ func (h *histogram) quantile(q float64) (time.Duration, bool) {
 		if n > 0 && uint64(n) >= rank {
 			return midpoint(i), true
 		}
+
 		rank -= min(rank, uint64(n))
 	}
 	return 0, false
@@ -83,6 +86,7 @@ func (h *histogram) proto() *ingestionv1.Lag {
 	if !known {
 		return nil
 	}
+
 	p99, _ := h.quantile(0.99)
 	return &ingestionv1.Lag{P50: durationpb.New(p50), P99: durationpb.New(p99), Items: h.items()}
 }

@@ -23,14 +23,17 @@ func TestQuantileErrorBound(t *testing.T) {
 		lags := rapid.SliceOfN(rapid.Uint64Range(minLag, maxLag-1), 1, 200).Draw(t, "lags")
 		q := rapid.Float64Range(0.01, 1).Draw(t, "q")
 		var h histogram
+
 		for _, lag := range lags {
 			h.add(bucket(lag), 1)
 		}
 		slices.Sort(lags)
+
 		at := 0
 		for float64(at+1) < q*float64(len(lags)) {
 			at++
 		}
+
 		got, known := h.quantile(q)
 		require.True(t, known)
 		require.InEpsilon(t, float64(lags[at]), float64(got), 1./16)

@@ -61,13 +61,16 @@ type snapshots struct {
 func (t *Tracker) List(now time.Time, q Query) (page []*ingestionv1.Sender, next string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	rows, list, at, err := t.selectRows(&q)
 	if err != nil {
 		return nil, "", err
 	}
+
 	for _, r := range rows[at:min(at+q.Limit, len(rows))] {
 		page = append(page, r.proto(now, t.delivery[r.signal]))
 	}
+
 	at += len(page)
 	if at == len(rows) {
 		return page, "", nil

@@ -19,6 +19,7 @@ func TestListFilters(t *testing.T) {
 	b.Record(start, in)
 	in.Tenant = "acme"
 	b.Record(start, in)
+
 	for name, test := range map[string]struct {
 		query senderstats.Query
 		want  int
@@ -50,15 +51,18 @@ func TestPaginationIsStable(t *testing.T) {
 			send(i, start)
 			want = append([]string{label(i)}, want...)
 		}
+
 		q := senderstats.Query{Limit: rapid.IntRange(1, n+1).Draw(t, "limit")}
 		var got []string
 		for {
 			page, next, err := b.List(start, q)
 			require.NoError(t, err)
+
 			got = append(got, services(page)...)
 			if q.Cursor = next; next == "" {
 				break
 			}
+
 			for range rapid.IntRange(0, 5).Draw(t, "sends") {
 				send(rapid.IntRange(0, 2*n).Draw(t, "service"), start)
 			}
@@ -72,14 +76,17 @@ func TestInvalidCursor(t *testing.T) {
 	b.Record(start, batch(t, []*tracev1.ResourceSpans{resourceSpans("a", span(start)), resourceSpans("b", span(start))}...))
 	_, old, err := b.List(start, senderstats.Query{Limit: 1})
 	require.NoError(t, err)
+
 	for range 15 {
 		_, _, err = b.List(start, senderstats.Query{Limit: 1})
 		require.NoError(t, err)
 	}
+
 	_, _, err = b.List(start, senderstats.Query{Limit: 1, Cursor: old})
 	require.NoError(t, err)
 	_, _, err = b.List(start, senderstats.Query{Limit: 1})
 	require.NoError(t, err)
+
 	for _, cursor := range []string{old, "x", "-1.0", "0.0", "99.1", "17.2", "17.-1"} {
 		_, _, err = b.List(start, senderstats.Query{Limit: 1, Cursor: cursor})
 		require.ErrorIs(t, err, senderstats.ErrCursor, cursor)
@@ -90,6 +97,7 @@ func TestTenantsAreIsolated(t *testing.T) {
 	limits := senderstats.DefaultLimits()
 	limits.Unidentified = 6
 	b := senderstats.NewTracker(limits)
+
 	for i := range 20 {
 		name := "globex"
 		if i < 2 {

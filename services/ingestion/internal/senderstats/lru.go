@@ -54,6 +54,7 @@ func (l *lru) evict() {
 	for l.tenants[e.Value.(*row).tenant].held*len(l.tenants) < len(l.known) {
 		e = e.Prev()
 	}
+
 	r := l.recent.Remove(e).(*row)
 	delete(l.known, r.key)
 	if t := l.tenants[r.tenant]; t.held > 1 {

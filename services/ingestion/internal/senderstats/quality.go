@@ -42,6 +42,7 @@ func (c *counters) quality(lags *histogram, delivery ewma) *ingestionv1.Quality 
 	if share, known := c.Completeness(); known {
 		q.Completeness = &share
 	}
+
 	q.Accuracy = complement(c.invalid+c.implausible, c.items)
 	q.Consistency = complement(c.repeated+c.contradicted, c.sequenced)
 	if median, known := lags.quantile(0.5); known && delivery.known {
@@ -56,6 +57,7 @@ func complement(part, all uint64) *float64 {
 	if all == 0 {
 		return nil
 	}
+
 	share := 1 - float64(min(part, all))/float64(all)
 	return &share
 }
@@ -147,6 +149,7 @@ func compareServiceKeys(a, b serviceKey) int {
 func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Time) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+
 	for _, r := range rows {
 		k := serviceKey{r.signal, r.tenant, r.service}
 		s := sums[k]

@@ -31,12 +31,14 @@ func TestLag(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newTracker(10)
 			var spans []*tracev1.Span
+
 			for _, lag := range test.lags {
 				spans = append(spans, span(start.Add(-lag)))
 			}
 			b.Record(start, batch(t, resourceSpans("cart", spans...)))
 			lag := onlySender(t, b, start).GetLag()
 			require.EqualValues(t, len(test.lags), lag.GetItems())
+
 			near := func(want, got time.Duration) {
 				require.InDelta(t, want, got, float64(want)/16+float64(200*time.Microsecond))
 			}

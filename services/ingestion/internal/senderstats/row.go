@@ -77,6 +77,7 @@ func newRow(key string, now time.Time, b *Batch, s *otlp.Source, service entity.
 			sdk = append(sdk, truncate.Valid(string(part), maxName))
 		}
 	}
+
 	r.sdk = strings.Join(sdk, " ")
 	return r
 }
@@ -98,6 +99,7 @@ func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
 	if s.Timestamped == 0 {
 		return 0
 	}
+
 	h, arrived := r.lags.at(now), uint64(now.UnixNano())
 	add := func(at, items uint64) {
 		if at > arrived {
@@ -105,6 +107,7 @@ func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
 			if at-arrived >= uint64(maxClockSkew) {
 				future += items
 			}
+
 			at = arrived
 		}
 		h.add(bucket(arrived-at), items)
@@ -133,6 +136,7 @@ func (r *row) countRejected(reason string, items int) {
 	if r.rejected == nil {
 		r.rejected = map[string]uint64{}
 	}
+
 	r.rejected[reason] += uint64(items)
 }
 

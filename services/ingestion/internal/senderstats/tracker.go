@@ -85,11 +85,13 @@ func (t *Tracker) Record(now time.Time, batch Batch) []fault.Finding {
 	defer t.mu.Unlock()
 	t.batches++
 	batch.Request.Resources(&t.resources)
+
 	for i := range sources {
 		s := &sources[i]
 		if s.Items == 0 {
 			continue
 		}
+
 		r := t.row(now, &batch, s, t.entities.Resolve(&t.resources, int32(i)).Service)
 		r.countBatch(t.batches)
 		r.items += uint64(s.Items)
@@ -102,15 +104,18 @@ func (t *Tracker) Record(now time.Time, batch Batch) []fault.Finding {
 			r.countRejected(batch.Rejected, s.Items-s.Rejected)
 			continue
 		}
+
 		r.accepted += uint64(s.Items - s.Rejected)
 		r.bytes += uint64(s.Bytes)
 		if n := r.recordLag(now, s); n > 0 {
 			found = append(found, r.finding(fault.Clock, n, fmt.Sprintf("%d items have timestamps up to %v in the future", n, time.Duration(s.Latest-uint64(now.UnixNano())))))
 		}
+
 		for _, mark := range s.Sequences {
 			found = t.checkSequence(found, now, r, mark)
 		}
 	}
+
 	t.resources.Bytes = nil
 	return found
 }
@@ -129,6 +134,7 @@ func (t *Tracker) checkSequence(found []fault.Finding, now time.Time, r *row, ma
 	if len(mark.Stream) != streamIDLen {
 		return found
 	}
+
 	k := streamKey{tenant: r.tenant, service: r.streamName, stream: [streamIDLen]byte(mark.Stream)}
 	f := t.streams.Observe(now, k, r, mark.First, mark.Count)
 	r.sequenced++
@@ -168,6 +174,7 @@ func (t *Tracker) RecordContradiction(tenant, service, stream string) {
 func (t *Tracker) RecordDelivery(signal handoffv1.Signal, delay time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	m := t.delivery[signal]
 	m.add(delay)
 	t.delivery[signal] = m

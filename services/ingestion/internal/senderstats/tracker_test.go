@@ -128,10 +128,12 @@ func TestRejectedItemsAreReported(t *testing.T) {
 func TestSamplesPerRequestAreBounded(t *testing.T) {
 	b := newTracker(100)
 	var sources []*tracev1.ResourceSpans
+
 	for i := range 50 {
 		sources = append(sources, resourceSpans(label(i), span(start), &tracev1.Span{TraceId: []byte("short"), SpanId: []byte("01234567")}))
 	}
 	require.Len(t, b.Record(start, batch(t, sources...)), 50)
+
 	samples := 0
 	for _, s := range senders(t, b, start) {
 		require.Len(t, s.GetRejected(), 1)
@@ -175,8 +177,10 @@ func TestItemsAreCountedOnce(t *testing.T) {
 					} else {
 						good++
 					}
+
 					r.ScopeSpans[0].Spans = append(r.ScopeSpans[0].Spans, s)
 				}
+
 				sources = append(sources, r)
 			}
 			b.Record(start, batch(t, sources...))
@@ -211,6 +215,7 @@ func TestConcurrentUse(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	for _, s := range senders(t, b, start) {
 		want := uint64(batches)
 		if s.GetService() == "shared" {
@@ -238,6 +243,7 @@ func TestKnownSenderDoesNotAllocate(t *testing.T) {
 	in := manySources(t, 100)
 	in.Request.Sources()[0].Sequences = []otlp.Sequence{{Stream: []byte(stream), First: 1, Count: 3}}
 	b.Record(start, in)
+
 	first := uint64(1)
 	require.Zero(t, testing.AllocsPerRun(50, func() {
 		first += 3
@@ -251,6 +257,7 @@ func BenchmarkRecord(b *testing.B) {
 	in := manySources(b, 1000)
 	tracker.Record(start, in)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		tracker.Record(start, in)
 	}
@@ -261,6 +268,7 @@ func BenchmarkServiceStats(b *testing.B) {
 	tracker := newTracker(5000)
 	tracker.Record(start, manySources(b, 5000))
 	b.ReportAllocs()
+
 	for b.Loop() {
 		tracker.ServiceStats(start, senderstats.Query{})
 	}

@@ -34,10 +34,12 @@ func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.key = append(t.key[:0], byte(u.Signal))
 	for _, text := range []string{u.Tenant, u.Address, u.Credential, agent} {
 		t.key = appendText(t.key, text)
 	}
+
 	r := t.unidentified.find(now, t.key)
 	if r == nil {
 		r = t.unidentified.put(&row{

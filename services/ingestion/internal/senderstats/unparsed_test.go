@@ -16,6 +16,7 @@ func TestUnidentifiedSendersDoNotEvictServices(t *testing.T) {
 	limits.Rows, limits.Unidentified = 2, 2
 	b := senderstats.NewTracker(limits)
 	b.Record(start, batch(t, resourceSpans("cart", span(start))))
+
 	for i := range 5 {
 		b.RecordUnparsed(start.Add(time.Duration(i)*time.Second), senderstats.Unparsed{
 			Signal: handoffv1.Signal_SIGNAL_TRACES, Tenant: "default", Address: fmt.Sprintf("10.0.0.%d", i), Reason: "malformed", Text: "cut off",

@@ -34,6 +34,7 @@ func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings
 	if count > 0 {
 		m.batches++
 	}
+
 	late := false
 	for n := first; n < first+count; n++ {
 		hole := m.missing[n]
@@ -47,7 +48,9 @@ func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings
 		f.Received++
 		m.received[n] = true
 		delete(m.missing, n)
+
 		late = late || hole != nil
+
 		for ; m.top < n; m.top++ {
 			if !m.received[m.top+1] {
 				m.missing[m.top+1] = &skippedNumber{at: now, batch: m.batches - 1}
@@ -57,6 +60,7 @@ func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings
 	if late {
 		f.Reordered = 1
 	}
+
 	for _, hole := range m.missing {
 		if !hole.lost && (m.batches-hole.batch >= m.limits.Batches || now.Sub(hole.at) >= m.limits.Wait) {
 			hole.lost = true
@@ -114,6 +118,7 @@ func checkInvariants(t require.TestingT, limits sequence.Limits, batches [][2]ui
 			if !received[n] {
 				fresh++
 			}
+
 			received[n] = true
 		}
 		require.LessOrEqual(t, f.Received, fresh)
@@ -142,6 +147,7 @@ func FuzzObserve(f *testing.F) {
 			if first == 0 && len(b) >= 8 {
 				first, b = binary.LittleEndian.Uint64(b), b[8:]
 			}
+
 			batches = append(batches, [2]uint64{first, count})
 		}
 		checkInvariants(t, strict(), batches)

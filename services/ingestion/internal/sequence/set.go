@@ -57,9 +57,11 @@ func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) 
 			delete(s.known, oldest.key)
 			s.totals.Add(Findings{Gap: oldest.tracker.dropAll()})
 		}
+
 		e = s.recent.PushFront(&stream[K, O]{key: key, tracker: Tracker{limits: s.newStreamLimits(now)}})
 		s.known[key] = e
 	}
+
 	st := e.Value.(*stream[K, O])
 	st.owner = owner
 	f := st.tracker.Observe(now, first, count)
@@ -73,6 +75,7 @@ func (s *Set[K, O]) newStreamLimits(now time.Time) Limits {
 	if s.first.IsZero() {
 		s.first = now
 	}
+
 	l := s.limits
 	if s.totals.Evicted > 0 || now.Sub(s.first) < l.Wait {
 		l.MaxInitialGap = 0

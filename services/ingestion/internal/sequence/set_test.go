@@ -32,6 +32,7 @@ func TestOwnerIsLatestSender(t *testing.T) {
 	owner, tracked := s.Owner("a")
 	require.True(t, tracked)
 	require.Equal(t, "second", owner)
+
 	_, tracked = s.Owner("b")
 	require.False(t, tracked)
 }
@@ -51,10 +52,12 @@ func TestLeastRecentStreamIsEvicted(t *testing.T) {
 func BenchmarkObserve(b *testing.B) {
 	s := sequence.NewSet[key, string](sequence.DefaultLimits(), 10_000)
 	keys := make([]key, 1000)
+
 	for i := range keys {
 		keys[i] = key{"default", string(rune('a'+i%26)) + string(rune('a'+i/26))}
 	}
 	b.ReportAllocs()
+
 	for i := 0; b.Loop(); i++ {
 		s.Observe(start, keys[i%len(keys)], "", uint64(i/len(keys))*512+1, 512)
 	}

@@ -115,6 +115,7 @@ func (t *Tracker) Observe(now time.Time, first, count uint64) Findings {
 		t.floor, t.top = first-1, first-1
 		t.record(&f, now, first, last)
 	}
+
 	f.Gap += t.expireHoles(now)
 	return f
 }
@@ -148,9 +149,11 @@ func (t *Tracker) record(f *Findings, now time.Time, first, last uint64) {
 		if first > t.top+1 {
 			t.holes = append(t.holes, hole{first: t.top + 1, last: first - 1, at: now.UnixNano(), batch: t.batches - 1})
 		}
+
 		f.Received += last - max(first-1, t.top)
 		t.top = last
 	}
+
 	for len(t.holes) > t.limits.Holes {
 		f.Gap += t.dropLowest()
 	}
@@ -165,6 +168,7 @@ func (t *Tracker) recordLate(f *Findings, first, last uint64) {
 	if first > last {
 		return
 	}
+
 	filled, recovered := t.fill(first, last)
 	f.Received += filled
 	f.Recovered += recovered
@@ -190,6 +194,7 @@ func (t *Tracker) fill(first, last uint64) (filled, recovered uint64) {
 		if wasLost {
 			recovered += to - from + 1
 		}
+
 		before, after := h, h
 		before.last, after.first = from-1, to+1
 		parts := make([]hole, 0, 2)
@@ -199,10 +204,12 @@ func (t *Tracker) fill(first, last uint64) (filled, recovered uint64) {
 		if to < h.last {
 			parts = append(parts, after)
 		}
+
 		t.holes = slices.Replace(t.holes, at, at+1, parts...)
 		if wasLost {
 			t.lost += len(parts) - 1
 		}
+
 		at += len(parts)
 	}
 	return filled, recovered
@@ -215,6 +222,7 @@ func (t *Tracker) expireHoles(now time.Time) (gap uint64) {
 		if t.batches-h.batch < t.limits.Batches && now.UnixNano()-h.at < int64(t.limits.Wait) {
 			break
 		}
+
 		gap += h.last - h.first + 1
 		t.lost++
 	}
@@ -229,6 +237,7 @@ func (t *Tracker) dropLowest() (gap uint64) {
 	} else {
 		gap = h.last - h.first + 1
 	}
+
 	t.floor = h.last
 	t.holes = slices.Delete(t.holes, 0, 1)
 	return gap

@@ -15,10 +15,12 @@ func (srv *server) ListParameters(ctx context.Context, in *logsv1.ListParameters
 	if in.GetTemplateId() == "" {
 		return nil, rpc.InvalidArgument("template_id", "must not be empty")
 	}
+
 	found, err := srv.SearchLogs(ctx, &logsv1.SearchLogsRequest{TemplateId: in.GetTemplateId(), PageSize: maxPage})
 	if err != nil {
 		return nil, err
 	}
+
 	out := &logsv1.ListParametersResponse{Records: uint32(len(found.GetLogs()))}
 	var counts []map[string]uint32
 	for _, r := range found.GetLogs() {
@@ -30,6 +32,7 @@ func (srv *server) ListParameters(ctx context.Context, in *logsv1.ListParameters
 			counts[i][value]++
 		}
 	}
+
 	for _, c := range counts {
 		out.Parameters = append(out.Parameters, topValues(c))
 	}

@@ -27,6 +27,7 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	found, err := srv.search(ctx, in.GetTenant(), q)
 	if err != nil {
 		return nil, err
@@ -40,6 +41,7 @@ func (srv *server) search(ctx context.Context, tenantFilter string, q logstore.Q
 	if t == nil {
 		return logstore.Page{}, err
 	}
+
 	found, err := t.Records().Search(ctx, q)
 	if err != nil {
 		return logstore.Page{}, toStatus(err)
@@ -55,6 +57,7 @@ func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Qu
 	if tenantFilter != "" && tenantFilter != tenant.FromContext(ctx) {
 		return nil, nil
 	}
+
 	t, err := srv.lookup(ctx)
 	if t != nil {
 		t.ResolveTemplates(q)
@@ -77,6 +80,7 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	if n := len(in.GetAttribute()); n > maxAttrs {
 		violations.Add("attribute", fmt.Sprintf("must have at most %d entries, got %d", maxAttrs, n))
 	}
+
 	for i, a := range in.GetAttribute() {
 		key, value, ok := strings.Cut(a, "=")
 		key, without := strings.CutSuffix(key, "!")
@@ -111,6 +115,7 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	if !q.From.IsZero() && !q.Until.IsZero() && !q.From.Before(q.Until) {
 		violations.Add("end_time", fmt.Sprintf("must be after start_time, got %s", q.Until.Format(time.RFC3339Nano)))
 	}
+
 	q.Limit, q.Cursor = pagination.Parse(&violations, in, defaultPage, maxPage)
 	if q.Cursor != "" && len(q.Cursor) != logstore.CursorSize {
 		violations.Check("page_token", pagination.ErrInvalidToken)
@@ -139,12 +144,14 @@ func addSearch(q *logstore.Query, text string) error {
 	if q.Trace.IsZero() {
 		q.Trace = s.Trace
 	}
+
 	q.FilterText = s.Text
 	q.MinSeverity = max(q.MinSeverity, s.MinSeverity)
 
 	if q.Filter != nil {
 		s.Filters = append(s.Filters, q.Filter)
 	}
+
 	q.Filter = filter.AllOf(s.Filters...)
 	return nil
 }
@@ -177,6 +184,7 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
 	if t == nil {
 		return &logsv1.AggregateLogsResponse{}, err
@@ -208,10 +216,12 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	if in.GetTenant() != tenant.FromContext(ctx) {
 		return nil, rpc.NotFound("tenant", in.GetTenant())
 	}
+
 	t, err := srv.lookup(ctx)
 	if t == nil {
 		return &logsv1.DeleteLogsResponse{}, err
 	}
+
 	n, err := t.Delete(ctx)
 	if err != nil {
 		return nil, toStatus(err)
@@ -239,11 +249,14 @@ func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore
 	if n := len(in.GetGroupBy()); n > 4 {
 		violations.Add("group_by", fmt.Sprintf("must have at most 4 entries, got %d", n))
 	}
+
 	for i, text := range in.GetGroupBy() {
 		k, err := logstore.ParseGroupKey(text)
 		violations.Check(fmt.Sprintf("group_by[%d]", i), err)
+
 		by.Keys = append(by.Keys, k)
 	}
+
 	by.Step = time.Minute
 	if in.GetStep() != nil {
 		if by.Step = in.GetStep().AsDuration(); by.Step < time.Second || by.Step > 24*time.Hour {

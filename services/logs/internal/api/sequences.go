@@ -23,10 +23,12 @@ func (srv *server) ListSequences(ctx context.Context, in *logsv1.ListSequencesRe
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := srv.lookup(ctx)
 	if t == nil {
 		return &logsv1.ListSequencesResponse{}, err
 	}
+
 	select {
 	case srv.miningSlots <- struct{}{}:
 		defer func() { <-srv.miningSlots }()
@@ -48,6 +50,7 @@ func (srv *server) parseSequences(in *logsv1.ListSequencesRequest) (sequence.Req
 	if scope != sequence.Trace && scope != sequence.Session {
 		violations.Add("group_by", fmt.Sprintf("must be trace or session, got %q", scope))
 	}
+
 	support, share := int(in.GetMinSupport()), in.GetMinShare()
 	if support < 0 {
 		violations.Add("min_support", fmt.Sprintf("must be at least 0, got %d", support))
@@ -58,6 +61,7 @@ func (srv *server) parseSequences(in *logsv1.ListSequencesRequest) (sequence.Req
 	if support == 0 && share == 0 {
 		support, share = 2, defaultMinShare
 	}
+
 	length, err := pagination.Size(in.GetMaxLength(), 0, sequence.MaxLength)
 	violations.Check("max_length", err)
 	patterns, err := pagination.Size(in.GetMaxPatterns(), defaultPage, maxPatterns)

@@ -72,6 +72,7 @@ func (srv *server) GetLedger(ctx context.Context, _ *logsv1.GetLedgerRequest) (*
 	if t == nil {
 		return &logsv1.GetLedgerResponse{}, err
 	}
+
 	l := t.Ledger()
 	return &logsv1.GetLedgerResponse{Received: l.Received, Stored: l.Stored, Discarded: l.Discarded, Uncounted: l.Uncounted}, nil
 }

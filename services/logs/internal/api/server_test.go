@@ -37,6 +37,7 @@ func TestSearchAndListValidation(t *testing.T) {
 		_, err := v.SearchLogs(t.Context(), in)
 		require.Equal(t, field, violation(t, err), err)
 	}
+
 	for field, in := range map[string]*logsv1.ListTemplatesRequest{
 		"service":             {Service: strings.Repeat("x", 1025)},
 		"min_severity_number": {MinSeverityNumber: -1},
@@ -61,6 +62,7 @@ func TestAggregateGetAndDeleteValidation(t *testing.T) {
 		_, err := v.AggregateLogs(t.Context(), in)
 		require.Equal(t, field, violation(t, err), err)
 	}
+
 	_, err := v.GetLog(t.Context(), &logsv1.GetLogRequest{Id: "1"})
 	require.Equal(t, "id", violation(t, err))
 	_, err = v.DeleteLogs(t.Context(), new(logsv1.DeleteLogsRequest))
@@ -69,6 +71,7 @@ func TestAggregateGetAndDeleteValidation(t *testing.T) {
 
 func violation(t *testing.T, err error) string {
 	t.Helper()
+
 	s := status.Convert(err)
 	require.Equal(t, codes.InvalidArgument, s.Code())
 	violations := s.Details()[0].(*errdetails.BadRequest).GetFieldViolations()

@@ -31,6 +31,7 @@ func (srv *server) TailLogs(in *logsv1.TailLogsRequest, stream grpc.ServerStream
 	if err := violations.Err(); err != nil {
 		return err
 	}
+
 	ctx := stream.Context()
 	var t tail
 	for {
@@ -40,12 +41,15 @@ func (srv *server) TailLogs(in *logsv1.TailLogsRequest, stream grpc.ServerStream
 		if err != nil {
 			return err
 		}
+
 		wait := max(tailInterval, tailIdleFactor*time.Since(start))
+
 		for _, response := range t.advance(page) {
 			if err := stream.Send(response); err != nil {
 				return err
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
@@ -67,6 +71,7 @@ func (t *tail) advance(page logstore.Page) []*logsv1.TailLogsResponse {
 			added = append(added, r)
 		}
 	}
+
 	switch {
 	case first:
 		added = added[max(0, len(added)-tailBacklog):]
@@ -81,6 +86,7 @@ func (t *tail) advance(page logstore.Page) []*logsv1.TailLogsResponse {
 			last, size = new(logsv1.TailLogsResponse), 0
 			responses = append(responses, last)
 		}
+
 		last.Logs, size = append(last.Logs, r), size+proto.Size(r)
 	}
 	return responses

@@ -31,6 +31,7 @@ func TestTailSendsEachRecordOnce(t *testing.T) {
 			if response.GetSkipped() {
 				got.WriteString("+")
 			}
+
 			for _, r := range response.GetLogs() {
 				got.WriteString(r.GetId())
 			}

@@ -28,10 +28,12 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	logs, err := srv.lookup(ctx)
 	if logs == nil {
 		return &logsv1.ListTemplatesResponse{}, err
 	}
+
 	rows := logs.LookupTemplates(ids, func(t *logsv1.LogTemplate) bool {
 		return entity.MatchService(in.GetService(), t.GetServiceId()) &&
 			t.GetMaxSeverityNumber() >= in.GetMinSeverityNumber() &&
@@ -50,6 +52,7 @@ func parseTemplateIDs(texts []string) ([]drain.ID, error) {
 	if len(texts) > maxPage {
 		return nil, fmt.Errorf("must have at most %d entries, got %d", maxPage, len(texts))
 	}
+
 	ids := make([]drain.ID, len(texts))
 	for i, text := range texts {
 		if err := ids[i].UnmarshalText([]byte(text)); err != nil {
@@ -75,6 +78,7 @@ func parseCursor(s string) (cursor, error) {
 	if s == "" {
 		return cursor{}, nil
 	}
+
 	count, id, _ := strings.Cut(s, " ")
 	n, err := strconv.ParseUint(count, 10, 64)
 	if _, e := hex.DecodeString(id); err != nil || e != nil || id == "" {

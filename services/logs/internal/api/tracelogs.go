@@ -19,10 +19,12 @@ func (srv *server) GetTraceLogs(ctx context.Context, in *logsv1.GetTraceLogsRequ
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	t, err := srv.lookup(ctx)
 	if t == nil {
 		return &logsv1.GetTraceLogsResponse{}, err
 	}
+
 	out, err := srv.traceLogs.Find(ctx, t.Records(), trace, in.GetMinConfidence())
 	if err != nil {
 		return nil, toStatus(err)

@@ -34,6 +34,7 @@ func text(v *commonv1.AnyValue, formatBytes func([]byte) string) string {
 	case *commonv1.AnyValue_DoubleValue:
 		return strconv.FormatFloat(x.DoubleValue, 'g', -1, 64)
 	}
+
 	w := jsonWriter{formatBytes: formatBytes}
 	w.value(v, 0)
 	return string(w.out)
@@ -50,6 +51,7 @@ func (w *jsonWriter) value(v *commonv1.AnyValue, depth int) {
 		w.string("…")
 		return
 	}
+
 	switch x := v.GetValue().(type) {
 	case *commonv1.AnyValue_StringValue:
 		w.string(x.StringValue)
@@ -75,6 +77,7 @@ func (w *jsonWriter) double(x float64) {
 		w.string(strconv.FormatFloat(x, 'g', -1, 64))
 		return
 	}
+
 	w.out = strconv.AppendFloat(w.out, x, 'g', -1, 64)
 }
 
@@ -86,6 +89,7 @@ func (w *jsonWriter) array(values []*commonv1.AnyValue, depth int) {
 		}
 		w.value(e, depth+1)
 	}
+
 	w.out = append(w.out, ']')
 }
 
@@ -99,6 +103,7 @@ func (w *jsonWriter) object(fields []*commonv1.KeyValue, depth int) {
 		w.out = append(w.out, ':')
 		w.value(f.GetValue(), depth+1)
 	}
+
 	w.out = append(w.out, '}')
 }
 
@@ -111,5 +116,6 @@ func (w *jsonWriter) string(s string) {
 		w.out = append(w.out, `""`...)
 		return
 	}
+
 	w.out = append(w.out, bytes.TrimSuffix(buf.Bytes(), []byte("\n"))...)
 }

@@ -87,6 +87,7 @@ func TestIsFrame(t *testing.T) {
 	} {
 		assert.True(t, IsFrame(line, ""), line)
 	}
+
 	for _, line := range []string{
 		"", "at least one replica (db-1) is down", "at 10:30:00", "created by admin", "main.go:12: no card",
 		"panic: no card", "java.io.IOException: closed\n\tat a.B.c(B.java:1)",

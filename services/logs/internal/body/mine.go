@@ -54,6 +54,7 @@ func WithException(text string, attribute func(key string) string) string {
 		}
 		return text
 	}
+
 	out := text
 	for _, key := range [...]string{"exception.type", "exception.message"} {
 		if value := attribute(key); !strings.Contains(text, value) {

@@ -33,10 +33,12 @@ func (srv *server) ListKubernetesEvents(ctx context.Context, in *evidencev1.List
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
+
 	out := &evidencev1.ListKubernetesEventsResponse{}
 	if store == nil {
 		return out, nil
 	}
+
 	add := func(r logstore.ScannedRecord) {
 		if len(out.GetEvents()) == maxEvents {
 			out.Truncated = true
@@ -51,6 +53,7 @@ func (srv *server) ListKubernetesEvents(ctx context.Context, in *evidencev1.List
 		if err != nil {
 			return nil, status.Error(codes.Unavailable, err.Error())
 		}
+
 		out.Truncated = out.GetTruncated() || !complete
 	}
 	return out, nil
@@ -63,6 +66,7 @@ func parseEvent(r logstore.ScannedRecord) *evidencev1.KubernetesEvent {
 	if body.Kind() == otlp.ValueMap {
 		return parseEventObject(body, at)
 	}
+
 	attr := func(key string) string {
 		v, ok := r.Logs.RecordAttr(r.Record, key)
 		if !ok {
@@ -137,6 +141,7 @@ func text(v otlp.Value, path ...string) string {
 	for _, key := range path {
 		v = v.Map().Get(key)
 	}
+
 	b, _ := v.StringBytes()
 	return truncate.Valid(string(b), maxEventTextBytes)
 }

@@ -45,20 +45,25 @@ func (srv *server) ReadTraceLogs(ctx context.Context, in *evidencev1.ReadTraceLo
 		if len(t) != len(id.Trace{}) {
 			return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have %d bytes each, got %d", len(id.Trace{}), len(t)))
 		}
+
 		traces = append(traces, id.Trace(t))
 	}
+
 	store, err := srv.records(ctx, tenant.FromContext(ctx))
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
+
 	out := &evidencev1.ReadTraceLogsResponse{}
 	if store == nil {
 		return out, nil
 	}
+
 	found, err := scanTraces(ctx, store, rangeQuery(in.GetRange()), traces)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
+
 	out.Traces = found.take(traces)
 	others := found.startingIn(in.GetOthersRange())
 	if n := min(len(others), int(in.GetMaxOthers())); n > 0 {
@@ -80,6 +85,7 @@ func scanTraces(ctx context.Context, store logstore.Reader, q logstore.Query, re
 		return found, err
 	}
 	clear(found)
+
 	for _, q.Trace = range required {
 		if _, err := store.Scan(ctx, q, add); err != nil {
 			return nil, err
@@ -101,6 +107,7 @@ func (m recordsByTrace) take(traces []id.Trace) (out []*evidencev1.TraceLogs) {
 		for i, r := range records[:len(logs)] {
 			logs[i] = &evidencev1.Log{TemplateId: r.template.String(), SpanId: binary.BigEndian.Uint64(r.span[:]), TimeUnixNano: r.time}
 		}
+
 		out = append(out, &evidencev1.TraceLogs{TraceId: t[:], Logs: logs})
 	}
 	return out

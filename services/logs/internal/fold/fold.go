@@ -41,10 +41,12 @@ func Append(dst, b []byte) []byte {
 		capital := (low + (0x80-'A')*ones) &^ (low + (0x7f-'Z')*ones) &^ x & (0x80 * ones)
 		dst = binary.LittleEndian.AppendUint64(dst, x|capital>>2)
 	}
+
 	for _, c := range b {
 		if 'A' <= c && c <= 'Z' {
 			c |= 0x20
 		}
+
 		dst = append(dst, c)
 	}
 	return dst

@@ -13,6 +13,7 @@ func TestAppendFoldsOnlyASCII(t *testing.T) {
 	for i := range all {
 		all[i] = byte(i)
 	}
+
 	for i, got := range fold.Append(nil, all) {
 		want := byte(i)
 		if 'A' <= want && want <= 'Z' {

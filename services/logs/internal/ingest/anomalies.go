@@ -22,6 +22,7 @@ func (in *Ingester) anomalyLoop(ctx context.Context) {
 		if err != nil && ctx.Err() == nil && !failing {
 			in.deps.Log.Warn("failed to report log anomalies", "error", err)
 		}
+
 		failing = err != nil
 	}
 }
@@ -41,6 +42,7 @@ func (in *Ingester) reportAnomalies(ctx context.Context) error {
 	}
 	var g errgroup.Group
 	g.SetLimit(maxConcurrency)
+
 	for _, t := range tenants {
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
@@ -49,6 +51,7 @@ func (in *Ingester) reportAnomalies(ctx context.Context) error {
 				if err := t.refresh(ctx, noService); err != nil {
 					return err
 				}
+
 				t.checkedEpoch = epochs[t.name]
 			}
 			return t.reportNewTemplates(ctx)
@@ -66,6 +69,7 @@ func (t *Tenant) DeleteAnomalies(ctx context.Context) error {
 	clear(t.unreported)
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
 	defer cancel()
+
 	_, err := t.anomalies.ReportAnomalies(ctx, &anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{
 		{Kind: newTemplateKind},
 	}})

@@ -25,9 +25,11 @@ func BenchmarkApply(b *testing.B) {
 	s := newIngester(b, testConfig(), vfs.Default, b.TempDir(), embedded.Options{}, newSink())
 	st := defaultTenant(b, s).store
 	var lines []string
+
 	for i := range 512 {
 		lines = append(lines, fmt.Sprintf("consumed message topic=orders partition=%d offset=%d lag=%d in %dms", i%8, i*977, i, i%50))
 	}
+
 	body := payload(b, "inventory", lines...)
 	position := uint64(0)
 	for b.Loop() {
@@ -82,9 +84,11 @@ func BenchmarkMillion(b *testing.B) {
 		reportCPUQuantiles(b, func(int) {
 			table, err := st.Aggregate(b.Context(), logstore.Query{}, logstore.Grouping{Keys: []logstore.GroupKey{{Field: logstore.ByTime}, {Field: logstore.BySeverity}}, Step: time.Minute})
 			require.NoError(b, err)
+
 			_, sum := table.Top(0)
 			require.EqualValues(b, million, sum.Kept)
 		})
+
 		_, size := st.Size()
 		b.ReportMetric(float64(size)/million, "B/record")
 		b.ReportMetric(float64(raw)/million, "input-B/record")
@@ -104,6 +108,7 @@ func reportCPUQuantiles(b *testing.B, call func(n int)) {
 	for b.Loop() {
 		n, began := draw.IntN(million-60_000), spent()
 		call(n)
+
 		durations = append(durations, float64(spent()-began)/1e6)
 	}
 	slices.Sort(durations)
@@ -132,6 +137,7 @@ func fillMillion(b *testing.B, s *Ingester) (raw int) {
 				if n%100 == 0 {
 					severity = 17
 				}
+
 				records = append(records, &otlplogsv1.LogRecord{
 					TimeUnixNano: uint64(received.UnixNano()) + uint64(n)*1e6, SeverityNumber: severity, TraceId: trace[:], SpanId: trace[4:12],
 					Body: text(fmt.Sprintf("consumed message topic=orders partition=%d offset=%d lag=%d in %dms", n%8, n, n%100, n%50)),
@@ -142,6 +148,7 @@ func fillMillion(b *testing.B, s *Ingester) (raw int) {
 					},
 				})
 			}
+
 			payload := request(b, service, records...)
 			raw += len(payload)
 			jobs = append(jobs, s.newJob(b.Context(), batch(uint64(n), received.Add(time.Duration(n)*time.Millisecond), payload)))

@@ -50,6 +50,7 @@ func (c *catalog) mine(jobs []job, commit *logstore.Commit, first uint64) (moves
 		wg.Go(func() { m.run(task, first) })
 	}
 	wg.Wait()
+
 	commit.Templates, commit.Removed = map[string][]drain.Template{}, map[string][]drain.ID{}
 	commit.Histories = map[string]logstore.History{}
 	for m, task := range tasks {
@@ -57,6 +58,7 @@ func (c *catalog) mine(jobs []job, commit *logstore.Commit, first uint64) (moves
 		if task.history != nil {
 			commit.Histories[m.service] = *task.history
 		}
+
 		moves = append(moves, task.moves...)
 	}
 	c.moveRates(moves)
@@ -77,6 +79,7 @@ func (c *catalog) split(jobs []job) map[*miner]*miningTask {
 				task = new(miningTask)
 				tasks[m] = task
 			}
+
 			task.lines, task.ids = append(task.lines, l), append(task.ids, &j.batch.Templates[k])
 			if l.unusable == "" {
 				m.delay = j.batch.Received.Sub(l.Time)
@@ -99,6 +102,7 @@ func (c *catalog) moveRates(moves []lineage.Move) {
 	for _, move := range moves {
 		if r := c.rates[move.From]; r != nil {
 			delete(c.rates, move.From)
+
 			for _, w := range r {
 				c.rate(move.To).add(w.end, w.records)
 			}

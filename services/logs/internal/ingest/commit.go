@@ -40,6 +40,7 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 	if err := t.syncJobs(ctx, jobs); err != nil {
 		return err
 	}
+
 	c, err := t.prepare(jobs)
 	if err == nil && len(c.Positions) > 0 {
 		start := t.now()
@@ -73,6 +74,7 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	c = &logstore.Commit{Time: t.now(), Positions: map[string]uint64{}, Checkpoint: t.checkpoint}
 	c.Checkpoint.Ledger = t.checkpoint.Ledger.Clone()
 	var admitted []job
@@ -81,6 +83,7 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 			admitted = append(admitted, j)
 		}
 	}
+
 	moves := t.catalog.mine(admitted, c, t.store.NextNumber())
 	counts := newCounter(t.name)
 	for _, j := range admitted {
@@ -93,6 +96,7 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	if t.checkpoint.Sequence-t.sent >= maxOutbox {
 		moves = nil
 	}
+
 	c.Outbox, err = counts.flush(moves, c.Checkpoint.Sequence)
 	c.Checkpoint.Sequence += uint64(len(c.Outbox))
 	return c, err
@@ -104,6 +108,7 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 	if j.position <= t.positions[j.sender] {
 		return false
 	}
+
 	t.positions[j.sender], c.Positions[j.sender] = j.position, j.position
 	ledger, records := &c.Checkpoint.Ledger, uint64(len(j.lines))
 	ledger.Received += records + j.undecodable
@@ -115,6 +120,7 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 			ledger.Discarded[reasonDuplicate] += records
 			return false
 		}
+
 		c.Digests = append(c.Digests, j.digest)
 	}
 	t.recent.deduplicate(c, j)
@@ -122,6 +128,7 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 	if kept < records {
 		ledger.Discarded[reasonDuplicate] += records - kept
 	}
+
 	ledger.Stored += kept
 	return kept > 0 || records == 0
 }
@@ -133,6 +140,7 @@ func (t *Tenant) count(j *job, counts *counter, ledger *logstore.Ledger) {
 		if l.unusable == "" {
 			t.catalog.rate(template).add(windowEnd(l.Time), 1)
 		}
+
 		switch {
 		case l.unusable != "":
 			ledger.Uncounted[l.unusable]++
@@ -162,6 +170,7 @@ func (s *digestSet) add(digest uint64) bool {
 		delete(s.members, s.order[0])
 		s.order = s.order[1:]
 	}
+
 	s.members[digest], s.order = struct{}{}, append(s.order, digest)
 	return true
 }

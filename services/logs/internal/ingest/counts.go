@@ -73,6 +73,7 @@ func (c *counter) flush(moves []lineage.Move, last uint64) (entries []increments
 		for _, m := range part {
 			request.Relabels = append(request.Relabels, &anomalyv1.Relabel{Name: recordsSeries, Label: templateLabel, From: m.From.String(), To: m.To.String()})
 		}
+
 		data, err := proto.Marshal(request)
 		if err != nil {
 			return nil, fmt.Errorf("encode template merges: %w", err)
@@ -80,6 +81,7 @@ func (c *counter) flush(moves []lineage.Move, last uint64) (entries []increments
 		last++
 		entries = append(entries, increments.Entry{Sequence: last, Tenant: c.tenant, Data: data})
 	}
+
 	sums, err := c.sums.Flush(last)
 	return append(entries, sums...), err
 }
@@ -116,6 +118,7 @@ func (r *rate) perSecond(first, now time.Time) float64 {
 	if r == nil {
 		return 0
 	}
+
 	start, sum := time.UnixMilli(windowEnd(now)).Add(-rateWindow), int64(0)
 	for _, w := range r {
 		if w.end > start.UnixMilli() {

@@ -55,6 +55,7 @@ func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
 		in.metrics.undecodable.Add(ctx, 1)
 		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
 	}
+
 	j.batch = logstore.Batch{Sender: b.Sender, Position: b.Position, Received: b.ReceiveTime, Logs: records}
 	j.lines = lines
 
@@ -138,6 +139,7 @@ func groupFrames(lines []line) {
 		if (l.Severity == 0 || l.Severity >= int32(otlplogsv1.SeverityNumber_SEVERITY_NUMBER_ERROR)) && body.IsFrame(text, previous) {
 			l.Text, l.Severity = body.StackFrame, 0
 		}
+
 		previous = text
 	}
 }

@@ -44,6 +44,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			require.Empty(t, lines)
 		}
+
 		for i, l := range lines {
 			require.GreaterOrEqual(t, l.Time.Year(), 1999)
 			require.NotEmpty(t, l.resource.ServiceID)

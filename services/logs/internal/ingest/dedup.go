@@ -51,6 +51,7 @@ func setFingerprints(v *otlp.Logs, lines []line) {
 			isSubMillisecond := uint64(lines[i].Time.UnixNano())%millisecond != 0 || r.Observed%millisecond != 0
 			f.precise = timed && isSubMillisecond
 		}
+
 		previous[f.content] = f
 	}
 }
@@ -95,6 +96,7 @@ func (r *recentRecords) deduplicate(c *logstore.Commit, j *job) {
 	if resent := r.findResent(j.lines); slices.Contains(resent, true) {
 		j.remove(resent)
 	}
+
 	for i := range j.lines {
 		if h := j.lines[i].fingerprint.hash(); !j.lines[i].untimed && !r.has(h) {
 			r.hashes[h], added.Hashes = struct{}{}, append(added.Hashes, h)
@@ -116,6 +118,7 @@ func (r *recentRecords) expire(c *logstore.Commit, now time.Time) {
 		for _, h := range r.groups[0].Hashes {
 			delete(r.hashes, h)
 		}
+
 		c.ExpiredFingerprints = append(c.ExpiredFingerprints, r.groups[0].ID)
 		r.groups[0] = logstore.Fingerprints{}
 		r.groups = r.groups[1:]
@@ -141,6 +144,7 @@ func (r *recentRecords) findResent(lines []line) []bool {
 			f := lines[i].fingerprint
 			resent[i] = f.precise && !r.has(fingerprint{content: f.content, copies: 1}.hash())
 		}
+
 		start = max(end, start+1)
 	}
 	return resent
@@ -168,5 +172,6 @@ func (j *job) remove(marked []bool) {
 			j.batch.Indexes = append(j.batch.Indexes, i)
 		}
 	}
+
 	j.batch.Logs, j.lines = logs, lines
 }

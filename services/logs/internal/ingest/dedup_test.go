@@ -47,6 +47,7 @@ func TestRecordsAreDeduplicatedAcrossRestarts(t *testing.T) {
 				in = newIngester(t, testConfig(), fs, "logs", smallOptions, newSink())
 			}
 			defer func() { require.NoError(t, in.Close()) }()
+
 			page, err := defaultTenant(t, in).Records().Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 			require.NoError(t, err)
 			require.Len(t, page.Logs, c.want)
@@ -59,6 +60,7 @@ func TestFingerprintsIncludeResourceAndExpire(t *testing.T) {
 	in := inMemory(t, testConfig(), newSink())
 	logs := defaultTenant(t, in)
 	deliver(t, in, batch(1, received, equalLines(t, "a", 1, 1, 2)), batch(2, received, equalLines(t, "b", 1, 1, 2)))
+
 	logs.store = &failingStore{logs.store, diskspace.ErrFull}
 	deliver(t, in, batch(3, received.Add(eventtime.MaxLateness), equalLines(t, "a", 1, 2, 3)))
 	require.EqualValues(t, 5, logs.Ledger().Stored)

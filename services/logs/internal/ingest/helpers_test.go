@@ -71,10 +71,12 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 				}
 			}
 		}
+
 		for _, series := range incrementstest.Decode(in.GetSeries()) {
 			if series.GetName() != recordsSeries {
 				continue
 			}
+
 			l := series.GetLabels()
 			for _, i := range series.GetIncrements() {
 				s.counts[sample{tenant.FromContext(ctx), l["service_id"], l["template_id"], l["severity"], i.GetTime()}] += i.GetCount()
@@ -87,6 +89,7 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 func (s *sink) ReportAnomalies(_ context.Context, in *anomalyv1.ReportAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.reports = append(s.reports, in)
 	return &anomalyv1.ReportAnomaliesResponse{}, nil
 }

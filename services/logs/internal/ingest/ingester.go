@@ -87,6 +87,7 @@ func New(cfg Config, deps Deps, stores logstore.Provider) (*Ingester, error) {
 		in.shared = shared
 		in.unavailable.Store(&logstore.ErrUnavailable)
 	}
+
 	names, err := stores.Tenants()
 	if err != nil {
 		return nil, err
@@ -94,6 +95,7 @@ func New(cfg Config, deps Deps, stores logstore.Provider) (*Ingester, error) {
 	if in.metrics, err = newMetrics(deps.Meter, in.usage); err != nil {
 		return nil, err
 	}
+
 	for _, name := range names {
 		if _, err := in.open(name); err != nil {
 			return nil, errors.Join(err, in.Close())
@@ -118,8 +120,10 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	if b.ReceiveTime.IsZero() {
 		b.ReceiveTime = in.deps.Now()
 	}
+
 	j := in.newJob(ctx, b)
 	in.progress.Accept(j.progress)
+
 	select {
 	case in.jobs <- j:
 		return nil
@@ -146,6 +150,7 @@ func (in *Ingester) running() error {
 	if err := in.failure.Load(); err != nil {
 		return *err
 	}
+
 	select {
 	case <-in.stopped:
 		return ErrStopped
@@ -163,6 +168,7 @@ func (in *Ingester) Run(ctx context.Context) error {
 	defer cancel()
 	wg.Go(func() { in.reportLoop(ctx) })
 	wg.Go(func() { in.anomalyLoop(ctx) })
+
 	err := in.prepare(ctx)
 	if err == nil {
 		err = in.write(ctx)
@@ -182,6 +188,7 @@ func (in *Ingester) Run(ctx context.Context) error {
 func (in *Ingester) Close() error {
 	in.openMu.Lock()
 	defer in.openMu.Unlock()
+
 	in.closed = true
 	var errs []error
 	for _, t := range in.allTenants() {
@@ -194,6 +201,7 @@ func (in *Ingester) Close() error {
 func (in *Ingester) tenant(name string) (*Tenant, bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	t, ok := in.tenants[name]
 	return t, ok
 }
@@ -214,10 +222,12 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 	if in.closed {
 		return nil, logstore.ErrClosed
 	}
+
 	store, err := in.stores.Open(name)
 	if err != nil {
 		return nil, err
 	}
+
 	t := &Tenant{
 		name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress,
 		anomalies: in.deps.Anomaly, reported: map[string][]newTemplate{}, unreported: map[string][]newTemplate{},
@@ -232,6 +242,7 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	in.tenants[name] = t
 	return t, nil
 }

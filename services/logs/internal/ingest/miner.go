@@ -28,6 +28,7 @@ func newMiner(service string, limits drain.Limits, templates []drain.Template, h
 	for _, t := range templates {
 		m.Restore(t)
 	}
+
 	table := lineage.Table{Other: drain.OtherID(service), Entries: h.Lineage}
 	return &miner{Miner: m, service: service, lineage: lineage.NewTracker(m, table), warmup: h.Warmup}
 }
@@ -37,6 +38,7 @@ func (m *miner) lookup(ids []drain.ID) iter.Seq[*drain.Template] {
 	if len(ids) == 0 {
 		return m.All
 	}
+
 	found := map[*drain.Template]bool{}
 	for _, id := range ids {
 		if t := m.lineage.Template(id); t != nil {
@@ -65,11 +67,13 @@ func (m *miner) run(task *miningTask, first uint64) {
 		templates[i] = m.Add(l.Line)
 		warming = m.warmup.Observe(l.Time) || warming
 	}
+
 	task.changed, task.removed = m.Changed()
 	result := m.lineage.Update(templates, task.removed, first)
 	for i, id := range result.IDs {
 		*task.ids[i] = id
 	}
+
 	task.moves, m.evaluated = result.Moves, false
 	if result.Changed || warming {
 		task.history = &logstore.History{Lineage: m.lineage.Table().Entries, Warmup: m.warmup}

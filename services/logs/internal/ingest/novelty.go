@@ -38,6 +38,7 @@ func (t *Tenant) reportNewTemplates(ctx context.Context) error {
 	t.reportMu.Lock()
 	defer t.reportMu.Unlock()
 	maps.Copy(t.unreported, t.findNewTemplates())
+
 	for service, found := range t.unreported {
 		if !slices.Equal(found, t.reported[service]) {
 			in := &anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind, ServiceId: service}}}
@@ -49,6 +50,7 @@ func (t *Tenant) reportNewTemplates(ctx context.Context) error {
 				t.reported[service] = []newTemplate{{}}
 				return fmt.Errorf("report new templates of %q: %w", service, err)
 			}
+
 			t.reported[service] = found
 		}
 		delete(t.unreported, service)
@@ -60,6 +62,7 @@ func (t *Tenant) reportNewTemplates(ctx context.Context) error {
 func (t *Tenant) findNewTemplates() map[string][]newTemplate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	found := map[string][]newTemplate{}
 	for service, m := range t.catalog.miners {
 		if !m.evaluated {
@@ -105,6 +108,7 @@ func (n newTemplate) anomaly(service string) *anomalyv1.Anomaly {
 	if labels["service"] != service {
 		labels["service_id"] = service
 	}
+
 	first, score := timestamppb.New(time.Unix(0, n.first)), math.Sqrt2*math.Erfcinv(n.probability)
 	return &anomalyv1.Anomaly{
 		Kind: newTemplateKind, ServiceId: service, Series: &anomalyv1.Series{Name: newTemplateSeries, Labels: labels},

@@ -17,12 +17,14 @@ func TestNewTemplateIsReportedUntilMergedIntoOlderOne(t *testing.T) {
 		require.NoError(t, logs.restore())
 		require.NoError(t, logs.reportNewTemplates(t.Context()))
 	}
+
 	for range 12 {
 		transfer(users[0])
 	}
 	require.Empty(t, out.reports)
 
 	transfer(users[1])
+
 	first := now
 	transfer(users[1])
 	require.Len(t, out.reports, 1)
@@ -34,11 +36,13 @@ func TestNewTemplateIsReportedUntilMergedIntoOlderOne(t *testing.T) {
 	for _, user := range users {
 		transfer(user)
 	}
+
 	last := out.reports[len(out.reports)-1]
 	require.Empty(t, last.GetAnomalies())
 	require.Equal(t, "pay", last.GetReplaced()[0].GetServiceId())
 
 	require.NoError(t, logs.DeleteAnomalies(t.Context()))
+
 	replaced := out.reports[len(out.reports)-1].GetReplaced()
 	require.Len(t, replaced, 1)
 	require.Equal(t, newTemplateKind, replaced[0].GetKind())

@@ -63,6 +63,7 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 		if rng.IntN(100) == 0 {
 			severity, line = otlplogsv1.SeverityNumber_SEVERITY_NUMBER_ERROR, "Connection refused: "+line
 		}
+
 		r := &otlplogsv1.LogRecord{
 			TimeUnixNano: uint64(storedAt(n+i).UnixNano()) + rng.Uint64N(1e6), ObservedTimeUnixNano: uint64(storedAt(n+i).UnixNano()) + rng.Uint64N(1e9),
 			SeverityNumber: severity, SeverityText: severity.String()[16:], Body: text(line),
@@ -75,12 +76,15 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 			trace := storedTrace((n + rng.IntN(storedBatch)) / 16)
 			r.TraceId, r.SpanId = trace[:], binary.BigEndian.AppendUint64(nil, rng.Uint64())
 		}
+
 		records = append(records, r)
 	}
+
 	resource := attribute("service.name", fmt.Sprintf("service-%02d", service))
 	for _, key := range []string{"service.version", "host.name", "k8s.namespace.name", "k8s.node.name", "deployment.environment.name"} {
 		resource = append(resource, attribute(key, fmt.Sprint(key, "-", service))...)
 	}
+
 	resource = append(resource, attribute("k8s.pod.name", fmt.Sprint("pod-", service, "-", rng.IntN(10)))...)
 	request, err := proto.Marshal(&collectorv1.ExportLogsServiceRequest{ResourceLogs: []*otlplogsv1.ResourceLogs{{
 		Resource:  &resourcev1.Resource{Attributes: resource},
@@ -101,13 +105,16 @@ func fill(b *testing.B, s *Ingester, records int) {
 			bytes += len(payloads[len(payloads)-1])
 			n += storedBatch
 		}
+
 		from := cpuTime()
 		var jobs []job
+
 		for _, p := range payloads {
 			position++
 			jobs = append(jobs, s.newJob(b.Context(), batch(position, storedAt(n), p)))
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
+
 		cpu += cpuTime() - from
 	}
 	b.Logf("per record: %d input bytes, %.2f µs CPU", bytes/records, cpu.Seconds()*1e6/float64(records))
@@ -131,6 +138,7 @@ func BenchmarkStored(b *testing.B) {
 	if n, _ := s.Size(); n == 0 {
 		fill(b, in, records)
 		require.NoError(b, s.Close())
+
 		size := int64(0)
 		require.NoError(b, filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 			if err == nil && !e.IsDir() {
@@ -141,9 +149,11 @@ func BenchmarkStored(b *testing.B) {
 			return err
 		}))
 		b.Logf("%d bytes on disk per record", size/int64(records))
+
 		s = open()
 	}
 	defer s.Close()
+
 	rng := rand.New(rand.NewPCG(3, 4))
 	scan := 1_000_000
 	service := func() string { return fmt.Sprintf("service-%02d", rng.IntN(storedServices)) }
@@ -166,15 +176,18 @@ func BenchmarkStored(b *testing.B) {
 		for _, key := range strings.Fields(by) {
 			k, err := logstore.ParseGroupKey(key)
 			require.NoError(b, err)
+
 			g.Keys = append(g.Keys, k)
 		}
 		return func() int {
 			table, err := s.Aggregate(b.Context(), q(), g)
 			require.NoError(b, err)
+
 			rows, _ := table.Top(logstore.MaxGroups)
 			return len(rows)
 		}
 	}
+
 	for _, c := range []struct {
 		name string
 		call func() int
@@ -203,6 +216,7 @@ func BenchmarkStored(b *testing.B) {
 			}
 			b.ReportMetric((cpuTime()-cpu).Seconds()*1000/float64(len(durations)), "cpu-ms")
 			slices.Sort(durations)
+
 			for _, p := range []int{50, 95} {
 				b.ReportMetric(durations[len(durations)*p/100], fmt.Sprintf("ms-p%d", p))
 			}

@@ -28,6 +28,7 @@ func (in *Ingester) reportLoop(ctx context.Context) {
 				in.deps.Log.Warn("failed to report template counts", "error", err)
 			}
 		}
+
 		failing = err != nil
 	}
 }
@@ -36,14 +37,17 @@ func (in *Ingester) reportLoop(ctx context.Context) {
 func (in *Ingester) report(ctx context.Context) error {
 	var g errgroup.Group
 	g.SetLimit(maxConcurrency)
+
 	for _, t := range in.allTenants() {
 		g.Go(func() error { return t.send(ctx, in.deps.Series) })
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+
 	_, err := in.deps.Anomaly.ReportProgress(ctx, in.progress.Report("logs-"+in.stores.ID(), handoffv1.Signal_SIGNAL_LOGS))
 	return err
 }
@@ -62,6 +66,7 @@ func (t *Tenant) send(ctx context.Context, client increments.Client) error {
 	t.progress.Release(batches...)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.sent, t.unsent = checkpoint.Sequence, slices.Delete(t.unsent, 0, len(batches))
 	return nil
 }

@@ -14,20 +14,24 @@ import (
 func (t *Tenant) ResolveTemplates(q *logstore.Query) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	tables, committed := make(map[string]lineage.Table, len(t.catalog.miners)), t.store.NextNumber()
 	if t.shared != nil { // numbers do not follow the order of commits
 		committed = math.MaxUint64
 	}
+
 	for service, m := range t.catalog.miners {
 		tables[service] = m.lineage.Table()
 		if found := m.lineage.Template(q.Template); found != nil {
 			q.Template, q.Merged = found.ID, len(found.Aliases) > 0 || found.ID == tables[service].Other
 		}
 	}
+
 	q.Resolve = func(service string, stored drain.ID, number uint64) drain.ID {
 		if number >= committed { // the tables may be older than the record
 			return stored
 		}
+
 		table, ok := tables[service]
 		if !ok {
 			table = tables[overflowService]
@@ -46,6 +50,7 @@ func (t *Tenant) SetTemplates(records ...*logsv1.LogRecord) {
 		if m == nil {
 			m = t.catalog.miners[overflowService]
 		}
+
 		record, err := id.ParseTrace(r.GetId())
 		var stored drain.ID
 		if m == nil || err != nil || stored.UnmarshalText([]byte(r.GetTemplateId())) != nil {

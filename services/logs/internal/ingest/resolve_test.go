@@ -22,6 +22,7 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 	cfg.MaxTemplates, cfg.MaxServices = 12, 1
 	in := inMemory(t, cfg, out)
 	merged, evicted := false, false
+
 	for position := range uint64(30) {
 		var records []*otlplogsv1.LogRecord
 		for i := range 1 + random.IntN(2+2*int(position)) {
@@ -30,6 +31,7 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 			if random.IntN(2) == 0 {
 				body = "transfer of 10 for " + users[random.IntN(len(users))] + " accepted"
 			}
+
 			records = append(records, record(received.Add(-time.Duration(position)*time.Second-time.Duration(i)), body))
 		}
 		deliver(t, in, batch(position+1, received, request(t, fmt.Sprint("s", position%3), records...)))
@@ -37,11 +39,13 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 		if position%4 == 0 {
 			require.NoError(t, defaultTenant(t, in).restore())
 		}
+
 		listed, series := map[string]uint64{}, map[string]uint64{}
 		for _, row := range templates(t, in) {
 			listed[row.GetId()] = row.GetCount()
 			merged, evicted = merged || len(row.GetMergedIds()) > 0, evicted || row.GetTemplate() == drain.Other
 		}
+
 		for key, n := range out.counts {
 			series[key.template] += uint64(n)
 		}
@@ -58,6 +62,7 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, page.Logs, int(row.GetCount()))
 		logs.SetTemplates(page.Logs...)
+
 		for _, r := range page.Logs {
 			require.Equal(t, row.GetId(), r.GetTemplateId())
 		}
@@ -69,6 +74,7 @@ func aggregateByTemplate(t *testing.T, logs *Tenant) map[string]uint64 {
 	logs.ResolveTemplates(&q)
 	table, err := logs.Records().Aggregate(t.Context(), q, by)
 	require.NoError(t, err)
+
 	rows, _ := table.Top(logstore.MaxGroups)
 	counts := map[string]uint64{}
 	for _, r := range rows {

@@ -100,6 +100,7 @@ func (t *Tenant) load(s logstore.Snapshot) {
 	maps.Copy(t.positions, s.Positions)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.others = s.Ledger
 	for name, service := range s.Services {
 		t.catalog.replace(name, service)
@@ -113,16 +114,19 @@ func (t *Tenant) syncJobs(ctx context.Context, jobs []job) error {
 	if t.shared == nil {
 		return nil
 	}
+
 	wanted := map[string]bool{overflowService: true}
 	for _, j := range jobs {
 		for i := range j.lines {
 			wanted[j.lines[i].resource.ServiceID] = true
 		}
 	}
+
 	for {
 		if err := t.sync(ctx, func(service string) bool { return wanted[service] }); err != nil {
 			return err
 		}
+
 		services, senders := t.writeSet(jobs)
 		if owned, err := t.shared.Acquire(ctx, services, senders); owned || err != nil {
 			return err
@@ -135,6 +139,7 @@ func (t *Tenant) syncJobs(ctx context.Context, jobs []job) error {
 func (t *Tenant) writeSet(jobs []job) (serviceIDs, senders []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	services, room := map[string]bool{}, t.catalog.maxServices-len(t.catalog.miners)
 	for _, j := range jobs {
 		if j.position <= t.positions[j.sender] {
@@ -143,6 +148,7 @@ func (t *Tenant) writeSet(jobs []job) (serviceIDs, senders []string) {
 		if !slices.Contains(senders, j.sender) {
 			senders = append(senders, j.sender)
 		}
+
 		for i := range j.lines {
 			switch service := j.lines[i].resource.ServiceID; {
 			case services[service]:
@@ -164,6 +170,7 @@ func (c *catalog) replace(name string, s logstore.Service) {
 			delete(c.rates, t.ID)
 		}
 	}
+
 	m := newMiner(name, c.limits, s.Templates, s.History)
 	m.delay, m.evaluated = s.Activity.Delay, s.Foreign // the replica that mines a service reports its anomalies
 	c.miners[name] = m
@@ -186,6 +193,7 @@ func (c *catalog) activity(templates map[string][]drain.Template) map[string]log
 				}
 			}
 		}
+
 		all[service] = a
 	}
 	return all

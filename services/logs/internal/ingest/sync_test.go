@@ -43,6 +43,7 @@ func newReplica(t *testing.T, server *clickhousetest.Server, fs vfs.FS, out *sin
 	log, cfg := slog.New(slog.DiscardHandler), testConfig()
 	local, err := embedded.NewProvider(fs, "logs", embedded.Options{Log: log})
 	require.NoError(t, err)
+
 	r := replica{disk: &failingProvider{Provider: local}}
 	stores := clickhouse.NewProvider(server.Open(t), r.disk, 50*8760*time.Hour) // the TTL uses the real time
 	r.Ingester, err = New(cfg, Deps{Log: log, Meter: noop.Meter{}, Now: func() time.Time { return received }, Series: out, Anomaly: out}, stores)
@@ -70,10 +71,12 @@ func (r replica) requireRecords(t *testing.T, n int) []*logsv1.LogTemplate {
 	require.NoError(t, err)
 	require.Len(t, page.Logs, n)
 	logs.SetTemplates(page.Logs...)
+
 	stored, counted, rows := map[string]uint64{}, map[string]uint64{}, templates(t, r.Ingester)
 	for _, record := range page.Logs {
 		stored[record.GetTemplateId()+record.GetTemplate()]++
 	}
+
 	for _, row := range rows {
 		counted[row.GetId()+row.GetTemplate()] = row.GetCount()
 	}
@@ -108,6 +111,7 @@ func TestIntegrationReplicaContinuesAfterAnother(t *testing.T) {
 	require.Equal(t, fmt.Sprint(before), fmt.Sprint(b.requireRecords(t, 5)))
 	deliver(t, b.Ingester, untimed(t, 1), untimed(t, 3), batch(4, received, payload(t, "cart", "login of user dave ok")))
 	deliver(t, a.Ingester, untimed(t, 3), untimed(t, 5))
+
 	for _, r := range []replica{a, b} {
 		after := r.requireRecords(t, 10)
 		require.Len(t, after, len(before))
@@ -142,6 +146,7 @@ func TestIntegrationOnlyDeletionReloadsIdleTenant(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, a.reportAnomalies(t.Context()))
 	require.Empty(t, logs.catalog.miners)
+
 	reads = 0
 	require.NoError(t, a.reportAnomalies(t.Context()))
 	require.Zero(t, reads)
@@ -197,6 +202,7 @@ func TestIntegrationInterruptedInsertsCountOnce(t *testing.T) {
 	} {
 		logs.store = interceptedStore{store, fault}
 		require.ErrorIs(t, r.attempt(t, untimed(t, uint64(i+1))), logstore.ErrUnavailable)
+
 		logs.store = store
 		deliver(t, r.Ingester, untimed(t, uint64(i+1)))
 		r.requireRecords(t, 2*(i+1))
@@ -222,6 +228,7 @@ func TestIntegrationConcurrentOwnersCountOnce(t *testing.T) {
 	a, b := newReplica(t, server, vfs.NewMem(), out).prepared(t), newReplica(t, server, vfs.NewMem(), out)
 	requireCounts := func() {
 		t.Helper()
+
 		for _, r := range []replica{a, b} {
 			r.requireRecords(t, records)
 			require.EqualValues(t, records, defaultTenant(t, r.Ingester).Ledger().Stored)
@@ -239,6 +246,7 @@ func TestIntegrationConcurrentOwnersCountOnce(t *testing.T) {
 			return commit()
 		}}
 		require.ErrorIs(t, a.attempt(t, own), logstore.ErrConflict)
+
 		logs.store = store
 		deliver(t, a.Ingester, own)
 		requireCounts()
@@ -280,8 +288,10 @@ func TestIntegrationOutageDelaysAcknowledgement(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	for position := range uint64(2) { // at startup, then while running
 		server.SetReachable(false)
+
 		b, done := untimed(t, position+1), make(chan struct{})
 		b.Done = func() { close(done) }
 		require.NoError(t, r.Push(ctx, b))
@@ -289,6 +299,7 @@ func TestIntegrationOutageDelaysAcknowledgement(t *testing.T) {
 			err := r.Ready()
 			return errors.Is(err, logstore.ErrUnavailable) && err.Error() != logstore.ErrUnavailable.Error() // after an attempt
 		}, time.Minute, 5*time.Millisecond)
+
 		_, err := r.Lookup(ctx, tenant.Default)
 		require.ErrorIs(t, err, logstore.ErrUnavailable)
 		server.SetReachable(true)

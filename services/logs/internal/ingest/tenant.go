@@ -52,17 +52,21 @@ func (t *Tenant) restore() error {
 	if err != nil {
 		return err
 	}
+
 	oldest, pending, err := t.store.Next(0)
 	if err != nil {
 		return err
 	}
+
 	t.positions, t.digests = rec.Positions, digestSet{}
 	for _, digest := range rec.Digests {
 		t.digests.add(digest)
 	}
+
 	t.recent = newRecentRecords(rec.Fingerprints)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.catalog, t.checkpoint, t.sent = newCatalog(t.cfg, rec), rec.Checkpoint, rec.Checkpoint.Sequence
 	if pending {
 		t.sent = oldest.Sequence - 1
@@ -82,6 +86,7 @@ func (t *Tenant) Delete(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	defer t.unlock()
+
 	n, err := t.store.Clear(ctx)
 	if err = errors.Join(err, t.restore()); err == nil {
 		err = t.sync(ctx, noService)
@@ -93,6 +98,7 @@ func (t *Tenant) Delete(ctx context.Context) (int, error) {
 func (t *Tenant) Ledger() logstore.Ledger {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	ledger := t.checkpoint.Ledger.Clone()
 	ledger.Add(t.others)
 	return ledger
@@ -114,6 +120,7 @@ func (t *Tenant) LookupTemplates(ids []drain.ID, keep func(*logsv1.LogTemplate) 
 func (t *Tenant) templateCount() (n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, m := range t.catalog.miners {
 		n += int64(m.Len())
 	}

@@ -31,10 +31,12 @@ const (
 func (in *Ingester) write(ctx context.Context) error {
 	deletions := time.NewTicker(retentionInterval)
 	defer deletions.Stop()
+
 	pause := commitPause
 	if in.shared != nil {
 		pause = sharedCommitPause
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -96,6 +98,7 @@ func (in *Ingester) retry(ctx context.Context, attempt func() error) error {
 			in.unavailable.Store(nil)
 		} else if in.unavailable.Store(&err); !logged && ctx.Err() == nil {
 			in.deps.Log.Warn("waiting for log storage", "error", err)
+
 			logged = true
 		}
 		if !isTemporary(err) || ctxtime.Sleep(ctx, retryPause) != nil {
@@ -113,6 +116,7 @@ func (in *Ingester) apply(ctx context.Context, jobs []job) error {
 	if err != nil {
 		return err
 	}
+
 	for _, j := range jobs {
 		j.done()
 	}
@@ -127,6 +131,7 @@ func (in *Ingester) commit(ctx context.Context, jobs []job) error {
 	}
 	var g errgroup.Group
 	g.SetLimit(maxConcurrency)
+
 	for name, jobs := range byTenant {
 		g.Go(func() error {
 			t, err := in.open(name)
@@ -147,6 +152,7 @@ func (in *Ingester) retain(ctx context.Context) error {
 	shrink := func(i int, maxBytes int64) error {
 		n, err := tenants[i].store.Retain(cutoff, maxBytes)
 		in.metrics.deleted.Add(ctx, int64(n))
+
 		_, size := tenants[i].store.Size()
 		sizes[i], total = size, total-sizes[i]+size
 		return err
@@ -156,6 +162,7 @@ func (in *Ingester) retain(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for total > in.cfg.MaxBytes {
 		largest := slices.Max(sizes)
 		if err := shrink(slices.Index(sizes, largest), largest-1); err != nil {

@@ -39,6 +39,7 @@ func TestCountsDoNotDependOnDelivery(t *testing.T) {
 		}
 		for part := range slices.Chunk(records, rapid.IntRange(2, 8).Draw(t, "batch size")) {
 			send(request(t, "s", part...))
+
 			switch rapid.IntRange(0, 3).Draw(t, "event") {
 			case 1:
 				send(rapid.SampledFrom(wal).Draw(t, "retry").Payload)
@@ -51,6 +52,7 @@ func TestCountsDoNotDependOnDelivery(t *testing.T) {
 				in = newIngester(t, testConfig(), fs, "logs", smallOptions, out)
 			}
 		}
+
 		out.err = nil
 		require.NoError(t, in.report(context.Background()))
 		require.Equal(t, want, out.counts)
@@ -111,6 +113,7 @@ func TestProgressFollowsStoredCounts(t *testing.T) {
 	require.NotNil(t, out.progress.GetPendingReceiveTime())
 
 	deliver(t, in)
+
 	out.err, out.progress = errors.New("unreachable"), nil
 	require.Error(t, in.report(t.Context()))
 	require.Nil(t, out.progress)
@@ -125,6 +128,7 @@ func TestSizeLimitDeletesFromLargestTenant(t *testing.T) {
 	cfg.MaxBytes = 20_000
 	in := inMemory(t, cfg, newSink())
 	deliver(t, in, batch(1, received, payload(t, "cart", "the oldest record")))
+
 	for i := range uint64(400) {
 		b := batch(i+2, received, payload(t, "cart", fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))))
 		b.Tenant = fmt.Sprint("large-", i%2)

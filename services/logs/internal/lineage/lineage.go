@@ -77,11 +77,13 @@ func (t *Tracker) Update(lines []*drain.Template, removed []drain.ID, first uint
 			created[template.ID] = template
 		}
 	}
+
 	r := Result{IDs: make([]drain.ID, len(lines)), Changed: len(created)+len(removed) > 0}
 	if r.Changed {
 		t.byID = index(t.miner)
 		r.Moves = t.rebuild(created, first)
 	}
+
 	for i, template := range lines {
 		r.IDs[i] = t.table.Other
 		if current, last := t.byID[template.ID], created[template.ID]; current != nil && (last == nil || last == template) {
@@ -94,15 +96,18 @@ func (t *Tracker) Update(lines []*drain.Template, removed []drain.ID, first uint
 func (t *Tracker) rebuild(created map[drain.ID]*drain.Template, first uint64) []Move {
 	var evictions, merges []Move
 	entries := make(map[drain.ID]Entry, len(t.byID))
+
 	for template := range t.miner.All {
 		entries[template.ID] = Entry{template.ID, first}
 	}
+
 	for id, e := range t.table.Entries {
 		to := t.table.Other
 		if current := t.byID[id]; current != nil && created[id] == nil {
 			to = current.ID
 			entries[id] = Entry{to, e.Since}
 		}
+
 		switch {
 		case id != e.Current || id == to:
 		case to == t.table.Other:
@@ -111,6 +116,7 @@ func (t *Tracker) rebuild(created map[drain.ID]*drain.Template, first uint64) []
 			merges = append(merges, Move{id, to})
 		}
 	}
+
 	t.table.Entries = entries
 	return append(evictions, merges...)
 }

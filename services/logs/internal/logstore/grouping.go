@@ -80,6 +80,7 @@ func (g *Grouping) Values(key string) []string {
 		size, n := binary.Uvarint(rest)
 		b := rest[n:][:size]
 		rest = rest[n:][size:]
+
 		switch g.Keys[i].Field {
 		case BySeverity:
 			values[i] = severityNames[b[0]]

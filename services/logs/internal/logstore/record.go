@@ -36,6 +36,7 @@ func APIRecord(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, recei
 	if err := proto.Unmarshal(v.BytesOf(r.Raw), &raw); err != nil {
 		return nil, fmt.Errorf("decode stored log record: %w", err)
 	}
+
 	log := toAPIRecord(&raw, received)
 	log.Service, log.ServiceId = resource.Service.Name, resource.ServiceID
 	log.Instance, log.Host = resource.Instance, resource.Host
@@ -111,6 +112,7 @@ func qualityFlags(r *otlplogsv1.LogRecord, resolved ResolvedTime) (flags []strin
 	if !ValidSeverity(int32(r.GetSeverityNumber())) {
 		flags = append(flags, severityOutOfRange)
 	}
+
 	for _, a := range r.GetAttributes() {
 		if a.GetKey() == otlp.QualityKey && a.GetValue().GetStringValue() != "" {
 			flags = append(flags, strings.Split(a.GetValue().GetStringValue(), ",")...)

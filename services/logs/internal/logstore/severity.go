@@ -34,6 +34,7 @@ func SeverityRank(v *otlp.Logs, r *otlp.LogRecord) int32 {
 	if n := body.ParseLevel(v.Text(r.SeverityText)); n != 0 {
 		return n
 	}
+
 	text, _ := v.Body(r).StringBytes()
 	return body.Severity(text)
 }

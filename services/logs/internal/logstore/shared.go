@@ -77,6 +77,7 @@ func (l *Ledger) Add(o Ledger) {
 	for reason, n := range o.Discarded {
 		l.Discarded[reason] += n
 	}
+
 	for reason, n := range o.Uncounted {
 		l.Uncounted[reason] += n
 	}

@@ -74,6 +74,7 @@ func Mine(ctx context.Context, records logstore.Reader, catalog Catalog, req Req
 	if result.Truncated {
 		warnings = append(warnings, "Some patterns are omitted. Select a service, or raise the minimum support or the pattern limit.")
 	}
+
 	out := &logsv1.ListSequencesResponse{
 		SequenceCount: int32(len(keys)), MinSupport: int32(o.MinSupport), Truncated: len(warnings) > 0, Warnings: warnings,
 	}
@@ -148,12 +149,14 @@ func addPatterns(out *logsv1.ListSequencesResponse, patterns []prefixspan.Patter
 		for _, i := range p.Examples {
 			examples = append(examples, keys[i])
 		}
+
 		row.ExampleTraceIds, row.ExampleSessionIds = scope.examples(examples)
 		if size += proto.Size(row); size > maxBytes {
 			out.Truncated = true
 			out.Warnings = append(out.Warnings, fmt.Sprintf("Patterns beyond the response limit of %d MiB are omitted.", maxBytes>>20))
 			return
 		}
+
 		out.Patterns = append(out.Patterns, row)
 	}
 }

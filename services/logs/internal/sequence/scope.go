@@ -29,12 +29,14 @@ func (s Scope) key(v *otlp.Logs, r *otlp.LogRecord) []byte {
 		}
 		return r.Trace[:]
 	}
+
 	value, ok := v.RecordAttr(r, sessionKey)
 	if !ok {
 		if value, ok = v.ResourceAttr(r.Resource, sessionKey); !ok {
 			return nil
 		}
 	}
+
 	text, ok := value.StringBytes()
 	if !ok {
 		text = value.AppendText(nil)

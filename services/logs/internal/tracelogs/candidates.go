@@ -31,6 +31,7 @@ func queries(trace id.Trace, spans []correlate.Span) []logstore.Query {
 	if len(spans) == 0 {
 		return all
 	}
+
 	services := byService(spans)
 	for _, service := range slices.Sorted(maps.Keys(services)) {
 		all = append(all, around(logstore.Query{Service: service}, services[service], overlapMargin))
@@ -76,11 +77,13 @@ func (f Finder) candidates(ctx context.Context, store logstore.Reader, all []log
 		if ctx.Err() != nil || len(records) >= maxCandidates {
 			return records, false, ctx.Err()
 		}
+
 		q.Limit, q.ScanLimit = maxPerQuery, f.ScanLimit
 		page, err := store.Search(ctx, q)
 		if err != nil {
 			return nil, false, err
 		}
+
 		complete = complete && page.Cursor == ""
 		for _, r := range page.Logs {
 			if !seen[r.GetId()] {

@@ -47,9 +47,11 @@ func (f Finder) addMeanConcurrency(ctx context.Context, in *correlate.Input, rec
 	start, end := extent(in.Trace.Spans)
 	start, end = start.Truncate(eventtime.Step), end.Truncate(eventtime.Step).Add(eventtime.Step)
 	var services []string
+
 	for _, r := range records {
 		services = append(services, regexp.QuoteMeta(r.Service))
 	}
+
 	services = slices.Compact(slices.Sorted(slices.Values(services)))
 	found, err := f.Metrics.ReadIncrements(ctx, &anomalyv1.ReadIncrementsRequest{
 		Selectors: []string{fmt.Sprintf("%s{%s=~%q}", spanseries.InstanceRequests, spanseries.Service, strings.Join(services, "|"))},
@@ -58,6 +60,7 @@ func (f Finder) addMeanConcurrency(ctx context.Context, in *correlate.Input, rec
 	if err != nil {
 		return fmt.Errorf("read request durations: %w", err)
 	}
+
 	in.Concurrency = map[correlate.Entity]float64{}
 	for _, s := range found.GetSeries() {
 		e := correlate.Entity{Service: s.GetLabels()[spanseries.Service], Instance: s.GetLabels()[spanseries.Instance]}
@@ -74,16 +77,19 @@ func (f Finder) addStoredTraces(ctx context.Context, in *correlate.Input, record
 	if err != nil {
 		return err
 	}
+
 	budget := uint32(maxOtherSpans)
 	for _, s := range summaries {
 		if s.GetTraceId() == in.Trace.ID || !overlapsAny(s, records) || s.GetSpanCount() > budget {
 			continue
 		}
+
 		budget -= s.GetSpanCount()
 		other, err := f.Traces.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: s.GetTraceId()})
 		if err != nil && status.Code(err) != codes.NotFound { // sampling may have dropped a live trace
 			return fmt.Errorf("read concurrent trace: %w", err)
 		}
+
 		in.Others = append(in.Others, toTrace(s.GetTraceId(), other))
 	}
 	return nil
@@ -98,12 +104,14 @@ func (f Finder) searchAround(ctx context.Context, t correlate.Trace, last time.T
 		if !until.After(from) {
 			break
 		}
+
 		found, err := f.Traces.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{
 			StartTime: timestamppb.New(from), EndTime: timestamppb.New(until), PageSize: maxSummaries,
 		})
 		if err != nil {
 			return nil, fmt.Errorf("search concurrent traces: %w", err)
 		}
+
 		summaries, from = append(summaries, found.GetTraces()...), until
 	}
 	return summaries, nil

@@ -74,6 +74,7 @@ func toSpan(e correlate.Entity, s *tracev1.Span) correlate.Span {
 	for _, event := range s.GetEvents() {
 		text = appendValues(text, event.GetAttributes())
 	}
+
 	start := int64(s.GetStartTimeUnixNano())
 	return correlate.Span{
 		Entity: e, ID: hex.EncodeToString(s.GetSpanId()), Text: strings.Join(text, " "),

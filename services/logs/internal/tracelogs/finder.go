@@ -67,12 +67,14 @@ func (f Finder) Find(ctx context.Context, store logstore.Reader, trace id.Trace,
 	for _, r := range records {
 		in.Records = append(in.Records, toRecord(r))
 	}
+
 	matches := correlate.Correlate(in)
 	// Concurrent traces are expensive to read and affect only inferred matches.
 	if slices.ContainsFunc(matches, isInferred) {
 		if err := f.addConcurrent(ctx, &in, matches); err != nil {
 			out.Warnings = append(out.Warnings, "Confidence may be overestimated: "+err.Error())
 		}
+
 		matches = correlate.Correlate(in)
 	}
 
@@ -87,6 +89,7 @@ func isInferred(m correlate.Match) bool { return m.Method > correlate.ByTraceIDI
 func (f Finder) readTrace(ctx context.Context, trace id.Trace) (correlate.Input, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+
 	found, err := f.Traces.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: trace.String()})
 	return correlate.Input{Trace: toTrace(trace.String(), found)}, err
 }
@@ -97,6 +100,7 @@ func addMatches(out *logsv1.GetTraceLogsResponse, records []*logsv1.LogRecord, m
 		slices.SortStableFunc(matches, func(a, b correlate.Match) int { return cmp.Compare(b.Confidence, a.Confidence) })
 		matches = matches[:maxMatches]
 	}
+
 	for _, m := range matches {
 		out.Matches = append(out.Matches, &logsv1.LogMatch{
 			Log: records[m.Record], Method: methods[m.Method], SpanId: m.SpanID, Confidence: m.Confidence, Keywords: m.Keywords,

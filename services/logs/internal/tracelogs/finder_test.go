@@ -46,6 +46,7 @@ func (b *backend) addTrace(trace id.Trace, start int, message string) {
 	if b.traces == nil {
 		b.traces = map[string]*assemblyv1.GetTraceResponse{}
 	}
+
 	name := &commonv1.KeyValue{Key: "service.name", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "pay"}}}
 	b.traces[trace.String()] = &assemblyv1.GetTraceResponse{ResourceSpans: []*tracev1.ResourceSpans{{
 		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{name}},
@@ -112,6 +113,7 @@ func (b *backend) ReadIncrements(_ context.Context, in *anomalyv1.ReadIncrements
 func (b *backend) find(t *testing.T, minConfidence float64) (lines []string) {
 	out, err := Finder{Traces: b, Metrics: b}.Find(t.Context(), b, own, minConfidence)
 	require.NoError(t, err)
+
 	for _, m := range out.GetMatches() {
 		lines = append(lines, fmt.Sprintf("%s %s %.2f", m.GetLog().GetId(), strings.TrimPrefix(m.GetMethod().String(), "MATCH_METHOD_"), m.GetConfidence()))
 	}
@@ -126,6 +128,7 @@ func TestMethodsInTimeOrder(t *testing.T) {
 	b.addRecord("pay", 50, "charging")
 	b.addRecord("pay", 50, "charging").TraceId = id.Trace{2}.String()
 	b.addRecord("mail", 50, "idle")
+
 	byID := []string{"1 TRACE_ID_IN_TEXT 0.99", "0 TRACE_ID 1.00"}
 	require.Equal(t, append(byID, "The trace is not stored, so records were matched only by trace ID."), b.find(t, 0))
 
@@ -161,6 +164,7 @@ func TestSameErrorOfAnotherRequestDoesNotMatch(t *testing.T) {
 func TestLimitsAreReported(t *testing.T) {
 	b := new(backend)
 	b.addTrace(own, 0, "")
+
 	for range maxPerQuery + 1 {
 		b.addRecord("pay", 50, "").TraceId = own.String()
 	}

@@ -68,6 +68,7 @@ func (r Request) SilenceOnly() bool {
 	if len(r.Cause.GetInstances()) > 0 {
 		minRatio = 0 // the other instances answer most calls
 	}
+
 	for _, e := range r.Cause.GetEvidence() {
 		if e.GetFailureRatio() > minRatio || e.GetSymptom() == "unreachable" {
 			return false

@@ -66,6 +66,7 @@ func (s *Server) UpdateStopSwitch(ctx context.Context, in *remediationv1.UpdateS
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	stop, err := s.Store.SetStopSwitch(&remediationv1.StopSwitch{Stopped: in.GetStopped(), Reason: in.GetReason(), Actor: auth.Actor(ctx)})
 	if err != nil {
 		return nil, toStatus(err)
@@ -80,10 +81,12 @@ func (s *Server) ListAuditEntries(ctx context.Context, in *remediationv1.ListAud
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	out, next, err := s.Store.Audit(tenant.FromContext(ctx), before, size)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+
 	out.NextPageToken = pagination.Encode(in, next)
 	return out, nil
 }

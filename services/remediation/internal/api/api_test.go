@@ -21,6 +21,7 @@ func newServer(t *testing.T) *Server {
 	s, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	t.Cleanup(func() { s.Close() })
+
 	for _, id := range []string{"a", "b", "c"} {
 		_, err := s.Create(&remediationv1.Remediation{Id: id, Tenant: tenant.Default, State: plan.Planned}, "")
 		require.NoError(t, err)
@@ -33,9 +34,11 @@ func TestPagination(t *testing.T) {
 	for range 2 {
 		out, err := s.ListRemediations(t.Context(), in)
 		require.NoError(t, err)
+
 		for _, p := range out.GetRemediations() {
 			ids += p.GetId()
 		}
+
 		in.PageToken = out.GetNextPageToken()
 	}
 	require.Equal(t, "cba", ids)
@@ -50,6 +53,7 @@ func TestDecisionUsesCallerAndTenant(t *testing.T) {
 	out, err := s.RejectRemediation(ctx, in)
 	require.NoError(t, err)
 	require.Equal(t, "ann", out.GetRemediation().GetDecidedBy())
+
 	_, err = s.RejectRemediation(ctx, in)
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 }
@@ -60,6 +64,7 @@ func TestStopSwitchDetailsRequireClusterAccess(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.UpdateStopSwitch(t.Context(), &remediationv1.UpdateStopSwitchRequest{})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
+
 	for name, reason := range map[string]string{tenant.Default: "migration", "acme": ""} {
 		out, err := s.GetStopSwitch(tenant.NewContext(t.Context(), name), nil)
 		require.NoError(t, err)

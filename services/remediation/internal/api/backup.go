@@ -49,14 +49,17 @@ func (s *BackupServer) CreateBackup(ctx context.Context, _ *remediationv1.Create
 	if err != nil {
 		return nil, fmt.Errorf("export plans: %w", err)
 	}
+
 	diagnosis, err := s.Diagnosis.ExportTables(ctx, &diagnosisv1.ExportTablesRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("export incidents: %w", err)
 	}
+
 	sampling, err := s.Documents.ExportDocuments(ctx, &samplingv1.ExportDocumentsRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("export documents: %w", err)
 	}
+
 	body, err := proto.Marshal(&backupv1.Backup{
 		CreateTime: timestamppb.New(s.Now()), RemediationTables: tables, DiagnosisTables: diagnosis.GetTables(), Documents: sampling.GetDocuments(),
 	})
@@ -73,12 +76,14 @@ func (s *BackupServer) RestoreBackup(ctx context.Context, in *remediationv1.Rest
 	if err != nil {
 		return nil, rpc.InvalidArgument("backup", err.Error())
 	}
+
 	name := "the backup of " + b.GetCreateTime().AsTime().Format(time.RFC3339Nano)
 	if err := s.Store.Restore(b.GetRemediationTables(), auth.Actor(ctx), "restoring "+name); errors.Is(err, store.ErrNotEmpty) {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	} else if err != nil {
 		return nil, status.Errorf(codes.Internal, "%v; empty the storage of remediation and restore again", err)
 	}
+
 	_, err = s.Diagnosis.RestoreTables(ctx, &diagnosisv1.RestoreTablesRequest{Tables: b.GetDiagnosisTables()})
 	out := &remediationv1.RestoreBackupResponse{CreateTime: b.GetCreateTime()}
 	for _, d := range b.GetDocuments() {
@@ -130,6 +135,7 @@ func decode(file []byte) (*backupv1.Backup, error) {
 	if actual := sha256.Sum256(body); !bytes.Equal(sum, actual[:]) {
 		return nil, errors.New("the file is truncated or modified; use another copy")
 	}
+
 	b := new(backupv1.Backup)
 	return b, proto.Unmarshal(body, b)
 }

@@ -40,6 +40,7 @@ func (r *restoreTarget) UpdateDocument(_ context.Context, in *samplingv1.UpdateD
 	if in.GetName() == "policies" {
 		return nil, status.Error(codes.InvalidArgument, "CEL is no longer supported")
 	}
+
 	r.restored = append(r.restored, in.GetName())
 	return &samplingv1.UpdateDocumentResponse{}, nil
 }
@@ -48,6 +49,7 @@ func TestRestoreContinuesAfterRejectedDocument(t *testing.T) {
 	plans, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	defer plans.Close()
+
 	tables, err := plans.Export()
 	require.NoError(t, err)
 	body, err := proto.Marshal(&backupv1.Backup{RemediationTables: tables, Documents: []*samplingv1.TenantDocument{
@@ -55,6 +57,7 @@ func TestRestoreContinuesAfterRejectedDocument(t *testing.T) {
 		{Tenant: "acme", Document: &samplingv1.Document{Name: "routes"}},
 	}})
 	require.NoError(t, err)
+
 	target := new(restoreTarget)
 	server := &BackupServer{Store: plans, Diagnosis: target, Documents: target}
 

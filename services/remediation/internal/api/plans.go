@@ -32,6 +32,7 @@ func (s *Server) ListRemediations(ctx context.Context, in *remediationv1.ListRem
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	name := tenant.FromContext(ctx)
 	out := &remediationv1.ListRemediationsResponse{NoPlanReason: s.NoPlanReason(name, in.GetIncidentId())}
 	for _, p := range s.Store.Plans(name) {
@@ -55,6 +56,7 @@ func (s *Server) GetRemediation(ctx context.Context, in *remediationv1.GetRemedi
 	if err != nil {
 		return nil, err
 	}
+
 	entries, err := s.Store.Trail(p.GetTenant(), p.GetId())
 	if err != nil {
 		return nil, toStatus(err)
@@ -69,6 +71,7 @@ func (s *Server) ApproveRemediation(ctx context.Context, in *remediationv1.Appro
 	if in.GetPlanHash() == "" {
 		violations.Add("plan_hash", "must be set to the hash of the reviewed plan")
 	}
+
 	override := planner.Override{Guards: in.GetOverrideGuards(), Reason: strings.TrimSpace(in.GetOverrideReason())}
 	for _, name := range override.Guards {
 		violations.Check("override_guards", guard.CheckOverridable(name))
@@ -80,6 +83,7 @@ func (s *Server) ApproveRemediation(ctx context.Context, in *remediationv1.Appro
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	p, err := s.find(ctx, in.GetId())
 	if err != nil {
 		return nil, err
@@ -98,6 +102,7 @@ func (s *Server) RejectRemediation(ctx context.Context, in *remediationv1.Reject
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+
 	p, err := s.find(ctx, in.GetId())
 	if err != nil {
 		return nil, err

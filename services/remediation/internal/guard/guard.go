@@ -54,6 +54,7 @@ func Evaluate(in Input) []*remediationv1.GuardResult {
 		if err != nil {
 			r.Detail = err.Error()
 		}
+
 		results = append(results, r)
 	}
 	add("stop_switch", in.checkStopSwitch(), "remediation is enabled")
@@ -149,6 +150,7 @@ func (in Input) checkCooldown() error {
 		if exempt || !plan.IsFinal(p.GetState()) {
 			continue
 		}
+
 		t := p.GetUpdateTime().AsTime().Add(in.Cooldown)
 		if t.After(end) && shareTarget(p, in.Plan) {
 			end = t
@@ -180,6 +182,7 @@ func (in Input) CheckHealthyShare() error {
 	if in.Plan.GetCauseKind() == diagnosisv1.CauseKind_CAUSE_KIND_DOWN && len(in.Plan.GetInstances()) == 0 && !in.Plan.GetSilenceOnly() {
 		return nil // calls to the ready replicas fail
 	}
+
 	for _, s := range in.Plan.GetSteps() {
 		b := s.GetBlastRadius()
 		left, total := b.GetMinReadyReplicas(), b.GetTotalReplicas()
@@ -197,6 +200,7 @@ func (in Input) CheckRepeat() error {
 		if p.GetState() != plan.NotRecovered {
 			continue
 		}
+
 		recent := in.Now.Sub(p.GetUpdateTime().AsTime()) < repeatWindow
 		sameFault := p.GetFaultType() == in.Plan.GetFaultType() && p.GetVersion() == in.Plan.GetVersion()
 		sameIncident := p.GetIncidentId() == in.Plan.GetIncidentId()

@@ -25,6 +25,7 @@ func (n *Notifier) reportConditions(ctx context.Context) {
 	if len(receivers) == 0 {
 		return
 	}
+
 	ctx = tenant.NewContext(ctx, tenant.Default)
 	heartbeat := event.Condition{Name: "TriflowHeartbeat", Severity: "none", Summary: "Triflow is running", Since: n.deps.Now().UTC()}
 	sent := make([]map[string]event.Event, len(receivers))
@@ -59,10 +60,12 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 			due[name] = conditionEvent(event.Recovered, e.Condition, n.deps.Now().UTC())
 		}
 	}
+
 	for name, e := range current {
 		if e.Type == event.Heartbeat && r.Kind == receiver.Slack {
 			continue
 		}
+
 		last, isSent := sent[name]
 		repeats := r.Kind == receiver.Alertmanager || e.Type == event.Heartbeat
 		isResendDue := repeats && e.Time.Sub(last.Time) > resendInterval-checkInterval/2
@@ -73,6 +76,7 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 
 	received := map[string]event.Event{}
 	maps.Copy(received, sent)
+
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		err := n.client.Send(ctx, r, due[name])
 		n.metrics.countRequest(ctx, r.Name, err)
@@ -80,6 +84,7 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 			n.deps.Log.Warn("notification failed", "receiver", r.Name, "condition", name, "error", err)
 			break
 		}
+
 		received[name] = due[name]
 		if due[name].Type == event.Recovered {
 			delete(received, name)

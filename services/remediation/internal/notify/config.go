@@ -38,6 +38,7 @@ func (c Config) Validate() error {
 	if c.ExternalURL != "" && !isValidURL {
 		return errors.New("remediation.notify-external-url must be an http or https URL without credentials, query or fragment")
 	}
+
 	_, err := c.receivers()
 	return err
 }
@@ -60,10 +61,12 @@ func (c Config) receivers() ([]receiver.Receiver, error) {
 			if id, rest, ok := strings.Cut(address, "="); ok && tenant.Validate(id) == nil {
 				r.Tenant, address = id, rest
 			}
+
 			r.URL = parseHTTP(address)
 			if r.URL == nil {
 				return nil, fmt.Errorf("remediation.notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
 			}
+
 			all = append(all, r)
 		}
 	}

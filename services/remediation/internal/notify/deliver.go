@@ -28,6 +28,7 @@ func (n *Notifier) deliver(ctx context.Context, r receiver.Receiver, wake <-chan
 	if r.Kind == receiver.Alertmanager {
 		send = n.sendAlerts
 	}
+
 	retry := backoff.NewExponentialBackOff()
 	retry.MaxInterval = maxBackoff
 	for ctx.Err() == nil {
@@ -36,6 +37,7 @@ func (n *Notifier) deliver(ctx context.Context, r receiver.Receiver, wake <-chan
 			if !r.Accepts(id) || !n.isDue(r, o) || ctx.Err() != nil {
 				continue
 			}
+
 			idle = false
 			if err := send(tenant.NewContext(ctx, id), r, o); err == nil {
 				retry.Reset()
@@ -68,6 +70,7 @@ func (n *Notifier) isDue(r receiver.Receiver, o *outbox) bool {
 	if pending > 0 || r.Kind != receiver.Alertmanager {
 		return pending > 0
 	}
+
 	state, version := o.state()
 	return version > 0 && len(state.Alerts) > 0 && n.deps.Now().Sub(s.lastSuccess) >= resendInterval
 }
@@ -98,6 +101,7 @@ func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox
 			return err
 		}
 	}
+
 	evicted, err := o.advance(r.Name, sequence)
 	if evicted > 0 {
 		n.reportDropped(ctx, r, "overflow", evicted)

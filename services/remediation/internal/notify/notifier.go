@@ -80,6 +80,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := &Notifier{deps: deps, receivers: receivers, heartbeat: cfg.Heartbeat, outboxes: map[string]*outbox{}}
 	n.client = receiver.Client{Transport: deps.Transport, Now: deps.Now, ExternalURL: func() string {
 		if cfg.ExternalURL == "" && deps.GatewayURL != nil {
@@ -94,6 +95,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	if n.table, err = table.Open(deps.Shared, "remediation_notifications", deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
 		return nil, err
 	}
+
 	for _, id := range n.table.Tenants() {
 		if _, err := n.openOutbox(id); err != nil {
 			return nil, errors.Join(err, n.table.Close())
@@ -142,6 +144,7 @@ func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Inciden
 	if err != nil {
 		return err
 	}
+
 	state, _ := o.state()
 	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
 		return err
@@ -162,6 +165,7 @@ func (n *Notifier) update(o *outbox, snapshot event.Snapshot) error {
 	if err := o.update(snapshot, n.deps.Now().UTC()); err != nil {
 		return err
 	}
+
 	for _, wake := range n.wake {
 		select {
 		case wake <- struct{}{}:
@@ -179,6 +183,7 @@ func (n *Notifier) addUnlisted(ctx context.Context, incidents []*diagnosisv1.Inc
 		if hasIncident(incidents, id) {
 			continue
 		}
+
 		resp, err := n.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
 		if err == nil {
 			incidents = append(incidents, resp.GetIncident())
@@ -206,6 +211,7 @@ func (n *Notifier) openOutbox(tenantID string) (*outbox, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		n.outboxes[tenantID] = o
 	}
 	return n.outboxes[tenantID], nil

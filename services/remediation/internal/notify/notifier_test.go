@@ -63,6 +63,7 @@ func (f *fixture) restart() {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { n.Run(ctx) })
+
 	f.Notifier, f.stop = n, sync.OnceFunc(func() {
 		cancel()
 		running.Wait()
@@ -79,9 +80,11 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
+
 	body, _ := io.ReadAll(r.Body)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.bodies[r.Host] = append(f.bodies[r.Host], string(body))
 	return &http.Response{StatusCode: cmp.Or(f.code, http.StatusOK), Header: http.Header{"Retry-After": {"120"}}, Body: http.NoBody}, nil
 }
@@ -89,6 +92,7 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 func (f *fixture) respondWith(code int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.code = code
 }
 
@@ -108,8 +112,10 @@ func (f *fixture) expect(host string, patterns ...string) (bodies []string) {
 	synctest.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	bodies, f.bodies[host] = f.bodies[host], nil
 	require.Len(f.t, bodies, len(patterns))
+
 	for i, pattern := range patterns {
 		require.Regexp(f.t, pattern, bodies[i])
 	}
@@ -201,6 +207,7 @@ func TestOverflowDropsOldestEvents(t *testing.T) {
 func TestUnlistedIncidentIsNotWithdrawn(t *testing.T) {
 	withNotifier(t, Config{Webhook: URLs{"http://hook"}}, func(t *testing.T, f *fixture) {
 		f.observe(tenant.Default, 1)
+
 		for _, f.getErr = range []error{nil, status.Error(codes.Unavailable, "")} {
 			require.ErrorIs(t, f.Observe(t.Context(), nil, nil), f.getErr)
 		}

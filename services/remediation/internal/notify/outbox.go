@@ -62,6 +62,7 @@ func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Recei
 	if err != nil {
 		return nil, fmt.Errorf("load notifications of tenant %s: %w", tenantID, err)
 	}
+
 	cursors := map[string]int64{}
 	for _, r := range receivers {
 		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager {
@@ -71,6 +72,7 @@ func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Recei
 			}
 		}
 	}
+
 	o.current.Cursors = cursors
 	return o, nil
 }
@@ -86,11 +88,13 @@ func (o *outbox) state() (event.State, int64) {
 func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	t := o.current.State.Next(snapshot, now)
 	if !t.Changed {
 		o.current.State, o.version = t.State, max(o.version, 1)
 		return nil
 	}
+
 	next, rows := o.current, map[string]row{}
 	next.State = t.State
 	for _, e := range t.Events {
@@ -99,12 +103,14 @@ func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
 		if err != nil {
 			return fmt.Errorf("encode notification: %w", err)
 		}
+
 		rows[rowID(next.Next)] = wrapperspb.Bytes(data)
 		next.Next++
 	}
 	if err := o.commit(rows, next); err != nil {
 		return err
 	}
+
 	o.current = next
 	o.version++
 	return nil
@@ -114,6 +120,7 @@ func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
 func (o *outbox) peek(name string) (e event.Event, sequence int64, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	sequence = o.first(name)
 	stored, err := o.table.Get(o.tenant, rowID(sequence))
 	if err == nil {
@@ -136,6 +143,7 @@ func (o *outbox) first(name string) int64 {
 func (o *outbox) advance(name string, sequence int64) (evicted int64, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	evicted = sequence - o.current.Cursors[name]
 	o.current.Cursors[name] = sequence + 1
 	return evicted, o.commit(nil, o.current)
@@ -156,11 +164,13 @@ func (o *outbox) commit(rows map[string]row, c checkpoint) error {
 func (o *outbox) recordAttempt(name string, version int64, now time.Time, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	s := o.statuses[name]
 	s.err = err
 	if err == nil {
 		s.lastSuccess, s.version = now, version
 	}
+
 	o.statuses[name] = s
 }
 
@@ -168,6 +178,7 @@ func (o *outbox) recordAttempt(name string, version int64, now time.Time, err er
 func (o *outbox) status(r receiver.Receiver) (s deliveryStatus, pending int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	s = o.statuses[r.Name]
 	if r.Kind != receiver.Alertmanager {
 		pending = o.current.Next - o.first(r.Name)

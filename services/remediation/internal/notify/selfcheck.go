@@ -58,6 +58,7 @@ func (c *counter) set(value uint64, now time.Time) {
 	if value > c.value {
 		c.increased = now
 	}
+
 	c.value = value
 }
 
@@ -88,6 +89,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 		if old, ok := previous[name]; ok {
 			condition.Since = old.Since
 		}
+
 		c.pending[name] = condition
 		if now.Sub(condition.Since) >= after {
 			firing = append(firing, condition)
@@ -98,6 +100,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 		c.backlogs = nil
 		unreachable = append(unreachable, "ingestion")
 	}
+
 	delay, err := c.analysisDelay(ctx)
 	if err != nil {
 		unreachable = append(unreachable, "diagnosis")
@@ -105,6 +108,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 	if len(unreachable) > 0 {
 		add("TriflowServiceDown", "critical", tolerance, "Triflow cannot reach its service for "+strings.Join(unreachable, " and "))
 	}
+
 	switch {
 	case now.Sub(c.unstored.increased) < retryGap:
 		add("TriflowRejectingTelemetry", "critical", 0, "Triflow rejects telemetry because its disk or WAL is full or cannot be written")
@@ -116,6 +120,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 	if late := c.lateStages(delay, now); len(late) > 0 {
 		add("TriflowFallingBehind", "warning", tolerance/2, fmt.Sprintf("Triflow is more than %v behind in %s", tolerance, strings.Join(late, ", ")))
 	}
+
 	damage := c.damage()
 	if damage.Stores > 0 {
 		add("TriflowStorageDamaged", "warning", 0, "Triflow has found damaged data; check its log and its disk")
@@ -129,6 +134,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 func (c *Checker) pollIngestion(ctx context.Context, now time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	tenants, err := c.ingestion.ListTenants(ctx, &ingestionv1.ListTenantsRequest{AllTenants: true})
 	if err != nil {
 		return err
@@ -156,6 +162,7 @@ func (c *Checker) pollIngestion(ctx context.Context, now time.Time) error {
 			wasLate := !b.since.IsZero() && now.Sub(b.since) >= tolerance && d.GetBacklogItems() > 0
 			b = backlog{d.GetDone(), d.GetDone() + d.GetBacklogItems(), now, wasLate}
 		}
+
 		c.backlogs[key] = b
 	}
 	return err
@@ -164,6 +171,7 @@ func (c *Checker) pollIngestion(ctx context.Context, now time.Time) error {
 func (c *Checker) analysisDelay(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	out, err := c.diagnosis.ListTenants(ctx, &diagnosisv1.ListTenantsRequest{})
 	return out.GetAnalysisDelay().AsDuration(), err
 }
@@ -173,6 +181,7 @@ func (c *Checker) lateStages(analysisDelay time.Duration, now time.Time) (late [
 	if analysisDelay >= tolerance {
 		late = append(late, "analyzing incidents")
 	}
+
 	for key, b := range c.backlogs {
 		if b.wasLate || now.Sub(b.since) >= tolerance {
 			late = append(late, key)

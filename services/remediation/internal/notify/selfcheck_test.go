@@ -87,6 +87,7 @@ func TestConditions(t *testing.T) {
 				if names != last {
 					changes = append(changes, fmt.Sprint(elapsed)+names)
 				}
+
 				last = names
 			}
 			require.Equal(t, test.want, changes)

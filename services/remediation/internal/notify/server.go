@@ -32,6 +32,7 @@ func (n *Notifier) TestReceivers(ctx context.Context, _ *remediationv1.TestRecei
 		return nil, status.Error(codes.FailedPrecondition,
 			"no receivers are configured; set --remediation-notify-alertmanager, --remediation-notify-slack or --remediation-notify-webhook")
 	}
+
 	e := event.Event{ID: rand.Text(), Type: event.Test, Time: n.deps.Now().UTC()}
 	resp := new(remediationv1.TestReceiversResponse)
 	var requests sync.WaitGroup
@@ -56,6 +57,7 @@ func (n *Notifier) describe(ctx context.Context, r receiver.Receiver) *remediati
 	if o == nil {
 		return out
 	}
+
 	s, pending := o.status(r)
 	out.Pending = int32(pending)
 	if !s.lastSuccess.IsZero() {

@@ -62,10 +62,12 @@ func Hash(p *remediationv1.Remediation) string {
 	write := func(fields ...any) { fmt.Fprintf(h, "%q\n", fields) } // fmt sorts map keys
 	write(p.GetTenant(), p.GetId(), p.GetIncidentId(), p.GetServiceId(), p.GetCauseKind(), p.GetFaultType(), p.GetVersion(), p.GetInstances(), p.GetNode())
 	write(p.GetVerification().GetStableFor().AsDuration(), p.GetVerification().GetTimeout().AsDuration())
+
 	for _, s := range p.GetSteps() {
 		t := s.GetTarget()
 		write(s.GetKind(), s.GetParameters(), t.GetKind(), t.GetNamespace(), t.GetName(), t.GetLease(),
 			s.GetDryRun(), fmt.Sprint(s.GetUndoable()), s.GetUndo(), s.GetSnapshot())
+
 		for _, d := range s.GetDiff() {
 			write(d.GetPath(), d.GetBefore(), d.GetAfter())
 		}

@@ -21,6 +21,7 @@ func TestHash(t *testing.T) {
 		return Hash(&remediationv1.Remediation{Steps: []*remediationv1.Step{s}})
 	}
 	require.Equal(t, hash(&remediationv1.Step{}), hash(&remediationv1.Step{State: remediationv1.StepState_STEP_STATE_APPLIED, Result: "done"}))
+
 	seen := map[string]bool{}
 	for _, s := range []*remediationv1.Step{
 		{},

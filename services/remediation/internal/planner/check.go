@@ -62,6 +62,7 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 	if !pl.deps.Now().Before(p.GetExpireTime().AsTime()) {
 		return pl.end(p, plan.Expired, "the plan did not start within the approval timeout")
 	}
+
 	incident, err := pl.incident(ctx, p.GetIncidentId())
 	if err != nil {
 		return nil, err
@@ -154,6 +155,7 @@ func addresses(p *remediationv1.Remediation, c *diagnosisv1.Cause) bool {
 func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	current := proto.CloneOf(p)
 	for i, step := range current.GetSteps() {
 		radius, err := pl.deps.Actions[step.GetKind()].Check(ctx, action.Call{Plan: p, Index: i})
@@ -164,6 +166,7 @@ func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediatio
 			if step.BlastRadius != nil {
 				radius.TrafficShare = step.BlastRadius.TrafficShare
 			}
+
 			radius.OtherReplicas = step.GetBlastRadius().GetOtherReplicas()
 			step.BlastRadius = radius
 		}
@@ -178,11 +181,13 @@ func (pl *Planner) evaluateGuards(ctx context.Context, p *remediationv1.Remediat
 	if v := p.GetVerification(); v != nil {
 		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 		defer cancel()
+
 		out, err := pl.deps.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{IncidentId: incident.GetId(), StableFor: v.GetStableFor()})
 		if err == nil {
 			v.Signals, recovered = out.GetSignals(), out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED
 		}
 	}
+
 	in := pl.guardInput(p, incident)
 	in.Recovered = recovered
 	p.Guards = guard.Evaluate(in)

@@ -39,6 +39,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	if m.Err != nil {
 		return skipError{m.Err}
 	}
+
 	refusedBefore := false
 	for _, q := range pl.incidentPlans(p.GetTenant(), p.GetIncidentId()) {
 		switch {
@@ -49,6 +50,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 			return skipError{fmt.Errorf("plan %s is %s", q.GetId(), describeState(q))}
 		}
 	}
+
 	err := pl.dryRun(ctx, p, incident)
 	if errors.Is(err, action.ErrRefused) && !refusedBefore {
 		p.State = plan.Refused
@@ -67,6 +69,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	if err := pl.guardInput(p, incident).CheckRepeat(); err != nil {
 		return skipError{err}
 	}
+
 	p.Title = title(p)
 	p.Mode, p.Reason = pl.mode(p, m.Mode, incident)
 	pl.addTrafficShare(ctx, p)
@@ -81,6 +84,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	for i, s := range p.GetSteps() {
 		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, action.Request{Incident: incident, Cause: playbook.CauseOf(incident), Parameters: s.GetParameters()})
 		if err != nil {
@@ -88,9 +92,11 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 			for _, rest := range p.GetSteps()[i:] {
 				rest.Parameters = nil
 			}
+
 			s.DryRunError = err.Error()
 			return err
 		}
+
 		step.Kind, step.State = s.GetKind(), remediationv1.StepState_STEP_STATE_PENDING
 		p.Steps[i] = step
 	}
@@ -120,12 +126,15 @@ func (pl *Planner) addTrafficShare(ctx context.Context, p *remediationv1.Remedia
 	if !guard.IsFix(p) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
+
 	graph, err := pl.deps.Graph.GetGraph(ctx, &assemblyv1.GetGraphRequest{})
 	if err != nil {
 		return
 	}
+
 	for _, s := range p.GetSteps() {
 		if s.GetKind() == remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST || s.GetKind() == remediationv1.ActionKind_ACTION_KIND_CORDON_NODE {
 			continue
@@ -133,6 +142,7 @@ func (pl *Planner) addTrafficShare(ctx context.Context, p *remediationv1.Remedia
 		if s.BlastRadius == nil {
 			s.BlastRadius = &remediationv1.BlastRadius{}
 		}
+
 		s.BlastRadius.TrafficShare = trafficShare(graph, p.GetServiceId(), s.BlastRadius)
 	}
 }

@@ -31,6 +31,7 @@ func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, ha
 	case hash != p.GetPlanHash() || hash != plan.Hash(p):
 		return nil, fmt.Errorf("%w: plan_hash does not match; review the plan again", ErrPrecondition)
 	}
+
 	p, err := pl.refresh(ctx, p)
 	if err != nil {
 		return nil, err
@@ -58,6 +59,7 @@ func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string, o
 		if len(accepted) > 0 { // first, because the audit log truncates long details
 			detail = fmt.Sprintf("overrode %s, with the reason: %s; %s", strings.Join(accepted, " and "), override.Reason, detail)
 		}
+
 		err := checkReady(next, plan.Planned)
 		next.State = plan.Approved
 		next.DecidedBy = actor

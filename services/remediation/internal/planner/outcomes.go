@@ -28,6 +28,7 @@ func (pl *Planner) outcomes(tenant, name string) *remediationv1.Playbook {
 		if p.GetPlaybook() != name {
 			continue
 		}
+
 		switch p.GetState() {
 		case plan.Recovered:
 			out.Recovered++
@@ -38,6 +39,7 @@ func (pl *Planner) outcomes(tenant, name string) *remediationv1.Playbook {
 		case plan.Inconclusive:
 			out.Inconclusive++
 		}
+
 		conclusive := guard.Unsuccessful(p) || p.GetState() == plan.Recovered || p.GetState() == plan.Completed
 		if t := p.GetUpdateTime().AsTime(); conclusive && t.After(latest) {
 			latest, out.Demoted = t, guard.Unsuccessful(p)

@@ -93,6 +93,7 @@ func New(cfg Config, deps Deps) *Planner { return &Planner{cfg: cfg, deps: deps}
 func (pl *Planner) incident(ctx context.Context, id string) (*diagnosisv1.Incident, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	out, err := pl.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, fmt.Errorf("get incident %s: %w", id, err)

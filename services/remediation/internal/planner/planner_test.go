@@ -16,12 +16,14 @@ func TestPendingLimit(t *testing.T) {
 	s, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	defer s.Close()
+
 	pl := New(Config{}, Deps{Store: s})
 	create := func(tenant, id string, v *remediationv1.Verification) error {
 		_, err := pl.create(&remediationv1.Remediation{Tenant: tenant, Id: id, State: plan.Planned, Verification: v}, nil)
 		return err
 	}
 	require.NoError(t, create("acme", "evidence", nil))
+
 	for i := range maxPending {
 		require.NoError(t, create("acme", strconv.Itoa(i), &remediationv1.Verification{}))
 	}

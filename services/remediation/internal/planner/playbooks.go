@@ -63,6 +63,7 @@ func (s *PlaybookSource) reload() {
 	case next.set != old.set:
 		s.log.Info("playbooks reloaded", "playbooks", len(next.set.Playbooks()))
 	}
+
 	next.err = err
 	s.current.Store(&next)
 }

@@ -15,8 +15,10 @@ func TestLastValidVersionRemainsActive(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte("playbooks:\n- name: "+name+"\n  steps: [{"+action+": {}}]\n"), 0o600))
 	}
 	write("first", "restart")
+
 	s, err := OpenPlaybooks(path, nil, log)
 	require.NoError(t, err)
+
 	active := func() string {
 		s.reload()
 		return s.Set().Playbooks()[0].Name
@@ -25,6 +27,7 @@ func TestLastValidVersionRemainsActive(t *testing.T) {
 	write("second", "reboot")
 	require.Equal(t, "first", active())
 	require.ErrorContains(t, s.Err(), "team.yaml:3")
+
 	_, err = OpenPlaybooks(path, nil, log)
 	require.ErrorContains(t, err, "team.yaml:3")
 

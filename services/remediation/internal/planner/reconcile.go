@@ -90,6 +90,7 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 			}
 			continue
 		}
+
 		switch err := pl.try(ctx, p, incident, m); {
 		case err == nil && guard.IsFix(p):
 			return "", nil
@@ -120,6 +121,7 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 	case playbook.CauseOf(incident) == nil:
 		return "the incident has no diagnosed cause"
 	}
+
 	last := incident.GetLastTime().AsTime()
 	for _, p := range plans {
 		applied := p.GetState() == plan.Recovered || p.GetState() == plan.Inconclusive

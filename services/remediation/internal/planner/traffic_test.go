@@ -22,6 +22,7 @@ func TestShare(t *testing.T) {
 			{ClientId: "web", ServerId: "db", Red: rate(300)},
 		},
 	}
+
 	for service, want := range map[string]float64{"web": 0.8, "cart": 0.4, "down": 0.1, "db": 1} {
 		require.InDelta(t, want, *trafficShare(graph, service, nil), 1e-9, service)
 	}

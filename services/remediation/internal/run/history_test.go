@@ -40,9 +40,11 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	s.plans, s.entries = newTable[*remediationv1.Remediation](s), newTable[*remediationv1.AuditEntry](s)
 	client, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(&rest.Config{QPS: -1}), &http.Client{Transport: s})
 	require.NoError(t, err)
+
 	s.actions = kube.NewWithClient(kube.Config{Namespaces: []string{"shop"}, NodeTenants: []string{tenant.Default}}, s, client)
 	s.actions[remediationv1.ActionKind_ACTION_KIND_WEBHOOK], err = webhook.NewWithTransport(webhook.Config{Allow: []string{"hooks.example"}, Secret: "secret"}, s.clock, s)
 	require.NoError(t, err)
+
 	for kind, a := range s.actions {
 		s.actions[kind] = trackedAction{a, s}
 	}
@@ -68,6 +70,7 @@ func dryRuns(t *testing.T) (steps []*remediationv1.Step) {
 		cause := &diagnosisv1.Cause{Service: service, ServiceId: "service:" + service, Version: "2", Instances: []string{"web-0"}, Node: "node"}
 		step, err := s.actions[kind].DryRun(t.Context(), action.Request{Cause: cause, Parameters: parameters})
 		require.NoError(t, err, kind)
+
 		step.State = stepPending
 		steps = append(steps, step)
 	}
@@ -101,6 +104,7 @@ func (s *simulation) execution(id string) *execution {
 
 func (s *simulation) preflight(ctx context.Context, p *remediationv1.Remediation) error {
 	s.requireLeases(p)
+
 	for i, step := range p.GetSteps() {
 		_, err := s.actions[step.GetKind()].Check(ctx, action.Call{Plan: p, Index: i})
 		if action.IsPermanent(err) {
@@ -110,6 +114,7 @@ func (s *simulation) preflight(ctx context.Context, p *remediationv1.Remediation
 			return err
 		}
 	}
+
 	s.checked[p.GetId()] = true
 	return nil
 }
@@ -121,6 +126,7 @@ func (s *simulation) finish() {
 		if i == 1500 {
 			s.faultRate = 0 // each crash restarts the retry timeout, so endless crashes can delay a run indefinitely
 		}
+
 		unfinished := s.store.Unfinished()
 		if len(unfinished) == 0 {
 			return
@@ -128,6 +134,7 @@ func (s *simulation) finish() {
 		if stop := s.fault(); stop != s.store.StopSwitch().GetStopped() {
 			_, _ = s.store.SetStopSwitch(&remediationv1.StopSwitch{Stopped: stop})
 		}
+
 		p := unfinished[s.rand.IntN(len(unfinished))]
 		e := cmp.Or(runs[p.GetId()], s.execution(p.GetId()))
 		runs[p.GetId()], e.plan = e, p
@@ -138,6 +145,7 @@ func (s *simulation) finish() {
 		}
 		if s.crashed {
 			clear(runs)
+
 			s.now = s.now.Add(time.Duration(s.rand.ExpFloat64() * float64(20*time.Second)))
 			s.restart()
 		}
@@ -153,6 +161,7 @@ func (s *simulation) checkAudit() {
 	s.restart()
 	page, _, err := s.store.Audit(tenant.Default, "", 1000)
 	require.NoError(s.t, cmp.Or(err, audit.Verify(page)))
+
 	count := func(id, event, detail string) (n int) {
 		for _, e := range page.GetEntries() {
 			if e.GetRemediationId() == id && e.GetEvent() == event && strings.HasPrefix(e.GetDetail(), detail) {
@@ -163,6 +172,7 @@ func (s *simulation) checkAudit() {
 	}
 	for id, p := range s.plans.rows {
 		require.Equal(s.t, 1, count(id, plan.Name(p.GetState()), ""))
+
 		for i := range p.GetSteps() {
 			if _, changed := s.changes[action.Call{Plan: p, Index: i}.Key()]; changed {
 				require.Equal(s.t, 1, count(id, "step_started", fmt.Sprintf("step %d:", i+1)))
@@ -232,6 +242,7 @@ func TestHistories(t *testing.T) {
 			s.faultRate, s.gitOps, s.repeats = 0.005*float64(seed%11), seed%3 == 0, repeats
 			s.finish()
 			s.checkAudit()
+
 			for _, p := range s.plans.rows {
 				require.NoError(t, s.checkResult(p), p)
 				states[p.GetState()]++
@@ -260,6 +271,7 @@ func TestUnknownOutcomeAfterLongOutage(t *testing.T) {
 		require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
 		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan})
 		require.NoError(t, err)
+
 		s.now = s.now.Add(time.Hour)
 		s.finish()
 		require.Equal(t, tt.state, s.plans.rows["a"].GetState())
@@ -272,6 +284,7 @@ func TestRevertedStepIsNotRepeated(t *testing.T) {
 	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, rollback)
 	e := s.execution("a")
 	require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
+
 	s.gitOps = true
 	for _, want := range []error{nil, action.ErrTargetChanged} {
 		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan})

@@ -43,6 +43,7 @@ func leaseContext(ctx context.Context) (context.Context, context.CancelFunc) {
 func (e *execution) acquire(ctx context.Context) error {
 	ctx, cancel := leaseContext(ctx)
 	defer cancel()
+
 	for _, name := range e.leaseNames() {
 		if _, err := e.Leases.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: name, Holder: e.plan.GetId(), Ttl: durationpb.New(leaseTTL)}); err != nil {
 			return fmt.Errorf("acquire lease %s: %w", name, err)
@@ -55,6 +56,7 @@ func (e *execution) acquire(ctx context.Context) error {
 func (e *execution) release(ctx context.Context) {
 	ctx, cancel := leaseContext(ctx)
 	defer cancel()
+
 	for _, name := range e.leaseNames() {
 		_, _ = e.Leases.ReleaseLease(ctx, &samplingv1.ReleaseLeaseRequest{Name: name, Holder: e.plan.GetId()})
 	}

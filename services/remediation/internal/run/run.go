@@ -90,13 +90,16 @@ func (r *Runner) Run(ctx context.Context) {
 			if p.GetState() == plan.Planned {
 				continue
 			}
+
 			current[p.GetId()] = true
 			if !running[p.GetId()] {
 				e := &execution{Deps: r.deps, plan: p, starting: r.starting.Get(p.GetTenant())}
 				wg.Go(func() { e.run(tenant.NewContext(ctx, p.GetTenant())) })
 			}
 		}
+
 		running = current
+
 		select {
 		case <-ctx.Done():
 		case <-r.wake:
@@ -130,6 +133,7 @@ func (e *execution) run(ctx context.Context) {
 			e.release(ctx)
 			return
 		}
+
 		e.plan = p
 		err := e.advance(ctx)
 		if err == nil || ctx.Err() != nil {
@@ -139,6 +143,7 @@ func (e *execution) run(ctx context.Context) {
 			logged = err.Error()
 			e.Log.Warn("run is delayed", "tenant", p.GetTenant(), "plan", p.GetId(), "error", err)
 		}
+
 		_ = ctxtime.Sleep(ctx, retryInterval)
 	}
 }
@@ -148,9 +153,11 @@ func (e *execution) advance(ctx context.Context) error {
 	if err := e.Store.CheckWritable(e.plan.GetTenant()); err != nil {
 		return err // a change could not be recorded
 	}
+
 	e.runErr = ctx.Err
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
+
 	switch e.plan.GetState() {
 	case plan.Approved:
 		return e.start(ctx)

@@ -85,6 +85,7 @@ func (s *simulation) AcquireLease(_ context.Context, in *samplingv1.AcquireLease
 		if s.now.Before(s.electionEnd) || isHeldByOther {
 			return errors.New("no leader, or the lease is held")
 		}
+
 		s.leases[in.GetName()] = lease{in.GetHolder(), s.now.Add(in.GetTtl().AsDuration())}
 		return nil
 	})
@@ -117,6 +118,7 @@ func (s *simulation) requireMayChange() {
 		return
 	}
 	require.True(s.t, c.Step().GetUndoable())
+
 	for _, later := range stored[c.Index+1:] {
 		require.False(s.t, later.GetUndoable() && later.GetState() == stepApplied, "undo out of order")
 	}
@@ -129,6 +131,7 @@ func (s *simulation) recordChange() {
 	if last := s.changes[c.Key()]; last == c.result || last == stepUndone {
 		s.t.Fatalf("step %s (%v) changed its target twice", c.Key(), c.Step().GetKind())
 	}
+
 	s.changes[c.Key()] = c.result
 }
 
@@ -142,6 +145,7 @@ func (a trackedAction) Apply(ctx context.Context, c action.Call) (string, error)
 	if a.s.changes[c.Key()] == stepApplied {
 		a.s.repeats[c.Step().GetKind()]++
 	}
+
 	a.s.current = change{c, stepApplied}
 	return a.Action.Apply(ctx, c)
 }

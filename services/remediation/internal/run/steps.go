@@ -31,6 +31,7 @@ func (e *execution) start(ctx context.Context) error {
 		return errWaiting
 	}
 	defer e.starting.Release(1)
+
 	err := e.acquire(ctx)
 	if err == nil {
 		err = e.Preflight(ctx, e.plan)
@@ -105,6 +106,7 @@ func (e *execution) apply(ctx context.Context, i int) error {
 	if err := e.checkMayChange(ctx); err != nil {
 		return err
 	}
+
 	result, err := e.Actions[step.GetKind()].Apply(ctx, action.Call{Plan: e.plan, Index: i})
 	switch {
 	case err == nil:
@@ -120,8 +122,10 @@ func (e *execution) reportAction(ctx context.Context) {
 	if e.plan.GetVerification() == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+
 	in := &diagnosisv1.ReportActionRequest{IncidentId: e.plan.GetIncidentId(), RemediationId: e.plan.GetId(), Title: e.plan.GetTitle()}
 	if _, err := e.Diagnosis.ReportAction(ctx, in); err != nil {
 		e.Log.Warn("failed to report an action to diagnosis", "plan", e.plan.GetId(), "error", err)
@@ -132,6 +136,7 @@ func (e *execution) reportAction(ctx context.Context) {
 func (e *execution) checkProgress(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout/3)
 	defer cancel()
+
 	for i, step := range e.plan.GetSteps()[:n] {
 		progress, err := e.Actions[step.GetKind()].Progress(ctx, action.Call{Plan: e.plan, Index: i})
 		if err != nil {
@@ -187,6 +192,7 @@ func (e *execution) setStep(i int, event string, state remediationv1.StepState, 
 	if failure != nil {
 		message = failure.Error()
 	}
+
 	summary := cmp.Or(message, result, e.plan.GetSteps()[i].GetDryRun())
 	detail := fmt.Sprintf("step %d: %s", i+1, summary)
 
@@ -226,6 +232,7 @@ func (e *execution) undoStep(ctx context.Context, i int) error {
 	if err := e.checkMayChange(ctx); err != nil {
 		return err
 	}
+
 	result, err := e.Actions[e.plan.GetSteps()[i].GetKind()].Undo(ctx, action.Call{Plan: e.plan, Index: i})
 	switch {
 	case err == nil:

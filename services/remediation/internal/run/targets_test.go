@@ -68,8 +68,10 @@ func (s *simulation) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body)
 	}
+
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
+
 	err := s.call(func() error {
 		switch {
 		case r.URL.Host == "hooks.example":
@@ -102,6 +104,7 @@ func (s *simulation) receiveWebhook(key, body string) int {
 	if s.fault() {
 		return http.StatusPreconditionFailed
 	}
+
 	s.webhooks[key] = body
 	s.recordChange()
 	return http.StatusOK
@@ -139,8 +142,10 @@ func (s *simulation) patch(r *http.Request, body []byte) string {
 		Value json.RawMessage
 	}
 	require.NoError(s.t, json.Unmarshal(body, &ops))
+
 	name, fields := path.Base(r.URL.Path), map[string]string{}
 	old := s.objects[name]
+
 	for _, op := range ops {
 		fields[op.Path] = string(op.Value)
 	}
@@ -148,6 +153,7 @@ func (s *simulation) patch(r *http.Request, body []byte) string {
 	if annotations, ok := fields["/spec/template/metadata/annotations"]; ok {
 		fields["/spec/template"] = `{"metadata":{"annotations":` + annotations + "}," + badTemplate[1:]
 	}
+
 	next := old.with(fields)
 	if !r.URL.Query().Has("dryRun") {
 		s.recordChange()

@@ -35,6 +35,7 @@ func (e *execution) verify(ctx context.Context) error {
 	if errors.Is(progress, action.ErrTargetChanged) {
 		return e.setState(plan.Inconclusive, progress.Error())
 	}
+
 	v := e.plan.GetVerification()
 	overdue := e.Now().Sub(e.timeoutStart(progress)) - v.GetTimeout().AsDuration()
 	out, err := e.checkRecovery(ctx, v.GetStartTime())
@@ -51,10 +52,12 @@ func (e *execution) verify(ctx context.Context) error {
 		}
 		return e.setState(plan.Inconclusive, "the signals are unavailable: "+status.Convert(err).Message())
 	}
+
 	reason := strings.TrimSuffix(out.GetReason(), ".")
 	if progress != nil {
 		reason = fmt.Sprintf("%s (%v)", reason, progress)
 	}
+
 	switch {
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil:
 		return e.conclude(ctx, plan.Recovered, reason)
@@ -144,6 +147,7 @@ func (e *execution) timeoutStart(progress error) time.Time {
 		if e.rolloutStates == nil {
 			e.rolloutStates = map[string]bool{}
 		}
+
 		e.rolloutStates[state] = true
 		e.progressTime = e.Now()
 	}

@@ -39,13 +39,16 @@ func (s *Store) load(tenant string) error {
 	if t.plans, _, err = s.plans.List(tenant, "", maxRows, nil); err != nil {
 		return err
 	}
+
 	for _, p := range t.plans {
 		t.trails[p.GetId()] = nil
 	}
+
 	log, _, err := s.auditPage(tenant, "", maxEntries)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range slices.Backward(log.GetEntries()) {
 		if trail, ok := t.trails[e.GetRemediationId()]; ok {
 			t.trails[e.GetRemediationId()] = append(trail, e.GetSequence())
@@ -104,6 +107,7 @@ func (s *Store) commit(tenant string, rows map[string]*remediationv1.Remediation
 	if err := s.copyHead(t); err != nil {
 		return err
 	}
+
 	data, err := json.Marshal(next)
 	if err == nil {
 		err = s.plans.Commit(tenant, rows, data)
@@ -111,6 +115,7 @@ func (s *Store) commit(tenant string, rows map[string]*remediationv1.Remediation
 	if err != nil {
 		return fmt.Errorf("store plans: %w", err)
 	}
+
 	t.checkpoint, t.copied = next, next.Head == t.Head
 	return nil
 }
@@ -120,11 +125,13 @@ func (s *Store) copyHead(t *state) error {
 	if t.copied || t.Head == nil {
 		return nil
 	}
+
 	tenant, id := t.Head.GetTenant(), entryID(t.Head.GetSequence())
 	_, err := s.entries.Get(tenant, id)
 	if errors.Is(err, table.ErrNotFound) {
 		err = s.entries.Commit(tenant, map[string]*remediationv1.AuditEntry{id: t.Head}, nil)
 	}
+
 	t.copied = err == nil
 	return err
 }
@@ -142,6 +149,7 @@ func (s *Store) auditPage(tenant, before string, limit int) (page *remediationv1
 	if err := s.copyHead(t); err != nil {
 		return nil, "", err
 	}
+
 	last := t.Head.GetSequence()
 	page = &remediationv1.ListAuditEntriesResponse{FirstSequence: min(last, max(last, maxEntries)-maxEntries+1), LastSequence: last, LastHash: t.Head.GetHash()}
 	page.Entries, next, err = s.entries.List(tenant, before, limit, nil)
@@ -152,10 +160,12 @@ func (s *Store) auditPage(tenant, before string, limit int) (page *remediationv1
 func (s *Store) Trail(tenant, id string) (entries []*remediationv1.AuditEntry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t := s.tenants.Peek(tenant)
 	if err := s.copyHead(t); err != nil {
 		return nil, err
 	}
+
 	for _, sequence := range t.trails[id] {
 		switch e, err := s.entries.Get(tenant, entryID(sequence)); {
 		case err == nil:

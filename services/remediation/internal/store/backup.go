@@ -21,6 +21,7 @@ var ErrNotEmpty = errors.New("this instance already has an audit log, which a re
 func (s *Store) AwaitsRestore() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t := s.tenants.Get(tenant.Default)
 	return t.Stop.GetStopped() && t.Head == nil
 }
@@ -43,6 +44,7 @@ func (s *Store) Export() ([]*backupv1.Table, error) {
 func (s *Store) Restore(tables []*backupv1.Table, actor, reason string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch t := s.tenants.Get(tenant.Default); {
 	case t.Stop.GetStopped() && t.Stop.GetReason() == reason:
 		return nil
@@ -52,10 +54,12 @@ func (s *Store) Restore(tables []*backupv1.Table, actor, reason string) error {
 	if err := s.backupSet.Restore(tables, endPlan); err != nil {
 		return err
 	}
+
 	record := func(name string, stop *remediationv1.StopSwitch) error {
 		if err := s.load(name); err != nil {
 			return err
 		}
+
 		entry := s.newEntry(name, nil, Event{Name: "restored", Actor: actor, Detail: reason})
 		return s.commit(name, nil, checkpoint{Head: entry, Stop: stop})
 	}

@@ -23,6 +23,7 @@ func openForBackup(t *testing.T, dir string) *Store {
 func createPlan(t *testing.T, s *Store, id string, states ...remediationv1.RemediationState) {
 	_, err := s.Create(&remediationv1.Remediation{Tenant: "acme", Id: id, State: plan.Planned}, "")
 	require.NoError(t, err)
+
 	for _, state := range states {
 		_, err := s.Update("acme", id, func(p *remediationv1.Remediation) (Event, error) {
 			if p.State = state; state == plan.Executing {

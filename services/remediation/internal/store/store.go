@@ -87,10 +87,12 @@ func Open(shared *table.Shared, dir string, now func() time.Time, onChange Chang
 	if err != nil {
 		return nil, err
 	}
+
 	entries, err := table.Open(shared, "remediation_audit", filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
 	if err != nil {
 		return nil, errors.Join(err, plans.Close())
 	}
+
 	s, err := New(plans, entries, now, onChange)
 	if err == nil {
 		s.backupSet = table.BackupSet{"plans": plans, "audit": entries}
@@ -107,6 +109,7 @@ func New(plans Table[*remediationv1.Remediation], entries Table[*remediationv1.A
 	}
 	names := slices.Concat(s.plans.Tenants(), s.entries.Tenants(), []string{tenant.Default})
 	slices.Sort(names)
+
 	for _, name := range slices.Compact(names) {
 		if err := s.load(name); err != nil {
 			return nil, errors.Join(fmt.Errorf("load plans of tenant %s: %w", name, err), s.Close())
@@ -186,6 +189,7 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	if old == nil {
 		old = &remediationv1.Remediation{}
 	}
+
 	p := proto.CloneOf(old)
 	event, err := change(p)
 	if t.corrupt != nil {
@@ -201,6 +205,7 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	if p.GetState() != old.GetState() && event.Name == "" {
 		event.Name = plan.Name(p.GetState())
 	}
+
 	p.UpdateTime = timestamppb.New(s.now())
 	p.Reason = limitText(p.GetReason())
 	for _, step := range p.GetSteps() {
@@ -214,6 +219,7 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	if entry != nil {
 		head = entry
 	}
+
 	plans, rows := withPlan(t.plans, p)
 	if err := s.commit(tenant, rows, checkpoint{Head: head, Stop: t.Stop, Damage: t.Damage}); err != nil {
 		return nil, nil, err
@@ -223,6 +229,7 @@ func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation
 	if entry != nil {
 		t.trails[id] = append(t.trails[id], entry.GetSequence())
 	}
+
 	for id, row := range rows {
 		if row == nil {
 			delete(t.trails, id)
@@ -275,6 +282,7 @@ func (s *Store) StopIfDamaged(other []string) ([]string, error) {
 			found = append(found, finding)
 		}
 	}
+
 	hasAuditLog := s.hasAuditLog()
 	s.mu.Unlock()
 	if len(found) == 0 {
@@ -302,6 +310,7 @@ func (s *Store) SetStopSwitch(stop *remediationv1.StopSwitch) (*remediationv1.St
 	if stop.GetStopped() && s.AwaitsRestore() {
 		return s.StopSwitch(), nil
 	}
+
 	stop.UpdateTime = timestamppb.New(s.now())
 	event := Event{Name: "resumed", Actor: stop.GetActor(), Detail: stop.GetReason()}
 	if stop.GetStopped() {

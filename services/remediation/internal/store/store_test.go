@@ -33,6 +33,7 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	}
 	reopen()
 	defer func() { s.Close() }()
+
 	for _, tenant := range []string{"acme", "globex"} {
 		_, err := s.Create(&remediationv1.Remediation{Tenant: tenant, Id: "a", State: plan.Planned, IncidentId: "i"}, "errors rose")
 		require.NoError(t, err)
@@ -40,6 +41,7 @@ func TestAuditLogAfterRestart(t *testing.T) {
 		require.NoError(t, setState(tenant, plan.Approved))
 	}
 	reopen() // as after a crash, the latest entries are only in the checkpoints
+
 	trail, err := s.Trail("acme", "a")
 	require.NoError(t, err)
 	require.Len(t, trail, 2)
@@ -49,6 +51,7 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	trail[0].Actor = "bob"
 	require.NoError(t, s.entries.Commit("acme", map[string]*remediationv1.AuditEntry{entryID(1): trail[0]}, nil))
 	reopen()
+
 	found, err := s.StopIfDamaged(nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"audit log of tenant acme: hash mismatch in entry 1"}, found)
@@ -103,6 +106,7 @@ func TestVoidPlansDoNotEvictRuns(t *testing.T) {
 	for i := maxFinished; i >= 0; i-- {
 		old = append(old, &remediationv1.Remediation{Id: fmt.Sprintf("c%04d", i), State: plan.Void})
 	}
+
 	old = append(old, &remediationv1.Remediation{Id: "b", State: plan.Failed, StartTime: timestamppb.Now()}, &remediationv1.Remediation{Id: "a", State: plan.Planned})
 	p := &remediationv1.Remediation{Id: "d", State: plan.Planned}
 	plans, rows := withPlan(old, p)

@@ -52,6 +52,7 @@ func (w *Watcher) schedule(ctx context.Context, open []*diagnosisv1.Incident) {
 	current, now := revisions(open, w.deps.Plans(name)), w.deps.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	tasks, free := map[string]*task{}, parallelIncidents
 	for id, t := range w.tasks[name] {
 		if t.running || current[id] != "" {
@@ -71,11 +72,13 @@ func (w *Watcher) schedule(ctx context.Context, open []*diagnosisv1.Incident) {
 		}
 	}
 	slices.SortFunc(due, func(a, b string) int { return tasks[a].ended.Compare(tasks[b].ended) })
+
 	for _, id := range due[:min(free, len(due))] {
 		t := tasks[id]
 		t.running, t.revision = true, current[id]
 		w.workers.Go(func() { w.reconcile(ctx, id, t) })
 	}
+
 	w.tasks[name] = tasks
 	if len(tasks) == 0 {
 		delete(w.tasks, name)
@@ -107,9 +110,11 @@ func revisions(open []*diagnosisv1.Incident, plans []*remediationv1.Remediation)
 		if len(i.GetCauses()) > 0 {
 			c = i.GetCauses()[0]
 		}
+
 		out[i.GetId()] = fmt.Sprintln(i.GetLive(), i.GetVerdict(), i.GetSeverity(), i.GetFeedback(), c.GetServiceId(), c.GetFaultType(),
 			c.GetVersion(), c.GetInstances(), c.GetNode(), c.GetTied(), int(20*c.GetConfidence()))
 	}
+
 	for _, p := range plans {
 		if !plan.IsFinal(p.GetState()) {
 			out[p.GetIncidentId()] += p.GetId()

@@ -71,6 +71,7 @@ func New(deps Deps) *Watcher { return &Watcher{deps: deps, tasks: map[string]map
 // Run polls at the given interval until ctx is done.
 func (w *Watcher) Run(ctx context.Context, interval time.Duration) {
 	defer w.workers.Wait()
+
 	failing := false
 	for range ctxtime.Ticks(ctx, interval) {
 		err := w.poll(ctx)
@@ -80,6 +81,7 @@ func (w *Watcher) Run(ctx context.Context, interval time.Duration) {
 				w.deps.Log.Warn("failed to poll incidents", "error", err)
 			}
 		}
+
 		failing = err != nil
 	}
 }
@@ -87,11 +89,13 @@ func (w *Watcher) Run(ctx context.Context, interval time.Duration) {
 func (w *Watcher) poll(ctx context.Context) error {
 	listCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	out, err := w.deps.Diagnosis.ListTenants(listCtx, &diagnosisv1.ListTenantsRequest{})
 	tenants := slices.Concat(out.GetTenants(), w.deps.Tenants(), w.tenantsWithTasks())
 	slices.Sort(tenants)
 	var g errgroup.Group
 	g.SetLimit(parallelTenants)
+
 	for _, name := range slices.Compact(tenants) {
 		g.Go(func() error {
 			ctx := tenant.NewContext(ctx, name)
@@ -107,15 +111,18 @@ func (w *Watcher) poll(ctx context.Context) error {
 func (w *Watcher) pollTenant(ctx context.Context) error {
 	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	open, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, maxOpen)
 	w.schedule(ctx, open) // plans expire even if diagnosis is unavailable
 	if err != nil {
 		return err
 	}
+
 	resolved, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, maxResolved)
 	if err != nil {
 		return err
 	}
+
 	for _, r := range resolved { // an incident may have been resolved between the calls
 		open = slices.DeleteFunc(open, func(i *diagnosisv1.Incident) bool { return i.GetId() == r.GetId() })
 	}
@@ -130,6 +137,7 @@ func (w *Watcher) list(ctx context.Context, state diagnosisv1.IncidentState, lim
 		if err != nil {
 			return nil, fmt.Errorf("list incidents of tenant %s: %w", tenant.FromContext(ctx), err)
 		}
+
 		incidents = append(incidents, page.GetIncidents()...)
 		in.PageToken = page.GetNextPageToken()
 		if in.PageToken == "" || len(incidents) >= limit {

@@ -69,8 +69,10 @@ func TestSlowPlanningDelaysNothingElse(t *testing.T) {
 		}
 		require.Equal(t, "call 1", poll())
 		require.Equal(t, "call 1", poll(), "nothing has changed")
+
 		fast.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
 		require.Equal(t, "call 2", poll())
+
 		offset = refreshInterval
 		require.Equal(t, "call 3", poll())
 		require.EqualValues(t, 4*len(open), notified.Load())

@@ -65,6 +65,7 @@ func (c *Controller) step() {
 		c.mu.Unlock()
 		return
 	}
+
 	now := c.now()
 	next := map[string]string{
 		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budget.FromPolicies(c.documents.Policies()), now)),
@@ -77,6 +78,7 @@ func (c *Controller) step() {
 		c.overflowed = overflowed
 	}
 	c.mu.Unlock()
+
 	for name, content := range next { // the next refresh reads these writes back
 		if content == "" {
 			continue
@@ -97,6 +99,7 @@ func (c *Controller) refresh() bool {
 		c.overflowed = nil
 		return false
 	}
+
 	now := c.now()
 	if !c.leader {
 		c.leader, c.etags = true, map[string]string{}
@@ -131,6 +134,7 @@ func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64,
 	if !c.refresh() {
 		return 0, false
 	}
+
 	now := c.now()
 	r := budget.Report{Node: in.GetNode(), Incarnation: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
 	c.sdk.Add(r, in.GetRoots(), now)

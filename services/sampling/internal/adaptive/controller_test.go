@@ -37,6 +37,7 @@ func newFixture(t *testing.T, b *fakeStore) *fixture {
 // advance simulates the given number of seconds, with one node reporting every ten.
 func (f *fixture) advance(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
 	t.Helper()
+
 	for range seconds {
 		f.clock = f.clock.Add(time.Second)
 		if f.clock.Unix()%10 == 0 {
@@ -74,6 +75,7 @@ func TestNewLeaderResumesFromStoredThresholds(t *testing.T) {
 	d.advance(t, 600, keys...)
 	require.InEpsilon(t, .025, d.probability("p", "a"), .05)
 	require.InEpsilon(t, .075, d.probability("q", ""), .05)
+
 	written := b.Document(document.Thresholds).GetVersion()
 	require.Less(t, written, uint64(20))
 	next := newFixture(t, b)
@@ -87,6 +89,7 @@ func TestFollowerIgnoresReports(t *testing.T) {
 	b := &fakeStore{set: budgetPolicySet()}
 	d := newFixture(t, b)
 	d.advance(t, 10)
+
 	b.follower = true
 	require.False(t, d.accepts(d.report()))
 	_, isLeader := d.Shadow()
@@ -123,11 +126,13 @@ func TestShadowCountsSurviveLeaderChange(t *testing.T) {
 	again, _ := next.Shadow()
 	require.Greater(t, again.GetCounts()[0].GetTraces(), uint64(0))
 	require.LessOrEqual(t, again.GetCounts()[0].GetTraces(), got.GetCounts()[0].GetTraces())
+
 	set = budgetPolicySet()
 	set.Shadow = &samplingv1.PolicySet{Etag: "t2"}
 	b.set = set
 	none, _ := next.Shadow()
 	require.Empty(t, none.GetCounts())
+
 	b.set = budgetPolicySet()
 	none, isLeader := next.Shadow()
 	require.True(t, isLeader)
@@ -206,10 +211,12 @@ func (s *fakeStore) PutDocument(name, etag, content string) (*samplingv1.Documen
 	if s.documents[name].GetEtag() != etag {
 		return nil, document.ErrStale
 	}
+
 	next := s.documents[name].GetVersion() + 1
 	if s.documents == nil {
 		s.documents = map[string]*samplingv1.Document{}
 	}
+
 	s.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
 	return s.documents[name], nil
 }
@@ -217,6 +224,7 @@ func (s *fakeStore) PutDocument(name, etag, content string) (*samplingv1.Documen
 // write replaces a document.
 func (s *fakeStore) write(t testing.TB, name, content string) {
 	t.Helper()
+
 	_, err := s.PutDocument(name, s.Document(name).GetEtag(), content)
 	require.NoError(t, err)
 }

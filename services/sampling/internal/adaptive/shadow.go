@@ -42,16 +42,19 @@ func (s *shadow) refresh(d Store) {
 	if now.GetShadow().GetEtag() == s.set.GetEtag() {
 		return
 	}
+
 	*s = shadow{set: now.GetShadow(), epoch: now.GetEpoch(), counts: map[outcomePair]*samplingv1.ShadowCount{}}
 	saved := &samplingv1.GetShadowResponse{}
 	content := d.Document(ShadowCountsDocument).GetContent()
 	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), saved) != nil || saved.GetPolicySet().GetEtag() != s.set.GetEtag() {
 		return
 	}
+
 	s.epoch = saved.GetPolicySet().GetEpoch()
 	for _, c := range saved.GetCounts() {
 		s.count(c)
 	}
+
 	s.changed = false
 }
 
@@ -60,6 +63,7 @@ func (s *shadow) add(in *samplingv1.ReportTrafficRequest) {
 	if s.set == nil || in.GetEpoch() < s.epoch {
 		return
 	}
+
 	for _, c := range in.GetShadow() {
 		s.count(c)
 	}
@@ -70,6 +74,7 @@ func (s *shadow) count(c *samplingv1.ShadowCount) {
 	if s.counts[k] == nil && len(s.counts) >= maxOutcomes {
 		k.policy, k.shadowPolicy = "*", "*"
 	}
+
 	sum := s.counts[k]
 	if sum == nil {
 		sum = &samplingv1.ShadowCount{
@@ -77,6 +82,7 @@ func (s *shadow) count(c *samplingv1.ShadowCount) {
 		}
 		s.counts[k] = sum
 	}
+
 	sum.Traces += c.GetTraces()
 	sum.Spans += c.GetSpans()
 	s.changed = true
@@ -117,6 +123,7 @@ func (s *shadow) checkpoint(now time.Time) string {
 	if !s.changed || now.Sub(s.written) < checkpointInterval {
 		return ""
 	}
+
 	s.changed, s.written = false, now
 	out := s.response()
 	out.PolicySet = &samplingv1.PolicySet{Etag: s.set.GetEtag(), Epoch: s.epoch}

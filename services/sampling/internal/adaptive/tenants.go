@@ -47,6 +47,7 @@ func (t *Tenants) For(tenant string) *Controller {
 	configured := store.Configured()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	c := t.controllers[tenant]
 	if c == nil {
 		c = newController(store, t.log.With("tenant", tenant), t.now)

@@ -80,6 +80,7 @@ func redactError(text string) string {
 // mergeSamplers sums the counts per service and sorts them by service name.
 func mergeSamplers(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSampler) {
 	slices.SortFunc(all, func(a, b *samplingv1.RemoteSampler) int { return strings.Compare(a.GetService(), b.GetService()) })
+
 	for _, s := range all {
 		if n := len(sums); n > 0 && sums[n-1].GetService() == s.GetService() {
 			sums[n-1].Responses += s.GetResponses()
@@ -116,6 +117,7 @@ func (s *Server) queryPeers(ctx context.Context, in *samplingv1.ListAgentsReques
 				out.MissingNodeIds = append(out.MissingNodeIds, node)
 				return
 			}
+
 			out.Agents = append(out.Agents, got.GetAgents()...)
 			out.RemoteSamplers = append(out.RemoteSamplers, got.GetRemoteSamplers()...)
 			more = more || got.GetNextPageToken() != ""

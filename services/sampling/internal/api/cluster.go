@@ -34,8 +34,10 @@ func (s *Server) GetCluster(context.Context, *samplingv1.GetClusterRequest) (*sa
 		} else if state.GetError() == "" {
 			return nil, rpc.Unavailable(retryAfter, raftgroup.ErrNotStarted.Error())
 		}
+
 		out.RaftGroups = append(out.RaftGroups, state)
 	}
+
 	first := out.GetRaftGroups()[0]
 	out.LeaderId = first.GetLeaderId()
 	out.Term = first.GetTerm()
@@ -66,6 +68,7 @@ func (s *Server) UpdateVoters(ctx context.Context, in *samplingv1.UpdateVotersRe
 	if err != nil {
 		return nil, err
 	}
+
 	switch err := s.deps.Node.Reconfigure(ctx, wanted); {
 	case errors.Is(err, raftgroup.ErrChangeConflict):
 		return nil, status.Error(codes.Aborted, err.Error())
@@ -92,12 +95,14 @@ func parseVoters(list []*samplingv1.Voter) ([]transport.Member, error) {
 		if seen[m.GetNodeId()] {
 			add("node_id", "must be unique")
 		}
+
 		seen[m.GetNodeId()] = true
 		for field, address := range map[string]string{"raft_address": m.GetRaftAddress(), "rpc_address": m.GetRpcAddress()} {
 			if _, port, err := net.SplitHostPort(address); err != nil || port == "0" || strings.Contains(address, "|") {
 				add(field, fmt.Sprintf("must be host:port, got %q", address))
 			}
 		}
+
 		wanted[i] = transport.Member{Name: m.GetNodeId(), Raft: m.GetRaftAddress(), RPC: m.GetRpcAddress()}
 	}
 	return wanted, violations.Err()

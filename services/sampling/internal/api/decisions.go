@@ -37,6 +37,7 @@ func (s *Server) Decide(ctx context.Context, in *samplingv1.DecideRequest) (*sam
 	if err != nil {
 		return nil, err
 	}
+
 	out.Epoch = s.primary.FSM.Rules(tenant.FromContext(ctx)).Epoch
 	return out, nil
 }
@@ -47,6 +48,7 @@ func (s *Server) decide(ctx context.Context, list []*samplingv1.TraceFacts) (*sa
 	if err != nil {
 		return nil, err
 	}
+
 	out := &samplingv1.DecideResponse{Decisions: make([]*samplingv1.Decision, len(facts))}
 	return out, s.deps.Node.Partition(raftgroup.TraceIDs(facts), func(r *raftgroup.Replica, indexes []int) error {
 		decisions, err := s.decideInGroup(ctx, r, pick(facts, indexes), pick(list, indexes))
@@ -70,6 +72,7 @@ func (s *Server) decideInGroup(ctx context.Context, r *raftgroup.Replica, facts 
 			return nil, toStatus(err)
 		}
 	}
+
 	out := make([]*samplingv1.Decision, len(decisions))
 	for i, d := range decisions {
 		d.Trace = facts[i].ID
@@ -84,6 +87,7 @@ func (s *Server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 	if err != nil {
 		return nil, err
 	}
+
 	all.Tenant = tenant.FromContext(ctx)
 	earlier := make([]*samplingv1.Decision, len(ids))
 	err = s.deps.Node.Partition(ids, func(r *raftgroup.Replica, indexes []int) error {
@@ -94,17 +98,20 @@ func (s *Server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 				Epoch: m.GetEpoch(), Outcomes: m.GetOutcomes(), TraceIds: p.Traces, OutcomeIndexes: p.OutcomeIndexes, StartSeconds: p.Starts, Kind: m.GetKind(),
 			}
 			out, err := forward(ctx, s, r, &samplingv1.DecideRequest{Proposals: part}, (*peerClient).Decide)
+
 			for _, e := range out.GetEarlier() {
 				earlier[indexes[e.GetIndex()]] = e.GetDecision()
 			}
 			return err
 		}
+
 		for _, e := range list {
 			earlier[indexes[e.Index]] = DecisionToProto(e.Decision)
 		}
 		return toStatus(err)
 	})
 	out := &samplingv1.DecideResponse{}
+
 	for i, d := range earlier {
 		if d != nil {
 			out.Earlier = append(out.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: d})
@@ -119,6 +126,7 @@ func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc
 	owner := tenant.FromContext(stream.Context())
 	wake := make(chan struct{}, 1)
 	cursors := make([]fsm.Cursor, len(s.deps.Node.Replicas()))
+
 	for i, r := range s.deps.Node.Replicas() {
 		cursors[i] = r.FSM.Watch(wake)
 		defer r.FSM.Unwatch(wake)
@@ -126,6 +134,7 @@ func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc
 	if err := stream.SendHeader(metadata.MD{}); err != nil { // signals that the watch is established
 		return err
 	}
+
 	for {
 		more := false
 		for i, r := range s.deps.Node.Replicas() {
@@ -133,6 +142,7 @@ func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc
 			if err != nil {
 				return status.Error(codes.DataLoss, err.Error())
 			}
+
 			more = more || len(decisions) > 0
 			decisions = slices.DeleteFunc(decisions, func(d decide.Decision) bool { return d.Tenant != owner })
 			if len(decisions) == 0 {
@@ -145,6 +155,7 @@ func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc
 		if more && stream.Context().Err() == nil {
 			continue
 		}
+
 		select {
 		case <-wake:
 		case <-stream.Context().Done():
@@ -160,6 +171,7 @@ func DecisionToProto(d decide.Decision) *samplingv1.Decision {
 	if d.Cause == nil {
 		return &samplingv1.Decision{TraceId: d.Trace.String(), Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}
 	}
+
 	m := &samplingv1.Decision{
 		TraceId: d.Trace.String(), Verdict: samplingv1.Verdict_VERDICT_DROP,
 		Policy: d.Policy, Reason: d.Reason, Epoch: d.Epoch, Term: d.Term, Upgraded: d.Upgraded,
@@ -183,6 +195,7 @@ func (s *Server) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetD
 	if err != nil {
 		return nil, err
 	}
+
 	found := make([]*samplingv1.Decision, len(ids))
 	err = s.deps.Node.Partition(ids, func(r *raftgroup.Replica, indexes []int) error {
 		decisions, err := lookup(ctx, r, pick(ids, indexes))
@@ -194,12 +207,14 @@ func (s *Server) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetD
 	if err != nil {
 		return nil, err
 	}
+
 	out := &samplingv1.BatchGetDecisionsResponse{}
 	for i, d := range found {
 		if d == nil {
 			out.UnknownTraceIds = append(out.UnknownTraceIds, in.GetTraceIds()[i])
 			continue
 		}
+
 		out.Decisions = append(out.Decisions, d)
 	}
 	return out, nil
@@ -211,6 +226,7 @@ func (s *Server) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequ
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
+
 	found, err := lookup(ctx, s.deps.Node.ReplicaFor(trace), []id.Trace{trace})
 	if err != nil {
 		return nil, err
@@ -228,6 +244,7 @@ func lookup(ctx context.Context, r *raftgroup.Replica, ids []id.Trace) ([]*sampl
 		if err := r.ReadBarrier(ctx); err != nil {
 			return nil, toStatus(err)
 		}
+
 		known, _ = r.FSM.Lookup(tenant.FromContext(ctx), ids)
 	}
 	return decisionsToProto(known), nil

@@ -53,10 +53,12 @@ func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRe
 	if needsRedaction(ctx, in.GetName()) {
 		return nil, status.Error(codes.PermissionDenied, "comparing the versions of this document requires the operate role")
 	}
+
 	to, err := s.get(ctx, in.GetName(), in.GetToVersion())
 	if err != nil {
 		return nil, err
 	}
+
 	from := &samplingv1.Document{} // the first version is compared with an empty document
 	if number := in.GetFromVersion(); number > 0 || to.GetVersion() > 1 {
 		if number == 0 {
@@ -66,6 +68,7 @@ func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRe
 			return nil, err
 		}
 	}
+
 	label := func(d *samplingv1.Document) string { return fmt.Sprintf("%s version %d", in.GetName(), d.GetVersion()) }
 	diff := udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())
 	return &samplingv1.DiffDocumentResponse{Diff: diff}, nil
@@ -77,6 +80,7 @@ func (s *Server) UpdateDocument(ctx context.Context, in *samplingv1.UpdateDocume
 	if err != nil {
 		return nil, err
 	}
+
 	in = proto.CloneOf(in)
 	in.Content = content
 	return commitOrForward(ctx, s, in, (*peerClient).UpdateDocument)
@@ -104,6 +108,7 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 	if !s.primary.FSM.Initialized() {
 		return notCaughtUp()
 	}
+
 	seen := map[string]uint64{}
 	for {
 		changes, updated := s.primary.FSM.DocumentChanges(tenant.FromContext(to.Context()), in.GetPrefix(), seen)
@@ -115,6 +120,7 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 				return err
 			}
 		}
+
 		select {
 		case <-updated:
 		case <-to.Context().Done():
@@ -130,6 +136,7 @@ func (s *Server) ExportDocuments(context.Context, *samplingv1.ExportDocumentsReq
 	if !s.primary.FSM.Initialized() {
 		return nil, notCaughtUp()
 	}
+
 	computed := []string{document.Thresholds, remote.ProbabilitiesDocument, adaptive.ShadowCountsDocument}
 	out := new(samplingv1.ExportDocumentsResponse)
 	for _, owner := range s.primary.FSM.DocumentOwners() {
@@ -167,6 +174,7 @@ func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
 	if d.GetContent() == "" || !needsRedaction(ctx, d.GetName()) {
 		return d
 	}
+
 	d = proto.CloneOf(d)
 	d.Content = document.Redacted + "\n"
 	return d
@@ -179,6 +187,7 @@ func readDocuments[T any](ctx context.Context, s *Server, find func(*document.St
 		var none T
 		return none, notCaughtUp()
 	}
+
 	found, err := fsm.ReadDocuments(s.primary.FSM, tenant.FromContext(ctx), find)
 	return found, toStatus(err)
 }
@@ -193,6 +202,7 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 	if err := validateChange(in); err != nil {
 		return none, err
 	}
+
 	result, err := s.documents(ctx).Change(in)
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, call)
@@ -200,6 +210,7 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 	if err != nil {
 		return none, toStatus(err)
 	}
+
 	out, ok := result.Response.(Out)
 	if !ok {
 		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, result.Response))
@@ -234,6 +245,7 @@ func normalizeContent(name, content string) (string, error) {
 	case name != document.Policies && name != document.Shadow && name != policy.BoostDocument:
 		return content, nil
 	}
+
 	set, err := policy.Read([]byte(content))
 	if err != nil {
 		return "", rpc.InvalidArgument("content", err.Error())

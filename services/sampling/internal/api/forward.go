@@ -48,10 +48,12 @@ func (p *peerPool) client(address string) (*peerClient, error) {
 	if c := p.clients[address]; c != nil {
 		return c, nil
 	}
+
 	conn, closer, err := p.dial(address)
 	if err != nil {
 		return nil, fmt.Errorf("dial leader at %s: %w", address, err)
 	}
+
 	c := &peerClient{
 		samplingv1.NewSamplingServiceClient(conn), samplingv1.NewDocumentServiceClient(conn),
 		samplingv1.NewLeaseServiceClient(conn), samplingv1.NewAgentServiceClient(conn),
@@ -67,6 +69,7 @@ func (p *peerPool) close() error {
 	for _, c := range p.closers {
 		errs = append(errs, c())
 	}
+
 	p.closers = nil
 	clear(p.clients)
 	return errors.Join(errs...)
@@ -83,6 +86,7 @@ func (s *Server) dialLeader(ctx context.Context, r *raftgroup.Replica) (c *peerC
 	if node == nil {
 		return nil, nil, nil, raftgroup.ErrNotStarted
 	}
+
 	announced, id := node.LeaderWithID()
 	switch string(id) {
 	case "":

@@ -37,6 +37,7 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	if err := validatePolicySet(violations, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
+
 	committed, err := s.putPolicySet(ctx, in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
 		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(),
 	})
@@ -54,6 +55,7 @@ func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRe
 	if err := validatePolicySet(nil, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
+
 	etag, err := s.documents(ctx).Document(document.Shadow).GetEtag(), error(nil)
 	switch {
 	case len(in.GetPolicySet().GetPolicies()) > 0:
@@ -101,6 +103,7 @@ func (s *Server) putPolicySet(ctx context.Context, set *samplingv1.PolicySet, ch
 	if err := validateChange(change); err != nil {
 		return nil, err
 	}
+
 	result, err := s.documents(ctx).Change(change)
 	return result.Policies, err
 }

@@ -33,6 +33,7 @@ func parseProposals(m *samplingv1.Proposals) (*decide.Proposals, []id.Trace, err
 	if err := violations.Err(); err != nil {
 		return nil, nil, err
 	}
+
 	p := &decide.Proposals{
 		Kind: decide.Kind(m.GetKind()), Epoch: m.GetEpoch(), Outcomes: make([]decide.Outcome, len(m.GetOutcomes())),
 		Traces: m.GetTraceIds(), OutcomeIndexes: m.GetOutcomeIndexes(), Starts: m.GetStartSeconds(),
@@ -42,6 +43,7 @@ func parseProposals(m *samplingv1.Proposals) (*decide.Proposals, []id.Trace, err
 			check(ok, fmt.Sprintf("outcomes[%d].%s", i, field), format, args...)
 		})
 	}
+
 	traces := make([]id.Trace, n)
 	for i := range traces {
 		copy(traces[i][:], p.Traces[i*decide.TraceBytes:])
@@ -76,6 +78,7 @@ func pickProposals(p *decide.Proposals, indexes []int) *decide.Proposals {
 	if len(indexes) == p.Len() {
 		return p
 	}
+
 	part := &decide.Proposals{Tenant: p.Tenant, Kind: p.Kind, Epoch: p.Epoch, Outcomes: p.Outcomes, OutcomeIndexes: pick(p.OutcomeIndexes, indexes), Starts: pick(p.Starts, indexes)}
 	part.Traces = make([]byte, 0, len(indexes)*decide.TraceBytes)
 	for _, idx := range indexes {
@@ -89,6 +92,7 @@ func pick[T any](list []T, indexes []int) []T {
 	if len(indexes) == len(list) {
 		return list
 	}
+
 	picked := make([]T, len(indexes))
 	for i, idx := range indexes {
 		picked[i] = list[idx]

@@ -77,6 +77,7 @@ func toStatus(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return status.FromContextError(err).Err()
 	}
+
 	for _, transient := range []error{
 		raftgroup.ErrStopped, raftgroup.ErrNotStarted, raftgroup.ErrNoLeader, raftgroup.ErrNoPolicies, raftgroup.ErrChangePending, raft.ErrNotLeader, raft.ErrLeadershipLost, raft.ErrLeadershipTransferInProgress,
 		raft.ErrAbortedByRestore, raft.ErrEnqueueTimeout, raft.ErrRaftShutdown,
@@ -85,6 +86,7 @@ func toStatus(err error) error {
 			return rpc.Unavailable(retryAfter, err.Error())
 		}
 	}
+
 	for sentinel, code := range map[error]codes.Code{
 		document.ErrNotFound: codes.NotFound, document.ErrStale: codes.Aborted, document.ErrHeld: codes.Aborted,
 		document.ErrFull: codes.ResourceExhausted, document.ErrRequired: codes.FailedPrecondition,

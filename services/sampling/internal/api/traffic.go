@@ -17,6 +17,7 @@ func (s *Server) ReportTraffic(ctx context.Context, in *samplingv1.ReportTraffic
 	if err := validateReport(in); err != nil {
 		return nil, err
 	}
+
 	share, isLeader := s.deps.Adaptive.For(tenant.FromContext(ctx)).Report(in)
 	if !isLeader {
 		return forward(ctx, s, s.primary, in, (*peerClient).ReportTraffic)
@@ -47,6 +48,7 @@ func validateReport(in *samplingv1.ReportTrafficRequest) error {
 	if p := in.GetPeriod(); p.CheckValid() != nil || p.AsDuration() <= 0 {
 		violations.Add("period", fmt.Sprintf("must be positive, got %v", p.AsDuration()))
 	}
+
 	for _, list := range []struct {
 		name string
 		n    int
@@ -56,6 +58,7 @@ func validateReport(in *samplingv1.ReportTrafficRequest) error {
 			return violations.Err() // avoid one violation per element
 		}
 	}
+
 	amount := func(field string, i int, name string, n float64) {
 		if !(n >= 0 && n <= math.MaxFloat32) { // the upper bound keeps sums finite
 			violations.Add(fmt.Sprintf("%s[%d].%s", field, i, name), fmt.Sprintf("must be finite and non-negative, got %v", n))
@@ -66,6 +69,7 @@ func validateReport(in *samplingv1.ReportTrafficRequest) error {
 		amount("keys", i, "spans", k.GetSpans())
 		amount("keys", i, "bytes", k.GetBytes())
 	}
+
 	for i, r := range in.GetRoots() {
 		amount("roots", i, "adjusted", r.GetAdjusted())
 	}

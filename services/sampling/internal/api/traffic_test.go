@@ -18,6 +18,7 @@ func TestRejectsInvalidReport(t *testing.T) {
 		return &samplingv1.ReportTrafficRequest{Node: "n", Sequence: 1, Period: durationpb.New(time.Second)}
 	}
 	require.NoError(t, validateReport(good()))
+
 	for want, change := range map[string]func(*samplingv1.ReportTrafficRequest){
 		"node: must be 1 to 64 characters, got 0": func(r *samplingv1.ReportTrafficRequest) { r.Node = "" },
 		"sequence: must be positive":              func(r *samplingv1.ReportTrafficRequest) { r.Sequence = 0 },

@@ -39,11 +39,13 @@ func (b *balancer) candidates(self string, leaders, voters []string, now time.Ti
 			b.penalize(name, now)
 		}
 	}
+
 	b.leaderCounts = led
 
 	if led[""] > 0 {
 		return nil
 	}
+
 	for name, n := range led {
 		winsTie := n == led[self] && name < self
 		if n > led[self] || winsTie {
@@ -76,9 +78,11 @@ func (b *balancer) penalize(name string, now time.Time) {
 	if now.Sub(last.until) > maxCooldown { // healthy for long enough to reset the backoff
 		last = cooldown{}
 	}
+
 	length := min(max(minCooldown, 2*last.duration), maxCooldown)
 	if b.cooldowns == nil {
 		b.cooldowns = map[string]cooldown{}
 	}
+
 	b.cooldowns[name] = cooldown{length, now.Add(length)}
 }

@@ -40,10 +40,12 @@ func Open(dir, address string, cfg raftgroup.Config, deps raftgroup.Deps) (*Node
 	if err := checkGroupCount(deps.Host, dir, cfg.RaftGroups); err != nil {
 		return nil, err
 	}
+
 	l, err := deps.Host.Listen(address)
 	if err != nil {
 		return nil, fmt.Errorf("sampling.raft: %w", err)
 	}
+
 	n := &Node{name: cfg.Node, log: deps.Log, lastErr: make([]error, cfg.RaftGroups)}
 	n.mux = transport.NewMux(l, deps.Host.Dial, func(group int, c net.Conn) {
 		if group < len(n.replicas) {
@@ -56,10 +58,12 @@ func Open(dir, address string, cfg raftgroup.Config, deps raftgroup.Deps) (*Node
 		if i > 0 {
 			o.Policies = n.Primary().FSM
 		}
+
 		r, err := raftgroup.New(cfg, deps, o)
 		if err != nil {
 			return nil, errors.Join(err, n.mux.Close())
 		}
+
 		n.replicas = append(n.replicas, r)
 	}
 	if err := n.openReplicas(); err != nil {
@@ -148,6 +152,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if errors.Is(err, context.Canceled) { // shut down while waiting to bootstrap
 		err = nil
 	}
+
 	for _, r := range n.replicas {
 		r.Stop()
 	}
@@ -165,6 +170,7 @@ func (n *Node) runReplicas(ctx context.Context) error {
 	wg.Go(func() { n.rebalance(ctx) })
 	return n.forEach(func(r *raftgroup.Replica) error {
 		defer cancel()
+
 		n.lastErr[r.Group] = r.Run(ctx)
 		return n.lastErr[r.Group]
 	})

@@ -21,6 +21,7 @@ func (n *Node) Partition(traces []id.Trace, fn func(r *raftgroup.Replica, indexe
 		group := n.ReplicaFor(t).Group
 		indexes[group] = append(indexes[group], i)
 	}
+
 	for i, owned := range indexes {
 		if len(owned) == len(traces) {
 			return fn(n.replicas[i], owned)

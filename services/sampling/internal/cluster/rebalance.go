@@ -25,11 +25,13 @@ func (n *Node) rebalance(ctx context.Context) {
 		if to == "" || to != last {
 			checks = 0
 		}
+
 		last = to
 		checks++
 		if to == "" || checks < requiredChecks {
 			continue
 		}
+
 		checks = 0
 		if !r.TransferTo(ctx, to) {
 			b.penalize(to, time.Now())
@@ -45,6 +47,7 @@ func (n *Node) nextTransfer(ctx context.Context, b *balancer) (*raftgroup.Replic
 		if node == nil {
 			return nil, ""
 		}
+
 		_, id := node.LeaderWithID()
 		leaders[i] = string(id)
 	}
@@ -53,6 +56,7 @@ func (n *Node) nextTransfer(ctx context.Context, b *balancer) (*raftgroup.Replic
 	for _, m := range list {
 		voters = append(voters, string(m.ID))
 	}
+
 	for _, to := range b.candidates(n.name, leaders, voters, time.Now()) {
 		for _, r := range slices.Backward(n.replicas) { // group 0 last: its leader holds the traffic estimates
 			if !r.IsLeader() || !r.Idle() {

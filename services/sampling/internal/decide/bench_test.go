@@ -18,9 +18,11 @@ func BenchmarkApply(b *testing.B) {
 	const perCommand, retained = 8192, 10_000_000
 	random := rand.New(rand.NewPCG(1, 2))
 	p := &decide.Proposals{Epoch: 1}
+
 	for _, reason := range []string{"no policy kept it", "slow", "failed"} {
 		p.Outcomes = append(p.Outcomes, decide.Outcome{Matched: true, Policy: "a policy", Reason: reason})
 	}
+
 	p.Traces, p.OutcomeIndexes, p.Starts = make([]byte, perCommand*decide.TraceBytes), make([]uint32, perCommand), make([]uint32, perCommand)
 	at := time.Unix(1_000_000, 0)
 	next := func() []byte {
@@ -29,14 +31,17 @@ func BenchmarkApply(b *testing.B) {
 			binary.BigEndian.PutUint64(p.Traces[i*decide.TraceBytes+8:], random.Uint64())
 			p.OutcomeIndexes[i], p.Starts[i] = uint32(i%3), uint32(at.Unix())
 		}
+
 		at = at.Add(20 * time.Millisecond)
 		return decide.EncodeProposals(at, p)
 	}
 	s := decide.New(random.Uint64())
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: retained, Retention: time.Hour}))
 	require.NoError(b, err)
+
 	before := heap()
 	worst := time.Duration(0)
+
 	for s.Len() < retained {
 		command := next()
 		start := time.Now()
@@ -44,18 +49,21 @@ func BenchmarkApply(b *testing.B) {
 		worst = max(worst, time.Since(start))
 		require.NoError(b, err)
 	}
+
 	size := float64(heap()-before) / retained
 	b.ReportAllocs()
 	b.ResetTimer()
 	var cpu time.Duration
 	for n := 0; n < b.N; n += perCommand {
 		b.StopTimer()
+
 		command := next()
 		begin := cpuTime(b)
 		b.StartTimer()
 		if _, err := s.Apply(1, command); err != nil {
 			b.Fatal(err)
 		}
+
 		cpu += cpuTime(b) - begin
 	}
 	b.ReportMetric(float64(cpu.Nanoseconds())/float64(b.N), "CPU-ns/op")

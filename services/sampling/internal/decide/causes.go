@@ -28,6 +28,7 @@ func (c *causePool) allocate(v *Cause) uint32 {
 		c.list[idx] = v
 		return idx
 	}
+
 	c.list = append(c.list, v)
 	c.refs = append(c.refs, 0)
 	return uint32(len(c.list) - 1)

@@ -34,6 +34,7 @@ func EncodeProposals(now time.Time, all ...*Proposals) []byte {
 	for _, p := range all {
 		size += 16 + len(p.Tenant) + perTrace*p.Len() + perOutcome*len(p.Outcomes)
 	}
+
 	b := append(make([]byte, 0, size), commandVersion, kindProposals)
 	b = binary.AppendVarint(b, now.UnixNano())
 	for _, p := range all {
@@ -49,6 +50,7 @@ func (p *Proposals) append(b []byte) []byte {
 	for i := range p.Outcomes {
 		b = p.Outcomes[i].append(b, 0)
 	}
+
 	b = binary.AppendUvarint(b, uint64(p.Len()))
 	b = append(b, p.Traces...)
 	if indexBytes(len(p.Outcomes)) == 1 {
@@ -60,6 +62,7 @@ func (p *Proposals) append(b []byte) []byte {
 			b = binary.BigEndian.AppendUint16(b, uint16(idx))
 		}
 	}
+
 	for _, start := range p.Starts {
 		b = binary.BigEndian.AppendUint32(b, start)
 	}
@@ -73,6 +76,7 @@ func (o *Outcome) append(b []byte, flags byte) []byte {
 	if o.Matched {
 		flags |= matchedFlag
 	}
+
 	b = append(b, flags|o.Completeness<<completenessShift)
 	b = binary.AppendUvarint(b, uint64(o.Threshold))
 	return codec.AppendBytes(codec.AppendBytes(b, o.Policy), o.Reason)
@@ -116,6 +120,7 @@ func (s *section) read(r *reader, term uint64) {
 	if s.kind > Upgrade {
 		r.fail(fmt.Errorf("proposal kind must be 0 or 1, got %d", s.kind))
 	}
+
 	tenant := r.text()
 	epoch := r.Uvarint()
 	n := r.Uvarint()
@@ -123,11 +128,13 @@ func (s *section) read(r *reader, term uint64) {
 		r.fail(fmt.Errorf("%d outcomes exceed the limit of %d", n, MaxOutcomes))
 		return
 	}
+
 	s.outcomes = s.outcomes[:0]
 	for range n {
 		o, _ := r.outcome()
 		s.outcomes = append(s.outcomes, Cause{Outcome: o, Tenant: tenant, Epoch: epoch, Term: term})
 	}
+
 	width := uint64(indexBytes(len(s.outcomes)))
 	traces := r.count(uint64(TraceBytes) + width + startBytes)
 	s.traces = r.Next(traces * uint64(TraceBytes))
@@ -201,5 +208,6 @@ func (r *reader) fail(err error) {
 	if !r.Failed {
 		r.invalid = err
 	}
+
 	r.Reader = codec.Reader{Failed: true}
 }

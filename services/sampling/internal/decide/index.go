@@ -113,6 +113,7 @@ func (s *shard) resize(buckets uint32) {
 		if s.rehash(old) {
 			return
 		}
+
 		buckets += buckets / 4
 	}
 }
@@ -124,10 +125,12 @@ func (s *shard) rehash(sorted []cell) bool {
 		if c == 0 {
 			continue
 		}
+
 		pos := max(free, int(s.bucket(c.hash())))
 		if pos >= len(s.cells)-1 {
 			return false
 		}
+
 		s.cells[pos], free = c, pos+1
 	}
 	return true

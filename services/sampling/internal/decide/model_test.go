@@ -39,6 +39,7 @@ func batchOf(proposals []proposal) *decide.Proposals {
 			at = len(indexes)
 			indexes[w.outcome], p.Outcomes = at, append(p.Outcomes, w.outcome)
 		}
+
 		p.Traces, p.OutcomeIndexes, p.Starts = append(p.Traces, w.trace[:]...), append(p.OutcomeIndexes, uint32(at)), append(p.Starts, w.start)
 	}
 	return p
@@ -101,16 +102,19 @@ func (m *model) apply(w proposal, term uint64, now time.Time) (decide.Decision, 
 	if m.now = now; m.horizon.After(now) {
 		m.horizon = now.Add(-m.limits.Retention)
 	}
+
 	old := m.find(w.trace)
 	wasDropped := old.Cause != nil && !old.Keep
 	upgrade := wasDropped && w.kind == decide.Upgrade && w.outcome.Keep
 	if old.Cause != nil && !upgrade {
 		return old, false
 	}
+
 	isExpired := !m.horizon.IsZero() && w.start != decide.UnknownStart && !time.Unix(int64(w.start), 0).After(m.horizon)
 	if old.Cause == nil && isExpired {
 		return decide.Decision{Trace: w.trace}, false
 	}
+
 	d := decide.Decision{Trace: w.trace, Time: now, Cause: &decide.Cause{Outcome: w.outcome, Epoch: w.epoch, Term: term, Upgraded: upgrade}}
 	m.decisions, m.ages = append(m.decisions, d), append(m.ages, m.age)
 	for range 2 {
@@ -124,6 +128,7 @@ func (m *model) apply(w proposal, term uint64, now time.Time) (decide.Decision, 
 		if oldest.After(m.horizon) {
 			m.horizon = oldest
 		}
+
 		m.decisions, m.ages = m.decisions[1:], m.ages[1:]
 	}
 	return d, true
@@ -151,6 +156,7 @@ func TestStateMatchesModel(t *testing.T) {
 					require.NoError(t, err)
 				}
 			}
+
 			first, second := genProposals().Draw(t, "first"), genProposals().Draw(t, "second")
 			result, err := left.Apply(term, decide.EncodeProposals(now, batchOf(first), batchOf(second)))
 			require.NoError(t, err)
@@ -159,10 +165,12 @@ func TestStateMatchesModel(t *testing.T) {
 				// The right replica gets the same proposals one by one.
 				_, err := right.Apply(term, decide.EncodeProposals(now, w.proposals()))
 				require.NoError(t, err)
+
 				existing, won := m.apply(w, term, now)
 				if won {
 					continue
 				}
+
 				proposed := decide.Cause{Outcome: w.outcome, Epoch: w.epoch}
 				isSameDrop := existing.Cause != nil && !existing.Keep && normalizedCause(existing, w.outcome.Completeness) == proposed
 				if !isSameDrop {
@@ -177,6 +185,7 @@ func TestStateMatchesModel(t *testing.T) {
 			right, err = decide.Restore(bytes.NewReader(bytesLeft), 3)
 			require.NoError(t, err)
 		}
+
 		for n := range uint64(61) {
 			got, ok := right.Get("", trace(n))
 			require.Equal(t, m.find(trace(n)), got)
@@ -198,6 +207,7 @@ func TestLargeTable(t *testing.T) {
 		for i := range uint64(batch) {
 			all = append(all, proposal{trace: trace(step*batch + i), start: decide.UnknownStart, outcome: decide.Outcome{Reason: []string{"a", "b"}[i%2]}})
 		}
+
 		_, err := s.Apply(1, decide.EncodeProposals(time.Unix(int64(step), 0), batchOf(all)))
 		require.NoError(t, err)
 		if step == steps/2 {
@@ -205,6 +215,7 @@ func TestLargeTable(t *testing.T) {
 		}
 	}
 	require.Equal(t, limit, s.Len())
+
 	for n := range uint64(batch * steps) {
 		d, ok := s.Get("", trace(n))
 		require.Equal(t, n >= batch*steps-limit, ok)

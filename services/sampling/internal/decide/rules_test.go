@@ -14,6 +14,7 @@ import (
 
 func apply(t testing.TB, s *decide.State, seconds int64, proposals ...proposal) decide.Result {
 	t.Helper()
+
 	result, err := s.Apply(3, decide.EncodeProposals(time.Unix(seconds, 0), batchOf(proposals)))
 	require.NoError(t, err)
 	return result
@@ -39,6 +40,7 @@ func TestDropIsUpgradedOnlyOnce(t *testing.T) {
 	require.Equal(t, decide.Result{Kept: 1, Dropped: 1}, apply(t, s, 1, drop(1, "probabilistic"), keep(2, "slow")))
 	require.Len(t, apply(t, s, 2, keep(1, "error")).Earlier, 1, "only an upgrade may change a drop")
 	require.Equal(t, decide.Result{Kept: 1, Upgraded: 1}, apply(t, s, 3, upgrade(keep(1, "error"))))
+
 	for _, w := range []proposal{upgrade(keep(1, "again")), upgrade(drop(1, "probabilistic")), drop(1, "probabilistic")} {
 		got := apply(t, s, 4, w)
 		require.Len(t, got.Earlier, 1)
@@ -62,6 +64,7 @@ func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {
 	s := decide.New(1)
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: 2, Retention: time.Hour}))
 	require.NoError(t, err)
+
 	started := func(w proposal, at uint32) proposal { w.start = at; return w }
 	require.Empty(t, apply(t, s, 100, started(drop(1, "probabilistic"), 5)).Earlier, "no horizon before the first eviction")
 	apply(t, s, 101, drop(2, "probabilistic"))
@@ -76,6 +79,7 @@ func TestClockJumpDoesNotAffectRetention(t *testing.T) {
 	s := decide.New(1)
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: 10, Retention: time.Hour}))
 	require.NoError(t, err)
+
 	recent := func(n uint64) proposal {
 		w := drop(n, "probabilistic")
 		w.start = right + 1
@@ -84,10 +88,12 @@ func TestClockJumpDoesNotAffectRetention(t *testing.T) {
 	for n := range uint64(5) {
 		require.Empty(t, apply(t, s, right, recent(n)).Earlier)
 	}
+
 	for n := range uint64(5) {
 		require.Empty(t, apply(t, s, wrong, recent(10+n)).Earlier)
 	}
 	require.Equal(t, 10, s.Len())
+
 	for n := range uint64(10) { // evict all earlier decisions
 		require.Empty(t, apply(t, s, right+2, recent(20+n)).Earlier)
 	}
@@ -103,9 +109,11 @@ func TestMalformedCommandChangesNothing(t *testing.T) {
 		if n == head {
 			continue // a valid command without proposals
 		}
+
 		_, err := s.Apply(1, encoded[:n])
 		require.Error(t, err, "%d bytes", n)
 	}
+
 	for _, l := range []decide.Limits{{}, {Decisions: decide.MaxLimit + 1, Retention: 1}, {Decisions: 1, Retention: decide.MaxRetention + 1}} {
 		_, err := s.Apply(1, decide.EncodeLimits(l))
 		require.ErrorContains(t, err, "must be between 1 and")
@@ -125,6 +133,7 @@ func TestRejectsCorruptSnapshot(t *testing.T) {
 		_, err = decide.Restore(bytes.NewReader(encoded[:i]), 1)
 		require.Error(t, err, "%d bytes", i)
 	}
+
 	rest := bytes.NewReader(append(bytes.Clone(encoded), "more"...))
 	_, err := decide.Restore(rest, 1)
 	require.NoError(t, err)
@@ -143,6 +152,7 @@ func FuzzCommand(f *testing.F) {
 		if err != nil {
 			require.Equal(t, before, after)
 		}
+
 		restored, err := decide.Restore(bytes.NewReader(after), 2)
 		require.NoError(t, err)
 		require.Equal(t, after, snapshot(t, restored))

@@ -66,12 +66,14 @@ func (t *table) write(out *blockWriter) {
 			before = decidedAt
 			b = decidedAt.append(append(b, timestampRecord))
 		}
+
 		for i := range slots {
 			s := &slots[i]
 			if indexes[s.cause] == 0 {
 				indexes[s.cause], next = next, next+1
 				b = t.causes.list[s.cause].append(append(b, causeRecord))
 			}
+
 			b = append(binary.AppendUvarint(b, indexes[s.cause]), s.trace[:]...)
 			if len(b) >= blockBytes {
 				out.b = b
@@ -79,8 +81,10 @@ func (t *table) write(out *blockWriter) {
 				b = out.b
 			}
 		}
+
 		number += uint64(len(slots))
 	}
+
 	out.b = b
 }
 
@@ -93,6 +97,7 @@ func (c *Cause) append(b []byte) []byte {
 	if c.Upgraded {
 		flags = upgradedFlag
 	}
+
 	b = codec.AppendBytes(c.Outcome.append(b, flags), c.Tenant)
 	return binary.AppendUvarint(binary.AppendUvarint(b, c.Epoch), c.Term)
 }
@@ -140,6 +145,7 @@ func (s *State) restore(in *blockReader) error {
 				if record-firstDecision >= uint64(len(causes)) {
 					return fmt.Errorf("cause index %d is out of range for %d causes", record-firstDecision, len(causes))
 				}
+
 				idx := causes[record-firstDecision]
 				s.table.causes.refs[idx]++
 				s.table.add(s.table.find(s.table.causes.list[idx].Tenant, (*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
@@ -161,6 +167,7 @@ func (s *State) readHeader(r *reader) error {
 	if v := r.Byte(); v != snapshotVersion {
 		return fmt.Errorf("unsupported version %d, expected %d", v, snapshotVersion)
 	}
+
 	s.limits = Limits{int(r.Uvarint()), time.Duration(r.Uvarint())}
 	s.now, s.horizon = r.timestamp(), r.Varint()
 	return r.err()
@@ -178,6 +185,7 @@ func (w *blockWriter) flush() {
 	if w.err != nil {
 		return
 	}
+
 	w.sum = crc32.Update(w.sum, castagnoli(), w.b[frameBytes:])
 	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-frameBytes))
 	binary.BigEndian.PutUint32(w.b[4:], w.sum)
@@ -198,6 +206,7 @@ func (r *blockReader) next() (*reader, error) {
 	if _, err := io.ReadFull(r.r, frame[:]); err != nil {
 		return nil, unexpectedEOF(err)
 	}
+
 	size := binary.BigEndian.Uint32(frame[:])
 	if size > maxBlockBytes {
 		return nil, fmt.Errorf("block of %d bytes exceeds the limit of %d", size, maxBlockBytes)
@@ -205,10 +214,12 @@ func (r *blockReader) next() (*reader, error) {
 	if int(size) > cap(r.b) {
 		r.b = make([]byte, max(size, blockBytes+blockBytes/4))
 	}
+
 	r.b = r.b[:size]
 	if _, err := io.ReadFull(r.r, r.b); err != nil {
 		return nil, unexpectedEOF(err)
 	}
+
 	r.sum = crc32.Update(r.sum, castagnoli(), r.b)
 	if want := binary.BigEndian.Uint32(frame[4:]); r.sum != want {
 		return nil, fmt.Errorf("checksum mismatch: got %08x, expected %08x", r.sum, want)

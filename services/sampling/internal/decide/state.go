@@ -89,6 +89,7 @@ func (s *State) From(number uint64) []Decision {
 	if number < s.table.first {
 		return nil
 	}
+
 	slots, _ := s.table.span(number)
 	decisions := make([]Decision, len(slots))
 	for i := range decisions {
@@ -120,6 +121,7 @@ func (s *State) applyProposals(term uint64, r *reader) (result Result) {
 		return Result{}
 	}
 	s.advance(nanos)
+
 	from := 0
 	for i := range s.sections[:n] {
 		s.applySection(&s.sections[i], from, &result)
@@ -133,10 +135,12 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 	for _, o := range sec.outcomes { // pin the causes so that eviction cannot free them
 		s.causeSlots = append(s.causeSlots, s.table.causes.retain(o))
 	}
+
 	for i := range sec.len() {
 		if i%prefetchBatch == 0 {
 			s.table.prefetch(sec.traces[i*TraceBytes : min(i+prefetchBatch, sec.len())*TraceBytes])
 		}
+
 		trace := (*id.Trace)(sec.traces[i*TraceBytes:])
 		idx := sec.outcomeIndex(i)
 		cause := s.causeSlots[idx]
@@ -150,6 +154,7 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 				}
 				continue
 			}
+
 			upgraded := sec.outcomes[idx]
 			upgraded.Upgraded = true
 			cause = s.table.causes.retain(upgraded)
@@ -169,6 +174,7 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 		}
 		s.evict()
 	}
+
 	for _, idx := range s.causeSlots {
 		s.table.causes.release(idx)
 	}
@@ -185,6 +191,7 @@ func (s *State) advance(nanos int64) {
 	if nanos > s.now.nanos {
 		s.now.age += min(nanos-s.now.nanos, int64(maxClockStep))
 	}
+
 	s.now.nanos = nanos
 	s.horizon = s.clampHorizon(s.horizon)
 }

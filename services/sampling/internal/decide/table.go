@@ -81,6 +81,7 @@ func (t *table) span(number uint64) (slots []slot, decidedAt timestamp) {
 	if i+1 < len(c.runs) {
 		end = uint64(c.runs[i+1].from)
 	}
+
 	end = min(end, uint64(offset)+t.next-number)
 	return c.slots[offset:end], c.runs[i].timestamp
 }
@@ -126,10 +127,12 @@ func (t *table) append(trace *id.Trace, now timestamp, cause uint32) {
 	if t.next%chunkSlots == 0 {
 		t.chunks = append(t.chunks, chunk{slots: new([chunkSlots]slot)})
 	}
+
 	c, offset := t.at(t.next)
 	if n := len(c.runs); n == 0 || c.runs[n-1].timestamp != now {
 		c.runs = append(c.runs, run{now, offset})
 	}
+
 	c.slots[offset] = slot{*trace, cause}
 	t.next++
 }
@@ -140,6 +143,7 @@ func (t *table) prefetch(traces []byte) {
 	for i := 0; i < len(traces); i += TraceBytes {
 		t.prefetchSink += t.index.touch((*id.Trace)(traces[i:]))
 	}
+
 	for number := t.first; number < min(t.next, t.first+uint64(len(traces)/TraceBytes)); number++ {
 		t.prefetchSink += t.index.touch(&t.slot(number).trace)
 	}

@@ -24,6 +24,7 @@ func Encode(now time.Time, request proto.Message) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", request, err)
 	}
+
 	b := binary.AppendVarint([]byte{commandVersion}, now.UnixNano())
 	return proto.MarshalOptions{}.MarshalAppend(b, packed)
 }
@@ -32,6 +33,7 @@ func decode(command []byte) (nanos int64, request proto.Message, err error) {
 	if len(command) == 0 || command[0] != commandVersion {
 		return 0, nil, fmt.Errorf("unsupported command version % x, expected %x", command[:min(1, len(command))], commandVersion)
 	}
+
 	nanos, n := binary.Varint(command[1:])
 	if n <= 0 {
 		return 0, nil, errors.New("truncated command timestamp")
@@ -43,6 +45,7 @@ func decode(command []byte) (nanos int64, request proto.Message, err error) {
 	if err := proto.Unmarshal(command[1+n:], &packed); err != nil {
 		return 0, nil, fmt.Errorf("decode command: %w", err)
 	}
+
 	request, err = packed.UnmarshalNew()
 	if err != nil {
 		return 0, nil, fmt.Errorf("decode command: %w", err)

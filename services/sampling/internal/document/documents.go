@@ -36,6 +36,7 @@ func (s *State) Get(name string, number uint64) (*samplingv1.Document, error) {
 	if number == 0 && !last.GetDeleted() && last.Document != nil {
 		return last.Document, nil
 	}
+
 	for _, v := range s.documents[name] {
 		if v.GetVersion() == number {
 			return v.Document, nil
@@ -78,6 +79,7 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 		if !strings.HasPrefix(name, prefix) {
 			continue
 		}
+
 		last := s.last(name)
 		before, known := seen[name]
 		isUnseenDeletion := last.GetDeleted() && !known
@@ -85,6 +87,7 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 			changed = append(changed, last)
 		}
 	}
+
 	for name := range seen {
 		if _, known := s.documents[name]; !known { // its tombstone was evicted
 			changed = append(changed, version{Document: &samplingv1.Document{Name: name, Deleted: true}})
@@ -131,6 +134,7 @@ func (s *State) remove(r *samplingv1.DeleteDocumentRequest) error {
 	if r.GetName() == Policies {
 		return fmt.Errorf("document %s %w: a policy set is required", Policies, ErrRequired)
 	}
+
 	_, err := s.append(&samplingv1.Document{Name: r.GetName(), Author: r.GetAuthor(), Deleted: true})
 	return err
 }
@@ -173,6 +177,7 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	if err := s.reserve(name, next.bytes()); err != nil {
 		return nil, err
 	}
+
 	s.revision = next.revision
 	d.Version = s.last(name).GetVersion() + 1
 	d.UpdateTime = timestamppb.New(unixTime(s.nanos))
@@ -181,6 +186,7 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	s.documents[name] = append(s.documents[name], next)
 	s.bytes += next.bytes()
 	limit := maxVersions
+
 	switch name {
 	case Thresholds:
 		limit = maxThresholdVersions
@@ -191,6 +197,7 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	if len(s.documents[name]) > limit {
 		s.evict(name)
 	}
+
 	for s.bytes > maxBytes {
 		s.evict(s.oldest(func(all []version) uint64 {
 			if len(all) == 1 {
@@ -216,6 +223,7 @@ func (s *State) reserve(name string, bytes int) error {
 	if len(s.documents[name]) > 0 || len(s.documents) < maxDocuments {
 		return nil
 	}
+
 	deleted := s.oldest(func(all []version) uint64 {
 		if last := all[len(all)-1]; last.GetDeleted() {
 			return last.revision
@@ -225,6 +233,7 @@ func (s *State) reserve(name string, bytes int) error {
 	if deleted == "" {
 		return fmt.Errorf("document %s: %w: limit is %d documents", name, ErrFull, maxDocuments)
 	}
+
 	for len(s.documents[deleted]) > 0 {
 		s.evict(deleted)
 	}

@@ -30,6 +30,7 @@ func (s *State) acquire(r *samplingv1.AcquireLeaseRequest) (*samplingv1.Lease, e
 		s.token++
 		l = lease{holder: r.GetHolder(), token: s.token}
 	}
+
 	l.expiry = s.nanos + r.GetTtl().AsDuration().Nanoseconds()
 	s.leases[r.GetName()] = l
 	return l.toProto(r.GetName()), nil

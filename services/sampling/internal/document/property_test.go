@@ -55,6 +55,7 @@ func (m *model) advance(now time.Duration) {
 			delete(m.leases, name)
 		}
 	}
+
 	m.now = now
 }
 
@@ -66,6 +67,7 @@ func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 	if stale := rapid.IntRange(0, 5).Draw(t, "stale") == 0; stale {
 		etag = "0-old"
 	}
+
 	match := func() error {
 		if etag != m.etags[name] {
 			return document.ErrStale
@@ -88,6 +90,7 @@ func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 		if etag == "" {
 			etag = "0-none"
 		}
+
 		switch want = match(); {
 		case !m.exists(name):
 			want = document.ErrNotFound
@@ -101,12 +104,14 @@ func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 		if etag == "" {
 			etag = "0-none"
 		}
+
 		all := m.texts[name]
 		to := rapid.IntRange(1, len(all)+1).Draw(t, "version")
 		kept := 50
 		if name == "thresholds" {
 			kept = 3
 		}
+
 		switch want = match(); {
 		case to > len(all) || to <= len(all)-kept || all[to-1] == nil:
 			want = document.ErrNotFound
@@ -146,6 +151,7 @@ func (m *model) check(t *rapid.T, s *document.State) {
 			require.ErrorIs(t, err, document.ErrNotFound)
 			continue
 		}
+
 		names = append(names, name)
 		require.NoError(t, err)
 		require.Equal(t, *all[len(all)-1], got.GetContent())
@@ -177,8 +183,10 @@ func TestStateMatchesModel(t *testing.T) {
 			command := encode(t, time.Unix(0, int64(m.now)), request)
 			response, err := left.Apply(term, command)
 			require.ErrorIs(t, err, want)
+
 			_, again := right.Apply(term, command)
 			require.Equal(t, err, again)
+
 			switch r := response.(type) {
 			case *samplingv1.DeleteDocumentResponse:
 				if err == nil {
@@ -207,6 +215,7 @@ func TestStateMatchesModel(t *testing.T) {
 						delete(watched, d.GetName())
 					}
 				}
+
 				for name := range m.texts {
 					text, known := watched[name]
 					require.Equal(t, m.exists(name), known)
@@ -216,6 +225,7 @@ func TestStateMatchesModel(t *testing.T) {
 				}
 				require.Empty(t, left.Changes("", seen))
 			}
+
 			bytesLeft := snapshot(t, left)
 			require.Equal(t, bytesLeft, snapshot(t, right))
 			if rapid.Bool().Draw(t, "restore") {
@@ -262,6 +272,7 @@ func FuzzCommand(f *testing.F) {
 		case !slices.ContainsFunc([]error{document.ErrStale, document.ErrNotFound, document.ErrHeld, document.ErrFull, document.ErrRequired}, rejectedWith):
 			require.Equal(t, before, after)
 		}
+
 		restored, err := document.Restore(bufio.NewReader(bytes.NewReader(after)))
 		require.NoError(t, err)
 		require.Equal(t, after, snapshot(t, restored))
@@ -276,6 +287,7 @@ func TestRejectsCorruptSnapshot(t *testing.T) {
 		_, err := s.Apply(1, encode(t, time.Unix(1, 0), r))
 		require.NoError(t, err)
 	}
+
 	encoded := snapshot(t, s)
 	for i := range encoded {
 		corrupted := bytes.Clone(encoded)
@@ -285,6 +297,7 @@ func TestRejectsCorruptSnapshot(t *testing.T) {
 		_, err = document.Restore(bufio.NewReader(bytes.NewReader(encoded[:i])))
 		require.Error(t, err, "%d bytes", i)
 	}
+
 	in := bufio.NewReader(io.MultiReader(bytes.NewReader(encoded), bytes.NewReader([]byte("rest"))))
 	_, err := document.Restore(in)
 	require.NoError(t, err)
@@ -300,18 +313,22 @@ func TestEvictionPreservesCurrentVersions(t *testing.T) {
 		if d, err := s.Get(name, 0); err == nil {
 			etag = d.GetEtag()
 		}
+
 		_, err := s.Apply(1, encode(t, time.Unix(1, 0), &samplingv1.UpdateDocumentRequest{Name: name, Content: content, Etag: etag}))
 		return err
 	}
 	for range 60 {
 		require.NoError(t, put("old", text))
 	}
+
 	versions, err := s.Versions("old")
 	require.NoError(t, err)
 	require.Len(t, versions, 50)
+
 	for i := range 62 {
 		require.NoError(t, put(fmt.Sprintf("big-%d", i), text))
 	}
+
 	versions, err = s.Versions("old")
 	require.NoError(t, err)
 	require.Len(t, versions, 1)
@@ -322,6 +339,7 @@ func TestEvictionPreservesCurrentVersions(t *testing.T) {
 	for i := len(s.List("")); i < 1000; i++ {
 		require.NoError(t, put(fmt.Sprintf("small-%d", i), ""))
 	}
+
 	err = put("another", "")
 	require.ErrorIs(t, err, document.ErrFull)
 	require.ErrorContains(t, err, "limit is 1000 documents")
@@ -330,6 +348,7 @@ func TestEvictionPreservesCurrentVersions(t *testing.T) {
 	_, err = s.Apply(1, encode(t, time.Unix(1, 0), &samplingv1.DeleteDocumentRequest{Name: "old", Etag: d.GetEtag()}))
 	require.NoError(t, err)
 	require.NoError(t, put("another", ""))
+
 	_, err = s.Versions("old")
 	require.ErrorIs(t, err, document.ErrNotFound)
 }

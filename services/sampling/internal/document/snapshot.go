@@ -57,6 +57,7 @@ func (s *State) write(out io.Writer) error {
 	for _, all := range s.documents {
 		h.Versions += uint32(len(all))
 	}
+
 	errs := []error{binary.Write(out, binary.BigEndian, h)}
 	for _, name := range slices.Sorted(maps.Keys(s.documents)) {
 		for _, v := range s.documents[name] {
@@ -65,6 +66,7 @@ func (s *State) write(out io.Writer) error {
 			errs = append(errs, err, err2)
 		}
 	}
+
 	for _, l := range s.listLeases("") {
 		_, err := protodelim.MarshalTo(out, l)
 		errs = append(errs, err)
@@ -90,6 +92,7 @@ func restore(in *checksumReader) (*State, error) {
 	if h.Magic != magic() || h.Version != snapshotVersion {
 		return nil, fmt.Errorf("unsupported format %q version %d, expected %q version %d", h.Magic, h.Version, magic(), snapshotVersion)
 	}
+
 	s := New()
 	s.revision = h.Revision
 	s.epoch = h.Epoch
@@ -104,16 +107,20 @@ func restore(in *checksumReader) (*State, error) {
 		if err := protodelim.UnmarshalFrom(in, v.Document); err != nil {
 			return nil, err
 		}
+
 		s.documents[v.GetName()] = append(s.documents[v.GetName()], v)
 		s.bytes += v.bytes()
 	}
+
 	for range h.Leases {
 		var l samplingv1.Lease
 		if err := protodelim.UnmarshalFrom(in, &l); err != nil {
 			return nil, err
 		}
+
 		s.leases[l.GetName()] = lease{holder: l.GetHolder(), token: l.GetToken(), expiry: l.GetExpireTime().AsTime().UnixNano()}
 	}
+
 	want := in.sum.Sum32()
 	var got uint32
 	if err := binary.Read(in, binary.BigEndian, &got); err != nil {

@@ -58,6 +58,7 @@ func (s *State) Apply(term uint64, command []byte) (proto.Message, error) {
 		return nil, fmt.Errorf("%s: %s", violations[0].Path, violations[0].Text)
 	}
 	s.advance(term, nanos)
+
 	switch r := request.(type) {
 	case *samplingv1.UpdateDocumentRequest:
 		d, err := s.update(r)
@@ -86,12 +87,14 @@ func (s *State) advance(term uint64, nanos int64) {
 	if term != s.term {
 		shift = nanos - s.nanos
 	}
+
 	s.nanos, s.term = nanos, term
 	for name, l := range s.leases {
 		if l.expiry += shift; l.expiry <= nanos {
 			delete(s.leases, name)
 			continue
 		}
+
 		s.leases[name] = l
 	}
 }

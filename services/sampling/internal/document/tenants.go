@@ -60,6 +60,7 @@ func (t *Tenants) Apply(term uint64, command []byte) (owner string, response pro
 		response, err = s.Apply(term, command[n:])
 		return owner, response, err
 	}
+
 	template := t.states[Template]
 	s := template.clone()
 	response, err = s.Apply(term, command[n:])
@@ -69,6 +70,7 @@ func (t *Tenants) Apply(term uint64, command []byte) (owner string, response pro
 	if len(t.states) > MaxTenants && owner != tenant.Default {
 		return Template, nil, fmt.Errorf("tenant %s: %w: limit is %d tenants", owner, ErrFull, MaxTenants)
 	}
+
 	t.states[owner] = s
 	return owner, response, err
 }
@@ -87,6 +89,7 @@ func (t *Tenants) Save(w io.Writer) error {
 	if _, err := fmt.Fprintln(w, len(t.states)); err != nil {
 		return err
 	}
+
 	for _, owner := range t.Owners() {
 		_, err := fmt.Fprintf(w, "%q\n", owner)
 		if err := errors.Join(err, t.states[owner].Save(w)); err != nil {
@@ -102,16 +105,19 @@ func RestoreTenants(r *bufio.Reader) (*Tenants, error) {
 	if _, err := fmt.Fscanln(r, &count); err != nil {
 		return nil, fmt.Errorf("restore number of tenants: %w", err)
 	}
+
 	t := NewTenants()
 	for range count {
 		var owner string
 		if _, err := fmt.Fscanf(r, "%q\n", &owner); err != nil {
 			return nil, fmt.Errorf("restore tenant name: %w", err)
 		}
+
 		s, err := Restore(r)
 		if err != nil {
 			return nil, fmt.Errorf("tenant %q: %w", owner, err)
 		}
+
 		t.states[owner] = s
 	}
 	return t, nil

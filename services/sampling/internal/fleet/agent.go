@@ -104,14 +104,17 @@ func (a *agent) toProto(id ID, sources []source, now time.Time) *samplingv1.Agen
 	for _, s := range sources {
 		m.Documents = append(m.Documents, Prefix+s.name)
 	}
+
 	hash := configHash(sources)
 	if hash == nil || !a.hasCapability(protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig) {
 		return m
 	}
+
 	m.ConfigState = samplingv1.ConfigState_CONFIG_STATE_OFFERED
 	if !bytes.Equal(hash, a.status.GetLastRemoteConfigHash()) {
 		return m
 	}
+
 	switch a.status.GetStatus() {
 	case protobufs.RemoteConfigStatuses_RemoteConfigStatuses_APPLYING:
 		m.ConfigState = samplingv1.ConfigState_CONFIG_STATE_APPLYING
@@ -129,6 +132,7 @@ func configHash(sources []source) []byte {
 	if len(sources) == 0 {
 		return nil
 	}
+
 	h := sha256.New()
 	for _, s := range sources {
 		h.Write([]byte(s.name + "\n")) // names cannot contain newlines
@@ -161,6 +165,7 @@ func formatValue(value *protobufs.AnyValue) string {
 	case nil:
 		return ""
 	}
+
 	encoded, err := protojson.Marshal(value)
 	if err != nil {
 		return ""

@@ -67,6 +67,7 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 			return ID{}, response
 		}
 		delete(f.agents, id)
+
 		known = false
 	}
 	if !known {
@@ -74,12 +75,14 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 			response.ErrorResponse = unavailable(fmt.Sprintf("limit of %d agents reached", maxAgents))
 			return ID{}, response
 		}
+
 		a = &agent{credential: credential}
 		f.agents[id] = a
 	}
 
 	inSequence := m.GetSequenceNum() == a.sequence+1
 	a.update(m, now)
+
 	missedMessage := known && !inSequence
 	lacksDescription := !known && m.GetAgentDescription() == nil
 	if missedMessage || lacksDescription {
@@ -91,6 +94,7 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persi
 		f.Disconnect(id)
 		return id, response
 	}
+
 	response.RemoteConfig = f.offer(a, now)
 	return id, response
 }
@@ -110,6 +114,7 @@ func (f *Fleet) Offer(id ID, now time.Time) *protobufs.ServerToAgent {
 	if !known {
 		return nil
 	}
+
 	config := f.offer(a, now)
 	if config == nil {
 		return nil
@@ -150,8 +155,10 @@ func (f *Fleet) offer(a *agent, now time.Time) *protobufs.AgentRemoteConfig {
 	if !a.needsConfig(hash, now) {
 		return nil
 	}
+
 	a.offered, a.offeredAt = hash, now
 	files := map[string]*protobufs.AgentConfigObject{}
+
 	for _, s := range sources {
 		files[s.name] = s.file
 	}
@@ -164,6 +171,7 @@ func (f *Fleet) sourcesFor(a *agent) (allowed []source, denied []string) {
 	if a.attributes == nil {
 		return nil, nil // no description received yet
 	}
+
 	for _, s := range f.sources {
 		switch {
 		case !s.matches(a.attributes):

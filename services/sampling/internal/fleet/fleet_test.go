@@ -89,6 +89,7 @@ func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 	_, response := f.Receive(hello(1, reports), fleet.Unrestricted(), false, now)
 	hash := response.GetRemoteConfig().GetConfigHash()
 	require.NotEmpty(t, hash)
+
 	_, response = f.Receive(next(1, 2), fleet.Unrestricted(), false, now.Add(29*time.Second))
 	require.Nil(t, response.GetRemoteConfig())
 	_, response = f.Receive(next(1, 3), fleet.Unrestricted(), false, now.Add(30*time.Second))
@@ -104,6 +105,7 @@ func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 		require.Nil(t, response.GetRemoteConfig())
 		require.Zero(t, response.GetFlags())
 	}
+
 	a := f.List("", 1, now)[0]
 	require.Equal(t, samplingv1.ConfigState_CONFIG_STATE_FAILED, a.GetConfigState())
 	require.Equal(t, "no exporter", a.GetConfigError())
@@ -124,6 +126,7 @@ func TestOffersRespectCapabilities(t *testing.T) {
 	require.NotNil(t, quiet.GetRemoteConfig())
 	_, quiet = f.Receive(next(1, 2), fleet.Unrestricted(), false, time.Unix(10_000, 0))
 	require.Nil(t, quiet.GetRemoteConfig())
+
 	_, other := f.Receive(hello(2, protobufs.AgentCapabilities_AgentCapabilities_ReportsStatus), fleet.Unrestricted(), false, time.Unix(1, 0))
 	require.Nil(t, other.GetRemoteConfig())
 	require.Equal(t, samplingv1.ConfigState_CONFIG_STATE_UNSPECIFIED, f.List("", 2, time.Unix(1, 0))[1].GetConfigState())
@@ -140,6 +143,7 @@ func TestFullStateRequestedAfterGap(t *testing.T) {
 		_, response := f.Receive(c.message, fleet.Unrestricted(), true, time.Unix(1, 0))
 		require.Equal(t, c.want, response.GetFlags(), "%v", c.message)
 	}
+
 	_, response := f.Receive(&protobufs.AgentToServer{InstanceUid: []byte("short")}, fleet.Unrestricted(), true, time.Unix(1, 0))
 	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_BadRequest, response.GetErrorResponse().GetType())
 	require.Equal(t, "instance_uid must be 16 bytes, got 5", response.GetErrorResponse().GetErrorMessage())
@@ -152,6 +156,7 @@ func TestDisconnectedAgentIsEvicted(t *testing.T) {
 		_, response := f.Receive(hello(n, reports), fleet.Unrestricted(), true, now)
 		require.Nil(t, response.GetErrorResponse())
 	}
+
 	_, response := f.Receive(hello(limit, reports), fleet.Unrestricted(), true, now.Add(time.Hour))
 	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable, response.GetErrorResponse().GetType())
 	require.Equal(t, uint64(30*time.Second), response.GetErrorResponse().GetRetryInfo().GetRetryAfterNanoseconds())
@@ -159,6 +164,7 @@ func TestDisconnectedAgentIsEvicted(t *testing.T) {
 	require.False(t, f.List(fmt.Sprintf("%x", uid(2)), 1, now)[0].GetConnected())
 	_, response = f.Receive(hello(limit, reports), fleet.Unrestricted(), true, now)
 	require.Nil(t, response.GetErrorResponse())
+
 	list := f.List(fmt.Sprintf("%x", uid(2)), limit, now)
 	require.Len(t, list, limit-3)
 	require.Equal(t, fmt.Sprintf("%x", uid(4)), list[0].GetInstanceId())
@@ -167,6 +173,7 @@ func TestDisconnectedAgentIsEvicted(t *testing.T) {
 func TestCredentialLimitsDocuments(t *testing.T) {
 	f, now := fleet.New(), time.Unix(1, 0)
 	f.SetDocuments(documents(map[string]string{"collector": "key: secret", "sdk-all": "# agents: *"}))
+
 	sdk, collector := fleet.Credential{Name: "sdk", Documents: []string{"agent.sdk-*"}}, fleet.Credential{Name: "collector", Documents: []string{"agent.*"}}
 	receive := func(n int, c fleet.Credential, now time.Time) *protobufs.ServerToAgent {
 		_, response := f.Receive(hello(n, reports), c, false, now)

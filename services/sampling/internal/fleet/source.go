@@ -43,6 +43,7 @@ func Validate(name, content string) error {
 	if name == Prefix {
 		return errors.New("a name is required after \"agent.\"")
 	}
+
 	_, err := parseSelector(strings.TrimPrefix(name, Prefix), content)
 	return err
 }
@@ -55,15 +56,18 @@ func parseSelector(name, content string) (map[string]string, error) {
 	if !found {
 		return map[string]string{serviceName: name}, nil
 	}
+
 	selector := map[string]string{}
 	if strings.TrimSpace(list) == "*" {
 		return selector, nil
 	}
+
 	for pair := range strings.SplitSeq(list, ",") {
 		key, value, found := strings.Cut(pair, "=")
 		if key = strings.TrimSpace(key); !found || key == "" {
 			return nil, fmt.Errorf("invalid selector %q in line 1, expected %s KEY=VALUE, KEY=VALUE or %s *", strings.TrimSpace(pair), selectorPrefix, selectorPrefix)
 		}
+
 		selector[key] = strings.TrimSpace(value)
 	}
 	return selector, nil

@@ -28,6 +28,7 @@ func (f *FSM) applyChange(entry *raft.Log) ChangeResult {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.rules[owner] = r
 	f.setApplied(entry.Index)
 	f.notifyDocumentWatchers()

@@ -63,6 +63,7 @@ func (f *FSM) replaceState(applied uint64, state *decide.State, documents *docum
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.state = state
 	f.documents = documents
 	f.rules = r
@@ -86,6 +87,7 @@ func (f *FSM) Apply(entry *raft.Log) any {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	result, err := f.state.Apply(entry.Term, entry.Data)
 	f.setApplied(entry.Index)
 	if err != nil {
@@ -111,15 +113,18 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM. A corrupt snapshot leaves the state unchanged.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }()
+
 	in := bufio.NewReaderSize(from, 1<<16)
 	var applied uint64
 	if err := binary.Read(in, binary.BigEndian, &applied); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+
 	documents, err := document.RestoreTenants(in)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+
 	state, err := decide.Restore(in, f.seed)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
@@ -134,6 +139,7 @@ func (f *FSM) Lookup(tenant string, traces []id.Trace) (found []decide.Decision,
 	found, final = make([]decide.Decision, len(traces)), true
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	for i, t := range traces {
 		found[i], _ = f.state.Get(tenant, t)
 		final = final && found[i].Cause != nil && found[i].Keep
@@ -156,6 +162,7 @@ func (f *FSM) Initialized() bool { return f.Rules(document.Template).Epoch > 0 }
 func (f *FSM) Configured(tenant string) bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	_, ok := f.rules[tenant]
 	return ok
 }

@@ -25,6 +25,7 @@ func newRules(d *document.State) Rules {
 	if m == nil {
 		return Rules{Compiled: &policy.Set{}, Epoch: d.Epoch()}
 	}
+
 	m.Epoch = d.Epoch()
 	// Boosts come last, so that they do not affect otherwise policies.
 	boosts := readSet(d, policy.BoostDocument).GetPolicies()
@@ -32,9 +33,11 @@ func newRules(d *document.State) Rules {
 	m.Shadow = readSet(d, document.Shadow)
 	m.Thresholds = readSet(d, document.Thresholds).GetThresholds()
 	set, errs := policy.Compile(m) // another version may have validated the documents
+
 	for _, f := range errs {
 		m.Errors = append(m.Errors, f.Path+": "+f.Text)
 	}
+
 	for _, f := range policy.Validate(m.GetShadow()) {
 		m.Errors = append(m.Errors, "shadow."+f.Path+": "+f.Text)
 	}
@@ -48,10 +51,12 @@ func readSet(documents *document.State, name string) *samplingv1.PolicySet {
 	if err != nil {
 		return nil
 	}
+
 	m := &samplingv1.PolicySet{}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(d.GetContent()), m); err != nil {
 		m = DefaultPolicies()
 	}
+
 	m.Etag, m.UpdateTime = d.GetEtag(), d.GetUpdateTime()
 	m.AttributeKeys = policy.AttributeKeys(m)
 	return m

@@ -22,6 +22,7 @@ type Cursor struct {
 func (f *FSM) Watch(wake chan struct{}) Cursor {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.watchers[wake] = struct{}{}
 	return Cursor{f.generation, f.state.Next()}
 }
@@ -38,9 +39,11 @@ func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	if f.AppliedIndex() >= index { // avoids the write lock
 		return nil
 	}
+
 	wake := make(chan struct{}, 1)
 	f.Watch(wake)
 	defer f.Unwatch(wake)
+
 	for f.AppliedIndex() < index {
 		select {
 		case <-wake:
@@ -73,10 +76,12 @@ func (f *FSM) ReadDecisions(c *Cursor) ([]decide.Decision, error) {
 	if c.next == f.state.Next() {
 		return nil, nil
 	}
+
 	decisions := f.state.From(c.next)
 	if len(decisions) == 0 {
 		return nil, ErrWatcherBehind
 	}
+
 	c.next += uint64(len(decisions))
 	return decisions, nil
 }

@@ -71,10 +71,12 @@ func NewServer(address string, documents *fsm.FSM, access *auth.Authenticator, g
 	if address == "" {
 		return s, nil
 	}
+
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("sampling.opamp: %w", err)
 	}
+
 	s.listener = l
 	return s, nil
 }
@@ -87,16 +89,19 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.listener == nil {
 		return nil
 	}
+
 	handle, withConn, err := server.New(nil).Attach(server.Settings{Callbacks: types.Callbacks{OnConnecting: s.accept}})
 	if err != nil {
 		return fmt.Errorf("serve OpAMP: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc(Path, handle)
 	var handler http.Handler = mux
 	if !s.access.RequiresToken() {
 		handler = s.guard.Handler(mux) // the WebSocket handshake checks the origin itself
 	}
+
 	srv := &http.Server{
 		Handler: handler, ConnContext: withConn, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: readHeaderTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout,
@@ -124,6 +129,7 @@ func (s *Server) watchDocuments(ctx context.Context) {
 	for {
 		updated := s.documents.DocumentsChanged()
 		s.pushConfigs(ctx)
+
 		select {
 		case <-ctx.Done():
 			return
@@ -136,11 +142,13 @@ func (s *Server) watchDocuments(ctx context.Context) {
 func (s *Server) pendingOffers() map[*connection][]*protobufs.ServerToAgent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	offers := map[*connection][]*protobufs.ServerToAgent{}
 	for owner, a := range s.tenants {
 		if !s.loadDocuments(owner, a) {
 			continue
 		}
+
 		for id, conn := range a.conns {
 			if offer := a.fleet.Offer(id, s.now()); offer != nil {
 				offers[conn] = append(offers[conn], offer)
@@ -183,11 +191,13 @@ func (s *Server) agentsOf(owner string) *tenantAgents {
 func (s *Server) pushConfigs(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentPushes)
+
 	for conn, all := range s.pendingOffers() {
 		group.Go(func() error {
 			if !s.isStillAuthorized(ctx, conn) {
 				return conn.Disconnect()
 			}
+
 			for _, offer := range all {
 				if err := conn.Send(ctx, offer); err != nil {
 					s.log.Debug("failed to send configuration to agent", "instance", fmt.Sprintf("%x", offer.GetInstanceUid()), "error", err)
@@ -197,6 +207,7 @@ func (s *Server) pushConfigs(ctx context.Context) {
 			return nil
 		})
 	}
+
 	_ = group.Wait() // errors are logged above
 }
 
@@ -206,6 +217,7 @@ func (s *Server) authenticate(ctx context.Context, authorization, requestedTenan
 		owner, err := s.access.SenderTenant(ctx, authorization, requestedTenant)
 		return owner, fleet.Unrestricted(), err
 	}
+
 	caller, err := s.access.AuthorizeRequest(ctx, authorization, requestedTenant, auth.Send)
 	return caller.Tenant, fleet.Credential{Name: caller.Name, Documents: caller.AgentDocuments}, err
 }
@@ -248,6 +260,7 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 			if persistent && responded && isEmpty {
 				return nil
 			}
+
 			responded = true
 			return response
 		},
@@ -261,6 +274,7 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 func (s *Server) receive(a *tenantAgents, conn *connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	id, response := a.fleet.Receive(m, conn.credential, conn.persistent, s.now())
 	switch previous := a.conns[id]; {
 	case response.GetErrorResponse() != nil:
@@ -276,6 +290,7 @@ func (s *Server) receive(a *tenantAgents, conn *connection, m *protobufs.AgentTo
 func (s *Server) disconnect(a *tenantAgents, conn *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for id, current := range a.conns {
 		if current == conn {
 			delete(a.conns, id)

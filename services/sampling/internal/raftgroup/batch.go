@@ -50,22 +50,27 @@ func (r *Replica) Decide(ctx context.Context, tenant string, facts []policy.Trac
 	if !r.IsLeader() {
 		return nil, ErrNotLeader
 	}
+
 	ids := TraceIDs(facts)
 	decisions, final := r.FSM.Lookup(tenant, ids)
 	if final {
 		return decisions, nil
 	}
+
 	rules := r.policies.Rules(tenant)
 	if rules.Epoch == 0 {
 		return nil, ErrNoPolicies
 	}
+
 	p := &decide.Proposals{Tenant: tenant, Epoch: rules.Epoch}
 	var undecided []policy.Trace
+
 	for i, f := range facts {
 		if decisions[i].Cause == nil {
 			undecided = append(undecided, f)
 		}
 	}
+
 	indexes := map[decide.Outcome]uint32{}
 	r.evalMu.Lock()
 	for i, o := range rules.Compiled.Evaluate(r.evalState(tenant), r.deps.Now(), undecided) {
@@ -85,6 +90,7 @@ func (r *Replica) Decide(ctx context.Context, tenant string, facts []policy.Trac
 	if _, err := r.Propose(ctx, p); err != nil {
 		return nil, err
 	}
+
 	decisions, _ = r.FSM.Lookup(tenant, ids)
 	return decisions, nil
 }
@@ -110,6 +116,7 @@ func (r *Replica) Propose(ctx context.Context, p *decide.Proposals) ([]decide.Ea
 	if !r.IsLeader() {
 		return nil, ErrNotLeader
 	}
+
 	a := commitRequest{p, make(chan commitResult, 1)}
 	select {
 	case r.queue <- a:
@@ -118,6 +125,7 @@ func (r *Replica) Propose(ctx context.Context, p *decide.Proposals) ([]decide.Ea
 	case <-r.stopped:
 		return nil, ErrStopped
 	}
+
 	select {
 	case got := <-a.done:
 		return got.earlier, got.err
@@ -169,11 +177,13 @@ func (r *Replica) commitBatch(ctx context.Context, node *raft.Raft, batch []comm
 	for i, a := range batch {
 		all[i], traces = a.proposals, traces+a.proposals.Len()
 	}
+
 	start := r.deps.Now()
 	result, err := r.apply(node, decide.EncodeProposals(start, all...))
 	if err == nil {
 		r.deps.OnCommit(ctx, traces, result, r.deps.Now().Sub(start))
 	}
+
 	from := 0
 	for _, a := range batch {
 		got := commitResult{err: err}
@@ -182,6 +192,7 @@ func (r *Replica) commitBatch(ctx context.Context, node *raft.Raft, batch []comm
 			e.Index -= from
 			got.earlier = append(got.earlier, e)
 		}
+
 		from += a.proposals.Len()
 		a.done <- got
 	}
@@ -193,6 +204,7 @@ func (r *Replica) apply(node *raft.Raft, command []byte) (decide.Result, error) 
 	if err := r.wait(f); err != nil {
 		return decide.Result{}, err
 	}
+
 	done, ok := f.Response().(fsm.ApplyResult)
 	if !ok {
 		return decide.Result{}, fmt.Errorf("unexpected state machine response %T", f.Response())

@@ -43,6 +43,7 @@ func (s controlService) Status(_ string, out *peerStatus) error {
 	if s.r.state.Load() == nil {
 		return ErrNotStarted
 	}
+
 	*out = s.r.status()
 	return nil
 }
@@ -53,6 +54,7 @@ func (s controlService) Leader(_ string, address *string) error {
 	if node == nil {
 		return ErrNotStarted
 	}
+
 	leader, _ := node.LeaderWithID()
 	*address = transport.ParseMember(leader).Raft
 	return nil
@@ -111,10 +113,12 @@ func (r *Replica) callLeader(ctx context.Context, method string, in, out any) er
 	if node == nil {
 		return ErrNotStarted
 	}
+
 	address, id := node.LeaderWithID()
 	if id == "" || string(id) == r.cfg.Node {
 		return ErrNoLeader
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	return r.call(ctx, transport.ParseMember(address).Raft, method, in, out)

@@ -43,6 +43,7 @@ func (t Tenant) PutDocument(name, etag, content string) (*samplingv1.Document, e
 	if v := document.Validate(in); len(v) > 0 { // keep invalid commands out of the log
 		return nil, fmt.Errorf("%s: %s", v[0].Path, v[0].Text)
 	}
+
 	got, err := t.Change(in)
 	if err != nil {
 		return nil, err
@@ -69,10 +70,12 @@ func (r *Replica) applyChange(node *raft.Raft, now time.Time, owner string, requ
 	if err != nil {
 		return fsm.ChangeResult{}, err
 	}
+
 	f := node.Apply(document.Scope(owner, command), enqueueTimeout)
 	if err := r.wait(f); err != nil {
 		return fsm.ChangeResult{}, err
 	}
+
 	done, ok := f.Response().(fsm.ChangeResult)
 	if !ok {
 		return fsm.ChangeResult{}, fmt.Errorf("unexpected state machine response %T", f.Response())

@@ -40,12 +40,14 @@ func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign fun
 				candidates = append(candidates, s.ID)
 			}
 		}
+
 		rank := slices.Index(candidates, raft.ServerID(r.cfg.Node))
 		if rank < 0 {
 			continue
 		}
 
 		r.deps.Log.Info("leader process exited", "raft_group", r.Group, "leader", id)
+
 		for slots := (rank + r.Group) % len(candidates); ctxtime.Sleep(ctx, time.Duration(slots)*campaignStagger) == nil; slots = len(candidates) {
 			if current, _ := node.LeaderWithID(); current != "" && current != leader {
 				break
@@ -60,12 +62,14 @@ func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign fun
 func (r *Replica) leaderExited(ctx context.Context, node *raft.Raft, leader raft.ServerAddress) bool {
 	limited, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
+
 	c, err := r.mux.Dial(limited, transport.ParseMember(leader).Raft, r.Group, 0)
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
 	defer func() { _ = c.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+
 	for err = os.ErrDeadlineExceeded; errors.Is(err, os.ErrDeadlineExceeded); {
 		if current, _ := node.LeaderWithID(); current != leader {
 			return false

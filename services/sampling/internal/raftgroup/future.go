@@ -12,6 +12,7 @@ func (r *Replica) wait(f raft.Future) error { return waitFuture(f, *r.shutdown.L
 func waitFuture(f raft.Future, shutdown <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
+
 	select {
 	case err := <-done:
 		return err

@@ -75,11 +75,13 @@ func (g *guard) store(op string, write func() error) error {
 	if g.failure() != nil {
 		return raft.ErrLeadershipLost
 	}
+
 	done := runAsync(write)
 	err := waitResult(diskTimeout, done)
 	for errors.Is(err, errDiskStalled) && g.soleVoter() {
 		text := fmt.Sprintf("%s: %s", op, err)
 		g.stalled.Store(&text)
+
 		err = waitResult(diskTimeout, done)
 	}
 	g.stalled.Store(nil)
@@ -107,6 +109,7 @@ func runAsync(fn func() error) <-chan error {
 func waitResult(limit time.Duration, done <-chan error) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
+
 	select {
 	case err := <-done:
 		return err
@@ -184,6 +187,7 @@ func (c countingSink) Close() error {
 	if err := c.SnapshotSink.Close(); err != nil {
 		return err
 	}
+
 	g := c.guard
 	g.mu.Lock()
 	if c.position != g.snapshot {

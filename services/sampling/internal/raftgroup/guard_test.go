@@ -22,6 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // openReplica opens a replica on an in-memory disk without starting Raft.
 func openReplica(t *testing.T) *Replica {
 	t.Helper()
+
 	snapshots := raft.NewInmemSnapshotStore()
 	host := Host{
 		FS: vfs.NewMem(), SegmentBytes: 4096,
@@ -38,6 +39,7 @@ func openReplica(t *testing.T) *Replica {
 
 func createSnapshot(t *testing.T, s *replicaState, index, term uint64) raft.SnapshotSink {
 	t.Helper()
+
 	store := guardedSnapshotStore{s.snaps, s.guard}
 	sink, err := store.Create(raft.SnapshotVersionMax, index, term, raft.Configuration{}, 1, nil)
 	require.NoError(t, err)
@@ -50,6 +52,7 @@ func TestRepeatedInstallsFenceAndResetReplica(t *testing.T) {
 		s := r.state.Load()
 		require.NoError(t, s.guard.StoreLog(&raft.Log{Index: 1, Term: 1}))
 		require.NoError(t, s.guard.SetUint64([]byte("term"), 2))
+
 		for range maxRepeatedInstalls {
 			require.NoError(t, s.guard.failure())
 			require.NoError(t, createSnapshot(t, s, 7, 2).Close())

@@ -61,6 +61,7 @@ func (r *Replica) admit(n peerStatus, origin joinOrigin) error {
 	if n.RaftGroups != r.cfg.RaftGroups {
 		return fmt.Errorf("voter %s has %d Raft groups, expected %d", n.Name, n.RaftGroups, r.cfg.RaftGroups)
 	}
+
 	node := r.node.Load()
 	list, index := Servers(node)
 	current := FindServer(list, n.Name)
@@ -76,6 +77,7 @@ func (r *Replica) admit(n peerStatus, origin joinOrigin) error {
 			return fmt.Errorf("voter %s at %s: name is already in use at %s", n.Name, n.Raft, previous.Raft)
 		}
 		r.deps.Log.Warn("voter lost its Raft log; demoting it until it catches up", "raft_group", r.Group, "voter", n.Name)
+
 		change = node.DemoteVoter(id, index, changeTimeout)
 	case current.ID == "" || previous.Incarnation != n.Incarnation:
 		change = node.AddNonvoter(id, to, index, changeTimeout)
@@ -130,6 +132,7 @@ func (r *Replica) reconfigureStep(ctx context.Context, wanted []transport.Member
 		if n.Name != w.Name {
 			return fmt.Errorf("voter at %s is named %s, expected %s", w.Raft, n.Name, w.Name)
 		}
+
 		n.Raft, n.RPC = w.Raft, w.RPC
 		if err := r.admit(n, operatorInitiated); err != nil {
 			return err
@@ -168,6 +171,7 @@ func (a *reconfigLock) acquire(target string) bool {
 	if a.target != target && time.Now().Before(a.until) {
 		return false
 	}
+
 	a.target, a.until = target, time.Now().Add(2*controlTimeout)
 	return true
 }
@@ -175,6 +179,7 @@ func (a *reconfigLock) acquire(target string) bool {
 func (a *reconfigLock) release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.until = time.Time{}
 }
 
@@ -187,6 +192,7 @@ func (r *Replica) maintainMembership(ctx context.Context, node *raft.Raft) {
 			r.removed.Store(false)
 			continue
 		}
+
 		switch err := r.requestJoin(ctx, node); {
 		case errors.Is(err, ErrChangePending):
 			wait = pollInterval
@@ -214,6 +220,7 @@ func (r *Replica) checkMembership(node *raft.Raft) bool {
 		}
 		r.voted.Store(true)
 	}
+
 	_, leader := node.LeaderWithID()
 	return leader != ""
 }
@@ -224,9 +231,11 @@ func (r *Replica) requestJoin(ctx context.Context, node *raft.Raft) error {
 	for _, address := range r.cfg.Join {
 		known[address] = true
 	}
+
 	for _, address := range r.cfg.Voters {
 		known[address] = true
 	}
+
 	list, _ := Servers(node)
 	for _, m := range list {
 		known[transport.ParseMember(m.Address).Raft] = true
@@ -249,6 +258,7 @@ func (r *Replica) requestJoin(ctx context.Context, node *raft.Raft) error {
 		if err == nil || errors.Is(err, ErrChangePending) || errors.Is(err, ErrRemoved) {
 			return err
 		}
+
 		last = err
 	}
 	return last

@@ -45,6 +45,7 @@ func (r *Replica) startRaft(ctx context.Context, c *replicaState) (node *raft.Ra
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("start raft: %w", err), trans.Close())
 	}
+
 	campaign = func() { r.campaign(trans, c.self) }
 	if list, _ := Servers(node); len(list) == 1 && string(list[0].ID) == c.self.Name {
 		campaign() // a sole voter need not wait for the election timeout
@@ -80,6 +81,7 @@ func (r *Replica) bootstrapper() string {
 	if len(r.cfg.Join) > 0 {
 		return ""
 	}
+
 	names := r.cfg.names()
 	return names[r.Group%len(names)]
 }
@@ -90,9 +92,11 @@ func (r *Replica) bootstrap(ctx context.Context, c *replicaState) error {
 	if r.bootstrapper() != r.cfg.Node {
 		return nil
 	}
+
 	list, hasState, err := r.pollVoters(ctx, c)
 	for ; err != nil; list, hasState, err = r.pollVoters(ctx, c) {
 		r.deps.Log.Debug("waiting for the other voters", "raft_group", r.Group, "error", err)
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -121,9 +125,11 @@ func (r *Replica) pollVoters(ctx context.Context, c *replicaState) (list raft.Co
 			if err == nil && other.HasState {
 				return list, true, nil
 			}
+
 			errs = append(errs, err)
 			m = memberOf(other)
 		}
+
 		list.Servers = append(list.Servers, raft.Server{ID: raft.ServerID(m.Name), Address: m.Address()})
 	}
 	return list, false, errors.Join(errs...)

@@ -54,6 +54,7 @@ func (g *barrierGroup) do(commit func() error) error {
 		<-pending.done
 		return pending.err
 	}
+
 	pending = &barrier{done: make(chan struct{})}
 	g.waiting = pending
 	g.mu.Unlock()
@@ -61,6 +62,7 @@ func (g *barrierGroup) do(commit func() error) error {
 	g.mu.Lock()
 	g.waiting = nil
 	g.mu.Unlock()
+
 	pending.err = commit()
 	<-g.running
 	close(pending.done)

@@ -117,6 +117,7 @@ func (r *Replica) Ready() error {
 	if stalled := r.state.Load().guard.stalled.Load(); stalled != nil {
 		return fmt.Errorf("waiting for disk: %s", *stalled)
 	}
+
 	node := r.node.Load()
 	if node == nil {
 		return ErrNotStarted
@@ -135,19 +136,23 @@ func (r *Replica) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, c.close())
 	}
+
 	shutdown := make(chan struct{})
 	r.shutdown.Store(&shutdown)
 	r.node.Store(node)
 	r.offline.Store(nil)
+
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var wg sync.WaitGroup
 	wg.Go(func() { r.watchLeadership(work, node) })
 	wg.Go(func() { r.maintainMembership(work, node) })
 	wg.Go(func() { r.watchLeader(work, node, campaign) })
+
 	for range committers {
 		wg.Go(func() { r.runCommitter(work, node) })
 	}
+
 	select {
 	case <-ctx.Done():
 		r.stepDown(node)
@@ -156,6 +161,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.offline.Store(&reason)
 	}
 	r.readyTerm.Store(0)
+
 	_ = c.stream.Close() // abort pending RPCs, which would delay shutdown
 	err = runWithTimeout(closeTimeout, func() error {
 		return errors.Join(node.Shutdown().Error(), c.close())
@@ -169,6 +175,7 @@ func (r *Replica) Run(ctx context.Context) error {
 // Suspend marks the replica offline and rejects queued proposals until ctx ends.
 func (r *Replica) Suspend(ctx context.Context, reason string) {
 	r.offline.Store(&reason)
+
 	for {
 		select {
 		case a := <-r.queue:
@@ -200,14 +207,17 @@ func (r *Replica) watchLeadership(ctx context.Context, node *raft.Raft) {
 		case elected = <-node.LeaderCh():
 		case <-retry:
 		}
+
 		retry = nil
 		if !elected {
 			r.readyTerm.Store(0)
 			continue
 		}
+
 		term := node.CurrentTerm()
 		if err := r.initLeader(node); err != nil {
 			r.deps.Log.Info("leader initialization failed", "raft_group", r.Group, "term", term, "error", err)
+
 			retry = time.After(initRetryDelay)
 			continue
 		}
@@ -222,6 +232,7 @@ func (r *Replica) initLeader(node *raft.Raft) error {
 	if err := r.wait(node.Barrier(barrierTimeout)); err != nil {
 		return fmt.Errorf("catch up: %w", err)
 	}
+
 	want := decide.Limits{Decisions: max(1, r.cfg.MaxDecisions/r.cfg.RaftGroups), Retention: r.cfg.Retention}
 	if r.FSM.Limits() != want || r.FSM.AppliedIndex() == 0 { // promotion of a new member requires an applied command
 		if _, err := r.apply(node, decide.EncodeLimits(want)); err != nil {
@@ -234,6 +245,7 @@ func (r *Replica) initLeader(node *raft.Raft) error {
 	if r.Group > 0 || r.FSM.Initialized() {
 		return nil
 	}
+
 	first, err := fsm.EncodePolicySet(fsm.DefaultPolicies())
 	if err != nil {
 		return err

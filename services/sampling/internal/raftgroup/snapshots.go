@@ -30,6 +30,7 @@ func (s syncingSnapshotStore) Create(version raft.SnapshotVersion, index, term u
 	if err != nil {
 		return nil, err
 	}
+
 	file, err := os.Open(filepath.Join(s.dir, "snapshots", sink.ID()+".tmp", "state.bin")) // path used by raft.FileSnapshotStore
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open snapshot to sync it: %w", err), sink.Cancel())

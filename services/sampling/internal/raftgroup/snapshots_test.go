@@ -17,6 +17,7 @@ func TestLargeSnapshotIsSyncedIncrementally(t *testing.T) {
 	require.NoError(t, err)
 	sink, err := store.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
 	require.NoError(t, err)
+
 	want := bytes.Repeat([]byte("decision"), snapshotSyncBytes/4)
 	for part := range slices.Chunk(want, 1<<16) {
 		_, err = sink.Write(part)

@@ -39,6 +39,7 @@ func (r *Replica) Open(previous error) error {
 		if err := r.deps.Host.FS.Rename(r.dir, quarantine); err != nil {
 			return fmt.Errorf("quarantine raft log: %w", err)
 		}
+
 		err = r.openState(previous)
 	} else if errors.Is(err, raftlog.ErrCorrupt) {
 		return fmt.Errorf(`%w; move %s away, which discards sampling policies and documents; to restore a backup, `+
@@ -51,6 +52,7 @@ func (r *Replica) openState(previous error) error {
 	if err := r.createDir(); err != nil {
 		return err
 	}
+
 	store, err := raftlog.Open(filepath.Join(r.dir, "raft"), raftlog.Options{FS: r.deps.Host.FS, SegmentBytes: r.deps.Host.SegmentBytes})
 	if err != nil {
 		return err
@@ -58,6 +60,7 @@ func (r *Replica) openState(previous error) error {
 	if file := store.TornTail(); file != "" {
 		r.deps.Log.Warn("discarded a torn or corrupt record at the end of the Raft log; check the latest change to policies and documents", "file", file)
 	}
+
 	c := &replicaState{}
 	if err := r.initState(c, store, previous); err != nil {
 		return errors.Join(err, store.Close())
@@ -76,6 +79,7 @@ func (r *Replica) verifySnapshots(snaps raft.SnapshotStore, log raft.LogStore) e
 	if err != nil {
 		return err
 	}
+
 	covered := uint64(0)
 	for _, meta := range list {
 		_, from, err := snaps.Open(meta.ID) // verifies the checksum
@@ -88,6 +92,7 @@ func (r *Replica) verifySnapshots(snaps raft.SnapshotStore, log raft.LogStore) e
 			return fmt.Errorf("read snapshot %s: %w", meta.ID, err)
 		}
 	}
+
 	first, err := log.FirstIndex()
 	if first > covered+1 {
 		return fmt.Errorf("no readable snapshot in %s covers the entries before %d", r.dir, first)
@@ -100,6 +105,7 @@ func (r *Replica) createDir() error {
 	if err := r.deps.Host.FS.MkdirAll(r.dir, 0o700); err != nil {
 		return fmt.Errorf("create directory of Raft group %d: %w", r.Group, err)
 	}
+
 	parent, err := r.deps.Host.FS.OpenDir(filepath.Dir(r.dir))
 	if err == nil {
 		err = errors.Join(parent.Sync(), parent.Close())
@@ -117,6 +123,7 @@ func (r *Replica) initState(c *replicaState, store *raftlog.Store, previous erro
 			return fmt.Errorf("reset log to snapshot: %w", err)
 		}
 	}
+
 	incarnation, err := store.GetUint64([]byte(incarnationKey))
 	if err != nil { // not assigned yet
 		incarnation = rand.Uint64() | 1 // 0 is reserved for control connections
@@ -124,22 +131,27 @@ func (r *Replica) initState(c *replicaState, store *raftlog.Store, previous erro
 			return fmt.Errorf("store incarnation: %w", err)
 		}
 	}
+
 	_, err = store.Get([]byte(votedKey))
 	r.voted.Store(err == nil)
 	if c.snaps, err = r.deps.Host.OpenSnapshots(r.dir, raftLogger(r.deps.Log)); err != nil {
 		return fmt.Errorf("open snapshots in %s: %w", r.dir, err)
 	}
+
 	names, err := r.deps.Host.FS.List(filepath.Dir(r.dir))
 	if err != nil {
 		return fmt.Errorf("list quarantined raft logs: %w", err)
 	}
+
 	for _, name := range names {
 		c.quarantined = c.quarantined || strings.HasPrefix(name, filepath.Base(r.dir)+quarantineSuffix)
 	}
+
 	c.self = transport.Member{Name: r.cfg.Node, Raft: r.cfg.Voters[r.cfg.Node], RPC: r.cfg.VoterRPC[r.cfg.Node], Incarnation: incarnation}
 	if c.self.Raft == "" {
 		c.self.Raft = r.mux.Addr().String()
 	}
+
 	c.stream = r.mux.NewStream(r.Group, c.self, r.cfg.Voters)
 	c.guard, err = newGuard(store, func() { _ = c.stream.Close() }, r.soleVoter)
 	return err
@@ -151,6 +163,7 @@ func (s *replicaState) hasState() bool {
 	if err != nil || last > 0 || s.quarantined {
 		return true
 	}
+
 	list, err := s.snaps.List()
 	return err != nil || len(list) > 0
 }

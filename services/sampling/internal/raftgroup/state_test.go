@@ -24,6 +24,7 @@ func TestSoleVoterNeedsSnapshotThatCoversTheLog(t *testing.T) {
 			require.NoError(t, sink.Close())
 			newest = sink.ID()
 		}
+
 		verify := func(firstIndex uint64) error {
 			log := raft.NewInmemStore()
 			require.NoError(t, log.StoreLog(&raft.Log{Index: firstIndex}))

@@ -23,12 +23,14 @@ func (r *Replica) CanTransferTo(ctx context.Context, name string) bool {
 	if m.Suffrage != raft.Voter || m.ID == "" {
 		return false
 	}
+
 	required := leaderRequirements{AppliedIndex: r.node.Load().AppliedIndex()}
 	for _, other := range list {
 		if address := transport.ParseMember(other.Address).Raft; other.ID != m.ID && string(other.ID) != r.cfg.Node && r.reachable(ctx, address) {
 			required.Peers = append(required.Peers, address)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var none bool
@@ -79,6 +81,7 @@ func (r *Replica) TransferTo(ctx context.Context, name string) bool {
 	if ctxtime.Sleep(ctx, 2*electionTimeout) != nil {
 		return true
 	}
+
 	_, leader := node.LeaderWithID()
 	return string(leader) == name
 }

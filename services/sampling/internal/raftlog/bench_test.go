@@ -16,6 +16,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 			s, err := raftlog.Open(b.TempDir(), raftlog.Options{})
 			require.NoError(b, err)
 			b.SetBytes(int64(size))
+
 			for i := uint64(1); b.Loop(); i++ {
 				require.NoError(b, s.StoreLogs(entries(i, 1, size, 1)))
 				if i%4096 == 0 {

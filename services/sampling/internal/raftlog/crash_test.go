@@ -32,18 +32,22 @@ func operations() []func(*raftlog.Store) error {
 // success.
 func runOperations(t *testing.T, fs vfs.FS) []content {
 	t.Helper()
+
 	s, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 	if err != nil {
 		return nil
 	}
+
 	seen := []content{read(t, s)}
 	for _, op := range operations() {
 		if err := op(s); err != nil {
 			require.Error(t, s.StoreLogs(entries(21, 1, 1, 1)), "a failed store must reject further writes")
 			break
 		}
+
 		seen = append(seen, read(t, s))
 	}
+
 	_ = s.Close() // may fail after the simulated power loss
 	return seen
 }
@@ -52,12 +56,14 @@ func TestPowerLossPreservesAcknowledgedWrites(t *testing.T) {
 	intact := newFaultyFS()
 	all := runOperations(t, intact)
 	require.Len(t, all, len(operations())+1)
+
 	rng := rand.New(rand.NewPCG(1, 1))
 	for last, size := range intact.sizes {
 		stride := 1
 		if size > 512 || testing.Short() { // sample the offsets of large writes
 			stride = 61 + size/64
 		}
+
 		for torn := 0; torn <= size; torn += stride {
 			p := newFaultyFS()
 			p.crashStep, p.torn = last, torn
@@ -71,6 +77,7 @@ func TestPowerLossPreservesAcknowledgedWrites(t *testing.T) {
 					require.Equal(t, all[0], got)
 					continue
 				}
+
 				next := all[min(len(seen), len(all)-1)] // the interrupted operation may have completed
 				sameLog := got.last == next.last && len(got.entries) == len(next.entries)
 				sameVote := got.term == next.term && got.vote == next.vote
@@ -103,10 +110,12 @@ func TestReopenAfterIOError(t *testing.T) {
 // editFile returns the contents of a file and a function that replaces them.
 func editFile(t *testing.T, fs vfs.FS, name string) ([]byte, func([]byte)) {
 	t.Helper()
+
 	f, err := fs.Open(fs.PathJoin(dir, name))
 	require.NoError(t, err)
 	info, err := f.Stat()
 	require.NoError(t, err)
+
 	b := make([]byte, info.Size())
 	if len(b) > 0 {
 		_, err = f.ReadAt(b, 0)
@@ -131,8 +140,10 @@ func TestIntegrationBitFlipIsRepairedOrDetected(t *testing.T) {
 	require.NoError(t, s.StoreLogs(entries(22, 1, 5, 2)))
 	want := read(t, s)
 	require.NoError(t, s.Close())
+
 	names, err := fs.List(dir)
 	require.NoError(t, err)
+
 	found := 0 // flips in segment headers are detected but not repaired
 	for _, name := range names {
 		b, write := editFile(t, fs, name)
@@ -147,6 +158,7 @@ func TestIntegrationBitFlipIsRepairedOrDetected(t *testing.T) {
 			if bit >= len(b)*8 {
 				break
 			}
+
 			b[bit/8] ^= 1 << (bit % 8)
 			write(b)
 			b[bit/8] ^= 1 << (bit % 8)
@@ -176,13 +188,16 @@ func TestMidLogCorruptionReportsOffset(t *testing.T) {
 		corrupted := bytes.Clone(b)
 		corrupted[offset], corrupted[offset+1] = ^corrupted[offset], ^corrupted[offset+1]
 		write(corrupted)
+
 		_, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 		require.EqualError(t, err, "open raft log: log/0000000000000001.log at byte 40: corrupt data")
 	}
+
 	corrupted := bytes.Clone(b)
 	copy(corrupted[250:], make([]byte, 20)) // corruption of the last record looks like a torn write
 	require.Empty(t, s.TornTail())
 	write(corrupted)
+
 	s = open(t, fs)
 	require.Equal(t, "log/0000000000000001.log", s.TornTail())
 	last, err := s.LastIndex()
@@ -200,15 +215,18 @@ func FuzzOpen(f *testing.F) {
 		require.NoError(t, s.StoreLogs(entries(1, 20, 50, 1)))
 		require.NoError(t, s.StoreLogs(entries(21, 20, 50, 1)))
 		require.NoError(t, s.Close())
+
 		names, err := fs.List(dir)
 		require.NoError(t, err)
 		b, write := editFile(t, fs, names[0])
 		copy(b[min(int(offset), len(b)):], change)
 		write(b[:min(len(b), int(size))])
+
 		s, err = raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 		if err != nil {
 			return
 		}
+
 		last, err := s.LastIndex()
 		require.NoError(t, err)
 		require.NoError(t, s.StoreLogs(entries(last+1, 3, 50, 2)))

@@ -95,6 +95,7 @@ func verifyRecord(salt uint64, b []byte) (header, bool) {
 	if !ok || uint64(h.length) > uint64(len(b)-recordHeaderBytes) {
 		return h, false
 	}
+
 	payload := b[recordHeaderBytes : recordHeaderBytes+h.length]
 	return h, h.sum == checksum(payload) && h.secondSum == crc32.ChecksumIEEE(payload)
 }
@@ -117,10 +118,12 @@ func repairRecord(salt uint64, b []byte) bool {
 	if uint64(h.length) > uint64(len(b)-recordHeaderBytes) {
 		return false
 	}
+
 	payload := b[recordHeaderBytes : recordHeaderBytes+h.length]
 	if difference := h.sum ^ checksum(payload); difference != 0 {
 		correctBit(payload, difference)
 	}
+
 	_, ok = verifyRecord(salt, b)
 	return ok
 }
@@ -136,6 +139,7 @@ func appendEntry(b []byte, e *raft.Log) []byte {
 	if !e.AppendedAt.IsZero() {
 		nanos = e.AppendedAt.UnixNano()
 	}
+
 	b = byteOrder.AppendUint64(byteOrder.AppendUint64(b, e.Term), uint64(nanos))
 	b = byteOrder.AppendUint32(append(b, byte(e.Type)), uint32(len(e.Data)))
 	b = byteOrder.AppendUint32(b, uint32(len(e.Extensions)))
@@ -150,6 +154,7 @@ func entryAt(payload []byte, skip uint64) (raft.Log, error) {
 		if len(payload) < entryHeaderBytes {
 			return raft.Log{}, ErrCorrupt
 		}
+
 		data, extensions := uint64(byteOrder.Uint32(payload[17:])), uint64(byteOrder.Uint32(payload[21:]))
 		if data+extensions > uint64(len(payload)-entryHeaderBytes) {
 			return raft.Log{}, ErrCorrupt
@@ -158,10 +163,12 @@ func entryAt(payload []byte, skip uint64) (raft.Log, error) {
 			skip, payload = skip-1, payload[entryHeaderBytes+data+extensions:]
 			continue
 		}
+
 		e := raft.Log{Term: byteOrder.Uint64(payload), Type: raft.LogType(payload[16])}
 		if nanos := int64(byteOrder.Uint64(payload[8:])); nanos != 0 {
 			e.AppendedAt = time.Unix(0, nanos)
 		}
+
 		body := make([]byte, data+extensions)
 		copy(body, payload[entryHeaderBytes:])
 		e.Data, e.Extensions = body[:data:data], body[data:]
@@ -179,6 +186,7 @@ func correctBit(b []byte, difference uint32) bool {
 				b[i] ^= 1 << bit
 				return true
 			}
+
 			sum = castagnoli[byte(sum)] ^ sum>>8
 		}
 	}

@@ -36,6 +36,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.SegmentBytes < 4096 || o.SegmentBytes > 1<<30 {
 		return nil, fmt.Errorf("segment size must be between 4096 and %d bytes, got %d", 1<<30, o.SegmentBytes)
 	}
+
 	s := &Store{fs: o.FS, dir: dir, segmentBytes: o.SegmentBytes, writeMu: make(chanMutex, 1), next: 1}
 	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
@@ -77,6 +78,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
+
 	s.hasSpare = slices.Contains(names, spareName)
 	var segments []string
 	for _, name := range names {
@@ -89,6 +91,7 @@ func (s *Store) load() error {
 	if err := s.openState(len(segments) > 0); err != nil {
 		return err
 	}
+
 	for _, name := range segments {
 		if err := s.loadSegment(name); err != nil {
 			return err
@@ -113,15 +116,18 @@ func (s *Store) loadSegment(name string) error {
 	if g.file, err = s.fs.OpenReadWrite(g.name, vfs.WriteCategoryUnspecified); err != nil {
 		return err
 	}
+
 	s.segments = append(s.segments, g)
 	info, err := g.file.Stat()
 	if err != nil {
 		return err
 	}
+
 	g.size = info.Size()
 	if g.size < s.segmentBytes { // segments are preallocated, so this is not a torn write
 		return fmt.Errorf("%s: truncated to %d bytes: %w", g.name, g.size, ErrCorrupt)
 	}
+
 	previousEnd, err := g.load(func(r record) error {
 		if r.kind == kindEntries && len(s.records) > 0 && r.index <= s.last() {
 			return g.corruptAt(r.offset)
@@ -135,6 +141,7 @@ func (s *Store) loadSegment(name string) error {
 	if s.active != nil && previousEnd != s.active.end {
 		return s.active.corruptAt(s.active.end)
 	}
+
 	s.active, s.next = g, g.number+1
 	return nil
 }

@@ -52,6 +52,7 @@ func (s *segment) write(b []byte) error {
 	if err := s.file.SyncData(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.name, err)
 	}
+
 	s.latest, s.end = s.end, s.end+int64(len(b))
 	return nil
 }
@@ -62,10 +63,12 @@ func (s *segment) rewriteLast() error {
 	if s.latest == 0 {
 		return nil
 	}
+
 	b := make([]byte, s.end-s.latest)
 	if _, err := s.file.ReadAt(b, s.latest); err != nil {
 		return fmt.Errorf("read %s at byte %d: %w", s.name, s.latest, err)
 	}
+
 	s.end = s.latest
 	return s.write(b)
 }
@@ -86,6 +89,7 @@ func (s *segment) load(each func(record) error) (previousEnd int64, err error) {
 	if number != s.number {
 		return 0, fmt.Errorf("%s: header has segment number %d: %w", s.name, number, ErrCorrupt)
 	}
+
 	for s.end = segmentHeaderBytes; s.end+recordHeaderBytes <= s.size; {
 		rest := data[s.end:]
 		h, ok := verifyRecord(s.salt, rest)
@@ -95,18 +99,22 @@ func (s *segment) load(each func(record) error) (previousEnd int64, err error) {
 				if more {
 					return 0, s.corruptAt(s.end)
 				}
+
 				_, s.torn = decodeHeader(s.salt, rest)
 				break
 			}
+
 			h, _ = verifyRecord(s.salt, rest)
 			if err := s.write(rest[:recordHeaderBytes+h.length]); err != nil {
 				return 0, err
 			}
+
 			s.end = s.latest
 		}
 		if err := each(record{h, s, s.end}); err != nil {
 			return 0, err
 		}
+
 		s.latest, s.end = s.end, s.end+recordHeaderBytes+int64(h.length)
 	}
 	return previousEnd, nil

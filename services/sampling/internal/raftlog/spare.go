@@ -31,6 +31,7 @@ func (s *Store) makeSpare(size int64) error {
 	if err != nil {
 		return fmt.Errorf("create %s: %w", tempPath, err)
 	}
+
 	for offset := int64(0); offset < size && err == nil; offset += zeroBytes {
 		_, err = f.Write(make([]byte, min(size-offset, zeroBytes))) // vfs may modify the buffer
 	}
@@ -52,6 +53,7 @@ func (s *Store) rotate(minBytes int64) error {
 	} else if err := s.makeSpare(size); err != nil {
 		return err
 	}
+
 	s.hasSpare = false
 	next := &segment{number: s.next, salt: rand.Uint64(), size: size, end: segmentHeaderBytes}
 	next.name = s.path(fmt.Sprintf("%016x", next.number) + suffix)
@@ -59,6 +61,7 @@ func (s *Store) rotate(minBytes int64) error {
 	if next.file, err = s.fs.OpenReadWrite(s.path(spareName), vfs.WriteCategoryUnspecified); err != nil {
 		return fmt.Errorf("open spare segment: %w", err)
 	}
+
 	_, err = next.file.WriteAt(encodeSegmentHeader(next.number, next.salt, previousEnd), 0)
 	if err = errors.Join(err, next.file.SyncData()); err == nil { // the header must be durable before the rename
 		err = errors.Join(s.fs.Rename(s.path(spareName), next.name), s.dirFile.Sync())
@@ -78,6 +81,7 @@ func (s *Store) release() error {
 	if len(s.records) > 0 {
 		keep = s.records[0].segment
 	}
+
 	for s.segments[0] != keep {
 		old := s.segments[0]
 		s.segments = s.segments[1:]

@@ -33,6 +33,7 @@ func (s *Store) Set(key, value []byte) error {
 	if s.failed != nil {
 		return s.failed
 	}
+
 	next := state{s.state.file, s.state.sequence + 1, maps.Clone(s.state.values)}
 	next.values[string(key)] = bytes.Clone(value)
 	b, err := next.encode()
@@ -44,6 +45,7 @@ func (s *Store) Set(key, value []byte) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.state = next
 	return nil
 }
@@ -52,6 +54,7 @@ func (s *Store) Set(key, value []byte) error {
 func (s *Store) Get(key []byte) ([]byte, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	v, ok := s.state.values[string(key)]
 	if !ok {
 		return nil, errNotFound
@@ -87,6 +90,7 @@ func (s *Store) openState(segments bool) error {
 	if s.state.file, err = s.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified); err != nil {
 		return err
 	}
+
 	s.state.values = map[string][]byte{}
 	if intact := s.state.read(); !intact && segments {
 		return fmt.Errorf("%s: %w", path, ErrCorrupt)
@@ -94,6 +98,7 @@ func (s *Store) openState(segments bool) error {
 	if !segments && len(s.state.values) > 0 {
 		return fmt.Errorf("%s: all segments are missing: %w", path, ErrCorrupt)
 	}
+
 	b, err := s.state.encode()
 	if err != nil {
 		return err
@@ -121,14 +126,17 @@ func (s *state) encode() ([]byte, error) {
 	byteOrder.PutUint32(b[8:], version)
 	byteOrder.PutUint64(b[16:], s.sequence)
 	byteOrder.PutUint32(b[24:], uint32(len(s.values)))
+
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		value := s.values[key]
 		if len(b)+4+len(key)+len(value) > slotBytes {
 			return nil, fmt.Errorf("more than %d bytes", slotBytes-28)
 		}
+
 		b = byteOrder.AppendUint16(byteOrder.AppendUint16(b, uint16(len(key))), uint16(len(value)))
 		b = append(append(b, key...), value...)
 	}
+
 	b = b[:slotBytes]
 	byteOrder.PutUint32(b[12:], blockSum(b))
 	return b, nil
@@ -142,20 +150,24 @@ func (s *state) read() bool {
 		if _, err := s.file.ReadAt(b, n*slotBytes); err != nil || checkBlock(b) != nil {
 			continue
 		}
+
 		sequence := byteOrder.Uint64(b[16:])
 		if found && sequence <= s.sequence {
 			continue
 		}
+
 		found, s.sequence, s.values = true, sequence, map[string][]byte{}
 		rest := b[28:]
 		for range byteOrder.Uint32(b[24:]) {
 			if len(rest) < 4 {
 				return false
 			}
+
 			k, v := int(byteOrder.Uint16(rest)), int(byteOrder.Uint16(rest[2:]))
 			if k+v > len(rest)-4 {
 				return false
 			}
+
 			s.values[string(rest[4:4+k])], rest = rest[4+k:4+k+v:4+k+v], rest[4+k+v:]
 		}
 	}

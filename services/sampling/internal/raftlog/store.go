@@ -80,6 +80,7 @@ func (s *Store) last() uint64 {
 	if len(s.records) == 0 {
 		return 0
 	}
+
 	r := s.records[len(s.records)-1]
 	return r.end() - 1
 }
@@ -94,6 +95,7 @@ func (s *Store) GetLog(index uint64, into *raft.Log) error {
 	if len(s.records) == 0 || index < s.first || index > s.last() {
 		return raft.ErrLogNotFound
 	}
+
 	r := s.records[sort.Search(len(s.records), func(i int) bool { return s.records[i].index > index })-1]
 	p := s.cached.Load()
 	if p == nil || p.segment != r.segment || p.offset != r.offset {
@@ -101,13 +103,16 @@ func (s *Store) GetLog(index uint64, into *raft.Log) error {
 		if err != nil {
 			return err
 		}
+
 		p = &payload{r.segment, r.offset, bytes}
 		s.cached.Store(p)
 	}
+
 	e, err := entryAt(p.bytes, index-r.index)
 	if err != nil {
 		return r.segment.corruptAt(r.offset)
 	}
+
 	e.Index = index
 	*into = e
 	return nil
@@ -124,12 +129,14 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	}
 	s.writeMu.lock()
 	defer s.writeMu.unlock()
+
 	want := max(s.last()+1, entries[0].Index)
 	for i, e := range entries {
 		if e.Index != want+uint64(i) {
 			return fmt.Errorf("store entry %d: expected index %d", e.Index, want+uint64(i))
 		}
 	}
+
 	r, err := s.write(header{kind: kindEntries, index: want, count: uint32(len(entries))}, entries)
 	if err != nil {
 		return err
@@ -144,18 +151,22 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 func (s *Store) DeleteRange(low, high uint64) error {
 	s.writeMu.lock()
 	defer s.writeMu.unlock()
+
 	last := s.last()
 	low, high = max(low, s.first), min(high, last)
 	if low > high || last == 0 {
 		return nil
 	}
+
 	h := header{kind: kindTruncateHead, index: high + 1}
 	if low > s.first {
 		if high < last {
 			return fmt.Errorf("delete entries %d to %d: not a prefix or suffix of %d to %d", low, high, s.first, last)
 		}
+
 		h = header{kind: kindTruncateTail, index: low}
 	}
+
 	r, err := s.write(h, nil)
 	if err != nil {
 		return err
@@ -173,6 +184,7 @@ func (s *Store) apply(r record) {
 		if len(s.records) == 0 || r.index > s.last()+1 {
 			s.records, s.first = nil, r.index
 		}
+
 		s.records = append(s.records, r)
 	case kindTruncateTail:
 		n := sort.Search(len(s.records), func(i int) bool { return s.records[i].index >= r.index })
@@ -192,14 +204,17 @@ func (s *Store) write(h header, entries []*raft.Log) (record, error) {
 	if s.failed != nil {
 		return record{}, s.failed
 	}
+
 	b := append(s.buffer[:0], make([]byte, recordHeaderBytes)...)
 	for _, e := range entries {
 		b = appendEntry(b, e)
 	}
+
 	b = append(b, make([]byte, -len(b)&(alignment-1))...)
 	if len(b) > maxRecordBytes {
 		return record{}, fmt.Errorf("store %d entries: %d bytes exceed the limit of %d", len(entries), len(b), maxRecordBytes)
 	}
+
 	h.length, h.sum, h.secondSum = uint32(len(b)-recordHeaderBytes), checksum(b[recordHeaderBytes:]), crc32.ChecksumIEEE(b[recordHeaderBytes:])
 	if cap(b) <= maxBufferBytes {
 		s.buffer = b
@@ -240,6 +255,7 @@ func (s *Store) Close() error {
 	if s.closed {
 		return nil
 	}
+
 	s.closed, s.failed = true, ErrClosed
 	return s.closeFiles()
 }

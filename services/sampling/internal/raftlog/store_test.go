@@ -36,6 +36,7 @@ func entries(from uint64, n, size int, term uint64) []*raft.Log {
 		if i%2 == 1 {
 			e.Extensions, e.AppendedAt = []byte("more"), time.Unix(int64(term), int64(i))
 		}
+
 		list[i] = e
 	}
 	return list
@@ -61,6 +62,7 @@ func read(t require.TestingT, s store) content {
 	require.NoError(t, err)
 	c.last, err = s.LastIndex()
 	require.NoError(t, err)
+
 	for i := c.first; i <= c.last && i > 0; i++ {
 		var e raft.Log
 		require.NoError(t, s.GetLog(i, &e))
@@ -74,10 +76,12 @@ func read(t require.TestingT, s store) content {
 	if c.term, err = s.GetUint64([]byte("term")); err != nil {
 		require.EqualError(t, err, "not found")
 	}
+
 	vote, err := s.Get([]byte("vote"))
 	if err != nil {
 		require.EqualError(t, err, "not found")
 	}
+
 	c.vote = string(vote)
 	return c
 }
@@ -87,6 +91,7 @@ func TestStoreMatchesInmemStore(t *testing.T) {
 		fs := vfs.NewCrashableMem()
 		s, reference := open(t, fs), raft.NewInmemStore()
 		defer func() { require.NoError(t, s.Close()) }()
+
 		both := func(fn func(store) error,
 		) {
 			require.NoError(t, fn(s))
@@ -104,6 +109,7 @@ func TestStoreMatchesInmemStore(t *testing.T) {
 				if last == 0 {
 					continue // InmemStore mishandles deletion from an empty log
 				}
+
 				to := rapid.Uint64Range(first, last).Draw(t, "to")
 				both(func(s store) error {
 					return s.DeleteRange(first, to)
@@ -121,17 +127,20 @@ func TestStoreMatchesInmemStore(t *testing.T) {
 			case 4:
 				crashed := fs.CrashClone(vfs.CrashCloneCfg{})
 				require.NoError(t, s.Close())
+
 				fs = crashed
 				s = open(t, fs)
 			default:
 				if last == 0 {
 					last = rapid.Uint64Range(0, 9).Draw(t, "gap") // as after a snapshot
 				}
+
 				list := entries(last+1, rapid.IntRange(1, 20).Draw(t, "entries"), rapid.SampledFrom([]int{0, 1, 40, 600}).Draw(t, "size"), term)
 				both(func(s store) error {
 					return s.StoreLogs(list)
 				})
 			}
+
 			want, got := read(t, reference), read(t, s)
 			require.Equal(t, want, got)
 		}
@@ -168,12 +177,14 @@ func TestSegmentsAreRecycled(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	defer func() { require.NoError(t, s.Close()) }()
+
 	for offset := uint64(1); offset < 1000; offset += 10 {
 		require.NoError(t, s.StoreLogs(entries(offset, 10, 100, 1)))
 		if offset > 20 {
 			require.NoError(t, s.DeleteRange(1, offset-20))
 		}
 	}
+
 	names, err := fs.List(dir)
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(names), 6, "%v", names) // lock, state, a spare, and three segments at most

@@ -24,6 +24,7 @@ func registerReflection(g *grpc.Server) error {
 			method.Options = nil
 		}
 	}
+
 	files, err := protodesc.NewFiles(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{
 		sampling,
 		protodesc.ToFileDescriptorProto(reflectionv1.File_grpc_reflection_v1_reflection_proto),
@@ -32,6 +33,7 @@ func registerReflection(g *grpc.Server) error {
 	if err != nil {
 		return fmt.Errorf("describe the sampling API: %w", err)
 	}
+
 	options := reflection.ServerOptions{Services: g, DescriptorResolver: files}
 	reflectionv1.RegisterServerReflectionServer(g, reflection.NewServerV1(options))
 	reflectionv1alpha.RegisterServerReflectionServer(g, reflection.NewServer(options))

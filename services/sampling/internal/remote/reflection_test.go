@@ -22,10 +22,12 @@ func TestReflectionDescribesSamplingManager(t *testing.T) {
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	describe := func(version string, header ...string) (*reflectionv1.ServerReflectionResponse, error) {
 		stream, err := conn.NewStream(metadata.AppendToOutgoingContext(t.Context(), header...),
 			&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/grpc.reflection."+version+".ServerReflection/ServerReflectionInfo")
 		require.NoError(t, err)
+
 		_ = stream.SendMsg(&reflectionv1.ServerReflectionRequest{ // RecvMsg returns the status
 			MessageRequest: &reflectionv1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: "jaeger.api_v2.SamplingManager"},
 		})
@@ -36,6 +38,7 @@ func TestReflectionDescribesSamplingManager(t *testing.T) {
 		resp, err := describe(version)
 		require.NoError(t, err)
 		require.Len(t, resp.GetFileDescriptorResponse().GetFileDescriptorProto(), 1)
+
 		encoded := new(descriptorpb.FileDescriptorProto)
 		require.NoError(t, proto.Unmarshal(resp.GetFileDescriptorResponse().GetFileDescriptorProto()[0], encoded))
 		file, err := protodesc.NewFile(encoded, nil)

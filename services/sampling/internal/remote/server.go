@@ -86,6 +86,7 @@ func (s *Server) strategyFor(ctx context.Context, header func(name string) strin
 	if err != nil {
 		return nil, err
 	}
+
 	response, err := s.strategies(owner).For(service)
 	if errors.Is(err, errNotReady) {
 		return nil, status.Error(codes.Unavailable, err.Error())
@@ -101,12 +102,14 @@ func (s *Server) strategyFor(ctx context.Context, header func(name string) strin
 func (s *Server) count(owner, service string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	counts := s.requests[owner]
 
 	if counts == nil {
 		if len(s.requests) >= document.MaxTenants {
 			return
 		}
+
 		counts = map[string]uint64{}
 		s.requests[owner] = counts
 	}
@@ -122,6 +125,7 @@ func (s *Server) count(owner, service string) {
 func (s *Server) Samplers(owner string) (all []*samplingv1.RemoteSampler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for service, n := range s.requests[owner] {
 		all = append(all, &samplingv1.RemoteSampler{Service: strings.ToValidUTF8(service, ""), Responses: n})
 	}
@@ -163,6 +167,7 @@ func (s *Server) Run(ctx context.Context) {
 	if err := registerReflection(g); err != nil {
 		s.log.Error("gRPC reflection is unavailable", "error", err)
 	}
+
 	h := &http.Server{
 		Handler: s.guard.Handler(s), ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxRequestBytes,
 	}
@@ -181,6 +186,7 @@ func (s *Server) Run(ctx context.Context) {
 	serve(s.httpListener, h.Serve)
 	<-ctx.Done()
 	g.Stop() // no need to drain: SDKs poll again
+
 	_ = h.Close()
 	group.Wait()
 }
@@ -192,11 +198,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("method must be GET, got %s", r.Method), http.StatusMethodNotAllowed)
 		return
 	}
+
 	services := r.URL.Query()["service"]
 	if len(services) != 1 {
 		http.Error(w, fmt.Sprintf("exactly one service parameter is required, got %d", len(services)), http.StatusBadRequest)
 		return
 	}
+
 	response, err := s.strategyFor(r.Context(), r.Header.Get, services[0])
 	var body json.RawMessage
 	if err == nil {

@@ -34,15 +34,18 @@ func TestUnavailableBeforePoliciesLoad(t *testing.T) {
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 	http.DefaultClient.CloseIdleConnections()
+
 	conn, err := grpc.NewClient(grpcAddr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "a"})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
 func serveSDKs(t *testing.T, b *fakeStore) (grpcAddr, httpAddr string) {
 	t.Helper()
+
 	v, err := NewServer(Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0"}, b.strategies, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -73,6 +76,7 @@ func TestOpenTelemetrySamplerFollowsStrategy(t *testing.T) {
 			jaegerremote.WithInitialSampler(sdktrace.NeverSample()), jaegerremote.WithSamplingRefreshInterval(time.Hour))
 		defer s.Close()
 		s.UpdateSampler()
+
 		for i := range 4000 {
 			var id trace.TraceID
 			for at := range id {
@@ -101,6 +105,7 @@ func TestStrategyOverGRPC(t *testing.T) {
 	conn, err := grpc.NewClient("passthrough:///"+at, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	client := jaegerv2.NewSamplingManagerClient(conn)
 	request := func(service string) *jaegerv2.SamplingStrategyResponse {
 		out, err := client.GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: service})
@@ -110,6 +115,7 @@ func TestStrategyOverGRPC(t *testing.T) {
 	require.Equal(t, 1.0, request("a").GetProbabilisticSampling().GetSamplingRate(), "the default samples everything")
 	b.write(SettingsDocument, `{"service_strategies": [{"service": "limited", "type": "ratelimiting", "param": 5}], "adaptive": {"traces_per_second": 10, "min_traces_per_second": 0.5}}`)
 	b.write(ProbabilitiesDocument, `{"thresholds": [{"policy": "cart", "key": "list", "threshold": "c"}]}`)
+
 	limited := request("limited")
 	require.Equal(t, jaegerv2.SamplingStrategyType_RATE_LIMITING, limited.GetStrategyType())
 	require.Equal(t, int32(5), limited.GetRateLimitingSampling().GetMaxTracesPerSecond())
@@ -121,6 +127,7 @@ func TestStrategyOverGRPC(t *testing.T) {
 	require.Equal(t, "list", cart.GetPerOperationStrategies()[0].GetOperation())
 	require.Equal(t, 0.25, cart.GetPerOperationStrategies()[0].GetProbabilisticSampling().GetSamplingRate())
 	b.write(SettingsDocument, `{"default_strategy": 7}`)
+
 	_, err = client.GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "a"})
 	require.Equal(t, codes.Internal, status.Code(err), "invalid settings must not be served")
 	require.ErrorContains(t, err, "document remote-sampling, version 2: ")
@@ -135,10 +142,12 @@ func TestHTTPRequestValidation(t *testing.T) {
 		response, err := http.DefaultClient.Do(r)
 		require.NoError(t, err)
 		defer response.Body.Close()
+
 		body, err := io.ReadAll(response.Body)
 		require.NoError(t, err)
 		return response.StatusCode, string(body)
 	}
+
 	for _, c := range []struct {
 		method, path string
 		code         int
@@ -155,6 +164,7 @@ func TestHTTPRequestValidation(t *testing.T) {
 		require.Equal(t, c.body, body)
 	}
 	b.write(SettingsDocument, `[]`)
+
 	code, _ := request("GET", "/?service=a")
 	require.Equal(t, 500, code)
 	http.DefaultClient.CloseIdleConnections()
@@ -164,6 +174,7 @@ func TestNewServerReportsPortInUse(t *testing.T) {
 	first, err := NewServer(Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0"}, nil, nil)
 	require.NoError(t, err)
 	defer first.Close()
+
 	_, err = NewServer(Config{GRPC: first.grpcListener.Addr().String()}, nil, nil)
 	require.ErrorContains(t, err, "sampling.remote-grpc: ")
 	_, err = NewServer(Config{HTTP: first.httpListener.Addr().String()}, nil, nil)
@@ -178,6 +189,7 @@ func TestRequestsAreCountedByService(t *testing.T) {
 		_, err := v.GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: service})
 		require.NoError(t, err)
 	}
+
 	got := map[string]uint64{}
 	for _, s := range v.Samplers(tenant.Default) {
 		got[s.GetService()] += s.GetResponses()
@@ -209,6 +221,7 @@ func (s *fakeStore) write(name, content string) {
 	if s.documents == nil {
 		s.documents = map[string]*samplingv1.Document{}
 	}
+
 	next := s.documents[name].GetVersion() + 1
 	s.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
 }

@@ -54,6 +54,7 @@ func (s *Strategies) Settings() (*strategy.Settings, error) {
 	if s.loaded && d.GetEtag() == s.settingsEtag {
 		return s.parsed, s.err
 	}
+
 	s.loaded = true
 	s.settingsEtag = d.GetEtag()
 	s.parsed = strategy.DefaultSettings()
@@ -71,6 +72,7 @@ func (s *Strategies) For(service string) (*strategy.Response, error) {
 	if s.documents.Document(document.Policies) == nil { // not caught up: the default could sample far too much
 		return nil, errNotReady
 	}
+
 	settings, err := s.Settings()
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ func (a *Adaptive) SetActive(t budget.Thresholds, now time.Time) {
 	if a.active == nil {
 		a.active = budget.Thresholds{}
 	}
+
 	a.active[budget.Key{}] = a.settings.defaultThreshold()
 	if a.controller != nil {
 		a.controller.SetActive(a.active, now)
@@ -59,6 +60,7 @@ func (a *Adaptive) SetSettings(s *Settings, now time.Time) {
 		a.settings, a.since = s, now
 		a.active[budget.Key{}] = s.defaultThreshold()
 	}
+
 	for _, b := range s.Boosts {
 		if !now.Before(b.Until) && b.Until.After(a.since) {
 			a.since = b.Until
@@ -88,11 +90,13 @@ func (a *Adaptive) Add(r budget.Report, roots []*samplingv1.RootTraffic, now tim
 		if _, explicit := a.settings.rule(root.GetService()); explicit || root.GetService() == "" || received == 0 {
 			continue
 		}
+
 		k := budget.Key{Policy: root.GetService(), Key: root.GetOperation()}
 		estimated := root.GetAdjusted()
 		if estimated < minAdjustment*received {
 			estimated = received / a.probability(k, now)
 		}
+
 		r.Traffic = append(r.Traffic, budget.Traffic{Key: k, Amount: budget.Amount{Traces: estimated}, Seen: received})
 		a.services[root.GetService()] = now
 	}
@@ -119,10 +123,12 @@ func (a *Adaptive) Step(now time.Time) budget.Thresholds {
 		return nil
 	}
 	maps.DeleteFunc(a.services, func(_ string, last time.Time) bool { return now.Sub(last) > serviceTTL })
+
 	b := budget.Budget{Target: limit.TracesPerSecond, MinPerKey: limit.MinTracesPerSecond}
 	for _, service := range slices.Sorted(maps.Keys(a.services)) {
 		b.Policies = append(b.Policies, budget.Policy{Name: service, Weight: 1})
 	}
+
 	next := a.controller.Step([]budget.Budget{b}, now)
 	if next == nil || now.Sub(a.since) < propagationDelay+minObservation {
 		return nil
@@ -138,6 +144,7 @@ func ToProbabilities(t budget.Thresholds) Probabilities {
 		if probabilities[k.Policy] == nil {
 			probabilities[k.Policy] = map[string]float64{}
 		}
+
 		probabilities[k.Policy][k.Key] = max(minProbability, v.Probability())
 	}
 	return probabilities

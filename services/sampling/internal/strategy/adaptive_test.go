@@ -53,6 +53,7 @@ func (s *simulation) run(minutes int) map[budget.Key]float64 {
 			s.now = s.now.Add(10 * time.Second)
 			s.sequence++
 			s.adaptive.SetSettings(s.settings, s.now)
+
 			for n := range nodes {
 				r := budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: s.sequence, Period: 10 * time.Second}
 				var roots []*samplingv1.RootTraffic
@@ -103,6 +104,7 @@ func TestConvergesWithoutSDKThresholds(t *testing.T) {
 	require.InEpsilon(t, 20, sum(got), .1)
 	require.InEpsilon(t, 1, got[rare], .1, "rare operations must be sampled in full")
 	require.Greater(t, got[usual], 5.0)
+
 	f.rates[busy] = 200
 	f.run(15)
 	require.InEpsilon(t, 20, sum(f.run(60)), .1, "the probability must rise when the load falls")
@@ -141,6 +143,7 @@ func TestSkipsServicesWithExplicitStrategy(t *testing.T) {
 	f := newSimulation(s, map[budget.Key]float64{other: 100})
 	f.run(10)
 	require.Contains(t, f.active, "other")
+
 	r := budget.Report{Node: "n", Incarnation: 1, Sequence: 1, Period: time.Second}
 	roots := []*samplingv1.RootTraffic{{Service: explicit.Policy, Operation: explicit.Key, Traces: 9, Adjusted: 9}}
 	f.adaptive.Add(r, roots, f.now.Add(time.Hour))

@@ -33,13 +33,16 @@ func (s *Settings) For(service string, probabilities Probabilities, now time.Tim
 	for _, o := range s.Default.Operations {
 		operations[o.Operation] = o.Param
 	}
+
 	for _, o := range rule.Operations {
 		operations[o.Operation] = o.Param
 	}
+
 	adaptive := s.Adaptive != nil && !explicit
 	if adaptive {
 		maps.Copy(operations, probabilities[service])
 	}
+
 	fallback, lowerBound := rule.Param, 0.0
 	if rule.Type == rateLimiting { // per-operation strategies can express a rate only as a lower bound
 		fallback, lowerBound = defaultRatio, rule.Param
@@ -51,6 +54,7 @@ func (s *Settings) For(service string, probabilities Probabilities, now time.Tim
 			delete(operations, budget.OverflowKey)
 		}
 	}
+
 	boosted := s.boost(service, &fallback, operations, now)
 	out := &Response{StrategyType: jaegerv2.SamplingStrategyType_PROBABILISTIC}
 	if rule.Type == rateLimiting && !boosted {
@@ -66,6 +70,7 @@ func (s *Settings) For(service string, probabilities Probabilities, now time.Tim
 				Operation: name, ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: operations[name]},
 			})
 		}
+
 		out.OperationSampling = all
 	}
 	return out
@@ -89,16 +94,19 @@ func (s *Settings) boost(service string, fallback *float64, operations map[strin
 			all = max(all, b.Probability)
 		}
 	}
+
 	*fallback = max(*fallback, all)
 	for name, p := range operations {
 		operations[name] = max(p, all)
 	}
+
 	for _, b := range s.Boosts {
 		if b.Service == service && b.Operation != "" && now.Before(b.Until) {
 			p, known := operations[b.Operation]
 			if !known {
 				p = *fallback
 			}
+
 			operations[b.Operation] = max(p, b.Probability)
 		}
 	}
@@ -111,6 +119,7 @@ func (s *Settings) defaultThreshold() threshold.Threshold {
 	if s.Default.Type == probabilistic {
 		p = max(minProbability, s.Default.Param)
 	}
+
 	t, err := threshold.FromProbability(p, threshold.DefaultPrecision)
 	if err != nil {
 		return 0 // unreachable: Parse validated the probability

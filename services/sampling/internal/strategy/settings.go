@@ -84,6 +84,7 @@ func Parse(text []byte) (*Settings, error) {
 	}
 	var errs violations
 	s.Default.normalize(&errs, "default_strategy")
+
 	named := map[string]bool{}
 	for i := range s.Services {
 		r, path := &s.Services[i], fmt.Sprintf("service_strategies[%d]", i)
@@ -95,6 +96,7 @@ func Parse(text []byte) (*Settings, error) {
 		errs.check(b.TracesPerSecond > 0, "adaptive.traces_per_second must be positive, got %v", b.TracesPerSecond)
 		errs.check(b.MinTracesPerSecond >= 0, "adaptive.min_traces_per_second must not be negative, got %v", b.MinTracesPerSecond)
 	}
+
 	for i, b := range s.Boosts {
 		errs.check(b.Service != "", "boosts[%d].service is required", i)
 		errs.check(b.Probability > 0 && b.Probability <= 1, "boosts[%d].probability must be greater than 0 and at most 1, got %v", i, b.Probability)
@@ -113,6 +115,7 @@ func (v *violations) check(ok bool, format string, args ...any) {
 
 func (r *ServiceRule) normalize(errs *violations, path string) {
 	r.Rule.normalize(errs, path)
+
 	named := map[string]bool{}
 	for i := range r.Operations {
 		o, path := &r.Operations[i], fmt.Sprintf("%s.operation_strategies[%d]", path, i)

@@ -17,6 +17,7 @@ var start = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func parse(t testing.TB, text string) *Settings {
 	t.Helper()
+
 	s, err := Parse([]byte(text))
 	require.NoError(t, err)
 	return s
@@ -24,6 +25,7 @@ func parse(t testing.TB, text string) *Settings {
 
 func responseJSON(t *testing.T, s *Settings, service string, probabilities Probabilities, now time.Time) string {
 	t.Helper()
+
 	raw, err := MarshalResponse(s.For(service, probabilities, now))
 	require.NoError(t, err)
 	out, err := json.Marshal(raw)
@@ -64,6 +66,7 @@ func TestEmptyOperationListHasDefaults(t *testing.T) {
 	require.JSONEq(t, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":0.1},"operationSampling":{
 		"defaultSamplingProbability":0.1,"defaultLowerBoundTracesPerSecond":0.1,"defaultUpperBoundTracesPerSecond":0,"perOperationStrategies":[]}}`,
 		responseJSON(t, s, "a", nil, start))
+
 	probabilities := Probabilities{"a": {"x": .3, budget.OverflowKey: .2}}
 	require.JSONEq(t, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":0.2},"operationSampling":{
 		"defaultSamplingProbability":0.2,"defaultLowerBoundTracesPerSecond":0.1,"defaultUpperBoundTracesPerSecond":0,
@@ -118,6 +121,7 @@ func TestParseListsAllErrors(t *testing.T) {
 		`boosts[0].probability must be greater than 0 and at most 1, got 2`,
 		`boosts[0].until is required`,
 	}, strings.Split(err.Error(), "\n"))
+
 	for _, text := range []string{``, `[]`, `{} {}`, `{"default_strategie": {}}`, `{"boosts": [{"until": "tomorrow"}]}`} {
 		_, err := Parse([]byte(text))
 		require.Error(t, err, text)
@@ -134,6 +138,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		got := s.For(service, Probabilities{service: {"x": .5}}, start)
 		_, err = MarshalResponse(got)
 		require.NoError(t, err)
@@ -141,6 +146,7 @@ func FuzzParse(f *testing.F) {
 		if got.OperationSampling == nil {
 			return
 		}
+
 		fallback := &jaegerv2.OperationSamplingStrategy{ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: got.OperationSampling.DefaultSamplingProbability}}
 		for _, o := range append(got.OperationSampling.PerOperationStrategies, fallback) {
 			require.True(t, o.ProbabilisticSampling.SamplingRate >= 0 && o.ProbabilisticSampling.SamplingRate <= 1, "%v", o)

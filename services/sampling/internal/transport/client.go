@@ -35,6 +35,7 @@ func (c *Client) Call(ctx context.Context, to Target, method string, in, out any
 	if err != nil {
 		return fmt.Errorf("call %s: %w", to.Address, err)
 	}
+
 	call := client.Go(method, in, out, make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
@@ -60,6 +61,7 @@ func (c *Client) client(ctx context.Context, to Target) (*rpc.Client, error) {
 	if client != nil {
 		return client, nil
 	}
+
 	conn, err := c.mux.Dial(ctx, to.Address, to.Group, 0)
 	if err != nil {
 		return nil, err
@@ -72,10 +74,12 @@ func (c *Client) client(ctx context.Context, to Target) (*rpc.Client, error) {
 	if client := c.clients[to]; client != nil { // another goroutine connected first
 		return client, conn.Close()
 	}
+
 	client = rpc.NewClient(conn)
 	if c.clients == nil {
 		c.clients = map[Target]*rpc.Client{}
 	}
+
 	c.clients[to] = client
 	return client, nil
 }
@@ -86,6 +90,7 @@ func (c *Client) drop(to Target, client *rpc.Client) {
 		delete(c.clients, to)
 	}
 	c.mu.Unlock()
+
 	_ = client.Close() // may already be closed
 }
 
@@ -96,6 +101,7 @@ func (c *Client) Close() {
 	clients := c.clients
 	c.clients = nil
 	c.mu.Unlock()
+
 	for _, client := range clients {
 		_ = client.Close()
 	}

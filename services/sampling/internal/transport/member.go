@@ -29,6 +29,7 @@ func ParseMember(a raft.ServerAddress) Member {
 	if len(parts) != 4 {
 		return Member{}
 	}
+
 	incarnation, err := strconv.ParseUint(parts[3], 16, 64)
 	if err != nil {
 		return Member{}

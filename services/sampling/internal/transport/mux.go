@@ -50,6 +50,7 @@ func (m *Mux) Addr() net.Addr { return m.listener.Addr() }
 func (m *Mux) Serve() {
 	var group sync.WaitGroup
 	defer group.Wait()
+
 	for {
 		c, err := m.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -82,6 +83,7 @@ func (m *Mux) dispatch(c *conn) error {
 	if string(b[:len(handshakeMagic)]) != handshakeMagic {
 		return fmt.Errorf("invalid handshake %x", b)
 	}
+
 	group, incarnation := int(b[len(handshakeMagic)]), binary.BigEndian.Uint64(b[len(handshakeMagic)+1:])
 	if incarnation == 0 {
 		m.serveControl(group, c)
@@ -94,6 +96,7 @@ func (m *Mux) dispatch(c *conn) error {
 		return fmt.Errorf("unknown replica: group %d, incarnation %x", group, incarnation)
 	}
 	m.open.untrack(c)
+
 	select {
 	case s.incoming <- c.Conn:
 		return nil
@@ -108,6 +111,7 @@ func (m *Mux) NewStream(group int, self Member, fallback map[string]string) *Str
 	s := &Stream{mux: m, group: group, self: self, fallback: fallback, incoming: make(chan net.Conn), done: make(chan struct{})}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.streams[group] = s
 	return s
 }
@@ -166,6 +170,7 @@ func (s *Stream) Accept() (net.Conn, error) {
 func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+
 	to := ParseMember(address)
 	c, err := s.mux.Dial(ctx, to.Raft, s.group, to.Incarnation)
 	if other := s.fallback[to.Name]; err != nil && other != "" && other != to.Raft {
@@ -201,6 +206,7 @@ func (s *connSet) track(c net.Conn, err error) (*conn, error) {
 	if s.open == nil {
 		s.open = map[*conn]struct{}{}
 	}
+
 	tracked := &conn{c, s}
 	s.open[tracked] = struct{}{}
 	return tracked, nil
@@ -217,6 +223,7 @@ func (s *connSet) close() {
 	s.closed = true
 	open := slices.Collect(maps.Keys(s.open))
 	s.mu.Unlock()
+
 	for _, c := range open {
 		_ = c.Close()
 	}

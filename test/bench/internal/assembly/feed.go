@@ -33,12 +33,14 @@ func newFeed(ctx context.Context, conn grpc.ClientConnInterface, seed uint64) (*
 	if err != nil {
 		return nil, err
 	}
+
 	f := &feed{request: first.WithSeed(seed), sample: first.Body}
 	f.bodies.New = func() any { return new([]byte) }
 	f.client = handoff.NewClient(conn, handoff.ClientOptions{Signal: handoffv1.Signal_SIGNAL_TRACES, MaxBytes: feedWindow})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
 	go func() { ended <- f.client.Run(ctx) }()
+
 	f.stop = func() error {
 		cancel()
 		return <-ended
@@ -73,6 +75,7 @@ func (f *feed) send(ctx context.Context, spans int, b handoff.Batch) error {
 	if err := f.client.Push(ctx, b); err != nil {
 		return err
 	}
+
 	f.spans = total
 	return nil
 }

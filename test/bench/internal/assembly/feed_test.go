@@ -16,13 +16,17 @@ func TestFeedRegeneratesIdenticalBatch(t *testing.T) {
 	s, err := harness.NewSink(t.Context())
 	require.NoError(t, err)
 	defer s.Close()
+
 	conn, err := grpc.NewClient(s.Peers["assembly"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	f, err := newFeed(t.Context(), conn, 7)
 	require.NoError(t, err)
+
 	f.request.UserCount = 1000
 	first, second := f.batch(time.Now()), f.batch(time.Now())
+
 	for _, b := range []handoff.Batch{first, second} {
 		retryable, err := b.Reload(t.Context())
 		require.NoError(t, err)

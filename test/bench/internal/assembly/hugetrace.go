@@ -41,6 +41,7 @@ func (h *hugeTrace) measure(ctx context.Context, a *process) error {
 			if err := a.awaitReceived(ctx); err != nil {
 				return err
 			}
+
 			start = time.Now()
 		}
 		if err := a.send(ctx, hugeBatch, handoff.Batch{Payload: payload}); err != nil {
@@ -50,16 +51,19 @@ func (h *hugeTrace) measure(ctx context.Context, a *process) error {
 	if _, err := a.drain(ctx); err != nil {
 		return err
 	}
+
 	h.stored = time.Since(start)
 	text := hex.EncodeToString(trace[:])
 	start = time.Now()
 	if _, err := a.traces.GetCriticalPath(ctx, &assemblyv1.GetCriticalPathRequest{TraceId: text}); err != nil {
 		return fmt.Errorf("critical path of %d spans: %w", hugeSpans, err)
 	}
+
 	h.path, start = time.Since(start), time.Now()
 	if _, err := a.traces.GetFlameGraph(ctx, &assemblyv1.GetFlameGraphRequest{TraceId: text}); err != nil {
 		return fmt.Errorf("flame graph of %d spans: %w", hugeSpans, err)
 	}
+
 	h.flame = time.Since(start)
 	return nil
 }
@@ -77,9 +81,11 @@ func hugeTraceBatch(trace [16]byte, first int, begin time.Time) *collectortracev
 		if n > 0 {
 			span.ParentSpanId = id(n / 10)
 		}
+
 		for i := range 5 {
 			span.Attributes = append(span.Attributes, loadgen.StringAttribute(fmt.Sprintf("attribute.key.%d", i), fmt.Sprintf("value %d of %d", i, n)))
 		}
+
 		scope.Spans = append(scope.Spans, span)
 	}
 	return &collectortracev1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{

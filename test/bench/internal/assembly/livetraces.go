@@ -37,10 +37,12 @@ func (t *liveTraces) measure(ctx context.Context, binary, dir string, c *harness
 		return err
 	}
 	defer func() { err = errors.Join(err, a.close()) }()
+
 	_, before, err := a.liveHeap(ctx)
 	if err != nil {
 		return err
 	}
+
 	for want, end := t.traces*loadgen.SpansPerTrace, time.Now().Add(fillTimeout); a.spans < want && time.Now().Before(end); {
 		if err := a.push(ctx, time.Now()); err != nil {
 			return err
@@ -49,14 +51,17 @@ func (t *liveTraces) measure(ctx context.Context, binary, dir string, c *harness
 	if err := a.awaitReceived(ctx); err != nil {
 		return err
 	}
+
 	l, err := a.ledger(ctx)
 	if err != nil {
 		return err
 	}
+
 	gcTime, after, err := a.liveHeap(ctx)
 	if err != nil {
 		return err
 	}
+
 	t.traces, t.gcTime = l.GetTracesOpen(), gcTime
 	t.spanBytes, t.heap = float64(len(a.sample))/float64(a.request.Shape.Spans), (after-before)/float64(max(l.GetPending(), 1))
 	t.rss, err = a.RSS()
@@ -73,9 +78,11 @@ func (a *process) liveHeap(ctx context.Context) (gcTime time.Duration, bytes flo
 			if err := a.profile(ctx, query); err != nil {
 				return 0, 0, err
 			}
+
 			*times = append(*times, time.Since(start))
 		}
 	}
+
 	err = harness.Scrape(ctx, a.admin, map[string]*float64{"go_memstats_heap_alloc_bytes": &bytes})
 	return report.Summarize(with).P50 - report.Summarize(without).P50, bytes, err
 }
@@ -86,6 +93,7 @@ func (a *process) profile(ctx context.Context, query string) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return fmt.Errorf("read profile: %w", err)

@@ -41,11 +41,13 @@ func startAssembly(ctx context.Context, binary, dir string, c *harness.Cluster, 
 	if a.data, err = os.MkdirTemp(dir, "triflow-bench-"); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
+
 	a.cleanups = append(a.cleanups, func() error { return os.RemoveAll(a.data) })
 	anomaly, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("listen for series: %w", err)
 	}
+
 	server := harness.NewDiscardServer()
 	a.cleanups = append(a.cleanups, func() error { server.Stop(); return nil })
 	go func() { _ = server.Serve(anomaly) }() // returns after Stop
@@ -58,6 +60,7 @@ func startAssembly(ctx context.Context, binary, dir string, c *harness.Cluster, 
 	}, args...)...); err != nil {
 		return nil, err
 	}
+
 	a.cleanups = append(a.cleanups, a.Kill) // live traces need not be flushed
 	return a, a.connect(ctx, seed)
 }
@@ -66,20 +69,24 @@ func startAssembly(ctx context.Context, binary, dir string, c *harness.Cluster, 
 func (a *process) connect(ctx context.Context, seed uint64) error {
 	ready, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	match, err := a.Match(ready, regexp.MustCompile(`msg=serving .*server\.address=(\S+)`))
 	if err != nil {
 		return err
 	}
+
 	conn, err := grpc.NewClient("passthrough:///"+match[0], grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(harness.MaxMessageBytes)))
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", match[0], err)
 	}
+
 	a.cleanups = append(a.cleanups, conn.Close)
 	a.traces, a.store = assemblyv1.NewAssemblyServiceClient(conn), assemblyv1.NewStoreServiceClient(conn)
 	if a.feed, err = newFeed(ctx, conn, seed); err != nil {
 		return err
 	}
+
 	a.cleanups = append(a.cleanups, a.stop)
 	return nil
 }
@@ -95,6 +102,7 @@ func (a *process) close() (err error) {
 func (a *process) ledger(ctx context.Context) (*assemblyv1.GetLedgerResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	l, err := a.traces.GetLedger(ctx, &assemblyv1.GetLedgerRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("assembly ledger: %w", err)
@@ -117,6 +125,7 @@ func (a *process) drain(ctx context.Context) (*assemblyv1.GetLedgerResponse, err
 func (a *process) awaitLedger(ctx context.Context, reached func(*assemblyv1.GetLedgerResponse) bool) (*assemblyv1.GetLedgerResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
+
 	for {
 		l, err := a.ledger(ctx)
 		switch {

@@ -53,10 +53,12 @@ func (s *storeBenchmark) measure(ctx context.Context, binary, dir string, c *har
 		return err
 	}
 	defer func() { err = errors.Join(err, a.close()) }()
+
 	begin := time.Now().Add(-storedRange)
 	if err := s.fill(ctx, a, begin); err != nil {
 		return err
 	}
+
 	s.queries = s.newQueries(a, begin)
 	for _, r := range s.queries {
 		if err := r.measure(ctx); err != nil {
@@ -75,19 +77,23 @@ func (s *storeBenchmark) measure(ctx context.Context, binary, dir string, c *har
 func (s *storeBenchmark) fill(ctx context.Context, a *process, begin time.Time) error {
 	a.request.UserCount = storedUsers
 	start := time.Now()
+
 	for want := s.spans; a.spans < want; {
 		if err := a.push(ctx, begin.Add(time.Duration(float64(storedRange)*float64(a.spans)/float64(want)))); err != nil {
 			return err
 		}
 	}
+
 	l, err := a.drain(ctx)
 	if err != nil {
 		return err
 	}
+
 	s.fillTime = time.Since(start)
 	if l.GetKept() != a.spans {
 		return fmt.Errorf("%d of %d spans are stored", l.GetKept(), a.spans)
 	}
+
 	s.spans = a.spans
 	s.cpu, err = a.CPU()
 	return err
@@ -154,6 +160,7 @@ func (q *query) measure(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		q.rows += rows
 	}
 	return nil

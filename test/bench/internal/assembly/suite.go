@@ -80,6 +80,7 @@ func (s *Suite) Measure(ctx context.Context, binary, dir string, progress io.Wri
 	if err := s.stored.measure(ctx, binary, dir, c); err != nil {
 		return fmt.Errorf("stored spans: %w", err)
 	}
+
 	_, err = fmt.Fprint(progress, &s.stored)
 	return err
 }
@@ -91,6 +92,7 @@ func (s *Suite) measureThroughput(ctx context.Context, binary, dir string, c *ha
 		return err
 	}
 	defer func() { err = errors.Join(err, a.close()) }()
+
 	s.requestBytes = len(a.sample)
 	for _, p := range s.loads {
 		if err := p.measure(ctx, a, c, s.window); err != nil {
@@ -100,6 +102,7 @@ func (s *Suite) measureThroughput(ctx context.Context, binary, dir string, c *ha
 			return err
 		}
 	}
+
 	l, err := a.ledger(ctx)
 	s.kept = float64(l.GetTracesKept()) / float64(max(l.GetTracesKept()+l.GetTracesDropped(), 1))
 	return err
@@ -118,6 +121,7 @@ func (t *liveTraces) String() string {
 func (store *storeBenchmark) String() string {
 	var b strings.Builder
 	b.WriteString("| Query | p50, ms | p95, ms | p99, ms | rows | calls |\n|---|---:|---:|---:|---:|---:|\n")
+
 	for _, r := range store.queries {
 		report.Summarize(r.latencies) // sorts
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %.1f | %d |\n", r.title, report.Millis(report.Quantile(r.latencies, 0.5)), report.Millis(report.Quantile(r.latencies, 0.95)),
@@ -141,9 +145,11 @@ Cost from received batch to stored spans, measured for %v after a warm-up of %v:
 | Load | spans/s | CPU µs/span | voter CPU µs/span | RSS |
 |---|---:|---:|---:|---:|
 `, env, loadgen.WideShape(512).Spans, s.requestBytes/loadgen.WideShape(512).Spans, 100*s.kept, s.window, warmup)
+
 	for _, p := range s.loads {
 		fmt.Fprintln(&b, p)
 	}
+
 	store := &s.stored
 	fmt.Fprintf(&b, `
 With a longer timeout (`+"`--assembly-trace-idle-timeout 50s`"+`), %s.

@@ -36,10 +36,12 @@ func takeSnapshot(ctx context.Context, a *process, c *harness.Cluster) (m snapsh
 	if err != nil {
 		return m, err
 	}
+
 	m.at, m.spans = time.Now(), l.GetReceived()-l.GetPending()
 	if m.cpu, err = a.CPU(); err != nil {
 		return m, err
 	}
+
 	m.voters, err = c.CPU()
 	return m, err
 }
@@ -49,13 +51,16 @@ func takeSnapshot(ctx context.Context, a *process, c *harness.Cluster) (m snapsh
 func (p *throughput) measure(ctx context.Context, a *process, c *harness.Cluster, window time.Duration) error {
 	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	done := make(chan error, 1)
 	go func() { done <- a.run(loadCtx, p.rate) }()
+
 	err := p.watch(ctx, a, c, window)
 	stop()
 	if err := errors.Join(err, <-done); err != nil {
 		return err
 	}
+
 	_, err = a.drain(ctx)
 	return err
 }
@@ -64,6 +69,7 @@ func (p *throughput) watch(ctx context.Context, a *process, c *harness.Cluster, 
 	if err := program.Sleep(ctx, warmup); err != nil {
 		return err
 	}
+
 	from, err := takeSnapshot(ctx, a, c)
 	if err != nil {
 		return err
@@ -71,10 +77,12 @@ func (p *throughput) watch(ctx context.Context, a *process, c *harness.Cluster, 
 	if err := program.Sleep(ctx, window); err != nil {
 		return err
 	}
+
 	to, err := takeSnapshot(ctx, a, c)
 	if err != nil {
 		return err
 	}
+
 	p.spans, p.window, p.cpu, p.voters = to.spans-from.spans, to.at.Sub(from.at), to.cpu-from.cpu, to.voters-from.voters
 	p.rss, err = a.RSS()
 	return err

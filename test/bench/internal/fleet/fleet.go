@@ -99,21 +99,25 @@ func New(n int, start time.Time) *System {
 				"k8s.namespace.name", "prod", "k8s.deployment.name", v.name, "k8s.node.name", fmt.Sprint("node-", (i*PodsPerService+j)%(n/8+1)),
 				"telemetry.sdk.language", "java", "telemetry.sdk.name", "opentelemetry")}})
 		}
+
 		s.all = append(s.all, v)
 		s.layers[v.layer] = append(s.layers[v.layer], v)
 	}
+
 	for _, v := range s.all {
 		var dependencies []*service
 		for i := 0; i < 5 && v.layer+1 < layers; i++ {
 			next := s.layers[v.layer+1]
 			dependencies = append(dependencies, next[r.IntN(len(next))])
 		}
+
 		database := v.layer > 0 && r.IntN(3) == 0
 		for j := range routesPerService {
 			rt := route{path: fmt.Sprintf("/api/resource%c/{id}", 'a'+j), median: time.Duration(2+r.IntN(10)) * time.Millisecond, database: database}
 			for range min(len(dependencies), 1+r.IntN(2)) {
 				rt.callees = append(rt.callees, callee{dependencies[r.IntN(len(dependencies))], r.IntN(routesPerService)})
 			}
+
 			v.routes = append(v.routes, rt)
 		}
 	}
@@ -138,6 +142,7 @@ func (s *System) Second(now time.Time) (b Batch) {
 		entry := callee{s.layers[0][s.rand.IntN(len(s.layers[0]))], s.rand.IntN(routesPerService)}
 		s.serve(entry, append(s.id(), s.id()...), nil, uint64(now.UnixNano())+uint64(at*1e9)-1e9)
 	}
+
 	for i, v := range s.all {
 		for j, p := range v.pods {
 			turn := s.seconds + i*PodsPerService + j
@@ -177,6 +182,7 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 		if pairs[0] == "http.request.method" {
 			sp.Attributes = append(sp.Attributes, &common.KeyValue{Key: "http.response.status_code", Value: &common.AnyValue{Value: &common.AnyValue_IntValue{IntValue: code}}})
 		}
+
 		p.spans = append(p.spans, sp)
 	}
 	id := s.id()
@@ -184,6 +190,7 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 	if s.Fault.Service == v.name && s.Fault.Slow {
 		self += s.lognormal(300 * time.Millisecond)
 	}
+
 	end = start + self
 
 	hasErrorFault := s.Fault.Service == v.name && !s.Fault.Slow
@@ -191,6 +198,7 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 	if !own && hasErrorFault {
 		own = s.rand.Float64() < 0.5
 	}
+
 	failed = own
 	if rt.database && !failed {
 		took := s.lognormal(2 * time.Millisecond)
@@ -198,16 +206,19 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 			"server.address", v.name+"-db", "db.query.text", "SELECT * FROM items WHERE id = $1")
 		end += took
 	}
+
 	for _, next := range rt.callees {
 		if failed {
 			break
 		}
+
 		call, began := s.id(), end
 		end, failed = s.serve(next, traceID, call, began+s.lognormal(300*time.Microsecond))
 		end += s.lognormal(300 * time.Microsecond)
 		span("GET", trace.Span_SPAN_KIND_CLIENT, call, id, began, end, failed, "http.request.method", "GET", "server.address", next.service.name,
 			"url.full", fmt.Sprintf("http://%s/api/resource%c/%d", next.service.name, 'a'+next.route, s.rand.IntN(1e6)))
 	}
+
 	item := s.rand.IntN(1e6)
 	span("GET "+rt.path, trace.Span_SPAN_KIND_SERVER, id, parent, start, end, failed, "http.request.method", "GET", "http.route", rt.path, "url.scheme", "http",
 		"url.path", fmt.Sprintf("/api/resource%c/%d", 'a'+c.route, item), "client.address", fmt.Sprint("192.0.2.", s.rand.IntN(250)), "user_agent.original", "okhttp/4.12.0")
@@ -239,6 +250,7 @@ func (s *System) measure(p *pod, now time.Time) (all []*metrics.Metric) {
 	gauge("k8s.container.cpu_limit_utilization", "1", point(noisy(0.2)))
 	gauge("container.memory.usage", "By", point(math.Round(noisy(4e8))))
 	gauge("jvm.thread.count", "{thread}", point(math.Round(noisy(40))))
+
 	for i := 4; i < len(p.totals); i += 4 {
 		var points []*metrics.NumberDataPoint
 		counter := i%8 == 0
@@ -246,6 +258,7 @@ func (s *System) measure(p *pod, now time.Time) (all []*metrics.Metric) {
 			if !counter {
 				p.totals[j] = 0
 			}
+
 			p.totals[j] += math.Round(noisy(100))
 			points = append(points, point(p.totals[j], "shard", fmt.Sprint(j-i)))
 		}

@@ -52,9 +52,11 @@ func StartCluster(ctx context.Context, binary, dir string, size, decisions int) 
 			if err != nil {
 				return nil, err
 			}
+
 			*to = append(*to, address)
 		}
 	}
+
 	list := func(addresses []string) string {
 		var pairs []string
 		for i, a := range addresses {
@@ -69,19 +71,24 @@ func StartCluster(ctx context.Context, binary, dir string, size, decisions int) 
 			"--sampling-max-decisions", fmt.Sprint(decisions)); err != nil {
 			return nil, err
 		}
+
 		c.Voters = append(c.Voters, v)
 		if v.conn, err = grpc.NewClient("passthrough:///"+rpc[i], grpc.WithTransportCredentials(insecure.NewCredentials())); err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", rpc[i], err)
 		}
+
 		v.Client = samplingv1.NewSamplingServiceClient(v.conn)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ReadyTimeout)
 	defer cancel()
+
 	for _, v := range c.Voters {
 		if _, err := v.Match(ctx, regexp.MustCompile(`msg=serving `)); err != nil {
 			return nil, err
 		}
 	}
+
 	_, err = c.Leader(ctx)
 	return c, err
 }
@@ -94,6 +101,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Voter, error) {
 			if err != nil {
 				continue
 			}
+
 			for _, v := range c.Voters {
 				if v.name == state.GetLeaderId() {
 					return v, nil
@@ -112,6 +120,7 @@ func (c *Cluster) SetPolicies(ctx context.Context, policies ...*samplingv1.Polic
 	if err != nil {
 		return err
 	}
+
 	current, err := leader.Client.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
 	if err != nil {
 		return fmt.Errorf("read policies: %w", err)
@@ -131,6 +140,7 @@ func (c *Cluster) CPU() (sum time.Duration, err error) {
 		if err != nil {
 			return 0, err
 		}
+
 		sum += used
 	}
 	return sum, nil
@@ -144,6 +154,7 @@ func (c *Cluster) Kill(v *Voter) error {
 			rest = append(rest, other)
 		}
 	}
+
 	c.Voters = rest
 	return errors.Join(v.Kill(), v.conn.Close())
 }

@@ -30,6 +30,7 @@ func DirSize(dir string) (total int64, err error) {
 		if err != nil || d.IsDir() {
 			return ignoreNotExist(err)
 		}
+
 		info, err := d.Info()
 		if err == nil {
 			total += info.Size()

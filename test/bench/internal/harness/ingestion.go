@@ -36,6 +36,7 @@ func StartIngestion(ctx context.Context, binary, dir, durability string, cores i
 	if g.admin, err = FreeAddress(); err != nil {
 		return nil, err
 	}
+
 	o := program.IngestionOptions{Dir: g.data, Peers: g.Sink.Peers, Args: []string{"--admin", g.admin, "--ingestion-durability", durability}}
 	if cores > 0 {
 		o.Env = []string{"GOMAXPROCS=" + strconv.Itoa(cores)}
@@ -43,11 +44,13 @@ func StartIngestion(ctx context.Context, binary, dir, durability string, cores i
 	if g.Ingestion, err = program.StartIngestion(binary, o); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ReadyTimeout)
 	defer cancel()
 	if err := g.WaitReady(ctx); err != nil {
 		return nil, err
 	}
+
 	_, err = g.SpanLedger(ctx) // connect before measuring
 	return g, err
 }

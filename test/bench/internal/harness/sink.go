@@ -40,6 +40,7 @@ func NewSink(ctx context.Context) (_ *Sink, err error) {
 			s.Close()
 		}
 	}()
+
 	for service, signal := range map[string]handoffv1.Signal{
 		"assembly": handoffv1.Signal_SIGNAL_TRACES, "logs": handoffv1.Signal_SIGNAL_LOGS, "anomaly": handoffv1.Signal_SIGNAL_METRICS,
 	} {
@@ -47,10 +48,12 @@ func NewSink(ctx context.Context) (_ *Sink, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, fmt.Errorf("listen for %s: %w", service, err)
 		}
+
 		server := grpc.NewServer(grpc.MaxRecvMsgSize(MaxMessageBytes),
 			grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{PermitWithoutStream: true}))
 		handoffv1.RegisterHandoffServiceServer(server, streams)
@@ -88,6 +91,7 @@ func (s *Sink) AwaitSpans(ctx context.Context, n uint64) error {
 		if spans >= n {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

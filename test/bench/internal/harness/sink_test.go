@@ -21,10 +21,12 @@ func TestSinkCountsAndAcknowledges(t *testing.T) {
 	conn, err := grpc.NewClient(s.Peers["assembly"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+
 	client := handoff.NewClient(conn, handoff.ClientOptions{Signal: handoffv1.Signal_SIGNAL_TRACES})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- client.Run(ctx) }()
+
 	done := make(chan struct{})
 	require.NoError(t, client.Push(ctx, handoff.Batch{
 		Sender: "bench", Position: 1, TotalItems: 512, Items: 512, Signal: handoffv1.Signal_SIGNAL_TRACES,

@@ -29,6 +29,7 @@ func (i *Ingestion) Usage(ctx context.Context) (c Usage, err error) {
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &own); err != nil {
 		return Usage{}, fmt.Errorf("read own cpu time: %w", err)
 	}
+
 	c.ClientCPU = time.Duration(own.Utime.Nano() + own.Stime.Nano())
 	c.Heap, err = scrapeHeap(ctx, i.admin)
 	return c, err
@@ -63,6 +64,7 @@ func Scrape(ctx context.Context, admin string, want map[string]*float64) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return fmt.Errorf("read metrics: %w", err)
@@ -89,6 +91,7 @@ func readMetrics(metrics io.Reader, want map[string]*float64) (err error) {
 		}
 		delete(missing, name)
 	}
+
 	for name := range missing {
 		return fmt.Errorf("read metrics: no %s", name)
 	}

@@ -33,10 +33,12 @@ func (bm *benchmark) measure(ctx context.Context, binary, dir string) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
+
 	sources, err := bm.load.Sources()
 	if err != nil {
 		return err
 	}
+
 	before, err := g.Usage(ctx)
 	if err != nil {
 		return err
@@ -44,10 +46,12 @@ func (bm *benchmark) measure(ctx context.Context, binary, dir string) (err error
 	if err := bm.send(ctx, g, sources); err != nil {
 		return fmt.Errorf("%w; triflow logged %v", err, harness.Warnings(g.Output()))
 	}
+
 	after, err := g.Usage(ctx)
 	if err != nil {
 		return err
 	}
+
 	bm.usage = after.Since(before)
 	bm.peakRSS, err = g.PeakRSS()
 	return err
@@ -72,6 +76,7 @@ func (bm *benchmark) drain(ctx context.Context, g *harness.Ingestion) error {
 	if err := g.Sink.AwaitSpans(ctx, bm.sent.Spans); err != nil {
 		return err
 	}
+
 	for {
 		l, err := g.SpanLedger(ctx)
 		switch {

@@ -14,6 +14,7 @@ import (
 func TestBenchmarkAccountsForEverySpan(t *testing.T) {
 	binary, dir := filepath.Join(t.TempDir(), "triflow"), t.TempDir()
 	require.NoError(t, program.Build(t.Context(), "../../../..", binary))
+
 	for _, by := range []loadgen.Transport{{}, {HTTP: true}, {HTTP: true, Encoding: "gzip"}} {
 		bm := &benchmark{load: loadgen.Load{Duration: 200 * time.Millisecond, Connections: 2, Transport: by, Shape: loadgen.WideShape(50)}, durability: "always", cores: 1}
 		require.NoError(t, bm.measure(t.Context(), binary, dir), by)
@@ -21,6 +22,7 @@ func TestBenchmarkAccountsForEverySpan(t *testing.T) {
 		require.Positive(t, bm.usage.Heap.Bytes, by)
 		require.Positive(t, bm.peakRSS, by)
 	}
+
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
 	require.Empty(t, left, "data directories must be removed")

@@ -55,6 +55,7 @@ func (s speedup) predictions() (rows []string) {
 		for _, n := range predictedCores() {
 			row += fmt.Sprintf(" %.2f |", l.speedup(f, n))
 		}
+
 		rows = append(rows, row)
 	}
 	return rows

@@ -39,9 +39,11 @@ func NewSuite(duration time.Duration) *Suite {
 			}
 		}
 	}
+
 	for _, encoding := range []string{"gzip", "zstd"} {
 		s.compressed = append(s.compressed, &benchmark{load: load(loadgen.Transport{HTTP: true, Encoding: encoding}, 512, 4), durability: "always"})
 	}
+
 	s.fixedRate = &benchmark{load: load(loadgen.Transport{}, 512, 16), durability: "always"}
 	s.fixedRate.load.Rate = 95_000
 	for _, cores := range scalingCores() {
@@ -61,6 +63,7 @@ func (su *Suite) Measure(ctx context.Context, binary, dir string, progress io.Wr
 	if err != nil {
 		return err
 	}
+
 	su.requestBytes = len(sample.Body)
 	for _, bm := range su.all() {
 		if su.Filter != nil && !su.Filter.MatchString(bm.String()) {
@@ -69,6 +72,7 @@ func (su *Suite) Measure(ctx context.Context, binary, dir string, progress io.Wr
 		if err := bm.measure(ctx, binary, dir); err != nil {
 			return fmt.Errorf("%s: %w", bm, err)
 		}
+
 		latencies := report.Summarize(bm.sent.Latencies)
 		if _, err := fmt.Fprintf(progress, "%s: %s spans/s, p50 %s ms, p99 %s ms, %d MiB, %.2f CPU µs/span\n", bm, report.Thousands(bm.perSecond()),
 			report.Millis(latencies.P50), report.Millis(latencies.P99), bm.peakRSS>>20, bm.micros(bm.usage.CPU)); err != nil {

@@ -33,16 +33,19 @@ func columns() []column {
 func table(rows []*benchmark) string {
 	var b strings.Builder
 	b.WriteString("| Transport | Spans | Connections | Durability |")
+
 	for _, c := range columns() {
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
 	b.WriteString("\n|---|---:|---:|---|" + strings.Repeat("---:|", len(columns())) + "\n")
+
 	for _, bm := range rows {
 		transport := bm.load.Transport.String()
 		if bm.load.Rate > 0 {
 			transport += ", " + report.Thousands(bm.load.Rate) + " spans/s offered"
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d | %s |", transport, bm.load.Shape.Spans, bm.load.Connections, bm.durability)
+
 		for _, c := range columns() {
 			fmt.Fprintf(&b, " %s |", c.format(bm))
 		}
@@ -102,16 +105,19 @@ func (su *Suite) speedup() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d spans, %d connections, durability %s, by GOMAXPROCS:\n\n| GOMAXPROCS | spans/s | CPU µs/span |\n|---:|---:|---:|\n",
 		one.load.Transport, one.load.Shape.Spans, one.load.Connections, one.durability)
+
 	for _, bm := range su.scaling {
 		fmt.Fprintf(&b, "| %d | %s | %.2f |\n", bm.cores, report.Thousands(bm.perSecond()), bm.micros(bm.usage.CPU))
 	}
 	b.WriteString("\nf is the serial fraction fitted to the measured speedup, clamped to [0, 1]. The N columns are\n" +
 		"predictions. Throughput includes contention with the load generator and disk waits. CPU per span\n" +
 		"excludes both and estimates the speedup on dedicated, fully used cores.\n\n| Measured by | Speedup | Law | f |")
+
 	for _, n := range predictedCores() {
 		fmt.Fprintf(&b, " N=%.0f |", n)
 	}
 	b.WriteString("\n|---|---:|---|---:|" + strings.Repeat("---:|", len(predictedCores())) + "\n")
+
 	for _, s := range speedups(one, many) {
 		b.WriteString(strings.Join(s.predictions(), "\n") + "\n")
 	}

@@ -21,6 +21,7 @@ func measured() *Suite {
 		if bm.durability == "always" {
 			bm.sent.Spans = 3000
 		}
+
 		bm.usage = harness.Usage{CPU: 6 * time.Millisecond, ClientCPU: 3 * time.Millisecond, Heap: harness.Heap{Bytes: 60000, Objects: 1500}}
 		bm.peakRSS = 64 << 20
 	}
@@ -41,6 +42,7 @@ func TestEveryCombinationIsMeasuredOnce(t *testing.T) {
 func TestTableRow(t *testing.T) {
 	lines := strings.Split(table(measured().closedLoop[:1]), "\n")
 	require.Equal(t, "| gRPC | 512 | 1 | always | 3,000 | 2.00 | 1.00 | 20 | 0.50 | 1.0 / 2.0 | 3 | 64 MiB |", lines[2])
+
 	for _, line := range lines[:2] {
 		require.Equal(t, strings.Count(lines[2], "|"), strings.Count(line, "|"))
 	}

@@ -35,6 +35,7 @@ func precompress(r *Request, encoding string, now time.Time) (*compressedSource,
 		if err := w.Close(); err != nil {
 			return nil, fmt.Errorf("compress: %w", err)
 		}
+
 		p.bodies = append(p.bodies, body.Bytes())
 	}
 	return p, nil

@@ -18,6 +18,7 @@ func TestCompressedSourceCyclesDistinctRequests(t *testing.T) {
 	} {
 		sources, err := Load{Connections: 2, Transport: Transport{HTTP: true, Encoding: encoding}, Shape: WideShape(50)}.Sources()
 		require.NoError(t, err)
+
 		ids := map[string]bool{}
 		for _, e := range sources {
 			first := bytes.Clone(e.Next(time.Now()))
@@ -26,9 +27,11 @@ func TestCompressedSourceCyclesDistinctRequests(t *testing.T) {
 				require.NoError(t, err)
 				plain, err := io.ReadAll(r)
 				require.NoError(t, err)
+
 				for _, s := range decode(t, plain) {
 					ids[string(s.GetSpanId())] = true
 				}
+
 				body = e.Next(time.Now())
 				require.Equal(t, n == CompressedBodies-1, bytes.Equal(first, body))
 			}

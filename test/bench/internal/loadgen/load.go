@@ -41,6 +41,7 @@ func (l Load) Sources() ([]Source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := make([]Source, l.Connections)
 	for i := range all {
 		r := first.WithSeed(uint64(i + 1))
@@ -66,8 +67,10 @@ func (l Load) Run(ctx context.Context, address string, sources []Source) (Result
 			return err
 		})
 	}
+
 	err := group.Wait()
 	all := Result{Window: time.Since(start)}
+
 	for _, p := range parts {
 		all.Spans += p.Spans
 		all.Rejected += p.Rejected
@@ -85,6 +88,7 @@ func (l Load) connection(ctx context.Context, address string, e Source, i int, s
 		return out, err
 	}
 	defer to.close()
+
 	end := start.Add(l.Duration)
 	for k := 0; ; k++ {
 		due := time.Now()
@@ -100,6 +104,7 @@ func (l Load) connection(ctx context.Context, address string, e Source, i int, s
 		if err := program.Sleep(ctx, time.Until(due)); err != nil {
 			return out, err
 		}
+
 		accepted, err := out.export(ctx, to, e.Next(time.Now()), due, end)
 		if err != nil {
 			return out, err
@@ -129,6 +134,7 @@ func (s *Result) export(ctx context.Context, to sender, body []byte, due, end ti
 		if end.Before(due) {
 			until = end
 		}
+
 		pause := max(time.Until(until), 0)
 		s.Backoff += pause
 		if err := program.Sleep(ctx, pause); err != nil {

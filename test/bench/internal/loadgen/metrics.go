@@ -39,6 +39,7 @@ func (l MetricLoad) Requests(end time.Time) iter.Seq[*collectorv1.ExportMetricsS
 			req := &requests[i%len(requests)]
 			req.ResourceMetrics = append(req.ResourceMetrics, l.resource(i, start))
 		}
+
 		for at := start.Add(metricInterval); !at.After(end); at = at.Add(metricInterval) {
 			for i := range requests {
 				if advanceMetrics(&requests[i], uint64(at.UnixNano()), random); !yield(&requests[i]) {
@@ -66,8 +67,10 @@ func (l MetricLoad) resource(n int, start time.Time) *metricsv1.ResourceMetrics 
 				DataPoints: points, IsMonotonic: true, AggregationTemporality: metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE,
 			}}
 		}
+
 		scope.Metrics = append(scope.Metrics, m)
 	}
+
 	attributes := []*commonv1.KeyValue{numbered("service.name", n/10), numbered("service.instance.id", n), numbered("host.name", n%50)}
 	return &metricsv1.ResourceMetrics{Resource: &resourcev1.Resource{Attributes: attributes}, ScopeMetrics: []*metricsv1.ScopeMetrics{scope}}
 }
@@ -82,6 +85,7 @@ func advanceMetrics(req *collectorv1.ExportMetricsServiceRequest, at uint64, ran
 			for _, p := range m.GetGauge().GetDataPoints() {
 				p.TimeUnixNano, p.Value = at, &metricsv1.NumberDataPoint_AsDouble{AsDouble: 0.4 + 0.02*random.NormFloat64()}
 			}
+
 			for _, p := range m.GetSum().GetDataPoints() {
 				p.TimeUnixNano, p.Value = at, &metricsv1.NumberDataPoint_AsInt{AsInt: p.GetAsInt() + int64(1000+30*random.NormFloat64())}
 			}

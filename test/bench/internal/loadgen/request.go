@@ -135,21 +135,26 @@ func NewRequest(spec Shape) (*Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
+
 	r := &Request{Shape: spec, Body: body}
 	if spec.PerService {
 		for i := range m.ResourceSpans {
 			r.sizes = append(r.sizes, proto.Size(&collectortracev1.ExportTraceServiceRequest{ResourceSpans: m.ResourceSpans[i : i+1]}))
 		}
 	}
+
 	for n, id := range d.traceIDs {
 		r.traces = append(r.traces, find(body, id, patch{n: n})...)
 	}
+
 	for n, id := range d.spanIDs {
 		r.spans = append(r.spans, find(body, id, patch{n: n})...)
 	}
+
 	for n, user := range d.users {
 		r.users = append(r.users, find(body, []byte(user), patch{n: n})...)
 	}
+
 	for offset := range d.times {
 		r.times = append(r.times, find(body, binary.LittleEndian.AppendUint64(nil, d.base+uint64(offset)), patch{offset: offset})...)
 	}
@@ -172,6 +177,7 @@ func find(body, value []byte, m patch) []patch {
 		if i < 0 {
 			return found
 		}
+
 		at += i
 		m.pos = at
 		found = append(found, m)
@@ -208,9 +214,11 @@ func (r *Request) nextRound(now time.Time) {
 			copy(r.Body[m.pos:], UserName(mix(base+uint64(m.n/SpansPerTrace))%r.UserCount))
 		}
 	}
+
 	for _, m := range r.spans {
 		binary.BigEndian.PutUint64(r.Body[m.pos:], mix(base+uint64(m.n)))
 	}
+
 	start := now.Add(-time.Second)
 	for _, m := range r.times {
 		binary.LittleEndian.PutUint64(r.Body[m.pos:], uint64(start.Add(m.offset).UnixNano()))
@@ -269,6 +277,7 @@ func (b *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
 			scopes[s.Service] = m.ResourceSpans[0].ScopeSpans[0]
 		}
 	}
+
 	for len(b.spanIDs) < spans {
 		trace, first := b.id(16), len(b.spanIDs)
 		b.traceIDs = append(b.traceIDs, trace)
@@ -279,11 +288,13 @@ func (b *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
 			if b.shape.PerService && s.kind == tracev1.Span_SPAN_KIND_CLIENT && i+1 < len(steps) {
 				server = steps[i+1].Service
 			}
+
 			span := b.span(n, s, server)
 			span.TraceId, span.SpanId = trace, b.spanIDs[n]
 			if s.parent >= 0 {
 				span.ParentSpanId = b.spanIDs[first+s.parent]
 			}
+
 			scopes[s.Service].Spans = append(scopes[s.Service].Spans, span)
 		}
 	}

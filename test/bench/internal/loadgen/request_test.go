@@ -20,6 +20,7 @@ func decode(t *testing.T, body []byte) []*tracev1.Span {
 	var spans []*tracev1.Span
 	for _, r := range m.GetResourceSpans() {
 		require.Equal(t, "service.name", r.GetResource().GetAttributes()[0].GetKey())
+
 		for _, s := range r.GetScopeSpans() {
 			spans = append(spans, s.GetSpans()...)
 		}
@@ -29,6 +30,7 @@ func decode(t *testing.T, body []byte) []*tracev1.Span {
 
 func nextBody(t *testing.T, seed uint64, now time.Time) []byte {
 	t.Helper()
+
 	r, err := NewRequest(ShopShape(512))
 	require.NoError(t, err)
 	return r.WithSeed(seed).Next(now)
@@ -39,6 +41,7 @@ func TestRequestMatchesDocumentedShape(t *testing.T) {
 	require.InDelta(t, 470, len(body)/512, 20, "bytes per span")
 	spans := decode(t, body)
 	require.Len(t, spans, 512)
+
 	events, errs := 0, 0
 	for _, s := range spans {
 		require.Len(t, s.GetAttributes(), 10)
@@ -66,6 +69,7 @@ func TestShapes(t *testing.T) {
 		var m collectortracev1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(r.Body, &m))
 		require.Len(t, m.GetResourceSpans(), c.resources)
+
 		for _, rs := range m.GetResourceSpans() {
 			require.Len(t, rs.GetResource().GetAttributes(), c.attributes)
 		}
@@ -84,11 +88,14 @@ func TestNextPreservesTraceStructure(t *testing.T) {
 		if byTrace[string(s.GetTraceId())] == nil {
 			byTrace[string(s.GetTraceId())] = map[string]*tracev1.Span{}
 		}
+
 		byTrace[string(s.GetTraceId())][string(s.GetSpanId())] = s
 	}
 	require.Len(t, byTrace, 64)
+
 	for _, spans := range byTrace {
 		require.Len(t, spans, SpansPerTrace)
+
 		roots := 0
 		for _, s := range spans {
 			if len(s.GetParentSpanId()) == 0 {
@@ -106,6 +113,7 @@ func TestIDsAreUniqueAcrossConnections(t *testing.T) {
 	const connections, rounds = 3, 10
 	first, err := NewRequest(ShopShape(512))
 	require.NoError(t, err)
+
 	for seed := range connections {
 		r := first.WithSeed(uint64(seed))
 		for range rounds {
@@ -121,6 +129,7 @@ func TestIDsAreUniqueAcrossConnections(t *testing.T) {
 func TestTraceIDsAreUniform(t *testing.T) {
 	r, err := NewRequest(ShopShape(512))
 	require.NoError(t, err)
+
 	ones, all := 0, 0
 	for range 20 {
 		for _, s := range decode(t, r.Next(time.Now())) {
@@ -140,6 +149,7 @@ func TestTimestampsAreRecent(t *testing.T) {
 		require.True(t, start.Before(end))
 		require.True(t, end.Before(now))
 		require.Less(t, now.Sub(start), 2*time.Second)
+
 		for _, e := range s.GetEvents() {
 			require.False(t, time.Unix(0, int64(e.GetTimeUnixNano())).Before(start))
 		}
@@ -149,6 +159,7 @@ func TestTimestampsAreRecent(t *testing.T) {
 func TestEachTraceHasOneUser(t *testing.T) {
 	r, err := NewRequest(WideShape(512))
 	require.NoError(t, err)
+
 	r.UserCount = 1000
 	users, byTrace := map[string]bool{}, map[string]string{}
 	for range 2 {
@@ -160,6 +171,7 @@ func TestEachTraceHasOneUser(t *testing.T) {
 	}
 	require.Len(t, byTrace, 128)
 	require.Greater(t, len(users), 100)
+
 	last := TraceAt(r.Base(1), 63)
 	require.Contains(t, byTrace, string(last[:]))
 }
@@ -167,6 +179,7 @@ func TestEachTraceHasOneUser(t *testing.T) {
 func TestSDKShapeSpreadsTracesOverFourRequests(t *testing.T) {
 	r, err := NewRequest(SDKShape(64))
 	require.NoError(t, err)
+
 	requests := map[string][]int{} // by trace, one element per span
 	for i := range 8 {
 		body := r.Next(time.Now())
@@ -175,11 +188,13 @@ func TestSDKShapeSpreadsTracesOverFourRequests(t *testing.T) {
 		require.Len(t, m.GetResourceSpans(), 1)
 		spans := decode(t, body)
 		require.Len(t, spans, 64)
+
 		for _, s := range spans {
 			requests[string(s.GetTraceId())] = append(requests[string(s.GetTraceId())], i%4)
 		}
 	}
 	require.Len(t, requests, 8*64/SpansPerTrace)
+
 	for _, got := range requests {
 		require.Equal(t, []int{0, 0, 1, 1, 2, 2, 3, 3}, got)
 	}

@@ -65,6 +65,7 @@ func (t Transport) open(address string) (sender, error) {
 			transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true},
 		}, nil
 	}
+
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(export.Codec{})))
 	if err != nil {
@@ -119,11 +120,13 @@ func (s *httpSender) send(ctx context.Context, body []byte) error {
 	if s.encoding != "" {
 		req.Header.Set("Content-Encoding", s.encoding)
 	}
+
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	response, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return fmt.Errorf("read response: %w", err)

@@ -78,6 +78,7 @@ func TestHTTPResponses(t *testing.T) {
 				_, _ = io.WriteString(w, c.response)
 			}))
 			defer server.Close()
+
 			to, err := Transport{HTTP: true, Encoding: "zstd"}.open(strings.TrimPrefix(server.URL, "http://"))
 			require.NoError(t, err)
 			defer to.close()

@@ -48,6 +48,7 @@ func (v *Varied) Batch(n uint64, from time.Time, width time.Duration) (requests 
 	for i := range uint64(variedBatchTraces) {
 		v.trace(rng, n*variedBatchTraces+i, uint64(from.UnixNano()+rng.Int64N(int64(width))))
 	}
+
 	for service := range v.spans {
 		var request []byte
 		for instance, spans := range v.spans[service] {
@@ -58,12 +59,15 @@ func (v *Varied) Batch(n uint64, from time.Time, width time.Duration) (requests 
 				if a.GetKey() == "host.name" || a.GetKey() == "service.instance.id" {
 					value += strconv.Itoa(instance)
 				}
+
 				resource = appendString(resource, 1, a.GetKey(), []byte(value))
 			}
+
 			scope := appendField(appendField(nil, 1, []byte("shop/"+name)), 2, []byte("1.4.2"))
 			request = appendField(request, 1, appendField(appendField(nil, 1, resource), 2, append(appendField(nil, 1, scope), spans...)))
 			v.spans[service][instance] = spans[:0]
 		}
+
 		requests = append(requests, request)
 	}
 	return requests
@@ -85,11 +89,13 @@ func (v *Varied) trace(rng *rand.Rand, n, start uint64) {
 			service, self.start, self.duration = 1+rng.IntN(VariedServices-1), parent.start+rng.Uint64N(parent.duration/4+1), parent.duration/4+rng.Uint64N(parent.duration/2+1)
 			b = binary.BigEndian.AppendUint64(append(b, 4<<3|2, 8), parent.id)
 		}
+
 		nodes[i] = self
 		status := uint64(200)
 		if fails && i == len(nodes)-1 {
 			status = 503
 		}
+
 		b = append(appendField(b, 5, []byte(VariedOperation(rng.IntN(VariedOperations)))), 6<<3, byte(kind))
 		b = binary.LittleEndian.AppendUint64(append(b, 7<<3|1), self.start)
 		b = binary.LittleEndian.AppendUint64(append(b, 8<<3|1), self.start+self.duration)
@@ -111,6 +117,7 @@ func (v *Varied) trace(rng *rand.Rand, n, start uint64) {
 		if status != 200 {
 			b = appendField(b, 15, append(appendField(nil, 2, []byte("upstream returned 503")), 3<<3, 2))
 		}
+
 		spans := &v.spans[service][rng.IntN(variedInstances)]
 		v.span, *spans = b, appendField(*spans, 2, b)
 	}

@@ -17,6 +17,7 @@ func describeMachine(dir string) []string {
 	if kib, err := strconv.ParseFloat(strings.TrimSuffix(field(read("/proc/meminfo"), "MemTotal"), " kB"), 64); err == nil {
 		facts = append(facts, fmt.Sprintf("%.1f GiB of memory", kib/(1<<20)))
 	}
+
 	facts = append(facts, "Linux "+strings.TrimSpace(read("/proc/sys/kernel/osrelease")))
 	if disk := diskOf(read("/proc/mounts"), dir); disk != "" {
 		facts = append(facts, "data on "+disk)
@@ -45,6 +46,7 @@ func diskOf(mounts, dir string) string {
 		if len(words) < 3 || len(words[1]) < len(best) || !within(dir, words[1]) {
 			continue
 		}
+
 		best, disk = words[1], words[2]
 		if device := filepath.Base(words[0]); strings.HasPrefix(words[0], "/dev/") {
 			disk += " of " + device + deviceType(device)

@@ -46,6 +46,7 @@ func (p *proposalLoad) run(ctx context.Context, c *harness.Cluster, last *atomic
 	if err != nil {
 		return err
 	}
+
 	parts := make([][]time.Duration, p.callers)
 	group, ctx := errgroup.WithContext(ctx)
 	start := time.Now()
@@ -55,15 +56,19 @@ func (p *proposalLoad) run(ctx context.Context, c *harness.Cluster, last *atomic
 			return err
 		})
 	}
+
 	err = group.Wait()
 	p.window = time.Since(start)
+
 	for _, latencies := range parts {
 		p.latencies = append(p.latencies, latencies...)
 	}
+
 	p.decided = uint64(len(p.latencies) * p.batch)
 	if err != nil {
 		return err
 	}
+
 	after, err := c.CPU()
 	p.cpu = after - before
 	return err
@@ -77,11 +82,13 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 	if err != nil {
 		return nil, err
 	}
+
 	for k := 0; ; k++ {
 		due := time.Now()
 		if p.rate > 0 {
 			due = start.Add(time.Duration(float64(k*p.callers+i) * float64(p.batch) / p.rate * float64(time.Second)))
 		}
+
 		reachedDuration := p.duration > 0 && due.Sub(start) >= p.duration
 		reachedTotal := p.total > 0 && last.Load() >= p.total
 		if reachedDuration || reachedTotal {
@@ -100,6 +107,7 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 			if err := program.Sleep(ctx, retryAfter); err != nil {
 				return latencies, err
 			}
+
 			out, err = leader.Client.Decide(ctx, in)
 		}
 		if err != nil {
@@ -108,6 +116,7 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 		if n := len(out.GetEarlier()); n > 0 {
 			return latencies, fmt.Errorf("decide: %d of %d new traces already had a decision, including %v", n, p.batch, out.GetEarlier()[0])
 		}
+
 		latencies = append(latencies, time.Since(due))
 	}
 }
@@ -121,11 +130,13 @@ func newProposals(traces int) *samplingv1.Proposals {
 		{Verdict: keep, Policy: "one-in-ten", Reason: "randomness reaches the threshold", Threshold: "e666"},
 		{Verdict: keep, Policy: "errors", Reason: "a span failed", Threshold: "0"},
 	}}
+
 	for i := range traces {
 		outcome := uint32(i % 2)
 		if i%10 == 0 {
 			outcome = uint32(2 + i/10%2)
 		}
+
 		p.OutcomeIndexes, p.StartSeconds = append(p.OutcomeIndexes, outcome), append(p.StartSeconds, 0)
 	}
 	return p

@@ -51,6 +51,7 @@ func (s *Suite) Measure(ctx context.Context, binary, dir string, progress io.Wri
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+
 	last := &atomic.Uint64{}
 	for _, p := range s.loads {
 		if err := p.run(ctx, c, last); err != nil {
@@ -66,6 +67,7 @@ func (s *Suite) Measure(ctx context.Context, binary, dir string, progress io.Wri
 	if err := s.measureFailover(ctx, c, last.Load()); err != nil {
 		return fmt.Errorf("%w; %s", err, c.Warnings())
 	}
+
 	_, err = fmt.Fprintf(progress, "%.1f bytes per decision, %s RSS; first response %v after the leader was killed\n", s.perDecision, report.Mebibytes(s.rss), s.failover)
 	return err
 }
@@ -78,10 +80,12 @@ func (s *Suite) measureMemory(ctx context.Context, c *harness.Cluster) error {
 		}); err != nil {
 			return err
 		}
+
 		rss, err := v.RSS()
 		if err != nil {
 			return err
 		}
+
 		s.perDecision, s.rss = max(s.perDecision, bytes/max(decisions, 1)), max(s.rss, rss)
 	}
 	return nil
@@ -92,16 +96,20 @@ func (s *Suite) measureMemory(ctx context.Context, c *harness.Cluster) error {
 func (s *Suite) measureFailover(ctx context.Context, c *harness.Cluster, last uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	old, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
+
 	start := time.Now()
 	if err := c.Kill(old); err != nil {
 		return err
 	}
+
 	in := &samplingv1.DecideRequest{Proposals: newProposals(1)}
 	renew(in.Proposals, last)
+
 	for turn := 0; ; turn++ {
 		if _, err = c.Voters[turn%len(c.Voters)].Client.Decide(ctx, in); err == nil {
 			break
@@ -110,12 +118,15 @@ func (s *Suite) measureFailover(ctx context.Context, c *harness.Cluster, last ui
 			return fmt.Errorf("no decision after the leader was killed: %w", err)
 		}
 	}
+
 	s.failover = time.Since(start)
 	req := &samplingv1.BatchGetDecisionsRequest{}
+
 	for i := range uint64(verifiedDecisions) {
 		trace := traceOf(last - i*last/verifiedDecisions)
 		req.TraceIds = append(req.TraceIds, hex.EncodeToString(trace[:]))
 	}
+
 	found, err := c.Voters[0].Client.BatchGetDecisions(ctx, req)
 	if err != nil {
 		return fmt.Errorf("look up decisions: %w", err)
@@ -144,6 +155,7 @@ At a fixed rate, latency is measured from the scheduled send time.
 | Load | Traces per call | Callers | decisions/s | p50 / p99 / max, ms | CPU µs/decision | Calls rejected |
 |---|---:|---:|---:|---:|---:|---:|
 `, env, clusterSize)
+
 	for _, p := range s.loads {
 		latencies := report.Summarize(p.latencies)
 		fmt.Fprintf(&b, "| %s | %d | %d | %s | %s / %s / %s | %.2f | %d |\n", p.title, p.batch, p.callers, report.Thousands(p.perSecond()),

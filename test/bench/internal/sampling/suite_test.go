@@ -13,6 +13,7 @@ func TestEachTraceIsProposedOnce(t *testing.T) {
 	p, seen := newProposals(100), map[string]bool{}
 	for after := uint64(0); after < 1000; after += 100 {
 		renew(p, after)
+
 		for i := range p.GetOutcomeIndexes() {
 			seen[string(p.GetTraceIds()[i*idBytes:(i+1)*idBytes])] = true
 		}

@@ -27,28 +27,34 @@ func MeasureCluster(ctx context.Context, env report.Environment, binary, dir str
 		return report.Section{}, fmt.Errorf("create data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(data)) }()
+
 	c, err := localcluster.New(localcluster.Options{Dir: data, Binary: binary, Replicas: 1, DefaultPorts: true})
 	if err != nil {
 		return report.Section{}, err
 	}
+
 	processes := slices.Concat(c.Services, c.Stores)
 	defer func() {
 		for _, p := range processes {
 			p.Kill()
 		}
 	}()
+
 	t, err := startCluster(ctx, c)
 	if err != nil {
 		return report.Section{}, err
 	}
+
 	low, err := measureCores(ctx, t, processes, lowRate, window)
 	if err != nil {
 		return report.Section{}, err
 	}
+
 	high, err := measureCores(ctx, t, processes, highRate, window)
 	if err != nil {
 		return report.Section{}, err
 	}
+
 	text := fmt.Sprintf(`%s
 Three sampling voters and one instance of each other service receive [spans as SDKs export
 them](#spans-as-sdks-export-them), and store a quarter in ClickHouse. Each rate is measured for %v,
@@ -63,6 +69,7 @@ OTLP metrics or user queries.
 		if err != nil {
 			return report.Section{}, err
 		}
+
 		text += fmt.Sprintf("| %s | %.3f | %.3f | %.1f | %s |\n", p.Name, low[i], high[i], 1e6*max(high[i]-low[i], 0)/(highRate-lowRate), report.Mebibytes(rss))
 	}
 	return report.Section{Title: "Separate services on ClickHouse", Text: text}, nil
@@ -76,16 +83,19 @@ func startCluster(ctx context.Context, c *localcluster.Cluster) (*triflow, error
 				return nil, err
 			}
 		}
+
 		for _, p := range stage {
 			if err := p.WaitReady(ctx, http.DefaultClient); err != nil {
 				return nil, err
 			}
 		}
 	}
+
 	set, _, err := importer.Collector(collectorTail)
 	if err != nil {
 		return nil, fmt.Errorf("import policies: %w", err)
 	}
+
 	t := &triflow{otlp: "127.0.0.1:4317", rest: c.Instances("gateway")[0].URL}
 	return t, t.setPolicies(ctx, set)
 }
@@ -98,9 +108,11 @@ func measureCores(ctx context.Context, t *triflow, processes []*localcluster.Pro
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range sources { // the IDs must differ from those of a lower rate
 		s.(*loadgen.Request).Round = uint64(rate) << 16
 	}
+
 	cores := make([]float64, len(processes))
 	addCPU := func(sign float64) error {
 		for i, p := range processes {
@@ -108,16 +120,19 @@ func measureCores(ctx context.Context, t *triflow, processes []*localcluster.Pro
 			if err != nil {
 				return err
 			}
+
 			cores[i] += sign * used.Seconds() / window.Seconds()
 		}
 		return nil
 	}
 	var warmUp errgroup.Group
 	warmUp.Go(func() error { return errors.Join(program.Sleep(ctx, window), addCPU(-1)) })
+
 	_, err = load.Run(ctx, t.otlp, sources)
 	if err = errors.Join(err, warmUp.Wait(), addCPU(1)); err != nil {
 		return nil, err
 	}
+
 	l, err := t.ledgers(ctx)
 	if err != nil {
 		return nil, err

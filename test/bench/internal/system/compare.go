@@ -128,6 +128,7 @@ func startWithPolicies(ctx context.Context, binary, dir string, set *samplingv1.
 	if err := t.setPolicies(ctx, set); err != nil {
 		return target{}, errors.Join(err, t.stop())
 	}
+
 	drain := func(ctx context.Context) error {
 		l, err := t.drain(ctx, 0)
 		if err != nil {
@@ -151,6 +152,7 @@ func (c *Comparison) Measure(ctx context.Context, binary, dir string, progress i
 				return fmt.Errorf("%s: %w", c.title, err)
 			}
 		}
+
 		c.rounds = append(c.rounds, round)
 		if _, err := fmt.Fprintf(progress, "%s: %.2f CPU µs/span (reference %.2f), %s spans/s (reference %s)\n", c.title, round[0].micros(), round[1].micros(),
 			report.Thousands(round[0].perSecond()), report.Thousands(round[1].perSecond())); err != nil {
@@ -166,6 +168,7 @@ func (c *Comparison) measure(ctx context.Context, start func() (target, error)) 
 	if err != nil {
 		return roundResult{}, err
 	}
+
 	e, err := c.run(ctx, r)
 	return e, errors.Join(err, r.stop())
 }
@@ -188,21 +191,26 @@ func (c *Comparison) send(ctx context.Context, r target, sources []loadgen.Sourc
 	if err != nil {
 		return e, err
 	}
+
 	sent, err := c.load.Run(ctx, r.otlp, sources)
 	if err != nil {
 		return e, err
 	}
+
 	minWait := 10 * time.Second // longer than the wait for late spans, during which a process looks idle
 	if r.drain != nil {
 		if err := r.drain(ctx); err != nil {
 			return e, err
 		}
+
 		minWait = 0
 	}
+
 	after, err := awaitIdle(ctx, minWait, r.CPU)
 	if err != nil {
 		return e, err
 	}
+
 	e = roundResult{spans: sent.Spans, window: sent.Window, cpu: after - before, latencies: report.Summarize(sent.Latencies)}
 	e.peakRSS, err = r.PeakRSS()
 	return e, err
@@ -213,6 +221,7 @@ func (c *Comparison) send(ctx context.Context, r target, sources []loadgen.Sourc
 func awaitIdle(ctx context.Context, minWait time.Duration, cpu func() (time.Duration, error)) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, idleTimeout)
 	defer cancel()
+
 	earliest := time.Now().Add(minWait)
 	for {
 		before, err := cpu()
@@ -222,6 +231,7 @@ func awaitIdle(ctx context.Context, minWait time.Duration, cpu func() (time.Dura
 		if err := program.Sleep(ctx, idleWindow); err != nil {
 			return 0, fmt.Errorf("wait until the process is idle: %w", err)
 		}
+
 		after, err := cpu()
 		if err != nil {
 			return 0, err
@@ -238,6 +248,7 @@ func startCollector(ctx context.Context, binary, dir string, config []byte) (_ t
 	if err != nil {
 		return target{}, fmt.Errorf("create data directory: %w", err)
 	}
+
 	stop := []func() error{func() error { return os.RemoveAll(data) }}
 	cleanup := func() (err error) {
 		for _, f := range slices.Backward(stop) {
@@ -250,25 +261,31 @@ func startCollector(ctx context.Context, binary, dir string, config []byte) (_ t
 			err = errors.Join(err, cleanup())
 		}
 	}()
+
 	file := data + "/config.yaml"
 	if err := os.WriteFile(file, config, 0o600); err != nil {
 		return target{}, fmt.Errorf("write configuration: %w", err)
 	}
+
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return target{}, fmt.Errorf("listen for the Collector: %w", err)
 	}
+
 	server := harness.NewDiscardServer()
 	stop = append(stop, func() error { server.Stop(); return nil })
 	go func() { _ = server.Serve(listener) }() // returns after Stop
+
 	address, err := harness.FreeAddress()
 	if err != nil {
 		return target{}, err
 	}
+
 	p, err := program.Start(binary, []string{"DATA=" + data, "OTLP_LISTEN=" + address, "OTLP_SINK=" + listener.Addr().String()}, "--config", file)
 	if err != nil {
 		return target{}, err
 	}
+
 	stop = append(stop, p.Stop)
 	return target{Program: p, otlp: address, stop: cleanup}, awaitListener(ctx, address, p)
 }
@@ -276,11 +293,13 @@ func startCollector(ctx context.Context, binary, dir string, config []byte) (_ t
 func awaitListener(ctx context.Context, address string, p *program.Program) error {
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	for {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		if err == nil {
 			return conn.Close()
 		}
+
 		select {
 		case <-p.Exited():
 			return fmt.Errorf("the Collector exited; output:\n%s", p.Output())
@@ -323,6 +342,7 @@ divided by the %[7]s's.
 | | CPU µs/span | %[7]s | ratio | spans/s | %[7]s | peak RSS | %[7]s | export p99, ms | %[7]s |
 |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|
 `, env, comparisonRounds, l.Connections, l.Shape.Spans, l.Duration, rate, reference)
+
 	for _, c := range all {
 		b.WriteString(c.row())
 	}

@@ -60,16 +60,19 @@ func (s FleetSuite) Measure(ctx context.Context, env report.Environment, binary,
 		if subject.binary == "" {
 			continue
 		}
+
 		r, err := s.measure(ctx, subject.binary, dir)
 		if err != nil {
 			return report.Section{}, fmt.Errorf("%s: %w", subject.name, err)
 		}
+
 		exported = r.exported
 		if _, err := fmt.Fprintf(io.MultiWriter(&rows, progress), "| %s | %.3f | %s | %s | %s | %d |\n", subject.name, r.cores,
 			report.Mebibytes(r.rss), report.Mebibytes(r.peakRSS), strings.Join(r.delays, ", "), r.otherIncidents); err != nil {
 			return report.Section{}, err
 		}
 	}
+
 	rate := func(n int) string { return report.Thousands(float64(n) / s.Phases.Steady.Seconds()) }
 	return report.Section{Title: fmt.Sprintf("Watching %d services", s.Services), Text: fmt.Sprintf(`%s
 %d services with %d pods each send %s spans/s, %s log records/s and %s metric series to a process
@@ -90,11 +93,13 @@ func (s FleetSuite) measure(ctx context.Context, binary, dir string) (result fle
 		return result, err
 	}
 	defer func() { err = errors.Join(err, t.stop()) }()
+
 	conn, err := grpc.NewClient(t.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return result, err
 	}
 	defer conn.Close()
+
 	start := time.Now().Truncate(time.Second).Add(-s.Phases.History)
 	r := &fleetRun{triflow: t, conn: conn, system: fleet.New(s.Services, start), now: start, incidents: map[string]bool{}}
 	for time.Since(r.now) > 2*time.Second {
@@ -115,19 +120,23 @@ func (s FleetSuite) measure(ctx context.Context, binary, dir string) (result fle
 	if s.Phases.Fault > 0 {
 		faults = r.system.Faults()
 	}
+
 	found := 0
 	for _, fault := range faults {
 		delay, err := r.inject(ctx, fault, s.Phases.Fault)
 		if err != nil {
 			return result, err
 		}
+
 		text := "missed"
 		if delay > 0 {
 			text = fmt.Sprintf("%.0f s", delay.Seconds())
 			found++
 		}
+
 		result.delays = append(result.delays, text)
 	}
+
 	result.otherIncidents = len(r.incidents) - found
 	result.peakRSS, err = t.PeakRSS()
 	return result, err
@@ -148,10 +157,12 @@ func (r *fleetRun) measureCost(ctx context.Context, d time.Duration) (fleetResul
 	if err != nil {
 		return fleetResult{}, err
 	}
+
 	r.system.Exported = fleet.Counts{}
 	if err := r.send(ctx, d); err != nil {
 		return fleetResult{}, err
 	}
+
 	after, cpuErr := r.CPU()
 	rss, rssErr := r.RSS()
 	return fleetResult{exported: r.system.Exported, cores: float64(after-before) / float64(d), rss: rss}, errors.Join(cpuErr, rssErr)
@@ -161,9 +172,11 @@ func (r *fleetRun) measureCost(ctx context.Context, d time.Duration) (fleetResul
 // faulty service as its first cause, or 0 if none does.
 func (r *fleetRun) inject(ctx context.Context, fault fleet.Fault, d time.Duration) (delay time.Duration, err error) {
 	const pollInterval = 2 * time.Second
+
 	for id := range r.incidents {
 		r.incidents[id] = true
 	}
+
 	r.system.Fault = fault
 	for start := r.now; r.now.Sub(start) < 2*d; {
 		if r.now.Sub(start) >= d {
@@ -172,6 +185,7 @@ func (r *fleetRun) inject(ctx context.Context, fault fleet.Fault, d time.Duratio
 		if err := r.send(ctx, pollInterval); err != nil {
 			return 0, err
 		}
+
 		causes, err := r.newCauses(ctx)
 		if err != nil {
 			return 0, err
@@ -189,10 +203,12 @@ func (r *fleetRun) newCauses(ctx context.Context) (services []string, err error)
 	if err := r.call(ctx, http.MethodGet, "/api/v1/incidents?page_size=200", nil, &list); err != nil {
 		return nil, err
 	}
+
 	for _, incident := range list.GetIncidents() {
 		if r.incidents[incident.GetId()] {
 			continue
 		}
+
 		r.incidents[incident.GetId()] = false
 		if causes := incident.GetCauses(); len(causes) > 0 {
 			services = append(services, causes[0].GetService())
@@ -207,6 +223,7 @@ func (r *fleetRun) send(ctx context.Context, d time.Duration) error {
 		if err := program.Sleep(ctx, time.Until(r.now.Add(time.Second))); err != nil {
 			return err
 		}
+
 		b := r.system.Second(r.now)
 		err := errors.Join(
 			exportChunks(ctx, b.Spans, 200, func(ctx context.Context, chunk []*tracepb.ResourceSpans) error {
@@ -233,6 +250,7 @@ func (r *fleetRun) send(ctx context.Context, d time.Duration) error {
 func exportChunks[T any](ctx context.Context, resources []T, n int, export func(context.Context, []T) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+
 	for chunk := range slices.Chunk(resources, n) {
 		for err := export(ctx, chunk); err != nil; err = export(ctx, chunk) {
 			if program.Sleep(ctx, 500*time.Millisecond) != nil {

@@ -45,18 +45,21 @@ func (s *Storage) MeasureInsert(ctx context.Context, env report.Environment, rou
 	if s.Collector != "" {
 		all = append(all, s.collectorInserter(5000), s.collectorInserter(50_000))
 	}
+
 	for range rounds {
 		for _, in := range all {
 			r, err := s.insertRound(ctx, in)
 			if err != nil {
 				return report.Section{}, fmt.Errorf("%s: %w", in.title, err)
 			}
+
 			in.results = append(in.results, r)
 			if _, err := fmt.Fprint(s.Progress, r.row(in.title)); err != nil {
 				return report.Section{}, err
 			}
 		}
 	}
+
 	text := fmt.Sprintf(`%s
 Each of %d alternating rounds sends %s spans over OTLP/HTTP as fast as possible, to a new process and
 an empty ClickHouse. The table shows the round with the median rate. The time runs from the first
@@ -91,16 +94,19 @@ func (s *Storage) insertRound(ctx context.Context, in *inserter) (r insertResult
 		return r, fmt.Errorf("create data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(data)) }()
+
 	server, err := s.startClickHouse(ctx, data)
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, server.Kill()) }()
+
 	sender, err := in.start(ctx, server.url)
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, sender.stop()) }()
+
 	senderBefore, err1 := sender.CPU()
 	serverBefore, err2 := server.CPU()
 	start := time.Now()
@@ -115,6 +121,7 @@ func (s *Storage) insertRound(ctx context.Context, in *inserter) (r insertResult
 	if err := server.awaitSpans(ctx, s.spans()); err != nil {
 		return r, err
 	}
+
 	elapsed, spans := time.Since(start), float64(s.spans())
 	senderAfter, err1 := sender.CPU()
 	serverAfter, err2 := awaitIdle(ctx, 0, server.CPU)
@@ -129,6 +136,7 @@ func (s *Storage) insertRound(ctx context.Context, in *inserter) (r insertResult
 func (c *clickHouse) awaitSpans(ctx context.Context, want uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
+
 	for {
 		rows, err := c.number(ctx, "SELECT count() FROM otel_traces")
 		if err != nil || rows == want {

@@ -39,6 +39,7 @@ func measure(ctx context.Context, title, binary, dir string, ratio float64, l lo
 			return nil, err
 		}
 	}
+
 	f := &result{title: title, connections: l.Connections}
 	if err := f.load(ctx, t, l); err != nil {
 		return nil, fmt.Errorf("%w; triflow logged %v", err, harness.Warnings(t.Output()))
@@ -49,6 +50,7 @@ func measure(ctx context.Context, title, binary, dir string, ratio float64, l lo
 	if f.stored, err = t.size("assembly"); err != nil {
 		return nil, err
 	}
+
 	f.warnings = harness.Warnings(t.Output())
 	f.ledgerErr = f.ledgers.check(f.sent.Spans)
 	return f, nil
@@ -60,6 +62,7 @@ func (f *result) load(ctx context.Context, t *triflow, l loadgen.Load) error {
 	if err != nil {
 		return err
 	}
+
 	idle, err := t.CPU()
 	if err != nil {
 		return err
@@ -67,18 +70,22 @@ func (f *result) load(ctx context.Context, t *triflow, l loadgen.Load) error {
 	if f.sent, err = l.Run(ctx, t.otlp, sources); err != nil {
 		return err
 	}
+
 	end := time.Now()
 	if f.cpu, err = t.CPU(); err != nil {
 		return err
 	}
+
 	f.cpu -= idle
 	if f.ledgers, err = t.drain(ctx, f.sent.Spans); err != nil {
 		return err
 	}
+
 	f.drainTime = time.Since(end)
 	if f.totalCPU, err = t.CPU(); err != nil {
 		return err
 	}
+
 	f.totalCPU -= idle
 	return nil
 }
@@ -87,6 +94,7 @@ func (f *result) load(ctx context.Context, t *triflow, l loadgen.Load) error {
 func (t *triflow) drain(ctx context.Context, acknowledged uint64) (ledgers, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
+
 	for {
 		l, err := t.ledgers(ctx)
 		if err != nil {

@@ -53,6 +53,7 @@ func CompareMetrics(ctx context.Context, env report.Environment, binary, baselin
 		if rows != nil && !rows.MatchString(c.title) {
 			continue
 		}
+
 		row, err := c.compare(ctx, binary, baseline, dir)
 		if err != nil {
 			return report.Section{}, fmt.Errorf("%s: %w", c.title, err)
@@ -60,6 +61,7 @@ func CompareMetrics(ctx context.Context, env report.Environment, binary, baselin
 		if _, err := io.WriteString(progress, row); err != nil {
 			return report.Section{}, err
 		}
+
 		text += row
 	}
 	return report.Section{Title: "Metrics compared with a baseline", Text: text}, nil
@@ -73,6 +75,7 @@ func (c metricCase) compare(ctx context.Context, binary, baseline, dir string) (
 	if own.outcomes.GetStored() != metricPoints || len(own.outcomes.GetUnanalyzed()) > 0 {
 		return "", fmt.Errorf("ledger: got {%v}, want %d points stored and analyzed", own.outcomes, metricPoints)
 	}
+
 	old, err := c.measure(ctx, baseline, dir, "--anomaly-max-series=200000", "--anomaly-series-active=200000")
 	if err != nil {
 		return "", fmt.Errorf("baseline: %w", err)
@@ -84,15 +87,18 @@ func (c metricCase) compare(ctx context.Context, binary, baseline, dir string) (
 func (c metricCase) measure(ctx context.Context, binary, dir string, flags ...string) (cost metricCost, err error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
+
 	t, err := startTriflow(ctx, binary, dir, flags...)
 	if err != nil {
 		return cost, err
 	}
 	defer func() { err = errors.Join(err, t.stop()) }()
+
 	before, err := t.CPU()
 	if err != nil {
 		return cost, err
 	}
+
 	for req := range c.load.Requests(time.Now()) {
 		if err := c.export(ctx, t.otlpHTTP, req); err != nil {
 			return cost, err
@@ -101,10 +107,12 @@ func (c metricCase) measure(ctx context.Context, binary, dir string, flags ...st
 	if cost.outcomes, err = t.drainMetrics(ctx); err != nil {
 		return cost, err
 	}
+
 	after, err := awaitIdle(ctx, 0, t.CPU)
 	if err != nil {
 		return cost, err
 	}
+
 	cost.micros = float64((after - before).Microseconds()) / metricPoints
 	cost.peakRSS, err = t.PeakRSS()
 	return cost, err
@@ -115,6 +123,7 @@ func (c metricCase) export(ctx context.Context, baseURL string, m proto.Message)
 	if err != nil {
 		return err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, baseURL+"/v1/metrics", bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -138,6 +147,7 @@ func (t *triflow) drainMetrics(ctx context.Context) (*ingestionv1.Outcomes, erro
 		if err := t.call(ctx, http.MethodGet, "/api/v1/ingestion/ledger", nil, &ledger); err != nil {
 			return nil, err
 		}
+
 		for _, s := range ledger.GetSignals() {
 			if s.GetSignal() == handoffv1.Signal_SIGNAL_METRICS && s.GetDone() == metricPoints {
 				return s.GetOutcomes(), nil

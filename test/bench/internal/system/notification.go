@@ -36,10 +36,12 @@ func MeasureNotification(ctx context.Context, env report.Environment, binary, di
 		if err != nil {
 			return report.Section{}, fmt.Errorf("notification: %w", err)
 		}
+
 		for eventType, latency := range round {
 			latencies[eventType] = append(latencies[eventType], latency)
 		}
 	}
+
 	text := fmt.Sprintf(`%v
 In each of %d rounds, a new process receives 5 minutes of spans of one service, which fails in the
 last minute. Times run from the first update time of the incident to the arrival of a signed webhook.
@@ -65,6 +67,7 @@ type arrival struct {
 func notificationRound(ctx context.Context, binary, dir string) (_ map[string]time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+
 	arrivals := make(chan arrival, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if a := (arrival{time: time.Now()}); json.NewDecoder(r.Body).Decode(&a) == nil {
@@ -72,15 +75,18 @@ func notificationRound(ctx context.Context, binary, dir string) (_ map[string]ti
 		}
 	}))
 	defer hook.Close()
+
 	t, err := startTriflow(ctx, binary, dir, "--remediation-notify-webhook", hook.URL, "--remediation-notify-webhook-secret=key")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, t.stop()) }()
+
 	diagnosed, err := t.causeIncident(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	latencies := map[string]time.Duration{}
 	for latencies[approvalRequired] == 0 {
 		select {
@@ -98,6 +104,7 @@ func (t *triflow) causeIncident(ctx context.Context) (time.Time, error) {
 	if err := t.setSamplingRatio(ctx, 0.1); err != nil { // so that a sampling boost applies
 		return time.Time{}, err
 	}
+
 	conn, err := grpc.NewClient(t.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return time.Time{}, err
@@ -106,6 +113,7 @@ func (t *triflow) causeIncident(ctx context.Context) (time.Time, error) {
 	if _, err := collectorpb.NewTraceServiceClient(conn).Export(ctx, failingService(time.Now())); err != nil {
 		return time.Time{}, fmt.Errorf("export spans: %w", err)
 	}
+
 	for range ctxtime.Ticks(ctx, 50*time.Millisecond) {
 		var list diagnosisv1.ListIncidentsResponse
 		if err := t.call(ctx, http.MethodGet, "/api/v1/incidents", nil, &list); err != nil {
@@ -130,8 +138,10 @@ func failingService(now time.Time) *collectorpb.ExportTraceServiceRequest {
 		if age <= time.Minute {
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
+
 		spans = append(spans, span)
 	}
+
 	name := &commonpb.KeyValue{Key: "service.name", Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: "cart"}}}
 	return &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
 		Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{name}}, ScopeSpans: []*tracepb.ScopeSpans{{Spans: spans}},

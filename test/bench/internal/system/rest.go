@@ -32,8 +32,10 @@ func (t *triflow) call(ctx context.Context, method, path string, in, out proto.M
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", method, path, err)
 		}
+
 		body = bytes.NewReader(b)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, t.rest+path, body)
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, path, err)
@@ -44,6 +46,7 @@ func (t *triflow) call(ctx context.Context, method, path string, in, out proto.M
 		return err
 	}
 	defer resp.Body.Close()
+
 	b, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, path, err)
@@ -71,6 +74,7 @@ func (t *triflow) setSamplingRatio(ctx context.Context, ratio float64) error {
 func (t *triflow) setPolicies(ctx context.Context, set *samplingv1.PolicySet) error {
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	for {
 		err := t.updatePolicies(ctx, set)
 		if !errors.Is(err, errUnavailable) || program.Sleep(ctx, 200*time.Millisecond) != nil {
@@ -103,6 +107,7 @@ func (t *triflow) ledgers(ctx context.Context) (ledgers, error) {
 	if len(in.GetSignals()) == 0 {
 		return ledgers{}, fmt.Errorf("ingestion ledger is empty")
 	}
+
 	l := ledgers{ingestion: in.GetSignals()[0], assembly: &assemblyv1.GetLedgerResponse{}}
 	return l, t.call(ctx, http.MethodGet, "/api/v1/ledger", nil, l.assembly)
 }
@@ -118,6 +123,7 @@ func (l ledgers) check(acknowledged uint64) error {
 	for _, d := range l.assembly.GetDropped() {
 		dropped += d.GetSpans()
 	}
+
 	sum := l.assembly.GetKept() + dropped + l.assembly.GetDuplicates() + l.assembly.GetPending()
 	switch {
 	case l.ingestion.GetAccepted() != acknowledged:

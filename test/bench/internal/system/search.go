@@ -73,10 +73,12 @@ end. Percentages are the share of traces that match. Times are in milliseconds, 
 		if len(selected) == 0 {
 			continue
 		}
+
 		table, err := s.searchEngine(ctx, engine, selected)
 		if err != nil {
 			return report.Section{}, fmt.Errorf("%s: %w", engine, err)
 		}
+
 		text += table
 	}
 	return report.Section{Title: "Trace search", Text: text}, nil
@@ -87,6 +89,7 @@ func (s *Storage) searchEngine(ctx context.Context, engine string, searches []se
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory: %w", err)
 	}
+
 	flags := []string{"--data", filepath.Join(dir, "triflow")}
 	size := func() (uint64, error) {
 		n, err := harness.DirSize(filepath.Join(dir, "triflow", "assembly", "traces"))
@@ -98,21 +101,26 @@ func (s *Storage) searchEngine(ctx context.Context, engine string, searches []se
 			return "", err
 		}
 		defer func() { err = errors.Join(err, server.Kill()) }()
+
 		flags, size = append(flags, "--clickhouse", server.url), func() (uint64, error) { return server.size(ctx) }
 	}
+
 	t, err := s.startKeepingAll(ctx, flags...)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, t.stop()) }()
+
 	end, err := s.fill(ctx, t, server, filepath.Join(dir, "end"))
 	if err != nil {
 		return "", err
 	}
+
 	bytes, err := size()
 	if err != nil {
 		return "", err
 	}
+
 	text = fmt.Sprintf("\nWith %s storage, which uses %d bytes per span:\n\n| Search | last hour, p50 | p95 | all, p50 | p95 | traces found |\n|---|--:|--:|--:|--:|--:|\n", engine, bytes/s.spans())
 	rng := rand.New(rand.NewPCG(1, 1))
 	cells, _, err := timeCalls(func() (int, error) {
@@ -122,6 +130,7 @@ func (s *Storage) searchEngine(ctx context.Context, engine string, searches []se
 	if err != nil {
 		return "", err
 	}
+
 	text += "| trace by ID | | |" + cells + " 1.0 |\n"
 	for _, q := range searches {
 		row, found := "| "+q.title+" |", 0.0
@@ -131,10 +140,12 @@ func (s *Storage) searchEngine(ctx context.Context, engine string, searches []se
 				return "", fmt.Errorf("%s: %w", q.title, err)
 			}
 		}
+
 		row += fmt.Sprintf(" %.1f |\n", found)
 		if _, err := fmt.Fprint(s.Progress, engine, " ", row); err != nil {
 			return "", err
 		}
+
 		text += row
 	}
 	return text, nil
@@ -146,19 +157,23 @@ func (s *Storage) fill(ctx context.Context, t *triflow, server *clickHouse, file
 	if text, err := os.ReadFile(file); err == nil {
 		return time.Parse(time.RFC3339, string(text))
 	}
+
 	end := time.Now().Truncate(time.Second)
 	if err := s.send(ctx, t.otlpHTTP, end.Add(-searchRange), searchRange/time.Duration(s.batches())); err != nil {
 		return end, err
 	}
+
 	l, err := t.drain(ctx, s.spans())
 	if err = errors.Join(err, l.check(s.spans())); err != nil {
 		return end, err
 	}
+
 	used, err := t.CPU()
 	var serverUsed time.Duration
 	if server != nil && err == nil {
 		serverUsed, err = awaitIdle(ctx, 0, server.CPU)
 	}
+
 	_, printErr := fmt.Fprintf(s.Progress, "stored in %v, with %v of CPU per span in Triflow and %v in ClickHouse\n",
 		time.Since(end).Round(time.Second), used/time.Duration(s.spans()), serverUsed/time.Duration(s.spans()))
 	return end, errors.Join(err, printErr, os.WriteFile(file, []byte(end.Format(time.RFC3339)), 0o600))
@@ -168,6 +183,7 @@ func (s *Storage) fill(ctx context.Context, t *triflow, server *clickHouse, file
 func (t *triflow) search(ctx context.Context, parameters url.Values, from time.Time) (found int, err error) {
 	parameters.Set("start_time", from.Format(time.RFC3339))
 	parameters.Set("page_size", fmt.Sprint(searchLimit))
+
 	for {
 		var page assemblyv1.SearchTracesResponse
 		if err := t.call(ctx, http.MethodGet, "/api/v1/traces?"+parameters.Encode(), nil, &page); err != nil {
@@ -190,6 +206,7 @@ func timeCalls(call func() (int, error)) (cells string, mean float64, err error)
 		if err != nil {
 			return "", 0, err
 		}
+
 		latencies, total = append(latencies, time.Since(start)), total+n
 	}
 	slices.Sort(latencies)

@@ -81,6 +81,7 @@ func (s *Storage) send(ctx context.Context, baseURL string, from time.Time, step
 func post(ctx context.Context, client *http.Client, url, contentType string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
+
 	for {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 		if err != nil {
@@ -91,6 +92,7 @@ func post(ctx context.Context, client *http.Client, url, contentType string, bod
 		if err != nil {
 			return nil, err
 		}
+
 		answer, err := io.ReadAll(resp.Body)
 		if err = errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode == http.StatusOK {
 			return answer, err
@@ -115,10 +117,12 @@ func (s *Storage) startClickHouse(ctx context.Context, data string) (*clickHouse
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := program.Start(s.Chserver, nil, "-data", data, "-listen", address)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &clickHouse{p, "http://" + address}
 	if err = awaitListener(ctx, address, p); err == nil {
 		_, err = c.number(ctx, "SELECT 1") // starts the engine

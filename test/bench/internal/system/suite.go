@@ -67,12 +67,15 @@ func rows() []row {
 func (s *Suite) Section() report.Section {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n%s\n\n| |", s.Env, s.description())
+
 	for _, f := range s.runs {
 		fmt.Fprintf(&b, " %s |", f.title)
 	}
 	b.WriteString("\n|---|" + strings.Repeat("---:|", len(s.runs)) + "\n")
+
 	for _, row := range rows() {
 		fmt.Fprintf(&b, "| %s |", row.name)
+
 		for _, f := range s.runs {
 			fmt.Fprintf(&b, " %s |", row.format(f))
 		}
@@ -106,6 +109,7 @@ func (s *Suite) Measure(ctx context.Context, binary, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	s.requestBytes = len(sample.Body)
 	for _, run := range []struct {
 		title string
@@ -115,6 +119,7 @@ func (s *Suite) Measure(ctx context.Context, binary, dir string) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", run.title, err)
 		}
+
 		s.runs = append(s.runs, f)
 	}
 	return nil

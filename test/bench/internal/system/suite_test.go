@@ -37,6 +37,7 @@ func TestLedgerMismatchIsReported(t *testing.T) {
 
 func TestLedgersDrained(t *testing.T) {
 	require.True(t, balanced(8).drained())
+
 	for _, change := range []func(l ledgers){
 		func(l ledgers) { l.ingestion.Backlog = 1 }, func(l ledgers) { l.ingestion.Done-- }, func(l ledgers) { l.assembly.Pending = 1 },
 	} {

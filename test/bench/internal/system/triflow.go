@@ -33,21 +33,26 @@ func startTriflow(ctx context.Context, binary, dir string, flags ...string) (*tr
 	if err != nil {
 		return nil, err
 	}
+
 	data, err := os.MkdirTemp(dir, "triflow-bench-")
 	if err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
+
 	t := &triflow{data: data}
 	t.Program, err = program.Start(binary, nil, slices.Concat([]string{"all", "--data", data}, args, flags)...)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
+
 	match, err := t.Match(ctx, regexp.MustCompile(bannerPattern))
 	if err != nil {
 		return nil, errors.Join(err, t.stop())
 	}
+
 	t.rest, t.otlp, t.otlpHTTP = match[0], match[1], match[2]
 	return t, nil
 }

@@ -39,14 +39,17 @@ func loadAnnotated(dir string) (*Data, error) {
 	if a.Faults > 1 && a.Faults != len(a.Entities) {
 		return nil, fmt.Errorf("%s: entities must have one name for each of %d faults, got %d", dir, a.Faults, len(a.Entities))
 	}
+
 	requests, err := readRequests(filepath.Join(dir, "telemetry.jsonl.zst"))
 	if err != nil {
 		return nil, err
 	}
+
 	first, last, err := extent(requests)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
+
 	truth := grade.Truth{Start: first.Add(-eventtime.Step), End: last.Add(eventtime.Step)}
 	switch {
 	case a.Faults > 1:
@@ -65,6 +68,7 @@ func (a annotation) fault(name string, entities ...string) grade.Fault {
 	if len(kinds) == 0 {
 		kinds = []string{""}
 	}
+
 	f := grade.Fault{
 		Name: name, Service: entities[0], Kind: kinds[0],
 		Start: time.UnixMilli(int64(a.StartUnix * 1000)), End: time.UnixMilli(int64(a.EndUnix * 1000)),
@@ -74,6 +78,7 @@ func (a annotation) fault(name string, entities ...string) grade.Fault {
 			f.Also = append(f.Also, entity+"/"+kind)
 		}
 	}
+
 	for _, pair := range a.Also {
 		f.Also = append(f.Also, pair[0]+"/"+pair[1])
 	}
@@ -89,6 +94,7 @@ func extent(requests []Request) (first, last time.Time, err error) {
 		if err := json.Unmarshal(r.Body, &body); err != nil {
 			return first, last, err
 		}
+
 		times = appendTimes(times, body)
 	}
 	if len(times) == 0 {
@@ -110,6 +116,7 @@ func appendTimes(times []int64, value any) []int64 {
 				return append(times, t)
 			}
 		}
+
 		for _, field := range value {
 			times = appendTimes(times, field)
 		}

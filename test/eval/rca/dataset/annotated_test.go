@@ -29,8 +29,10 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "truth.json"), []byte(truth), 0o600))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "telemetry.jsonl.zst"), encoder.EncodeAll([]byte(telemetry), nil), 0o600))
 	}
+
 	sets := Find(root)
 	require.Len(t, sets, 1)
+
 	faults := map[string][]grade.Fault{}
 	for _, c := range sets[0].Cases {
 		data, err := c.Load()

@@ -72,6 +72,7 @@ func (b *builder) group(signal otlp.Signal, r resource, at time.Time) *group {
 	if at.After(b.end) {
 		b.end = at
 	}
+
 	key := groupKey{at.UnixNano() / int64(b.period), signal, r}
 	if b.groups[key] == nil {
 		b.groups[key] = new(group)
@@ -94,12 +95,14 @@ func (b *builder) gauge(r resource, m metric, at time.Time, value float64) {
 	if math.IsNaN(value) {
 		return
 	}
+
 	g := b.group(otlp.SignalMetrics, r, at)
 	i := slices.IndexFunc(g.metrics, func(other *metricspb.Metric) bool { return other.GetName() == m.name })
 	if i < 0 {
 		i = len(g.metrics)
 		g.metrics = append(g.metrics, &metricspb.Metric{Name: m.name, Unit: m.unit, Data: &metricspb.Metric_Gauge{Gauge: new(metricspb.Gauge)}})
 	}
+
 	gauge := g.metrics[i].GetGauge()
 	gauge.DataPoints = append(gauge.DataPoints, m.point(at, value))
 }
@@ -134,10 +137,12 @@ func (b *builder) finish(truth grade.Truth) (*Data, error) {
 		if i == 0 || key.batch != keys[i-1].batch || key.signal != keys[i-1].signal {
 			d.Requests = append(d.Requests, Request{Signal: key.signal, ContentType: "application/x-protobuf"})
 		}
+
 		encoded, err := proto.Marshal(b.groups[key].message(key))
 		if err != nil {
 			return nil, err
 		}
+
 		last := &d.Requests[len(d.Requests)-1]
 		last.Body = append(last.Body, encoded...) // concatenation merges protobuf messages
 	}
@@ -178,6 +183,7 @@ func decodeID(text string, sizeBytes int) []byte {
 	if id, err := hex.DecodeString(text); text == "" || err == nil && len(id) == sizeBytes {
 		return id
 	}
+
 	hash := sha256.Sum256([]byte(text))
 	return hash[:sizeBytes]
 }
@@ -189,11 +195,13 @@ func inferKinds(spans []*tracepb.Span, resources []resource) {
 		byID[string(s.GetTraceId())+string(s.GetSpanId())] = i
 		s.Kind = tracepb.Span_SPAN_KIND_INTERNAL
 	}
+
 	for i, s := range spans {
 		parent, found := byID[string(s.GetTraceId())+string(s.GetParentSpanId())]
 		if found && resources[parent].service == resources[i].service {
 			continue
 		}
+
 		s.Kind = tracepb.Span_SPAN_KIND_SERVER
 		if found && spans[parent].GetKind() == tracepb.Span_SPAN_KIND_INTERNAL {
 			spans[parent].Kind = tracepb.Span_SPAN_KIND_CLIENT

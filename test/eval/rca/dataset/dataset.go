@@ -63,13 +63,16 @@ func Find(dir string) []Set {
 		cases := append(casesWith(d, "*/otlp.jsonl.zst", LoadRecording), annotatedCases(d)...)
 		sets = append(sets, Set{Name: filepath.Base(d), Cases: cases})
 	}
+
 	for _, d := range glob(dir, "re1-*") {
 		sets = append(sets, re1Set(d))
 	}
+
 	sets = append(sets, petShopSets(filepath.Join(dir, "petshop"))...)
 	for _, d := range glob(dir, "nezha-*") {
 		sets = append(sets, nezhaSets(d)...)
 	}
+
 	sets = append(sets,
 		Set{Name: "pymicro", Cases: casesWith(dir, "pymicro/case.json", loadPyMicro)},
 		Set{Name: "rootcausebench", Cases: casesWith(filepath.Join(dir, "rootcausebench"), "*/alert.json", loadRootCauseBench)})

@@ -53,6 +53,7 @@ func ReadTable(dir, name string) (Table, error) {
 			return Table{}, fmt.Errorf("%s: %w", file.Name(), err)
 		}
 	}
+
 	rows, err := csv.NewReader(in).ReadAll()
 	if err != nil {
 		return Table{}, fmt.Errorf("%s: %w", file.Name(), err)

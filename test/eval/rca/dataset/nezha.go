@@ -46,10 +46,12 @@ func (n nezha) load(dir string) (*Data, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := newBuilder(nezhaBatchPeriod)
 	if err := n.addAll(b, dir); err != nil {
 		return nil, err
 	}
+
 	truth.Start, truth.End = b.start, b.end
 	if n.history {
 		if err := n.addHistory(b, filepath.Dir(dir)); err != nil {
@@ -66,6 +68,7 @@ func (n nezha) addHistory(b *builder, dir string) error {
 		if filepath.Base(normal) < "normal-"+b.start.UTC().Format(time.DateOnly) {
 			continue
 		}
+
 		err := n.addSpans(recorded, normal)
 		n.shift = b.start.Sub(recorded.end)
 		return errors.Join(err, n.addSpans(b, normal), n.addLogs(b, normal))
@@ -92,6 +95,7 @@ func nezhaTruth(dir string) (grade.Truth, error) {
 	if err := readJSON(filepath.Join(dir, "case.json"), &label); err != nil {
 		return grade.Truth{}, err
 	}
+
 	fault := nezhaFault(label.Start)
 	fault.Name, fault.Service = label.Type, label.Cause.Service
 	switch label.Type {
@@ -102,6 +106,7 @@ func nezhaTruth(dir string) (grade.Truth, error) {
 	case "return", "exception":
 		fault.Kind, fault.Also = "changed_code_path", []string{fault.Service + "/errors"}
 	}
+
 	ungraded, err := nezhaUnlabeled(filepath.Dir(dir))
 	for _, start := range label.Others {
 		ungraded = append(ungraded, nezhaFault(time.Unix(start, 0)))
@@ -122,6 +127,7 @@ func nezhaUnlabeled(dir string) ([]grade.Fault, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		faults = append(faults, nezhaFault(firstSample.Add(-time.Minute)))
 	}
 	return faults, err
@@ -160,6 +166,7 @@ func (n nezha) metrics(header []string) []metric {
 		known["PodServer"+column] = known[column]
 		known["PodClient"+column] = metric{name: "http.client.request.duration", unit: "s"}.with("quantile", quantile)
 	}
+
 	metrics := make([]metric, len(header))
 	for i, column := range header {
 		if metrics[i] = known[column]; n.raw || metrics[i].name == "" {
@@ -220,6 +227,7 @@ func (n nezha) addSpans(b *builder, dir string) error {
 		if err := errors.Join(startErr, endErr); err != nil {
 			return err
 		}
+
 		resources[i] = resource{service: row[3], pod: row[4]}
 		spans[i] = &tracepb.Span{
 			TraceId: traceID(row[0]), SpanId: spanID(row[1]), ParentSpanId: spanID(row[2]),
@@ -242,6 +250,7 @@ func (n nezha) addLogs(b *builder, dir string) error {
 		if err != nil {
 			continue // a few records have a negative placeholder instead of a time
 		}
+
 		record := &logspb.LogRecord{TimeUnixNano: at + uint64(n.shift), TraceId: traceID(row[4]), SpanId: spanID(row[5]), Body: stringValue(row[6])}
 		if match := severity.FindStringSubmatch(row[6]); match != nil && !n.raw {
 			record.SeverityText = match[1]

@@ -36,19 +36,23 @@ func loadRE1(dir string) (*Data, error) {
 	if err := readJSON(filepath.Join(dir, "case.json"), &label); err != nil {
 		return nil, err
 	}
+
 	normal, err := ReadTable(dir, "normal.csv.gz")
 	if err != nil {
 		return nil, err
 	}
+
 	anomalous, err := ReadTable(dir, "anomalous.csv.gz")
 	if err != nil {
 		return nil, err
 	}
+
 	normal.Rows = normal.Rows[max(0, len(normal.Rows)-re1Samples):]
 	anomalous.Rows = anomalous.Rows[:min(len(anomalous.Rows), re1Samples)]
 	b := newBuilder(perSecondBatchPeriod)
 	addRE1Samples(b, normal, -len(normal.Rows))
 	addRE1Samples(b, anomalous, 0)
+
 	kind := map[string]string{"cpu": "cpu", "mem": "memory"}[label.Type]
 	return b.finish(grade.Truth{Faults: []grade.Fault{{Name: label.Type, Service: label.Cause.Service, Kind: kind, Start: tick(0), End: b.end}}})
 }
@@ -58,6 +62,7 @@ func loadRE1Normal(dir string) (*Data, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := newBuilder(perSecondBatchPeriod)
 	addRE1Samples(b, normal, 0)
 	return b.finish(grade.Truth{})
@@ -75,10 +80,12 @@ func addRE1Samples(b *builder, t Table, firstTick int) {
 		if !found { // a time column
 			continue
 		}
+
 		m, known := metrics[name]
 		if !known {
 			m.name = name
 		}
+
 		for i, row := range t.Rows {
 			b.gauge(resource{service: service}, m, tick(firstTick+i), Number(row[column]))
 		}
@@ -94,10 +101,12 @@ func loadPyMicro(dir string) (*Data, error) {
 	if err := readJSON(filepath.Join(dir, "case.json"), &label); err != nil {
 		return nil, err
 	}
+
 	t, err := ReadTable(dir, "metrics.csv.gz")
 	if err != nil {
 		return nil, err
 	}
+
 	b, latency := newBuilder(perSecondBatchPeriod), metric{name: serverDuration().name} // the units are unknown
 	for i, row := range t.Rows {
 		for column := 1; column < len(row); column++ {

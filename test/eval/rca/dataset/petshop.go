@@ -27,6 +27,7 @@ type petShop struct {
 func petShopSets(dir string) []Set {
 	cases := func(p petShop) []Case { return casesWith(dir, "*/*/*/target.json", p.load) }
 	main := Set{Name: "petshop", Cases: cases(petShop{})}
+
 	for window := range petShopNormalWindows {
 		for _, c := range casesWith(dir, "*/noissue/metrics.csv.gz", func(dir string) (*Data, error) { return petShop{}.loadNormal(dir, window) }) {
 			c.Name += fmt.Sprint("_", window)
@@ -64,15 +65,18 @@ func (p petShop) load(dir string) (*Data, error) {
 	if err := readJSON(filepath.Join(dir, "target.json"), &label); err != nil {
 		return nil, err
 	}
+
 	issue, err := readPetShopTable(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	scenario := filepath.Dir(filepath.Dir(dir))
 	normal, err := readPetShopTable(filepath.Join(scenario, "noissue"))
 	if err != nil {
 		return nil, err
 	}
+
 	normal.samples = normal.samples[max(0, len(normal.samples)-petShopHistory):]
 	b, start := newBuilder(time.Hour), unixSeconds(issue.samples[0][0])
 	p.addSamples(b, normal, start.Add(-time.Duration(len(normal.samples))*petShopInterval))
@@ -82,6 +86,7 @@ func (p petShop) load(dir string) (*Data, error) {
 			return nil, err
 		}
 	}
+
 	fault := grade.Fault{Name: label.Target.Metric, Service: label.Cause.Node, Start: time.Unix(label.Target.Timestamp, 0), End: b.end}
 	// A sample has the time of the start of its interval, so a fault can appear two intervals early.
 	return b.finish(grade.Truth{Faults: []grade.Fault{fault}, Interval: 2 * petShopInterval})
@@ -92,6 +97,7 @@ func (p petShop) loadNormal(dir string, window int) (*Data, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	length := len(t.samples) / petShopNormalWindows
 	t.samples = t.samples[window*length:][:length]
 	b := newBuilder(time.Hour)
@@ -129,6 +135,7 @@ func addPetShopGraph(b *builder, scenario string) error {
 			if Number(cell) == 0 {
 				continue
 			}
+
 			m := metric{name: "traces_service_graph_request_total"}.with("client", row[0], "server", t.Header[i+1])
 			for at := b.start; !at.After(b.end); at = at.Add(petShopInterval) {
 				b.counter(resource{service: "otelcol"}, m, created, at, at.Sub(created).Seconds())

@@ -31,6 +31,7 @@ func readRequests(path string) ([]Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	requests, err := batchLines(lines)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -53,8 +54,10 @@ func batchLines(text []byte) (requests []Request, err error) {
 			if signal < 0 || !bytes.HasSuffix(line, suffix) {
 				return nil, fmt.Errorf("not a compact export request: %.40q", line)
 			}
+
 			resources[signal] = append(resources[signal], line[len(prefixes[signal]):len(line)-len(suffix)])
 		}
+
 		for signal, list := range resources {
 			if len(list) > 0 {
 				body := slices.Concat([]byte(prefixes[signal]), bytes.Join(list, []byte(",")), suffix)
@@ -70,6 +73,7 @@ func decompress(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	decoder, err := zstd.NewReader(nil)
 	if err != nil {
 		return nil, err

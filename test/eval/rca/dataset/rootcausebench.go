@@ -41,6 +41,7 @@ func loadRootCauseBench(dir string) (*Data, error) {
 	if err := errors.Join(err, c.addMetrics(), c.addLogs(), c.addSpans()); err != nil {
 		return nil, err
 	}
+
 	fault := grade.Fault{Name: "external", Service: label.Service, Start: label.FiredAt.Add(-alertDelay), End: c.end}
 	if label.Commit != "none" {
 		fault.Name, fault.Kind = "commit", "bad_deploy"
@@ -102,6 +103,7 @@ func (c *rootCauseBench) addSpans() error {
 	if err := readJSON(filepath.Join(c.dir, "traces.json"), &rows); err != nil {
 		return err
 	}
+
 	spans, resources := make([]*tracepb.Span, len(rows)), make([]resource, len(rows))
 	for i, row := range rows {
 		start := uint64(row.Start.UnixNano())

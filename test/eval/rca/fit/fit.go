@@ -47,6 +47,7 @@ func Weights(examples []Example) (rank.Weights, error) {
 	for i, f := range features {
 		prior[i] = math.Log(weights[f])
 	}
+
 	choices := make([]choice, len(examples))
 	for i, e := range examples {
 		choices[i] = newChoice(e, features)
@@ -58,9 +59,11 @@ func Weights(examples []Example) (rank.Weights, error) {
 			w[i] = math.Exp(logs[i])
 		}
 		clear(gradient)
+
 		for _, c := range choices {
 			sum += c.loss(gradient, w)
 		}
+
 		for i := range logs {
 			z := (logs[i] - prior[i]) / priorSpread
 			sum += z * z / 2
@@ -75,9 +78,11 @@ func Weights(examples []Example) (rank.Weights, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, f := range features {
 		weights[f] = round(math.Exp(result.X[i]))
 	}
+
 	weights[rank.Scale] = 1
 	return weights, nil
 }
@@ -98,6 +103,7 @@ func newChoice(e Example, features []rank.Feature) choice {
 		for i, f := range features {
 			row[i] = candidate[f]
 		}
+
 		c.rows = append(c.rows, row)
 	}
 	return c
@@ -112,6 +118,7 @@ func (c choice) loss(gradient, w []float64) float64 {
 			right = append(right, all[i])
 		}
 	}
+
 	total, totalRight := floats.LogSumExp(all), floats.LogSumExp(right)
 	for i, row := range c.rows {
 		residual := math.Exp(all[i] - total)
@@ -141,6 +148,7 @@ func Scale(folds []Fold) float64 {
 			for i, f := range features {
 				w[i] = scale * fold.Weights[f]
 			}
+
 			for _, e := range fold.Examples {
 				sum += newChoice(e, features).loss(make([]float64, len(w)), w)
 			}

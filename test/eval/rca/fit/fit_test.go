@@ -38,6 +38,7 @@ func TestLeftOutWeightsDoNotDependOnTheirSystem(t *testing.T) {
 		if changed >= 0 {
 			examples[changed] = pairs(1, 1)[1:]
 		}
+
 		r, err := Validate(cases, examples)
 		require.NoError(t, err)
 		return r.LeftOut[1][rank.Resources]

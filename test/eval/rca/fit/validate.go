@@ -66,13 +66,16 @@ func Validate(cases []Case, examples [][]Example) (r Result, err error) {
 			r.LeftOut = append(r.LeftOut, r.LeftOut[first])
 			continue
 		}
+
 		w, err := Weights(collect(func(o *Case) bool { return o.Set != c.Set && o.application() != c.application() }))
 		if err != nil {
 			return r, err
 		}
+
 		r.LeftOut = append(r.LeftOut, w)
 		folds = append(folds, Fold{Weights: w, Examples: collect(inFold)})
 	}
+
 	r.Weights[rank.Scale] = Scale(folds)
 	for _, fold := range folds {
 		fold.Weights[rank.Scale] = r.Weights[rank.Scale]
@@ -86,6 +89,7 @@ func (c *Case) Examples() (examples []Example) {
 	w := priorWeights()
 	w[rank.Scale] = 1
 	incidents := analyze(c.Snapshot, w)
+
 	for _, o := range c.Truth.Match(convert(incidents)).Outcomes {
 		if o.Incident < 0 {
 			continue
@@ -96,6 +100,7 @@ func (c *Case) Examples() (examples []Example) {
 			cause := grade.Cause{Service: serviceName(candidate.Entity), Node: candidate.Node}
 			e.Right = append(e.Right, grade.Outcome{Fault: o.Fault, Causes: []grade.Cause{cause}}.Rank() == 1)
 		}
+
 		examples = append(examples, e)
 	}
 	return examples
@@ -119,6 +124,7 @@ func convert(incidents []rca.Incident) (converted []grade.Incident) {
 		if !i.Ongoing {
 			g.EndTime = i.Window.Fault.End.UTC()
 		}
+
 		converted = append(converted, g)
 	}
 	return converted

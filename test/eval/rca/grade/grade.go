@@ -114,10 +114,12 @@ func (t *Truth) Match(incidents []Incident) Result {
 				outcome = candidate
 			}
 		}
+
 		r.Outcomes = append(r.Outcomes, outcome)
 		r.Confirmed += count(outcome.Confirmed)
 		r.WronglyConfirmed += count(outcome.Confirmed && !outcome.Exact())
 	}
+
 	for i, incident := range incidents {
 		startsDuring := func(f Fault) bool {
 			return !incident.StartTime.Before(f.Start.Add(-t.tolerance())) && incident.StartTime.Before(f.End.Add(t.tolerance()))
@@ -130,6 +132,7 @@ func (t *Truth) Match(incidents []Incident) Result {
 		default:
 			r.False = append(r.False, incident)
 		}
+
 		isRight := func(f Fault) bool { return startsDuring(f) && Outcome{Fault: f, Causes: incident.Causes}.Exact() }
 		r.Confirmed += count(incident.Confirmed())
 		r.WronglyConfirmed += count(incident.Confirmed() && !slices.ContainsFunc(t.Faults, isRight))
@@ -150,6 +153,7 @@ func (t *Truth) nearest(f Fault, incidents []Incident) []int {
 	slices.SortStableFunc(found, func(a, b int) int {
 		return cmp.Compare(incidents[a].StartTime.Sub(f.Start).Abs(), incidents[b].StartTime.Sub(f.Start).Abs())
 	})
+
 	together := 0
 	for _, other := range t.Faults {
 		if other.Start.Sub(f.Start).Abs() <= t.tolerance() {
@@ -178,6 +182,7 @@ func (t *Totals) Add(outcomes ...Outcome) {
 			t.Missed++
 			continue
 		}
+
 		rank, confidence := o.Rank(), o.Causes[0].Confidence
 		t.First += count(rank == 1)
 		t.Exact += count(o.Exact())

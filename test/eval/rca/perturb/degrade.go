@@ -45,6 +45,7 @@ func downsampleMetrics(s *evidence.Snapshot) *evidence.Snapshot {
 		if in.Source != evidence.Metrics {
 			return in
 		}
+
 		out := withoutPoints(in)
 		from := 0
 		for i, t := range in.Times {
@@ -77,6 +78,7 @@ func appendMerged(out, in *evidence.Series, from, to int) {
 			weights = in.Counts[from:to]
 		}
 	}
+
 	appendMean := func(merged, column []float64) []float64 {
 		if len(column) == 0 {
 			return nil
@@ -110,6 +112,7 @@ func sampleSeries(in evidence.Series) evidence.Series {
 	if in.Source != evidence.Spans {
 		return in
 	}
+
 	out := withoutPoints(in)
 	for i, t := range in.Times {
 		spans := in.Values[i] * eventtime.Step.Seconds()
@@ -127,6 +130,7 @@ func sampleSeries(in evidence.Series) evidence.Series {
 		if len(out.Counts) > 0 {
 			out.Counts[last] = kept
 		}
+
 		switch in.Signal {
 		case evidence.Requests, evidence.Items:
 			out.Values[last] *= kept / spans

@@ -44,12 +44,14 @@ func changeUnits(s *evidence.Snapshot) *evidence.Snapshot {
 		if series.Signal != "" {
 			return series
 		}
+
 		switch meaning := series.MetricMeaning(); {
 		case series.Unit == "s":
 			series.Unit = "ms"
 		case meaning.Class != semantics.Latency || meaning.Unit != "":
 			return series
 		}
+
 		toMilliseconds := func(v float64) float64 { return 1000 * v }
 		series.Meaning = nil
 		series.Values = mapSlice(series.Values, toMilliseconds)

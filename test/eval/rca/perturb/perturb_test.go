@@ -33,9 +33,11 @@ func example() *evidence.Snapshot {
 			{Entity: api, Source: evidence.Spans, Signal: evidence.Errors, Counts: []float64{}},
 		},
 	}
+
 	for i := range 10 {
 		s.Series = append(s.Series, evidence.Series{Entity: "web", Source: evidence.Logs, Signal: evidence.LogRecords, Name: fmt.Sprint(i)})
 	}
+
 	for i := range points {
 		t := start.Add(time.Duration(i+1) * 5 * time.Second)
 		for j := range s.Series {
@@ -46,6 +48,7 @@ func example() *evidence.Snapshot {
 				series.Counts = append(series.Counts, 100)
 			}
 		}
+
 		s.Traces = append(s.Traces, evidence.Trace{
 			ID: fmt.Sprint(i), Start: t, Spans: []evidence.Span{{Parent: -1, Entity: api, Peer: db}}, Logs: []evidence.Log{{}},
 		})

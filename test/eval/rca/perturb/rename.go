@@ -23,6 +23,7 @@ func mapName(id string, f func(string) string) string {
 	if !strings.ContainsFunc(parts[2], unicode.IsLetter) {
 		return id
 	}
+
 	service.Name = parts[1] + f(parts[2]) + parts[3]
 	return service.ID()
 }
@@ -141,6 +142,7 @@ func (r *renamer) series(s evidence.Series) evidence.Series {
 	if s.Signal == "" {
 		s = r.metric(s)
 	}
+
 	s.Entity = r.id(s.Entity)
 	s.Instance = r.id(s.Instance)
 	s.Peer = r.id(s.Peer)
@@ -153,6 +155,7 @@ func (r *renamer) metric(s evidence.Series) evidence.Series {
 	if meaning.Guessed() && meaning.Metric != s.Name {
 		s.Name = entity.ServiceName(r.id(s.Entity)) + meaning.Metric
 	}
+
 	subject := slices.Collect(maps.Values(meaning.Subject))
 	s.Attributes = maps.Clone(s.Attributes)
 	for key, value := range s.Attributes {
@@ -160,6 +163,7 @@ func (r *renamer) metric(s evidence.Series) evidence.Series {
 			s.Attributes[key] = r.text(value)
 		}
 	}
+
 	s.Meaning = nil
 	return s
 }

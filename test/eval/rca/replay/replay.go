@@ -42,6 +42,7 @@ func Start(ctx context.Context, binary string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	match, err := p.Match(ctx, regexp.MustCompile(`Home page +(\S+)[\s\S]*over gRPC, (\S+) over HTTP`))
 	if err != nil {
 		return nil, errors.Join(err, p.Stop())
@@ -58,6 +59,7 @@ type Tenant struct {
 func (t Tenant) export(ctx context.Context, requests []dataset.Request) error {
 	t.Server.exporting.Lock()
 	defer t.Server.exporting.Unlock()
+
 	for _, r := range requests {
 		if _, err := t.call(ctx, http.MethodPost, t.Server.OTLPURL+"/v1/"+r.Signal.String(), r.ContentType, r.Body); err != nil {
 			return err
@@ -101,6 +103,7 @@ func (t Tenant) Incidents(ctx context.Context) (incidents []grade.Incident, err 
 		if page.NextPageToken != "" {
 			return false, fmt.Errorf("more than %s incidents", maxIncidents)
 		}
+
 		incidents = page.Incidents
 		return page.AnalyzedTime.After(stored), err
 	})
@@ -158,6 +161,7 @@ func (t Tenant) call(ctx context.Context, method, target, contentType string, bo
 			return false, err
 		}
 		defer resp.Body.Close()
+
 		response, err = io.ReadAll(resp.Body)
 		switch resp.StatusCode {
 		case http.StatusOK:

@@ -29,14 +29,17 @@ func run(path, source, out string) error {
 	if path == "" || out == "" {
 		return errors.New("-session and -out are required")
 	}
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
+
 	s, err := session.Parse(data)
 	if err != nil {
 		return fmt.Errorf("parse %s: %w", path, err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return s.Record(ctx, source, out)

@@ -39,13 +39,16 @@ func main() {
 func run(binary string, cfg testbed.Config, duration time.Duration) (err error) {
 	interrupt, stopInterrupt := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stopInterrupt()
+
 	ctx, stop := signal.NotifyContext(interrupt, syscall.SIGTERM)
 	defer stop()
+
 	triflow, err := testbed.StartTriflow(ctx, binary)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stopTriflow(interrupt, triflow)) }()
+
 	cfg.Endpoint = triflow.Endpoint
 	tb, err := testbed.Start(ctx, cfg)
 	if err != nil {
@@ -59,10 +62,12 @@ func run(binary string, cfg testbed.Config, duration time.Duration) (err error) 
 	if ctx.Err() != nil {
 		return nil // the counts would include the requests that the signal aborted
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(counts.Servers)) {
 		fmt.Printf("%-13s %d requests, %d errors\n", name, counts.Servers[name].Total, counts.Servers[name].Errors)
 	}
 	fmt.Printf("%d unexpected responses\n", counts.Unexpected)
+
 	_ = program.Sleep(ctx, exportDelay) // an interrupt skips the last export
 	return nil
 }
@@ -84,6 +89,7 @@ func printProcesses(tb *testbed.Testbed) {
 	for _, name := range slices.Sorted(maps.Keys(tb.Stores)) {
 		fmt.Printf(row, name, tb.Stores[name].PID(), tb.Stores[name].Address)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(tb.Services)) {
 		for _, r := range tb.Services[name].Replicas() {
 			fmt.Printf(row, r.Instance, r.PID(), tb.Services[name].URL)

@@ -34,11 +34,13 @@ func Collect(views ...*otlp.Traces) []policy.Trace {
 	at, seen := map[id.Trace]int{}, map[name]bool{}
 	var ids []id.Trace
 	var all []*scannedSpans
+
 	for _, v := range views {
 		services := make([]string, len(v.Resources))
 		for r := range services {
 			services[r] = v.Service(int32(r))
 		}
+
 		for i := range v.Spans {
 			s := &v.Spans[i]
 			n, known := at[s.Trace]
@@ -52,6 +54,7 @@ func Collect(views ...*otlp.Traces) []policy.Trace {
 			}
 		}
 	}
+
 	traces := make([]policy.Trace, len(all))
 	for i, r := range all {
 		r.findRoot()
@@ -67,6 +70,7 @@ func (ss *scannedSpans) findRoot() {
 	for _, p := range ss.spans {
 		present[p.view.Spans[p.index].ID] = true
 	}
+
 	ss.root = -1
 	var first *otlp.Span
 	for i, p := range ss.spans {

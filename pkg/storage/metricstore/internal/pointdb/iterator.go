@@ -57,6 +57,7 @@ func (it *iterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // the sig
 	if t-it.at > seekDistance {
 		it.skipTo(t - 1)
 	}
+
 	for it.at < t {
 		it.advance()
 	}
@@ -76,6 +77,7 @@ func (it *iterator) skipTo(t int64) {
 			it.previous = p.Time
 		}
 	}
+
 	it.at = t
 	it.loaded = t
 	it.ahead = nil
@@ -85,6 +87,7 @@ func (it *iterator) advance() chunkenc.ValueType {
 	if it.at >= it.maxt {
 		return it.finish()
 	}
+
 	next := it.peek()
 	if it.series.kind == kindSample {
 		it.at, it.value = next.Time, next.Value
@@ -97,6 +100,7 @@ func (it *iterator) advance() chunkenc.ValueType {
 	if it.at == next.Time {
 		it.previous, it.ahead = next.Time, it.ahead[1:]
 	}
+
 	it.typ = chunkenc.ValFloat
 	if it.value.H != nil {
 		it.typ = chunkenc.ValFloatHistogram
@@ -163,8 +167,10 @@ func (it *iterator) load() {
 		if p.H != nil {
 			p.H = p.H.Copy()
 		}
+
 		it.ahead, it.loaded = append(it.ahead, p), p.Time
 	}
+
 	it.loaded = math.MaxInt64
 }
 

@@ -82,6 +82,7 @@ func (q querier) hasSamples(s Series) bool {
 	if s.kind == kindSample {
 		margin = 0
 	}
+
 	for p := range q.Points(s, q.mint-margin-1, q.maxt+margin, 1) {
 		return leadTime(p) <= q.maxt
 	}

@@ -93,6 +93,7 @@ func (w *walker) walk(level byte, from, to int64) bool {
 		_, more := w.rows(0, from, to)
 		return more
 	}
+
 	aligned := IntervalEnd(max(from, 0), levelLength(level))
 	if aligned+levelLength(level) > to {
 		return w.walk(level-1, from, to)
@@ -100,6 +101,7 @@ func (w *walker) walk(level byte, from, to int64) bool {
 	if !w.walk(level-1, from, aligned) {
 		return false
 	}
+
 	covered, more := w.rows(level, aligned, to)
 	return more && w.walk(level-1, covered, to)
 }
@@ -111,12 +113,14 @@ func (w *walker) rows(level byte, from, to int64) (covered int64, more bool) {
 		if end > to {
 			break
 		}
+
 		covered = end
 		age, v, err := decodeRow(row, &w.scratch)
 		if err != nil {
 			w.err = err
 			break
 		}
+
 		point := Point{end - age, end, v}
 		if level > 0 {
 			point.Time = point.Start
@@ -141,6 +145,7 @@ func (w *walker) scan(level byte, from int64) iter.Seq2[int64, []byte] {
 			}
 			return
 		}
+
 		p, key := partitionOf(from+1), w.table.rowKey(level, w.series.id, from+1)
 		prefix := key[:len(key)-4]
 		for ok := w.it.SeekGE(key); ok && bytes.HasPrefix(w.it.Key(), prefix); ok = w.it.Next() {

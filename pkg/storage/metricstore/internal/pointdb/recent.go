@@ -33,10 +33,12 @@ func (r *recentRows) set(at int64, encoded []byte) {
 	if !ok {
 		return
 	}
+
 	earlier := r.rows[:len(r.rows)-len(later)]
 	if len(later) > 0 && later[0].at == at {
 		later = later[1:]
 	}
+
 	r.rows = slices.Concat(earlier, []recentRow{{at, slices.Clone(encoded)}}, later)
 	if len(r.rows) > maxRecentRows {
 		r.since = r.rows[0].at + 1

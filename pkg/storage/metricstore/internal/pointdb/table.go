@@ -70,6 +70,7 @@ func Open(db *pebble.DB, prefix []byte) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for it.First(); it.Valid() && err == nil; {
 		err = t.loadPartition(it, partition(binary.BigEndian.Uint32(it.Key()[len(prefix):])))
 	}
@@ -89,6 +90,7 @@ func (t *Table) loadPartition(it *pebble.Iterator, p partition) error {
 			t.modified[p] = r.Varint()
 			continue
 		}
+
 		id := binary.BigEndian.Uint64(suffix[1:])
 		if t.byID[id] == nil {
 			t.index(&entry{Series: Series{id: id, kind: kind(r.Byte()), Labels: labelcodec.Read(&r)}})
@@ -96,6 +98,7 @@ func (t *Table) loadPartition(it *pebble.Iterator, p partition) error {
 		if r.Failed {
 			return ErrCorrupt
 		}
+
 		t.byID[id].partitions = append(t.byID[id].partitions, p)
 	}
 	return nil
@@ -113,6 +116,7 @@ func (t *Table) index(e *entry) {
 func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
 	var found []Series
 	t.mu.RLock()
+
 	for _, matchers := range sets {
 		for _, e := range t.candidates(matchers) {
 			if labels.Selector(matchers).Matches(e.Labels) {
@@ -149,11 +153,13 @@ func (t *Table) Size() (Size, error) {
 	t.mu.RLock()
 	size, partitions := Size{Series: int64(len(t.byID))}, slices.Collect(maps.Keys(t.modified))
 	t.mu.RUnlock()
+
 	for _, p := range partitions {
 		n, err := t.db.EstimateDiskUsage(t.partitionKey(p), t.partitionKey(p+1))
 		if err != nil {
 			return Size{}, err
 		}
+
 		size.Bytes += int64(n)
 	}
 	return size, nil
@@ -199,6 +205,7 @@ func (t *Table) unindex(p partition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.modified, p)
+
 	for id, e := range t.byID {
 		if i, found := slices.BinarySearch(e.partitions, p); found {
 			e.partitions, e.newest = slices.Concat(e.partitions[:i], e.partitions[i+1:]), 0
@@ -208,6 +215,7 @@ func (t *Table) unindex(p partition) {
 			delete(t.byID, id)
 		}
 	}
+
 	for l, list := range t.postings {
 		t.postings[l] = slices.DeleteFunc(list, func(e *entry) bool { return len(e.partitions) == 0 })
 		if len(t.postings[l]) == 0 {
@@ -222,6 +230,7 @@ func Scan(db *pebble.DB, bounds *pebble.IterOptions, visit func(key, value []byt
 	if err != nil {
 		return err
 	}
+
 	for it.First(); it.Valid() && err == nil; it.Next() {
 		err = visit(it.Key(), it.Value())
 	}

@@ -44,6 +44,7 @@ func (m *model) Write(t *rapid.T) {
 	m.now++
 	batch := m.table.db.NewIndexedBatch()
 	defer batch.Close()
+
 	x, commit := m.table.Begin(batch), rapid.IntRange(0, 5).Draw(t, "abort") < 5
 	for range rapid.IntRange(1, 4).Draw(t, "runs") {
 		first, v := drawTime(t), float64(rapid.IntRange(-1, 3).Draw(t, "value"))
@@ -63,6 +64,7 @@ func (m *model) Write(t *rapid.T) {
 func (m *model) Reopen(t *rapid.T) {
 	table, err := Open(m.table.db, m.table.prefix)
 	require.NoError(t, err)
+
 	m.table = table
 }
 
@@ -86,11 +88,13 @@ func (m *model) checkPoints(t *rapid.T) {
 			want[IntervalEnd(at, step)] += v
 		}
 	}
+
 	r, err := m.table.NewReader()
 	require.NoError(t, err)
 	if rapid.Bool().Draw(t, "write after snapshot") {
 		m.Write(t)
 	}
+
 	for _, s := range m.table.Select(nil) {
 		for p := range r.Points(s, from, to, step) {
 			got[IntervalEnd(p.Time, step)] += p.F
@@ -106,10 +110,12 @@ func (m *model) checkTotals(t *rapid.T) {
 	q, err := m.table.Querier(at, math.MaxInt64)
 	require.NoError(t, err)
 	defer q.Close()
+
 	it := chunkenc.NewNopIterator()
 	if set := q.Select(t.Context(), true, nil); set.Next() {
 		it = set.At().Iterator(nil)
 	}
+
 	for _, jump := range []int64{0, window, 6 * minute, 54 * minute, window, partitionLength} {
 		at += jump
 		found := it.Seek(at) == chunkenc.ValFloat && it.AtT() == at
@@ -125,6 +131,7 @@ func TestTableMatchesModel(t *testing.T) {
 		db, err := pebbledb.Open(vfs.NewMem(), "db", &pebble.Options{})
 		require.NoError(t, err)
 		defer db.Close()
+
 		table, err := Open(db, []byte("t"))
 		require.NoError(t, err)
 		t.Repeat(rapid.StateMachineActions(&model{table: table, windows: map[int64]float64{}, modified: map[partition]int64{}}))

@@ -70,6 +70,7 @@ func (x *Txn) PutDelta(ls labels.Labels, startNano, endNano uint64, v Value) Out
 	if startNano == 0 || startNano > endNano {
 		p.Start = p.Time
 	}
+
 	key := binary.AppendUvarint(x.table.rowKey(0, c.id, p.Time), endNano%1e6)
 	return x.insert(c, binary.AppendUvarint(key, endNano-startNano), p)
 }
@@ -84,6 +85,7 @@ func (x *Txn) AddIncrement(ls labels.Labels, at int64, v Value) {
 		sum.Add(v)
 		v = sum
 	}
+
 	v.F = roundNano(v.F)
 	if v.H != nil {
 		v.H = new(*v.H)
@@ -115,17 +117,20 @@ func (x *Txn) series(k kind, ls labels.Labels) *change {
 	if c := x.changes[id]; c != nil {
 		return c
 	}
+
 	c := &change{entry: entry{Series: Series{Labels: ls, id: id, kind: k}}}
 	if e := x.table.byID[id]; e != nil {
 		c.entry = *e
 		if c.newest == 0 {
 			c.newest = x.loadNewest(e.Series)
 		}
+
 		c.stale = append(c.stale, IntervalEnd(c.newest, levelLength(1)))
 	}
 	if k == kindIncrement && c.recent.since == 0 {
 		c.recent.since = c.newest + 1
 	}
+
 	x.changes[id] = c
 	return c
 }
@@ -138,10 +143,12 @@ func (x *Txn) loadNewest(s Series) int64 {
 		return 0
 	}
 	defer func() { x.check(it.Close()) }()
+
 	p := s.partitions[len(s.partitions)-1]
 	if key := x.table.rowKey(topLevel, s.id, p.end()); it.SeekGE(key) && bytes.Equal(it.Key(), key) {
 		return p.end() + 1
 	}
+
 	prefix := x.table.seriesKey(p, 0, s.id)
 	if !x.check(it.Error()) || !it.SeekLT(append(prefix, 0xff)) || !bytes.HasPrefix(it.Key(), prefix) {
 		x.check(errors.Join(it.Error(), ErrCorrupt))
@@ -159,14 +166,17 @@ func (x *Txn) get(c *change, key []byte, at int64) (v Value, found bool) {
 		if len(rows) == 0 || rows[0].at != at {
 			return Value{}, false
 		}
+
 		_, v, err := decodeRow(rows[0].encoded, &x.scratch)
 		return v, x.check(err)
 	}
+
 	row, closer, err := x.batch.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) || !x.check(err) {
 		return Value{}, false
 	}
 	defer closer.Close()
+
 	_, v, err = decodeRow(row, &x.scratch)
 	return v, x.check(err)
 }
@@ -179,6 +189,7 @@ func (x *Txn) put(c *change, key []byte, point Point) {
 	if end := IntervalEnd(point.Time, levelLength(1)); len(c.stale) == 0 || c.stale[len(c.stale)-1] != end {
 		c.stale = append(c.stale, end)
 	}
+
 	p := partitionOf(point.Time)
 	x.touched[p] = struct{}{}
 	if i, found := slices.BinarySearch(c.partitions, p); !found {
@@ -200,6 +211,7 @@ func (x *Txn) Commit(now int64, others ...*Txn) error {
 	if err := x.batch.Commit(pebble.NoSync); err != nil {
 		return err
 	}
+
 	for _, txn := range all {
 		txn.publish(now)
 	}
@@ -211,8 +223,10 @@ func (x *Txn) prepare(now int64) {
 	for level := byte(1); level <= topLevel && len(x.changes) > 0; level++ {
 		x.rollUp(level)
 	}
+
 	t := x.table
 	t.begun.Add(1)
+
 	for p := range x.touched {
 		x.check(x.batch.Set(append(t.partitionKey(p), sectionModified), binary.AppendVarint(nil, now), nil))
 	}
@@ -223,9 +237,11 @@ func (x *Txn) publish(now int64) {
 	t := x.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for p := range x.touched {
 		t.modified[p] = now
 	}
+
 	for id, c := range x.changes {
 		c.Writes.add(now)
 		c.recent.commit = t.begun.Load()
@@ -244,12 +260,14 @@ func (x *Txn) rollUp(level byte) {
 	if !x.check(err) {
 		return
 	}
+
 	r := &Reader{table: x.table, it: it}
 	for _, c := range x.changes {
 		if c.kind == kindSample {
 			continue
 		}
 		slices.Sort(c.stale)
+
 		done := int64(-1)
 		for _, at := range c.stale {
 			if end := IntervalEnd(at, levelLength(level)); end > done && end < c.newest {
@@ -274,6 +292,7 @@ func (x *Txn) writeRollup(r *Reader, s Series, level byte, end int64) {
 		x.check(x.batch.Delete(key, nil))
 		return
 	}
+
 	x.buf = appendRow(x.buf[:0], end-sum.Time, sum.Value)
 	x.check(x.batch.Set(key, x.buf, nil))
 }

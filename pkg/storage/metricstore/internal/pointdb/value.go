@@ -88,6 +88,7 @@ func ReadValue(r *codec.Reader, h *histogram.FloatHistogram) Value {
 	if len(r.Buf) == 0 {
 		return Value{F: f}
 	}
+
 	h.Count, h.Schema = f, int32(r.Varint())
 	h.Sum = ReadFloat(r)
 	h.ZeroCount = ReadFloat(r)
@@ -104,6 +105,7 @@ func appendBuckets(b []byte, spans []histogram.Span, counts []float64) []byte {
 		for _, c := range counts[:s.Length] {
 			b = AppendFloat(b, c)
 		}
+
 		counts = counts[s.Length:]
 	}
 	return b

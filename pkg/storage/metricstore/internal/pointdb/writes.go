@@ -22,6 +22,7 @@ func (w *Writes) add(now int64) {
 	case pause >= w.pause || now-w.pauseEnd > w.pause/2: // one export may take several writes
 		w.pause, w.pauseEnd = max(pause, 1), now
 	}
+
 	w.Last = now
 }
 

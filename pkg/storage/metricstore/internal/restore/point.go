@@ -36,10 +36,12 @@ func FromOTLP(p *translate.Point, at int64, values []pointdb.Value) Point {
 	if p.Temporality == translate.Delta && p.Start != 0 && p.Start <= p.Time {
 		out.Start = int64(p.Start / 1e6)
 	}
+
 	bounds, isSummary := p.Bounds()
 	if len(values) == 1 {
 		return out
 	}
+
 	out.Value = values[len(bounds)]
 	out.Classic = &Classic{IsSummary: isSummary, Buckets: make(promql.Buckets, len(bounds))}
 	for i, bound := range bounds {
@@ -108,11 +110,13 @@ func (p Point) addSigned(o Point, sign float64) Point {
 		if sign < 0 {
 			combine = p.H.Sub
 		}
+
 		_, _, _, _ = combine(o.H) // fails only for custom buckets
 	}
 	if p.Classic == nil || o.Classic == nil {
 		return p
 	}
+
 	c := *p.Classic
 	c.Sum += sign * o.Classic.Sum
 	c.HasSum = c.HasSum && o.Classic.HasSum
@@ -124,6 +128,7 @@ func (p Point) addSigned(o Point, sign float64) Point {
 			}
 		}
 	}
+
 	p.Classic = &c
 	return p
 }
@@ -154,6 +159,7 @@ func Join(dst []Point, parts map[Part][]pointdb.Point, delta bool) []Point {
 			others = append(others, part)
 		}
 	}
+
 	counts, isClassic := parts[Part{Suffix: "_count"}]
 	if !isClassic {
 		for _, p := range parts[Part{}] {
@@ -162,6 +168,7 @@ func Join(dst []Point, parts map[Part][]pointdb.Point, delta bool) []Point {
 		return dst
 	}
 	slices.SortFunc(others, func(a, b Part) int { return cmp.Compare(a.Bound, b.Bound) })
+
 	for _, count := range counts {
 		dst = append(dst, Point{count, classicAt(parts, others, count.Time)})
 	}

@@ -87,6 +87,7 @@ func sampleOf(start int64, increase Point) Sample {
 	if sum, ok := increase.Sum(); ok {
 		s.Mean = sum / s.Value
 	}
+
 	s.P50 = increase.Quantile(0.5)
 	s.P90 = increase.Quantile(0.9)
 	return s
@@ -110,6 +111,7 @@ func ToColumns(points []Point, temporality translate.Temporality, after int64) (
 		if !p.IsFinite() {
 			continue
 		}
+
 		switch s, ok := converter.Next(p); {
 		case !ok || s.Time <= after:
 		case s.Start != p.Start && s.Time-s.Start >= MaxInterval: // a delta's own interval has no limit

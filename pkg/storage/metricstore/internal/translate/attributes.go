@@ -15,6 +15,7 @@ func text(v otlp.Value) string {
 	if s, ok := v.StringBytes(); ok || v.Kind() == otlp.ValueEmpty {
 		return string(s)
 	}
+
 	out := pcommon.NewValueEmpty()
 	copyValue(out, v, 0)
 	return out.AsString()
@@ -24,6 +25,7 @@ func copyValue(dst pcommon.Value, v otlp.Value, depth int) {
 	if depth > otlp.MaxDepth {
 		return
 	}
+
 	switch v.Kind() {
 	case otlp.ValueString, otlp.ValueBytes:
 		dst.SetStr(v.Text())
@@ -60,6 +62,7 @@ func hashKeys(attributes otlp.Attributes) (sum uint64) {
 		if kind == otlp.ValueMap || kind == otlp.ValueArray {
 			h = v.Hash()
 		}
+
 		sum += otlp.MixHash(h, xxhash.Sum64(key))
 	}
 	return sum

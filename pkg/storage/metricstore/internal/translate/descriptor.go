@@ -33,6 +33,7 @@ func (p *Point) Describe(d *Descriptor) *Descriptor {
 		d.Labels = map[string]string{}
 		d.ResourceLabels = map[string]string{}
 	}
+
 	resource := p.Resource.seriesLabels()
 	extended := *d
 	extended.Labels = withKeys(d.Labels, p.data.Attributes, p.labelName, func(name string) bool { return !resource.Has(name) })
@@ -109,6 +110,7 @@ func (d *Descriptor) Attributes(ls labels.Labels) (attributes map[string]string,
 			attributes[key] = value
 		}
 	}
+
 	for key, name := range d.Labels {
 		if value := ls.Get(name); value != "" {
 			attributes[key] = value
@@ -136,6 +138,7 @@ func ResourceID(ls labels.Labels) (id uint64, hasInfo bool) {
 	if id, err := strconv.ParseUint(ls.Get(resourceLabel), 16, 64); err == nil {
 		return id, true
 	}
+
 	for _, name := range []string{"service_name", "service_namespace", "service_instance_id"} {
 		id = otlp.MixHash(id, xxhash.Sum64String(ls.Get(name)))
 	}
@@ -150,6 +153,7 @@ func ResourceMatchers(id uint64, attributes map[string]string) [][]*labels.Match
 	if len(attributes) > len(identifying) {
 		return sets
 	}
+
 	withoutInfo := []*labels.Matcher{{Name: resourceLabel}} // see Resource.HasInfo
 	for _, key := range identifying {
 		withoutInfo = append(withoutInfo, &labels.Matcher{Name: normalize(key), Value: attributes[key]})

@@ -74,11 +74,13 @@ func (p *Point) Labels() []labels.Labels {
 	if boundLabel == "" {
 		return []labels.Labels{b.Labels()}
 	}
+
 	all := make([]labels.Labels, 0, len(p.Values))
 	for _, bound := range p.bounds {
 		all = append(all, b.Set(boundLabel, strconv.FormatFloat(bound, 'f', -1, 64)).Labels())
 	}
 	b.Del(boundLabel)
+
 	for _, suffix := range []string{"_count", "_sum"}[:len(p.Values)-len(p.bounds)] {
 		all = append(all, b.Set(model.MetricNameLabel, p.Name()+suffix).Labels())
 	}
@@ -115,6 +117,7 @@ func (p *Point) commonLabels() *labels.Builder {
 		lossy = lossy || p.Resource.seriesLabels().Has(l.Name)
 		b.Set(l.Name, l.Value)
 	}
+
 	id := otlp.MixHash(p.descriptor, hashKeys(p.data.Attributes))
 	if lossy {
 		id = otlp.MixHash(otlp.MixHash(id, p.Resource.ID), p.data.Hash)
@@ -181,6 +184,7 @@ func normalize(key string) string {
 	if err != nil { // the key has no ASCII letter or digit, but PromQL can quote it
 		return cmp.Or(clip(key), "key_")
 	}
+
 	switch name {
 	case model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel, StreamLabel, resourceLabel:
 		return model.ExportedLabelPrefix + name

@@ -86,6 +86,7 @@ func (p *Point) Exporter() *Exporter {
 	if r.Target == "" {
 		return nil
 	}
+
 	s := semantics.Series{Name: string(p.metric.Name), Attributes: map[string]string{}}
 	for key, value := range p.data.Attributes.All {
 		s.Attributes[string(key)] = text(value)

@@ -159,6 +159,7 @@ func (p *Point) clearValues() {
 		default:
 			v.F = math.Float64frombits(value.StaleNaN)
 		}
+
 		p.Values[i] = v
 	}
 }

@@ -27,6 +27,7 @@ func (r recorder) Append(_ storage.SeriesRef, ls labels.Labels, _, _ int64, f fl
 	if h != nil {
 		v.H = h.ToFloat(nil)
 	}
+
 	r.values[ls.String()] = v
 	return 0, nil
 }
@@ -50,26 +51,32 @@ func TestMatchesPrometheus(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		request, err := new(pmetric.JSONUnmarshaler).UnmarshalMetrics([]byte(everyType))
 		require.NoError(t, err)
+
 		d := request.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).ExponentialHistogram().DataPoints().At(0)
 		d.SetScale(rapid.Int32Range(-4, 20).Draw(t, "scale"))
 		var minCount uint64
 		if d.Scale() > histogram.ExponentialSchemaMax {
 			minCount = 1 // see findings/prometheus-otlp-downscale.sh
 		}
+
 		for _, side := range []pmetric.ExponentialHistogramDataPointBuckets{d.Positive(), d.Negative()} {
 			side.SetOffset(rapid.Int32Range(-20, 20).Draw(t, "offset"))
+
 			for _, n := range rapid.SliceOfN(rapid.Uint64Range(minCount, 3), 0, 20).Draw(t, "counts") {
 				side.BucketCounts().Append(n)
 				d.SetCount(d.Count() + n)
 			}
 		}
+
 		want := recorder{values: map[string]pointdb.Value{}}
 		_, err = prometheusremotewrite.NewPrometheusConverter(want).FromMetrics(t.Context(), request, prometheusremotewrite.Settings{
 			AddMetricSuffixes: true, PromoteScopeMetadata: true, LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 		})
 		require.NoError(t, err)
+
 		for p := range Points(metricdatatest.FromPdata(request)) {
 			require.False(t, p.Invalid)
+
 			for i, ls := range p.Labels() {
 				key := labels.NewBuilder(ls).Del(StreamLabel, "service_name").Labels().String()
 				require.Contains(t, want.values, key)

@@ -31,6 +31,7 @@ func (p *Point) readHistogram(d *metricsv1.HistogramDataPoint) {
 	if d.Sum != nil {
 		p.addFloat(d.GetSum())
 	}
+
 	p.Invalid = !slices.IsSorted(p.bounds) || math.IsNaN(p.bounds[0])
 }
 
@@ -39,6 +40,7 @@ func (p *Point) addBucket(bound float64, count uint64) {
 	if last := len(p.bounds) - 1; last >= 0 && p.bounds[last] == bound {
 		p.bounds, p.Values = p.bounds[:last], p.Values[:last]
 	}
+
 	p.bounds = append(p.bounds, bound)
 	p.addFloat(float64(count))
 }
@@ -62,6 +64,7 @@ func (p *Point) readExponential(d *metricsv1.ExponentialHistogramDataPoint) {
 		h.PositiveSpans, h.PositiveBuckets = p.nativeBuckets(d.GetPositive(), d.GetScale()-h.Schema)
 		h.NegativeSpans, h.NegativeBuckets = p.nativeBuckets(d.GetNegative(), d.GetScale()-h.Schema)
 	}
+
 	p.Values = append(p.Values, pointdb.Value{H: h.Compact(2)})
 }
 
@@ -73,12 +76,14 @@ func (p *Point) nativeBuckets(b *metricsv1.ExponentialHistogramDataPoint_Buckets
 	if n == 0 {
 		return nil, nil
 	}
+
 	index := func(i int) int64 { return (int64(b.GetOffset())+int64(i))>>shift + 1 }
 	first, last := index(0), index(n-1)
 	if first < -maxIndex || last > maxIndex {
 		p.Invalid = true
 		return nil, nil
 	}
+
 	counts := make([]float64, last-first+1)
 	for i, c := range b.GetBucketCounts() {
 		counts[index(i)-first] += float64(c)

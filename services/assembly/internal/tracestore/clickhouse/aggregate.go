@@ -49,6 +49,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 			for i, text := range attributes {
 				values[i] = []byte(text)
 			}
+
 			g := sums
 			if !g.AddBucket(int(bucket), g.Count) {
 				return fmt.Errorf("invalid duration bucket %d", bucket)
@@ -89,6 +90,7 @@ func (s *selection) attributes(by *tracestore.Grouping) ch.SQL {
 	if !by.HasAttributes() {
 		return all
 	}
+
 	for _, k := range by.Keys {
 		value := ch.Bind("''")
 		if scope, ok := scopes[k.Field]; ok {
@@ -97,6 +99,7 @@ func (s *selection) attributes(by *tracestore.Grouping) ch.SQL {
 		if by.Traces {
 			value = ch.Bind("argMin(?, (notEmpty(ParentSpanId), Precedence, WriteId, Ordinal))", value)
 		}
+
 		all = ch.Bind("arrayPushBack(?, ifNull(?, ''))", all, value)
 	}
 	return all

@@ -89,6 +89,7 @@ func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint
 			if p.summary, err = model.ParseSummary(encoded); err != nil {
 				return fmt.Errorf("trace %s: %w", key.ID, err)
 			}
+
 			p.summary.Tenant = tenant
 			p.summary.Proto.TraceId = key.ID.String()
 			parts[key] = append(parts[key], p)
@@ -145,6 +146,7 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 		if n := len(fragments[key]); n == 0 || fragments[key][n-1].write != write {
 			fragments[key] = append(fragments[key], &fragment{write: write})
 		}
+
 		f := fragments[key][len(fragments[key])-1]
 		f.request.AddSpan(&view, &view.Spans[0])
 		if n := len(f.arrivals); n == 0 || f.arrivals[n-1].Time != received {
@@ -159,6 +161,7 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 		for _, f := range all {
 			t.spans = append(t.spans, model.Spans{Tenant: key.Tenant, Request: f.request.Bytes(), Arrivals: f.arrivals})
 		}
+
 		err = errors.Join(err, t.merge())
 	}
 	return err
@@ -176,6 +179,7 @@ func (t *trace) merge() error {
 	if err != nil {
 		return fmt.Errorf("read trace %s: %w", t.key.ID, err)
 	}
+
 	latest := t.summary.Proto
 	t.spans = spans
 	t.summary = model.Summarize(t.key.ID, view, latest.GetPhase(), &samplingv1.Decision{Policy: latest.GetPolicy(), AdjustedCount: latest.GetAdjustedCount()})
@@ -219,6 +223,7 @@ func (s *Store) summaries(ctx context.Context, keys []model.TraceKey, excluded [
 			delete(traces, key)
 		}
 	}
+
 	for err == nil && len(traces) > 0 {
 		batch := takeBatch(traces)
 		err = s.readSpans(ctx, batch)
@@ -258,6 +263,7 @@ func (g *getter) Summary(ctx context.Context, key model.TraceKey) (summary *mode
 		summary, _, err = g.Trace(ctx, key)
 		return summary, err
 	}
+
 	err = g.store.call(ctx, callTimeout, "read trace "+key.ID.String(), func(ctx context.Context) error {
 		found, err := g.store.summaries(ctx, []model.TraceKey{key}, g.excluded)
 		summary = found[key]
@@ -277,6 +283,7 @@ func (g *getter) Trace(ctx context.Context, key model.TraceKey) (*model.TraceSum
 		if err != nil {
 			return nil, nil, err
 		}
+
 		t = single.prefetched[key]
 	}
 	if t == nil || t.summary == nil {
@@ -301,6 +308,7 @@ func (s *Store) PrefetchCommitted(ctx context.Context, keys []model.TraceKey, fi
 			absent = append(absent, key)
 		}
 	}
+
 	g, err := s.prefetch(ctx, keys, s.uncommitted)
 	for _, key := range absent {
 		g.prefetched[key] = nil
@@ -319,6 +327,7 @@ func (s *Store) prefetch(ctx context.Context, keys []model.TraceKey, excluded []
 		if err != nil {
 			return err
 		}
+
 		batch := takeBatch(traces)
 		for _, key := range keys {
 			if traces[key] == nil {

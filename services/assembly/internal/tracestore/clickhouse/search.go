@@ -87,6 +87,7 @@ func (s *selection) inService() ch.SQL {
 	if s.Service == "" {
 		return ch.And()
 	}
+
 	service := entity.ParseService(s.Service)
 	return ch.Bind("ServiceName = ? OR ServiceName = ? AND ServiceId IN (?, ?)", s.Service, service.Name, s.Service, service.ID())
 }
@@ -105,16 +106,19 @@ func (s *selection) matches() ch.SQL {
 	if s.Service != "" || s.Operation != "" {
 		all = append(all, s.hasSpan(s.inOperation()))
 	}
+
 	switch failed := s.hasSpan(ch.And(s.inService(), ch.Bind("StatusCode = 2"))); s.Status {
 	case assemblyv1.StatusFilter_STATUS_FILTER_ERROR:
 		all = append(all, failed)
 	case assemblyv1.StatusFilter_STATUS_FILTER_OK:
 		all = append(all, ch.Not(failed))
 	}
+
 	columns := s.filterColumns()
 	for _, a := range s.Attributes {
 		all = append(all, s.hasSpan(columns.HasText(a.Key, a.Value)))
 	}
+
 	for _, e := range s.Filters {
 		all = append(all, s.hasSpan(columns.Match(e)))
 	}
@@ -173,6 +177,7 @@ func (s *Store) scan(ctx context.Context, q *tracestore.Query, at *blockstore.Po
 		// The digest is that of model.TraceKey.
 		after = ch.Bind("start < ? OR digest > unhex(?)", at.Start, hex.EncodeToString(at.ID[:]))
 	}
+
 	for size := uint64(firstWindow); size <= lastWindow; size *= windowGrowth {
 		window.from = from // unless there are more traces than fit in the window
 		err := s.db.Each(ctx, ch.Bind("SELECT Start FROM "+tracesTable+" WHERE Tenant = ? AND Start BETWEEN ? AND ? ORDER BY Start DESC LIMIT 1 OFFSET ?",
@@ -191,6 +196,7 @@ func (s *Store) scan(ctx context.Context, q *tracestore.Query, at *blockstore.Po
 		if err != nil || len(found) == limit || window.from == from {
 			return found, nil, err
 		}
+
 		window.to = window.from - 1
 	}
 	return found, &blockstore.Position{Start: window.to}, nil
@@ -202,6 +208,7 @@ func (s *Store) Search(ctx context.Context, q tracestore.Query) (page tracestore
 	if err != nil {
 		return page, err
 	}
+
 	err = s.call(ctx, callTimeout, "search traces", func(ctx context.Context) error {
 		found, resume, err := s.scan(ctx, &q, at, q.Limit+1) // one more shows that there is another page
 		if err != nil || q.Limit == 0 {
@@ -214,10 +221,12 @@ func (s *Store) Search(ctx context.Context, q tracestore.Query) (page tracestore
 		if resume != nil {
 			page.Cursor = tracestore.FormatCursor(*resume)
 		}
+
 		keys := make([]model.TraceKey, len(found))
 		for i, m := range found {
 			keys[i] = model.TraceKey{Tenant: q.Tenant, ID: m.Trace}
 		}
+
 		summaries, err := s.summaries(ctx, keys, nil)
 		for i, key := range keys {
 			if summary := summaries[key]; summary != nil {

@@ -66,12 +66,15 @@ func Open(ctx context.Context, db *ch.DB, local tracestore.Store, now time.Time,
 	if err != nil {
 		return nil, fmt.Errorf("read checkpoint: %w", err)
 	}
+
 	o.Retention = min(o.Retention, maxRetention)
 	s := &Store{Checkpoint: local, local: local, db: db, opts: o, recent: &recentKeys{seed: maphash.MakeSeed()}, schema: newSchema(), nextWrite: o.Rand()}
 	s.Getter = &getter{store: s}
+
 	for b := rec.WriteState; len(b) >= 8; b = b[8:] {
 		s.uncommitted = append(s.uncommitted, binary.BigEndian.Uint64(b))
 	}
+
 	s.uncommitted = s.uncommitted[max(0, len(s.uncommitted)-maxUncommitted):]
 	if err := local.Commit(ctx, &tracestore.Commit{Time: now, WriteState: s.writeState(s.nextWrite)}); err != nil {
 		return nil, fmt.Errorf("write checkpoint: %w", err)
@@ -98,6 +101,7 @@ func (s *Store) call(ctx context.Context, timeout time.Duration, operation strin
 	if s.closed.Load() {
 		return tracestore.ErrClosed
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var err error
@@ -106,6 +110,7 @@ func (s *Store) call(ctx context.Context, timeout time.Duration, operation strin
 	}
 	if err == nil {
 		s.created.Store(true)
+
 		err = run(ctx)
 	}
 	var exception *driver.Exception
@@ -137,6 +142,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 		if err != nil {
 			return err
 		}
+
 		for _, name := range []string{tracesTable, spansTable} {
 			if err := s.db.Exec(ctx, "DELETE FROM "+s.db.Local(name)+" WHERE Tenant = ?", tenant); err != nil {
 				return err
@@ -147,6 +153,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	earlier, err := s.local.Delete(ctx, tenant)
 	return int(traces) + earlier, err
 }

@@ -42,6 +42,7 @@ func (s *Store) Commit(ctx context.Context, c *tracestore.Commit) error {
 			return err
 		}
 	}
+
 	checkpoint := *c
 	checkpoint.Fragments = nil
 	checkpoint.Annotations = nil
@@ -63,6 +64,7 @@ func (s *Store) annotate(ctx context.Context, w *write, annotations []tracestore
 			counts[a.Trace] = a
 		}
 	}
+
 	traces, err := s.find(ctx, keys, slices.Concat(s.uncommitted, []uint64{w.id}))
 	for key, t := range traces {
 		summary := t.latest().summary
@@ -77,11 +79,13 @@ func (s *Store) annotate(ctx context.Context, w *write, annotations []tracestore
 func (s *Store) MarkReconciled(ctx context.Context, now time.Time, keys []model.TraceKey, amended []tracestore.Fragment) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	err := s.call(ctx, callTimeout, fmt.Sprintf("mark %d traces reconciled", len(keys)), func(ctx context.Context) error {
 		traces, err := s.find(ctx, keys, s.uncommitted)
 		if err != nil {
 			return err
 		}
+
 		w := &write{id: s.opts.Rand(), time: now.UnixNano()}
 		for _, f := range amended {
 			if traces[f.Key()] != nil { // deleted traces are not restored
@@ -89,6 +93,7 @@ func (s *Store) MarkReconciled(ctx context.Context, now time.Time, keys []model.
 				delete(traces, f.Key())
 			}
 		}
+
 		for _, t := range traces {
 			if summary := t.latest().summary; summary.Proto.GetProvisional() {
 				summary.Proto.Provisional = false
@@ -132,18 +137,21 @@ func (s *Store) write(ctx context.Context, w *write) error {
 	for _, summary := range w.summaries {
 		amended = append(amended, model.TraceKey{Tenant: summary.Tenant, ID: summary.ID()})
 	}
+
 	earlier, err := s.find(ctx, amended, []uint64{w.id})
 	if err != nil {
 		return err
 	}
 
 	s.schema.trace.Reset()
+
 	for i, f := range w.fragments {
 		own := part{write: w.id, storedAt: w.time, hasSpans: true, summary: f.Summary}
 		if err := s.appendSummary(own, newSpans[i], earlier[f.Key()]); err != nil {
 			return err
 		}
 	}
+
 	for _, summary := range w.summaries {
 		t := earlier[model.TraceKey{Tenant: summary.Tenant, ID: summary.ID()}]
 		if t == nil { // deleted meanwhile
@@ -176,6 +184,7 @@ func (s *Store) appendSpans(w *write, f *tracestore.Fragment, view *otlp.Traces,
 	if f.ReplacesAll {
 		precedence = -w.time
 	}
+
 	arrivals := f.Spans.Arrivals
 	var arrival model.Arrival // of the remaining spans in the current run
 	for i := range view.Spans {
@@ -204,10 +213,12 @@ func (s *Store) appendSummary(own part, newSpans int, earlier *trace) error {
 	if err != nil {
 		return err
 	}
+
 	parts := []part{own}
 	if earlier != nil {
 		parts = append(parts, earlier.parts...)
 	}
+
 	start := own.summary.Start().UnixNano()
 	minStart, maxStart := start, start
 	var writes [][]any
@@ -219,6 +230,7 @@ func (s *Store) appendSummary(own part, newSpans int, earlier *trace) error {
 			writes = append(writes, []any{p.storedAt, p.write})
 		}
 	}
+
 	version := (own.version>>32+1)<<32 | uint64(summary.GetSpanCount())
 	s.schema.trace.Append(own.summary.Tenant, start, id[:], own.write, own.storedAt, version, int64(newSpans), minStart, maxStart,
 		int64(summary.GetDuration().AsDuration()), max(summary.GetAdjustedCount(), 1), uint64(summary.GetErrorCount()),

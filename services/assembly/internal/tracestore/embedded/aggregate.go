@@ -30,17 +30,20 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 		return nil, err
 	}
 	defer done()
+
 	select {
 	case s.aggregating <- struct{}{}:
 		defer func() { <-s.aggregating }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	bounds, err := blockQuery(&q)
 	if err != nil {
 		return nil, err
 	}
 	s.publishMu.RLock()
+
 	snapshot := db.NewSnapshot()
 	s.publishMu.RUnlock()
 	defer snapshot.Close()
@@ -55,6 +58,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 		parts = len(keys) - 1
 		count = func(c *aggregator, part int) error { return c.countRange(ctx, keys[part], keys[part+1]) }
 	}
+
 	table, err := groupby.Parallel(ctx, parts, tracestore.MaxAggregateGroups, func(t *groupby.Table) func(part int) error {
 		c := &aggregator{searcher: newSearcher(s, snapshot, &q), by: &by, table: t}
 		return func(part int) error { return count(c, part) }
@@ -71,6 +75,7 @@ func (s *Store) ranges(q *blockstore.Query) [][]byte {
 	if q.MinStart > 0 { // negative times wrap around in the key
 		first, end = summaryKey(q.MaxStart, id.Trace{}), summaryKey(q.MinStart-1, id.Trace{})
 	}
+
 	keys := [][]byte{first}
 	for _, start := range s.spans.SplitPoints(summaryRanges) {
 		if key := summaryKey(start-1, id.Trace{}); bytes.Compare(keys[len(keys)-1], key) < 0 && bytes.Compare(key, end) < 0 {
@@ -97,6 +102,7 @@ func (a *aggregator) countRange(ctx context.Context, from, to []byte) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+
 	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err == nil {
@@ -138,6 +144,7 @@ func (a *aggregator) countRecord(key, value []byte) error {
 		if r.Failed || o.Group >= uint64(len(a.summary.groups)) {
 			return model.ErrCorruptSummary
 		}
+
 		g := &a.summary.groups[o.Group]
 		a.addSpan(g.service, g.operation, &o)
 	}
@@ -150,6 +157,7 @@ func (a *aggregator) countChunk(h *blockstore.Hit) error {
 	if !match || err != nil {
 		return err
 	}
+
 	spans, err := a.spans(h)
 	if err != nil {
 		return err
@@ -164,6 +172,7 @@ func (a *aggregator) countSpans(all []model.Spans, checkSpans bool) error {
 			return err
 		}
 	}
+
 	a.values = append(a.values[:0], make([][]byte, len(a.by.Keys))...)
 	if !a.by.Traces {
 		return a.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
@@ -175,6 +184,7 @@ func (a *aggregator) countSpans(all []model.Spans, checkSpans bool) error {
 			})
 		})
 	}
+
 	for _, root := range []bool{true, false} {
 		err := a.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
 			if s.Parent.IsZero() == root {
@@ -194,6 +204,7 @@ func (a *aggregator) eachSpan(all []model.Spans, visit func(*otlp.Traces, *otlp.
 		if err := a.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return err
 		}
+
 		for i := range a.view.Spans {
 			visit(&a.view, &a.view.Spans[i])
 		}

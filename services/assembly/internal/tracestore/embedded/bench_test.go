@@ -73,11 +73,13 @@ func newTraceTemplate(tb testing.TB, rng *rand.Rand) *traceTemplate {
 				StringAttr("http.response.status_code", fmt.Sprint(200+100*rng.IntN(4))), StringAttr("thread.name", fmt.Sprintf("worker-%d", rng.IntN(64))))
 			spans = append(spans, sp)
 		}
+
 		part := ServiceSpans(fmt.Sprintf("service-%02d", (root+s*3)%storedServices), spans...)
 		part.Resource.Attributes = append(part.Resource.Attributes, StringAttr("k8s.pod.name", fmt.Sprintf("pod-%d", rng.IntN(200))),
 			StringAttr("host.name", fmt.Sprintf("node-%d", rng.IntN(50))), StringAttr("deployment.environment.name", "production"))
 		parts = append(parts, part)
 	}
+
 	request := EncodeRequest(tb, parts...)
 	m := &traceTemplate{fragment: NewFragment(tb, 0x77777777, request)}
 	find := func(pattern []byte) (at []int) {
@@ -86,14 +88,17 @@ func newTraceTemplate(tb testing.TB, rng *rand.Rand) *traceTemplate {
 			if i < 0 {
 				return at
 			}
+
 			at = append(at, from+i)
 		}
 	}
 	trace := TraceID(0x77777777)
 	m.traces, m.spans = find(trace[:]), find([]byte{0x55, 0x55, 0x55, 0x55, 0x55, 0x55, 0x55})
+
 	for _, ms := range []int64{0, 1} {
 		m.times = append(m.times, find(binary.LittleEndian.AppendUint64(nil, uint64(BaseTime().UnixNano()+ms*1e6)))...)
 	}
+
 	m.user, m.order = find([]byte(user)), find([]byte(order))
 	return m
 }
@@ -107,22 +112,27 @@ func (m *traceTemplate) instantiate(rng *rand.Rand, n int) tracestore.Fragment {
 	for _, at := range m.traces {
 		copy(b[at:], f.Trace[:])
 	}
+
 	salt := rng.Uint64()
 	for _, at := range m.spans {
 		binary.LittleEndian.PutUint32(b[at:], uint32(salt))
 		binary.LittleEndian.PutUint16(b[at+4:], uint16(salt>>32))
 	}
+
 	start := BaseTime().Add(time.Duration(n)*time.Second/storedRate - time.Duration(rng.IntN(3000))*time.Millisecond)
 	duration := time.Duration(math.Exp(rng.NormFloat64()+3) * float64(time.Millisecond))
 	for _, at := range m.times {
 		binary.LittleEndian.PutUint64(b[at:], uint64(start.UnixNano()+rng.Int64N(int64(duration))))
 	}
+
 	for _, at := range m.user {
 		copy(b[at:], storedUser(rng.IntN(storedUsers)))
 	}
+
 	for _, at := range m.order {
 		copy(b[at:], storedOrder(n))
 	}
+
 	summary := proto.CloneOf(m.fragment.Summary.Proto)
 	summary.TraceId, summary.StartTime, summary.Duration = f.Trace.String(), timestamppb.New(start), durationpb.New(duration)
 	f.Summary = &model.TraceSummary{Proto: summary, Groups: m.fragment.Summary.Groups}
@@ -158,8 +168,10 @@ func fill(b *testing.B, s tracestore.Store, traces int) {
 		for ; n < traces && len(c.Fragments) < 1000; n++ {
 			c.Fragments = append(c.Fragments, templates[rng.IntN(len(templates))].instantiate(rng, n))
 		}
+
 		from := time.Now()
 		require.NoError(b, s.Commit(context.Background(), &c))
+
 		storing += time.Since(from)
 	}
 	b.Logf("write: %d ns/span", storing.Nanoseconds()/int64(traces*8))
@@ -174,6 +186,7 @@ func BenchmarkStored(b *testing.B) {
 	if n, err := strconv.Atoi(os.Getenv(storedSpans)); err == nil {
 		traces = n / 8
 	}
+
 	open := func() tracestore.Store {
 		s, err := openStored(dir)
 		require.NoError(b, err)
@@ -184,6 +197,7 @@ func BenchmarkStored(b *testing.B) {
 		require.NoError(b, err)
 		fill(b, s, traces)
 		require.NoError(b, s.Close())
+
 		size := int64(0)
 		require.NoError(b, filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 			if err == nil && !e.IsDir() {
@@ -194,9 +208,11 @@ func BenchmarkStored(b *testing.B) {
 			return err
 		}))
 		b.Logf("disk: %d B/span", size/int64(traces*8))
+
 		s = open()
 	}
 	defer s.Close()
+
 	rng := rand.New(rand.NewPCG(3, 4))
 	service := func() string { return fmt.Sprintf("service-%02d", rng.IntN(storedServices)) }
 	operation := func() string { return fmt.Sprintf("GET /api/v1/resource-%d", rng.IntN(storedOperations)) }
@@ -215,11 +231,13 @@ func BenchmarkStored(b *testing.B) {
 		for _, text := range strings.Fields(by) {
 			k, err := tracestore.ParseGroupKey(text)
 			require.NoError(b, err)
+
 			keys = append(keys, k)
 		}
 		return func() int {
 			table, err := s.Aggregate(b.Context(), q(), tracestore.Grouping{Traces: traces, Keys: keys, Step: time.Minute})
 			require.NoError(b, err)
+
 			groups, _ := table.Top(tracestore.MaxAggregateGroups)
 			return len(groups)
 		}
@@ -283,6 +301,7 @@ func BenchmarkStored(b *testing.B) {
 			}
 			b.ReportMetric((cpuTime()-cpu).Seconds()*1000/float64(len(took)), "cpu-ms")
 			slices.Sort(took)
+
 			for _, p := range []int{50, 95, 99} {
 				b.ReportMetric(took[len(took)*p/100], fmt.Sprintf("ms-p%d", p))
 			}

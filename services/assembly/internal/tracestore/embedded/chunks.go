@@ -40,6 +40,7 @@ func (b *chunkBuilder) add(digest id.Trace, f *tracestore.Fragment, earlier []mo
 			return fmt.Errorf("index trace %s: %w", f.Trace, err)
 		}
 	}
+
 	chunk := blockstore.Chunk{
 		ID: digest, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
 		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
@@ -47,6 +48,7 @@ func (b *chunkBuilder) add(digest id.Trace, f *tracestore.Fragment, earlier []mo
 	if known {
 		chunk.Terms = b.terms[terms:len(b.terms):len(b.terms)]
 	}
+
 	b.all = append(b.all, chunk)
 	return nil
 }

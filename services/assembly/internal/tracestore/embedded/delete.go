@@ -25,6 +25,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (traces int, err erro
 	s.writeMu.Lock()
 	s.chunks = chunkBuilder{} // its cache holds resources of the tenant
 	s.writeMu.Unlock()
+
 	byTenant := unboundedQuery()
 	byTenant.Terms = []uint64{tracestore.TenantTerm(tenant)}
 	for _, at := range s.spans.SelectBlocks(byTenant) {
@@ -46,11 +47,13 @@ func (s *Store) Delete(ctx context.Context, tenant string) (traces int, err erro
 func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Location) (int, error) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	w := blockdb.NewBatch(db)
 	defer w.Close()
 
 	seen := make(map[id.Trace]struct{})
 	all := unboundedQuery()
+
 	err := s.spans.ScanBlock(&all, at, func(h *blockstore.Hit) error {
 		found, err := readRecord(db, h.Start, h.ID)
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted
@@ -66,11 +69,11 @@ func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Locati
 		if _, again := seen[h.ID]; again || found.summary.Tenant != tenant {
 			return nil
 		}
+
 		seen[h.ID] = struct{}{}
 		w.Delete(summaryKey(found.summary.Start().UnixNano(), h.ID))
 		return nil
 	})
-
 	if err == nil {
 		err = w.Commit(pebble.NoSync)
 	}

@@ -70,6 +70,7 @@ func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []model.TraceKey) 
 			compactRounds(w, rounds)
 			rounds = nil
 		}
+
 		for _, t := range traces {
 			round.digests = append(round.digests, digestOf(t))
 		}
@@ -82,6 +83,7 @@ func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []model.TraceKey) 
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
+
 		d.rounds, d.next, d.hour = rounds, next, hour
 	}
 }
@@ -99,18 +101,23 @@ func needsCompaction(rounds []dropRound) bool {
 func compactRounds(w *blockdb.Batch, rounds []dropRound) {
 	var value []byte
 	hours := map[uint64][]uint64{}
+
 	for _, r := range rounds {
 		hours[r.hour] = append(hours[r.hour], r.digests...)
 	}
+
 	for hour, digests := range hours {
 		slices.Sort(digests)
+
 		for len(digests) > 0 {
 			bucket, n := bucketOf(digests[0]), 1
 			for n < len(digests) && bucketOf(digests[n]) == bucket {
 				n++
 			}
+
 			value = appendDigests(value[:0], digests[:n])
 			w.Merge(dropBucketKey(hour, bucket), value)
+
 			digests = digests[n:]
 		}
 	}
@@ -121,6 +128,7 @@ func compactRounds(w *blockdb.Batch, rounds []dropRound) {
 func (d *dropSet) has(digest, since uint64) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
+
 	for _, r := range d.rounds {
 		if _, found := slices.BinarySearch(r.digests, digest); found && r.hour >= since {
 			return true
@@ -135,10 +143,12 @@ func (d *dropSet) load(db *pebble.DB) error {
 		if len(key) != 1+8+8 || len(value)%digestBytes != 0 {
 			return corruptIf(true, "drop round")
 		}
+
 		r := dropRound{hour: binary.BigEndian.Uint64(key[1:])}
 		for ; len(value) > 0; value = value[digestBytes:] {
 			r.digests = append(r.digests, binary.LittleEndian.Uint64(value))
 		}
+
 		d.rounds, d.next = append(d.rounds, r), max(d.next, binary.BigEndian.Uint64(key[1+8:])+1)
 		return nil
 	})
@@ -159,10 +169,12 @@ func (s *Store) Dropped(t model.TraceKey, now time.Time) (found bool, err error)
 		return false, err
 	}
 	defer done()
+
 	digest, hour := digestOf(t), hourOf(now)
 	if s.drops.has(digest, hour-1) {
 		return true, nil
 	}
+
 	for _, h := range []uint64{hour, hour - 1} {
 		err := get(db, dropBucketKey(h, bucketOf(digest)), func(v []byte) error {
 			for ; len(v) >= digestBytes && !found; v = v[digestBytes:] {

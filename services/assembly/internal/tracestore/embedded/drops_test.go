@@ -17,6 +17,7 @@ import (
 // requireDropped checks that exactly traces 1 to n are recorded as dropped.
 func requireDropped(t *testing.T, s tracestore.Store, n int, now time.Time) {
 	t.Helper()
+
 	for i := 1; i <= n+100; i++ {
 		got, err := s.Dropped(Key(uint64(i)), now)
 		require.NoError(t, err)
@@ -32,6 +33,7 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 		return s
 	}
 	s, n := open(), 0
+
 	for i := range 3*maxRounds + 5 { // several compactions, plus uncompacted rounds
 		c := tracestore.Commit{Time: BaseTime()}
 		for range i % 5 {
@@ -49,6 +51,7 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 	requireDropped(t, s, n+1, BaseTime().Add(time.Hour))
 	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime().Add(3 * time.Hour)}))
 	requireDropped(t, s, 0, BaseTime().Add(3*time.Hour))
+
 	for _, prefix := range []byte{prefixDropRound, prefixDropBucket} {
 		db, done, err := s.db.Acquire()
 		require.NoError(t, err)
@@ -74,6 +77,7 @@ func BenchmarkDropped(b *testing.B) {
 		}
 		require.NoError(b, s.Commit(context.Background(), &c))
 	}
+
 	for name, from := range map[string]uint64{"dropped": 0, "unknown": 2 * drops} {
 		b.Run(name, func(b *testing.B) {
 			for n := uint64(1); b.Loop(); n++ {

@@ -27,6 +27,7 @@ func putExpiry(w *blockdb.Batch, now time.Time, chunks []blockstore.Chunk, at []
 	if len(chunks) == 0 {
 		return
 	}
+
 	value := make([]byte, 0, len(chunks)*expiryEntryBytes)
 	for i := range chunks {
 		value = append(binary.BigEndian.AppendUint64(value, uint64(chunks[i].Start)), chunks[i].ID[:]...)
@@ -52,6 +53,7 @@ func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error
 		if scanned >= maxExpiredPerCall {
 			return tracestore.ErrMoreWork
 		}
+
 		last = append(last[:0], key...)
 		scanned += len(value) / expiryEntryBytes
 		return expireRecord(db, w, value, before, deleted)
@@ -59,6 +61,7 @@ func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error
 	if errors.Is(stopped, errStopScan) {
 		stopped = nil
 	}
+
 	failed := stopped != nil && !errors.Is(stopped, tracestore.ErrMoreWork)
 	if last == nil || failed {
 		return 0, unexpired, stopped

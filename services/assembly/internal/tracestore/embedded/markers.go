@@ -18,14 +18,17 @@ func putMarkers(w *blockdb.Batch, markers []tracestore.Marker) {
 		position uint64
 	}
 	values := map[batch]*[]byte{}
+
 	for _, m := range markers {
 		value := values[batch{m.Sender, m.Position}]
 		if value == nil {
 			value = new([]byte)
 			values[batch{m.Sender, m.Position}] = value
 		}
+
 		*value = binary.AppendUvarint(append(*value, m.Trace[:]...), m.Spans)
 	}
+
 	for b, value := range values {
 		w.Set(append(markerPrefix(b.sender, b.position), (*value)[:len(id.Trace{})]...), *value)
 	}
@@ -43,6 +46,7 @@ func appendMarkers(dst []tracestore.Marker, key, value []byte) ([]tracestore.Mar
 	if n < 1 {
 		return dst, corruptIf(true, "marker")
 	}
+
 	m := tracestore.Marker{Sender: string(key[1:n]), Position: binary.BigEndian.Uint64(key[n+1:])}
 	r := codec.Reader{Buf: value}
 	for len(r.Buf) > 0 && !r.Failed {

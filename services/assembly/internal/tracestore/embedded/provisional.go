@@ -41,6 +41,7 @@ func (s *Store) MarkReconciled(_ context.Context, now time.Time, traces []model.
 	if len(traces) == 0 {
 		return nil
 	}
+
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return err
@@ -64,6 +65,7 @@ func (s *Store) MarkReconciled(_ context.Context, now time.Time, traces []model.
 
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	for _, t := range traces {
 		w.Delete(provisionalKey(t))
 		err := s.updateSummary(db, w, t, func(ts *model.TraceSummary) { ts.Proto.Provisional = false })

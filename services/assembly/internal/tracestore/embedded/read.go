@@ -27,6 +27,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 		return rec, err
 	}
 	defer done()
+
 	err = blockdb.Scan(db, prefixTotals, func(key, value []byte) (err error) {
 		rec.Totals[string(key[1:])], err = parseTotals(value)
 		return err
@@ -34,6 +35,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
+
 	err = blockdb.Scan(db, prefixOffset, func(key, value []byte) error {
 		r := codec.Reader{Buf: value}
 		rec.Senders = append(rec.Senders, tracestore.SenderOffset{Sender: string(key[1:]), Position: r.Uvarint(), Spans: r.Uvarint()})
@@ -42,6 +44,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
+
 	err = blockdb.Scan(db, prefixMarker, func(key, value []byte) (err error) {
 		rec.Markers, err = appendMarkers(rec.Markers, key, value)
 		return err
@@ -49,6 +52,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
+
 	err = blockdb.Scan(db, prefixWriteState, func(_, value []byte) error {
 		rec.WriteState = slices.Clone(value)
 		return nil
@@ -56,11 +60,13 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
+
 	err = blockdb.Scan(db, prefixFault, func(key, value []byte) error {
 		tenant, slot, _ := strings.Cut(string(key[1:]), "\x00")
 		if len(slot) != 8 {
 			return corruptIf(true, "control fault")
 		}
+
 		rec.Faults[tenant] = append(rec.Faults[tenant], control.SavedFault{Slot: binary.BigEndian.Uint64([]byte(slot)), Data: slices.Clone(value)})
 		return nil
 	})
@@ -92,6 +98,7 @@ func (s *Store) Summary(_ context.Context, t model.TraceKey) (*model.TraceSummar
 		return nil, err
 	}
 	defer done()
+
 	found, err := s.find(db, t.Digest())
 	if err != nil {
 		return nil, err
@@ -106,10 +113,12 @@ func (s *Store) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary,
 		return nil, nil, err
 	}
 	defer done()
+
 	found, err := s.find(db, t.Digest())
 	if err != nil {
 		return nil, nil, err
 	}
+
 	spans, corrupt, err := s.readChunks(found.locations)
 	if corrupt {
 		found.summary.MarkCorrupt()
@@ -165,10 +174,12 @@ func (s *Store) readChunks(locations []blockstore.Location) (all []model.Spans, 
 		if err != nil {
 			return nil, corrupt, err
 		}
+
 		spans, kind, err := model.ParseChunk(data)
 		if err != nil {
 			return nil, corrupt, err
 		}
+
 		all, replaced = append(all, spans), replaced || kind == model.ChunkReplace
 	}
 	if replaced {

@@ -47,6 +47,7 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 		if !ok {
 			return n, nil
 		}
+
 		expired := oldest.Number < unexpired && oldest.Written < before.UnixNano()
 		if !expired && int64(s.spans.Size()) <= maxBytes {
 			return n, nil
@@ -55,6 +56,7 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 		if s.swept.segment != oldest.Number {
 			s.swept = sweep{segment: oldest.Number}
 		}
+
 		last := s.swept.blocks >= oldest.Blocks // greater after a failed removal
 		var chunks, summaries int
 		chunks, summaries, err = s.sweepBlock(db, s.swept, last)

@@ -26,24 +26,29 @@ func (s *Store) Search(_ context.Context, q tracestore.Query) (page tracestore.P
 		return tracestore.Page{}, err
 	}
 	defer done()
+
 	bounds, err := blockQuery(&q)
 	if err != nil {
 		return tracestore.Page{}, err
 	}
 	s.publishMu.RLock()
+
 	snapshot := db.NewSnapshot()
 	s.publishMu.RUnlock()
 	defer snapshot.Close()
+
 	search := newSearcher(s, snapshot, &q)
 	hits, next, err := s.spans.Search(bounds, search.accept)
 	if err != nil {
 		return tracestore.Page{}, fmt.Errorf("search: %w", err)
 	}
+
 	all := make([]*traceRecord, len(hits))
 	for i, h := range hits {
 		if all[i], err = readRecord(snapshot, h.Start, h.ID); err != nil {
 			return tracestore.Page{}, fmt.Errorf("search: %w", err)
 		}
+
 		page.Traces = append(page.Traces, all[i].summary)
 	}
 	s.flagCorrupt(all)
@@ -67,6 +72,7 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 	if q.MaxDuration > 0 {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
+
 	for _, e := range q.Filters {
 		narrowDuration(&in, e)
 	}
@@ -76,6 +82,7 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 	if !q.Until.IsZero() {
 		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
 	}
+
 	after, err := tracestore.ParseCursor(q.Cursor)
 	in.After = after
 	return in, err
@@ -122,6 +129,7 @@ func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher
 			l.literals = append(l.literals, encodings)
 		}
 	}
+
 	for _, text := range filter.Substrings(filter.AllOf(q.Filters...)) {
 		l.literals = append(l.literals, [][]byte{[]byte(text)})
 	}
@@ -134,6 +142,7 @@ func (sr *searcher) excludes(h *blockstore.Hit) (bool, error) {
 	if len(sr.literals) == 0 && len(sr.query.Filters) == 0 {
 		return false, nil
 	}
+
 	data, err := h.Data()
 	if err != nil || !model.IsCompleteChunk(data) {
 		return false, err
@@ -152,6 +161,7 @@ func (sr *searcher) excludes(h *blockstore.Hit) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	match, err := sr.spansMatch([]model.Spans{spans}, nil)
 	return !match, err
 }
@@ -172,6 +182,7 @@ func (sr *searcher) accept(h *blockstore.Hit) (bool, error) {
 	if !match || !checkSpans {
 		return match, err
 	}
+
 	spans, err := sr.spans(h)
 	if err != nil {
 		return false, err
@@ -185,6 +196,7 @@ func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err
 	if excluded, err := sr.excludes(h); excluded || err != nil {
 		return false, false, err
 	}
+
 	err = get(sr.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
 		if err := sr.summary.parse(h.Start, v); err != nil {
 			return err
@@ -207,10 +219,12 @@ func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	newest, kind, err := model.ParseChunk(data)
 	if err != nil {
 		return nil, err
 	}
+
 	all, _, err := sr.store.readChunks(sr.summary.locations[:len(sr.summary.locations)-1])
 	if all = append(all, newest); err == nil && kind == model.ChunkReplace {
 		all, _, err = model.Deduplicate(all)
@@ -225,6 +239,7 @@ func (sr *searcher) spansMatch(all []model.Spans, trace *filter.Trace) (bool, er
 		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return false, err
 		}
+
 		for i := range v.Spans {
 			service := ""
 			if sr.query.Service != "" || sr.query.HasFilters() {

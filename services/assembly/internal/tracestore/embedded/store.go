@@ -60,6 +60,7 @@ type Options struct {
 func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	cache := pebble.NewCache(cacheBytes)
 	defer cache.Unref()
+
 	s := &Store{aggregating: make(chan struct{}, 1)}
 	db, err := blockdb.Open(dir, blockdb.Options{
 		Pebble: &pebble.Options{
@@ -75,6 +76,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open store %s: %w", dir, err)
 	}
+
 	s.db, s.spans = db, db.Blocks
 	return s, nil
 }
@@ -98,33 +100,40 @@ func (s *Store) Commit(_ context.Context, c *tracestore.Commit) error {
 func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	draft, err := s.putFragments(db, w, c)
 	if err != nil {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
+
 	for _, a := range c.Annotations {
 		if a.Truncated == 0 && a.Conflicting == 0 {
 			continue
 		}
+
 		err := s.updateSummary(db, w, a.Trace, func(ts *model.TraceSummary) { ts.Annotate(a.Truncated, a.Conflicting) })
 		if err != nil {
 			return fmt.Errorf("annotate trace %s: %w", a.Trace.ID, err)
 		}
 	}
+
 	dropped := s.drops.put(w, c.Time, c.Dropped)
 	for _, p := range c.Provisional {
 		w.Set(provisionalKey(model.TraceKey{Tenant: p.Tenant, ID: p.Trace}), p.Proposal)
 	}
 	putMarkers(w, c.Markers)
+
 	for _, a := range c.Senders {
 		w.Set(offsetKey(a.Sender), binary.AppendUvarint(binary.AppendUvarint(nil, a.Position), a.Spans))
 		w.DeleteRange(markerPrefix(a.Sender, 0), markerPrefix(a.Sender, a.Position+1))
 	}
+
 	for tenant, faults := range c.Faults {
 		for _, f := range faults {
 			w.Set(faultKey(tenant, f.Slot), f.Data)
 		}
 	}
+
 	for tenant, totals := range c.Totals {
 		w.Set(totalsKey(tenant), appendTotals(nil, totals))
 	}
@@ -149,6 +158,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 	before := make([]*traceRecord, len(fragments))
 	var err error
 	s.chunks.reset()
+
 	for i := range fragments {
 		digest := fragments[i].Key().Digest()
 		if before[i], err = s.lookup(db, digest); err != nil && !errors.Is(err, tracestore.ErrNotFound) {
@@ -164,6 +174,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 			return nil, err
 		}
 	}
+
 	draft, err := s.db.Stage(w, c.Time, s.chunks.all)
 	if err != nil {
 		return nil, err
@@ -180,6 +191,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 				w.Delete(summaryKey(start, digest))
 			}
 		}
+
 		now.locations = append(now.locations, draft.Locations[i])
 		if value, err = appendRecord(value[:0], &now); err != nil {
 			return nil, err
@@ -221,6 +233,7 @@ func appendTotals(dst []byte, t tracestore.Totals) []byte {
 	for _, v := range []uint64{t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped, t.Conflicting, t.Forwarded} {
 		dst = binary.AppendUvarint(dst, v)
 	}
+
 	for _, reason := range slices.Sorted(maps.Keys(t.Dropped)) {
 		dst = binary.AppendUvarint(codec.AppendBytes(dst, []byte(reason)), t.Dropped[reason])
 	}
@@ -233,6 +246,7 @@ func parseTotals(b []byte) (tracestore.Totals, error) {
 	for _, v := range []*uint64{&t.Kept, &t.Duplicates, &t.TracesKept, &t.TracesDropped, &t.Conflicting, &t.Forwarded} {
 		*v = r.Uvarint()
 	}
+
 	for len(r.Buf) > 0 {
 		reason := string(r.Bytes())
 		t.Dropped[reason] = r.Uvarint()

@@ -18,6 +18,7 @@ func TestCommitFreesLargeBuffer(t *testing.T) {
 	s, err := Open(vfs.NewMem(), "traces", Options{})
 	require.NoError(t, err)
 	defer s.Close()
+
 	c := &tracestore.Commit{Time: BaseTime()}
 	for n := range uint64(9) {
 		large := WithAttrs(NewSpan(n+1, 1, 0, "large", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, maxIdleBytes/8))))
@@ -49,6 +50,7 @@ func TestRetainRetriesFailedRemoval(t *testing.T) {
 	PutTrace(t, s, 1, "front", "GET", 0, 10)
 	_, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.ErrorIs(t, err, fs.ErrPermission)
+
 	disk.stuck = false
 	_, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.NoError(t, err)

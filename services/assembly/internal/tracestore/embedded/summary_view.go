@@ -54,6 +54,7 @@ func (v *summaryView) parse(start int64, value []byte) error {
 	for n := min(r.Uvarint(), model.MaxGroups); n > 0 && !r.Failed; n-- {
 		v.groups = append(v.groups, groupView{r.Bytes(), r.Bytes(), r.Bool()})
 	}
+
 	v.more = r.Bool()
 	v.tenant = r.Bytes()
 	v.outline = r.Bytes()
@@ -115,6 +116,7 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 		if !matchesService(q, g.service) {
 			continue
 		}
+
 		failed = failed || g.failed
 		hasOperation = hasOperation || string(g.operation) == q.Operation
 	}

@@ -30,9 +30,11 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 		dest = append(dest, to)
 	}
 	values := make([]string, len(by.Keys))
+
 	for i, k := range by.Keys {
 		add(groupValue(k, &by), &values[i])
 	}
+
 	byTemplate := q.Template != drain.ID{} || by.KeyIndex(logstore.ByTemplate) >= 0
 	if byTemplate {
 		add(clickhouse.SQL{Text: "ServiceId"}, &r.service)

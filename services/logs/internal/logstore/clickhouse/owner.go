@@ -26,6 +26,7 @@ func (s *Store) Acquire(ctx context.Context, serviceIDs, senders []string) (owne
 			}
 		}
 	}
+
 	for owner, rows := range claims {
 		if err := s.insertNext(ctx, owner, time.Unix(0, 0), rows); err != nil {
 			return false, err
@@ -48,6 +49,7 @@ func (s *Store) insertNext(ctx context.Context, owner string, now time.Time, row
 func (s *Store) loadOwners(rows []stateRow) {
 	clear(s.owners)
 	clear(s.sequences)
+
 	for _, r := range rows {
 		switch r.kind {
 		case kindOwner:

@@ -64,6 +64,7 @@ func (s *Store) read(ctx context.Context, c clickhouse.SQL, limit int, visit fun
 		if rows++; id == previous {
 			return nil
 		}
+
 		previous = id
 		copy(r.id[:], id)
 		if err := r.decode(s.provider.request, encoded); err != nil {
@@ -79,6 +80,7 @@ func (s *Store) toAPI(r *row) (*logsv1.LogRecord, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	log.Id, log.Tenant, log.TemplateId = r.id.String(), s.tenant, r.stored
 	log.Service, log.ServiceId = entity.ServiceName(r.service), r.service // may derive from another scope of the request
 	return log, nil
@@ -89,6 +91,7 @@ func (s *Store) Record(ctx context.Context, id logstore.RecordID) (log *logsv1.L
 	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
+
 	_, err = s.read(ctx, and(s.visible(), "RecordId = "+idValue, id.String()), 1, func(r *row) (err error) {
 		if log, err = s.toAPI(r); err != nil {
 			return err
@@ -126,6 +129,7 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 		if !ok {
 			return nil
 		}
+
 		log, err := s.toAPI(r)
 		page.Logs = append(page.Logs, log)
 		return err
@@ -136,6 +140,7 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 		if err != nil {
 			return logstore.Page{}, err
 		}
+
 		more, err := s.read(ctx, c, limit, visit)
 		if err != nil {
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
@@ -162,6 +167,7 @@ func (s *Store) Scan(ctx context.Context, q logstore.Query, visit func(logstore.
 	if err != nil {
 		return false, err
 	}
+
 	more, err := s.read(ctx, c, q.ScanLimit+1, func(r *row) error {
 		template, ok, err := r.matches(&q)
 		if ok {

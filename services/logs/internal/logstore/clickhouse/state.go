@@ -48,17 +48,21 @@ func stateRows(c, local *logstore.Commit, replica string, version uint64) (rows 
 	}
 	add(kindLedger, replica, "", c.Checkpoint.Ledger)
 	add(kindLocal, replica, "", local)
+
 	for sender, position := range c.Positions {
 		rows = append(rows, stateRow{kind: kindPosition, name: sender, version: position})
 	}
+
 	written := map[drain.ID]bool{} // a template can be removed and recreated within one commit
 	for service, templates := range c.Templates {
 		add(kindService, service, "", c.Activity[service].Delay)
+
 		for _, t := range templates {
 			add(kindTemplate, service, t.ID.String(), templateValue{t, c.Activity[service].Windows[t.ID]})
 			written[t.ID] = true
 		}
 	}
+
 	for service, ids := range c.Removed {
 		for _, id := range ids {
 			if !written[id] {
@@ -66,6 +70,7 @@ func stateRows(c, local *logstore.Commit, replica string, version uint64) (rows 
 			}
 		}
 	}
+
 	for service, h := range c.Histories {
 		add(kindHistory, service, "", h)
 	}
@@ -87,6 +92,7 @@ func (s *Store) readState(ctx context.Context, services []string, withLocal bool
 	if withLocal {
 		where, args = where+" OR Kind = ? AND Name = ?", append(args, kindLocal, s.provider.ID())
 	}
+
 	switch {
 	case len(services) > maxListedServices:
 		where, args = where+" OR Kind IN (?, ?)", append(args, kindHistory, kindTemplate)
@@ -99,6 +105,7 @@ func (s *Store) readState(ctx context.Context, services []string, withLocal bool
 			if r.kind != kindPosition {
 				s.version = max(s.version, r.version)
 			}
+
 			rows = append(rows, r)
 			return nil
 		})
@@ -130,6 +137,7 @@ func (s *Store) Sync(ctx context.Context, want func(serviceID string) bool) (log
 			if r.kind != kindService || r.epoch != s.checkpoint.Epoch {
 				continue
 			}
+
 			version, known := s.known[r.name]
 			needsRead := !known
 			if known && version != r.version {
@@ -169,6 +177,7 @@ func (s *Store) updateLocal(ctx context.Context, rows []stateRow) (logstore.Snap
 	if _, err := s.local.Clear(ctx); err != nil {
 		return logstore.Snapshot{}, err
 	}
+
 	c := &logstore.Commit{Checkpoint: s.checkpoint}
 	c.Checkpoint.Epoch = epoch
 	return logstore.Snapshot{Stale: true}, s.commitLocal(ctx, c)
@@ -187,6 +196,7 @@ func (s *Store) complete(ctx context.Context, ledger logstore.Ledger) error {
 		if rows[i].kind != kindLocal {
 			continue
 		}
+
 		c = new(logstore.Commit)
 		if err := rows[i].decode(c); err != nil {
 			return err
@@ -207,6 +217,7 @@ func (s *Store) snapshot(rows []stateRow, services []string) (logstore.Snapshot,
 			Activity: logstore.Activity{Windows: map[drain.ID][]logstore.Window{}},
 		}
 	}
+
 	for _, r := range rows {
 		var err error
 		foreign := r.replica != s.provider.ID()
@@ -225,6 +236,7 @@ func (s *Store) snapshot(rows []stateRow, services []string) (logstore.Snapshot,
 			return logstore.Snapshot{}, err
 		}
 	}
+
 	for _, r := range rows {
 		if _, wanted := out.Services[r.name]; wanted && r.kind == kindService {
 			s.known[r.name] = r.version

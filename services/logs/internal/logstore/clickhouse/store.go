@@ -72,6 +72,7 @@ func (s *Store) Commit(ctx context.Context, c *logstore.Commit) error {
 	if err := s.checkOpen(); err != nil {
 		return err
 	}
+
 	version := s.nextVersion(c.Time)
 	local := &logstore.Commit{
 		Time: c.Time, Digests: c.Digests, Fingerprints: c.Fingerprints, ExpiredFingerprints: c.ExpiredFingerprints,
@@ -87,6 +88,7 @@ func (s *Store) Commit(ctx context.Context, c *logstore.Commit) error {
 	if err := s.commitState(ctx, c.Time, rows, version); err != nil {
 		return err
 	}
+
 	for service := range c.Templates {
 		s.known[service] = version
 	}
@@ -100,6 +102,7 @@ func (s *Store) commitState(ctx context.Context, now time.Time, rows []stateRow,
 	if err := s.insertNext(ctx, self, now, rows); err != nil {
 		return err
 	}
+
 	stored, err := s.provider.count(ctx, "SELECT count() FROM "+stateTable+" WHERE Tenant = ? AND Kind = ? AND Name = ? AND Version = ?",
 		s.tenant, kindLedger, self, version)
 	if err != nil {
@@ -130,6 +133,7 @@ func (s *Store) Clear(ctx context.Context) (int, error) {
 	if _, err := s.readState(ctx, nil, false); err != nil { // advances s.version
 		return 0, err
 	}
+
 	p, epoch := s.provider, s.nextVersion(time.Time{})
 	records, err := p.count(ctx, "SELECT count() FROM "+recordsTable+" FINAL WHERE Tenant = ?", s.tenant)
 	if err != nil {

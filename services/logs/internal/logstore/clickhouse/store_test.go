@@ -43,10 +43,12 @@ func TestIntegrationConformance(t *testing.T) { storetest.Run(t, newEngine) }
 func TestIntegrationRepeatedRecordsAreReadOnce(t *testing.T) {
 	s := newEngine(t)("shop")
 	defer s.Close()
+
 	c := &logstore.Commit{}
 	for _, e := range storetest.TenEntries()[:3] {
 		c.Batches = append(c.Batches, storetest.BatchOf(t, e))
 	}
+
 	for attempt := range byte(3) {
 		for _, b := range c.Batches {
 			b.Templates[0][0] = attempt
@@ -57,6 +59,7 @@ func TestIntegrationRepeatedRecordsAreReadOnce(t *testing.T) {
 	for q := (logstore.Query{Limit: 2, ScanLimit: 100}); ; {
 		page, err := s.Search(t.Context(), q)
 		require.NoError(t, err)
+
 		for _, r := range page.Logs {
 			bodies = append(bodies, r.GetBody())
 			require.Equal(t, "0200000000000000", r.GetTemplateId(), "the last attempt stored the templates")
@@ -88,6 +91,7 @@ func TestIntegrationTTLFollowsRetention(t *testing.T) {
 	s, err := p.Open("shop")
 	require.NoError(t, err)
 	defer s.Close()
+
 	now := time.Since(storetest.Received)
 	storetest.Commit(t, s, storetest.Entry{Body: "old", At: now - 100*time.Hour}, storetest.Entry{Body: "new", At: now})
 	require.Equal(t, "no", storetest.SearchAll(t, s))

@@ -61,6 +61,7 @@ func (s *Store) where(ctx context.Context, q *logstore.Query) (clickhouse.SQL, e
 	if err := s.checkOpen(); err != nil {
 		return clickhouse.SQL{}, err
 	}
+
 	c := s.visible()
 	if !q.From.IsZero() {
 		c = and(c, "Timestamp >= "+timeValue, clampTime(q.From))
@@ -81,9 +82,11 @@ func (s *Store) where(ctx context.Context, q *logstore.Query) (clickhouse.SQL, e
 	if q.MinSeverity > 0 {
 		c = and(c, "SeverityRank >= ?", q.MinSeverity)
 	}
+
 	for _, a := range q.Attributes {
 		c = clickhouse.And(c, filterColumns.HasText(a.Key, a.Value))
 	}
+
 	for _, a := range q.Without {
 		c = clickhouse.And(c, clickhouse.Not(filterColumns.HasText(a.Key, a.Value)))
 	}
@@ -107,6 +110,7 @@ func bodyContains(text string) clickhouse.SQL {
 				pattern = fmt.Appendf(pattern, `\x{%x}`, other)
 			}
 		}
+
 		pattern = append(pattern, ']')
 	}
 	return clickhouse.Bind("match("+bodyExpression+", ?)", string(pattern))
@@ -118,6 +122,7 @@ func (s *Store) withTemplate(ctx context.Context, c clickhouse.SQL, q *logstore.
 	if q.Template == (drain.ID{}) {
 		return c, nil
 	}
+
 	ids := []string{q.Template.String()}
 	if q.Merged {
 		var service, stored string
@@ -159,6 +164,7 @@ func after(c clickhouse.SQL, cursor string) (clickhouse.SQL, error) {
 	if len(cursor) != logstore.CursorSize {
 		return c, fmt.Errorf("search logs: cursor must be %d bytes, got %d", logstore.CursorSize, len(cursor))
 	}
+
 	at := clampTime(time.Unix(0, int64(^binary.BigEndian.Uint64([]byte(cursor)))))
 	c = and(c, "Timestamp <= "+timeValue, at)
 	return and(c, "Timestamp < "+timeValue+" OR RecordId > "+idValue, at, logstore.RecordID([]byte(cursor[8:])).String()), nil

@@ -39,6 +39,7 @@ func (s *Store) insertRecords(ctx context.Context, batches []logstore.Batch, ver
 			if i == 0 || r.Resource != v.Records[i-1].Resource {
 				resolved = s.provider.entities.Resolve(&v.Groups, r.Resource)
 			}
+
 			id := recordID(&b, i, origin)
 			shown, filtered := structuredBody(v, r)
 			derived.Append(s.tenant, logstore.Timestamp(r, b.Received), id[:], b.Received.UnixNano(), s.checkpoint.Epoch, version,

@@ -20,16 +20,19 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 		return nil, err
 	}
 	defer done()
+
 	select {
 	case s.aggregateSlot <- struct{}{}:
 		defer func() { <-s.aggregateSlot }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	searcher, err := s.newSearcher(&q)
 	if err != nil {
 		return nil, err
 	}
+
 	blocks := s.records.SelectBlocks(searcher.blockQuery)
 	table, err := groupby.Parallel(ctx, len(blocks), logstore.MaxGroups, func(t *groupby.Table) func(part int) error {
 		local := *searcher
@@ -56,6 +59,7 @@ func (c *aggregator) count(h *blockstore.Hit) error {
 	if !candidate || err != nil {
 		return err
 	}
+
 	for i := range c.chunk.logs.Records {
 		if at := c.chunk.position(i); c.blockQuery.Contains(at) && c.matches(i) {
 			c.key = c.appendGroupKey(c.key[:0], i, at.Start)
@@ -107,6 +111,7 @@ func (c *aggregator) appendGroupKey(dst []byte, i int, at int64) []byte {
 		case logstore.ByRecord:
 			value, _ = v.RecordAttr(r, k.Attribute)
 		}
+
 		dst = codec.AppendBytes(dst, truncateValue(textOf(value)))
 	}
 	return dst

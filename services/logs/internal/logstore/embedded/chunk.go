@@ -103,6 +103,7 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 	from := len(p.bytes)
 	p.bytes = append(p.bytes, chunkVersion, 0)
 	structured := byte(0)
+
 	for i := 0; i < len(refs); {
 		b, n := &batches[refs[i].batch], 0
 		for ; i < len(refs) && refs[i].batch == refs[i-n].batch; i, n = i+1, n+1 {
@@ -115,17 +116,21 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 				structured = 1
 			}
 		}
+
 		p.bytes = binary.AppendVarint(binary.AppendUvarint(p.bytes, uint64(n)), b.Received.UnixNano())
 	}
+
 	p.bytes[from+1] = structured
 
 	p.bytes = binary.AppendUvarint(append(p.bytes, 0), uint64(len(t.templates)))
 	for _, template := range t.templates {
 		p.bytes = append(p.bytes, template[:]...)
 	}
+
 	for _, i := range t.index {
 		p.bytes = binary.AppendUvarint(p.bytes, uint64(i))
 	}
+
 	p.bytes = append(p.bytes, p.out.Bytes()...)
 
 	chunk.Data = p.bytes[from:len(p.bytes):len(p.bytes)]
@@ -144,6 +149,7 @@ func (p *chunkBuilder) addTemplate(template drain.ID) {
 	} else {
 		t.templates = append(t.templates, template)
 	}
+
 	t.index = append(t.index, uint32(i))
 }
 
@@ -175,6 +181,7 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 	if len(b) < 2 || b[0] != chunkVersion {
 		return errCorruptChunk
 	}
+
 	o.first, _ = splitRecordID(chunk)
 	r := codec.Reader{Buf: b[2:]}
 	o.received, o.templates = o.received[:0], o.templates[:0]
@@ -183,10 +190,12 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 		if n > uint64(len(r.Buf)) {
 			return errCorruptChunk
 		}
+
 		for range n {
 			o.received = append(o.received, at)
 		}
 	}
+
 	n := min(r.Uvarint(), uint64(len(r.Buf)))
 	table := r.Next(n * uint64(len(drain.ID{})))
 	for range o.received {
@@ -194,11 +203,13 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 		if r.Failed || i >= n {
 			return errCorruptChunk
 		}
+
 		o.templates = append(o.templates, drain.ID(table[i*uint64(len(drain.ID{})):]))
 	}
 	if r.Failed || o.logs.Scan(r.Buf, otlp.LevelFraming) != nil || len(o.logs.Records) != len(o.received) {
 		return errCorruptChunk
 	}
+
 	o.resources = append(o.resources[:0], make([]*entity.Resolved, len(o.logs.Resources))...)
 	return nil
 }

@@ -20,10 +20,12 @@ const currentDir, nextDir, deletedDir = "current", "next", "deleted"
 func (s *Store) Clear(context.Context) (int, error) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
+
 	records := s.stored.Load() - s.first.Load()
 	if err := s.createNext(); err != nil {
 		return 0, fmt.Errorf("clear log store: %w", err)
 	}
+
 	s.chunks = chunkBuilder{terms: termBuilder{entities: &s.provider.entities}}
 	err := s.db.Close()
 	if err == nil {
@@ -45,13 +47,16 @@ func (s *Store) createNext() (err error) {
 	if err := s.provider.fs.RemoveAll(s.path(nextDir)); err != nil {
 		return err
 	}
+
 	next, err := pebbledb.Open(s.provider.fs, s.path(nextDir), pebbleOptions())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, next.Close()) }()
+
 	w := blockdb.NewBatch(next)
 	defer w.Close()
+
 	for _, kind := range []byte{kindPosition, kindCheckpoint, kindOutbox} {
 		w.Check(blockdb.Scan(db, kind, func(key, value []byte) error { w.Set(key, value); return nil }))
 	}

@@ -22,9 +22,11 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	var logged strings.Builder
 	o := Options{SegmentBytes: 1 << 20, BlockBytes: 10, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	s := openStore(t, fs, "logs", o)
+
 	for i := range 20 {
 		storetest.Commit(t, s, storetest.Entry{Service: "cart", Body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
 	}
+
 	full, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, full.Logs, 20)
@@ -43,10 +45,12 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 
 	s = openStore(t, fs, "logs", o)
 	defer s.Close()
+
 	remaining, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, remaining.Logs, 19)
 	require.Contains(t, logged.String(), "stored log records cannot be read")
+
 	lost := 0
 	for _, l := range full.Logs {
 		r, err := id.ParseTrace(l.GetId())

@@ -55,6 +55,7 @@ func (m *meta) parse(b []byte) error {
 	if len(b) != len(magic)+5*8 || string(b[:len(magic)]) != magic {
 		return fmt.Errorf("unsupported metadata format (%d bytes), expected version %d", len(b), magic[len(magic)-1])
 	}
+
 	b = b[len(magic):]
 	m.stored = binary.BigEndian.Uint64(b)
 	m.end = blockstore.End{Segment: binary.BigEndian.Uint64(b[8:]), Offset: binary.BigEndian.Uint64(b[16:])}

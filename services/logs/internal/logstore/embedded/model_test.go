@@ -57,9 +57,11 @@ func (m *storeModel) append() {
 		if rapid.Bool().Draw(m.t, "in a trace") {
 			e.Trace, e.Span = id.Trace{rapid.ByteRange(1, 3).Draw(m.t, "trace")}, id.Span{rapid.ByteRange(1, 3).Draw(m.t, "span")}
 		}
+
 		all = append(all, e)
 	}
 	storetest.Commit(m.t, m.store, all...)
+
 	for _, e := range all {
 		if e.At >= m.before {
 			m.kept = append(m.kept, e)
@@ -95,6 +97,7 @@ func (m *storeModel) shrink() {
 	require.NoError(m.t, err)
 	_, bytes := m.store.Size()
 	require.LessOrEqual(m.t, bytes, maxBytes)
+
 	remaining := make(map[string]bool)
 	for _, l := range m.all(logstore.Query{}) {
 		remaining[l.GetBody()] = true
@@ -138,6 +141,7 @@ func (m *storeModel) query() (logstore.Query, func(storetest.Entry) bool) {
 		if rapid.IntRange(0, 4).Draw(m.t, name) > 0 {
 			return false
 		}
+
 		rules = append(rules, matches)
 		return true
 	}
@@ -191,6 +195,7 @@ func (m *storeModel) search() {
 	require.True(m.t, slices.IsSortedFunc(found, func(a, b *logsv1.LogRecord) int {
 		return cmp.Compare(b.GetTime().AsTime().UnixNano(), a.GetTime().AsTime().UnixNano())
 	}))
+
 	got, seen := map[string]int{}, map[string]bool{}
 	for _, l := range found {
 		i := slices.IndexFunc(m.kept, func(e storetest.Entry) bool { return e.Body == l.GetBody() })
@@ -206,6 +211,7 @@ func (m *storeModel) search() {
 	require.Equal(m.t, want, got)
 	table, err := m.store.Aggregate(context.Background(), q, logstore.Grouping{Keys: []logstore.GroupKey{{Field: logstore.ByService}}})
 	require.NoError(m.t, err)
+
 	rows, _ := table.Top(10)
 	counted := map[string]int{}
 	for _, r := range rows {

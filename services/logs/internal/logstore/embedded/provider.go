@@ -52,6 +52,7 @@ func (p *Provider) loadID() error {
 	if err := p.mkdir(p.dir); err != nil {
 		return err
 	}
+
 	ids, err := p.list(prefix)
 	if err != nil {
 		return err
@@ -60,6 +61,7 @@ func (p *Provider) loadID() error {
 		p.id = ids[0]
 		return nil
 	}
+
 	p.id = rand.Text()
 	return p.mkdir(p.fs.PathJoin(p.dir, prefix+p.id))
 }
@@ -75,6 +77,7 @@ func (p *Provider) Tenants() ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("parse directory name %s%s: %w", tenantPrefix, encoded, err)
 		}
+
 		names[i] = string(name)
 	}
 	return names, err

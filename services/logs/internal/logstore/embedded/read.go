@@ -17,16 +17,19 @@ func (s *Store) Record(_ context.Context, r logstore.RecordID) (*logsv1.LogRecor
 		return nil, err
 	}
 	defer done()
+
 	number, index := splitRecordID(r)
 	first := number - index
 	chunk, ok := s.records.Find(recordID(first, 0))
 	if !ok {
 		return nil, logstore.ErrNotFound
 	}
+
 	data, err := s.records.Read(chunk.Location)
 	if errors.Is(err, blockstore.ErrDropped) {
 		return nil, logstore.ErrNotFound
 	}
+
 	o := chunkView{store: s}
 	if err == nil {
 		err = o.read(chunk.ID, data)

@@ -12,6 +12,7 @@ func (o *chunkView) record(i int) (*logsv1.LogRecord, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	log.Id, log.Tenant, log.TemplateId = o.position(i).ID.String(), o.store.tenant, o.templates[i].String()
 	return log, nil
 }

@@ -24,15 +24,18 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 	first := s.first.Load()
 	limit := blockstore.UnixNano(before)
 	s.cutoff.Store(max(s.cutoff.Load(), limit))
+
 	for err == nil {
 		oldest, ok := s.records.Oldest()
 		if ok && s.hasUnflushed(oldest) {
 			oldest.Written = s.meta.written
 		}
+
 		isRetained := oldest.Written >= limit && int64(s.records.Size()) <= maxBytes
 		if !ok || isRetained {
 			return int(s.first.Load() - first), nil
 		}
+
 		err = s.drop(db, oldest)
 	}
 	return int(s.first.Load() - first), fmt.Errorf("retain log records: %w", err)

@@ -15,15 +15,18 @@ func (s *Store) Scan(ctx context.Context, q logstore.Query, visit func(logstore.
 		return false, err
 	}
 	defer done()
+
 	searcher, err := s.newSearcher(&q)
 	if err != nil {
 		return false, err
 	}
+
 	scanned, c := 0, &searcher.chunk
 	scanChunk := func(h *blockstore.Hit) error {
 		if _, candidate, err := searcher.open(h); !candidate || err != nil {
 			return err
 		}
+
 		scanned += len(c.logs.Records)
 		for i := range c.logs.Records {
 			if at := c.position(i); searcher.blockQuery.Contains(at) && searcher.matches(i) {

@@ -18,16 +18,19 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 		return logstore.Page{}, err
 	}
 	defer done()
+
 	searcher, err := s.newSearcher(&q)
 	if err != nil {
 		return logstore.Page{}, err
 	}
+
 	found := make(map[blockstore.Location]*matchedChunk)
 	hits, next, err := s.records.SearchParts(searcher.blockQuery, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
 		data, candidate, err := searcher.open(h)
 		if !candidate || err != nil {
 			return len(data)/recordBytes + 1, err
 		}
+
 		for i := range searcher.chunk.logs.Records {
 			if at := searcher.chunk.position(i); searcher.blockQuery.Contains(at) && searcher.matches(i) {
 				if found[h.Location] == nil {
@@ -41,11 +44,13 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 	if err != nil {
 		return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 	}
+
 	for _, h := range hits {
 		log, err := found[h.Location].record(s, h.ID)
 		if err != nil {
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 		}
+
 		page.Logs = append(page.Logs, log)
 	}
 	if next != nil {
@@ -71,6 +76,7 @@ func (s *matchedChunk) record(store *Store, r logstore.RecordID) (*logsv1.LogRec
 			return nil, err
 		}
 	}
+
 	_, index := splitRecordID(r)
 	return s.view.record(int(index))
 }
@@ -89,6 +95,7 @@ func blockQuery(q *logstore.Query) (blockstore.Query, error) {
 		if len(q.Cursor) != logstore.CursorSize {
 			return in, fmt.Errorf("search logs: cursor must be %d bytes, got %d", logstore.CursorSize, len(q.Cursor))
 		}
+
 		in.After = &blockstore.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: logstore.RecordID([]byte(q.Cursor[8:]))}
 	}
 	return in, nil

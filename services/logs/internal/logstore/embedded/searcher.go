@@ -38,6 +38,7 @@ func (s *Store) newSearcher(q *logstore.Query) (*searcher, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &searcher{query: q, blockQuery: bq, chunk: chunkView{store: s}, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
 	for _, a := range requiredAttributes(q) {
 		if forms := otlp.Literals(a.Value); forms != nil {
@@ -56,6 +57,7 @@ func (s *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err err
 	if err := s.chunk.read(h.ID, data); err != nil {
 		return data, false, err
 	}
+
 	s.services = s.services[:0]
 	for i := range s.chunk.logs.Resources {
 		s.services = append(s.services, s.query.Service == "" || entity.MatchService(s.query.Service, s.chunk.resource(int32(i)).ServiceID))
@@ -76,6 +78,7 @@ func (s *searcher) canSkip(data []byte) bool {
 	if text == "" || !fold.IsASCII(text) || isStructured(data) {
 		return false
 	}
+
 	s.text = fold.Append(s.text[:0], data)
 	return !bytes.Contains(s.text, []byte(text))
 }
@@ -102,12 +105,14 @@ func (s *searcher) matches(i int) bool {
 		q.Template != drain.ID{} && s.template(i) != q.Template:
 		return false
 	}
+
 	record := filter.Record{Logs: v, Record: r}
 	for _, a := range q.Attributes {
 		if !record.HasText(a.Key, a.Value) {
 			return false
 		}
 	}
+
 	for _, a := range q.Without {
 		if record.HasText(a.Key, a.Value) {
 			return false

@@ -59,6 +59,7 @@ func (s *Store) open() error {
 	if err := errors.Join(p.mkdir(s.dir), s.finishClear()); err != nil {
 		return err
 	}
+
 	db, err := blockdb.Open(dir, blockdb.Options{
 		Pebble: pebbleOptions(),
 		Blocks: blockstore.Options{
@@ -72,6 +73,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
+
 	s.db, s.records = db, db.Blocks
 	s.stored.Store(s.meta.stored)
 	s.first.Store(s.firstOnDisk())
@@ -120,6 +122,7 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 		return rec, err
 	}
 	defer done()
+
 	err = blockdb.Scan(db, kindTemplate, func(key, value []byte) error {
 		service, err := parseTemplateKey(key)
 		if err != nil {
@@ -129,12 +132,14 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 		if err := json.Unmarshal(value, &t); err != nil {
 			return fmt.Errorf("template of %s: %w", service, err)
 		}
+
 		rec.Templates[service] = append(rec.Templates[service], t)
 		return nil
 	})
 	if err != nil {
 		return logstore.Recovered{}, fmt.Errorf("recover log templates: %w", err)
 	}
+
 	err = blockdb.Scan(db, kindPosition, func(key, value []byte) (err error) {
 		rec.Positions[string(key[1:])], err = parseUint64(value, "position of "+string(key[1:]))
 		return err
@@ -142,6 +147,7 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 	if err != nil {
 		return logstore.Recovered{}, fmt.Errorf("recover sender positions: %w", err)
 	}
+
 	err = errors.Join(
 		blockdb.Scan(db, kindCheckpoint, func(_, value []byte) error { return json.Unmarshal(value, &rec.Checkpoint) }),
 		blockdb.Scan(db, kindHistory, func(key, value []byte) error {
@@ -176,8 +182,10 @@ func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
 	w := blockdb.NewBatch(db)
 	defer w.Close()
+
 	updated := s.meta
 	updated.written = max(updated.written, blockstore.UnixNano(c.Time))
 	updated.stored = s.chunks.build(c.Batches, updated.stored)
@@ -185,6 +193,7 @@ func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	if err != nil {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
 	}
+
 	updated.end = draft.End
 	putTemplates(w, c)
 	putCheckpoint(w, c)
@@ -194,6 +203,7 @@ func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	if err := s.db.Commit(w, draft); err != nil {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
 	}
+
 	s.meta = updated
 	s.stored.Store(updated.stored)
 	return nil
@@ -207,6 +217,7 @@ func putTemplates(w *blockdb.Batch, c *logstore.Commit) {
 			w.Delete(templateKey(service, t))
 		}
 	}
+
 	for service, templates := range c.Templates {
 		for _, t := range templates {
 			value, err := json.Marshal(t)
@@ -214,6 +225,7 @@ func putTemplates(w *blockdb.Batch, c *logstore.Commit) {
 			w.Set(templateKey(service, t.ID), value)
 		}
 	}
+
 	for service, h := range c.Histories {
 		value, err := json.Marshal(h)
 		w.Check(err)
@@ -226,9 +238,11 @@ func putCheckpoint(w *blockdb.Batch, c *logstore.Commit) {
 	value, err := json.Marshal(c.Checkpoint)
 	w.Check(err)
 	w.Set([]byte{kindCheckpoint}, value)
+
 	for sender, position := range c.Positions {
 		w.Set(append([]byte{kindPosition}, sender...), binary.BigEndian.AppendUint64(nil, position))
 	}
+
 	for _, e := range c.Outbox {
 		w.Set(numberKey(kindOutbox, e.Sequence), e.Value())
 	}

@@ -43,9 +43,11 @@ func TestInterruptedClearIsCompletedOrRolledBack(t *testing.T) {
 		storetest.Commit(t, s, storetest.TenEntries()...)
 		require.NoError(t, s.createNext())
 		require.NoError(t, s.Close())
+
 		for _, names := range [][2]string{{currentDir, deletedDir}, {nextDir, currentDir}}[:renames] {
 			require.NoError(t, s.rename(names[0], names[1]))
 		}
+
 		s = openStore(t, fs, "logs", smallOptions)
 		require.Equal(t, want, storetest.SearchAll(t, s))
 		names, err := fs.List(s.dir)
@@ -63,6 +65,7 @@ func TestRetentionReclaimsWholeSegments(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openStore(t, fs, "logs", smallOptions)
 	defer func() { require.NoError(t, s.Close()) }()
+
 	reopen := func() *Store {
 		require.NoError(t, s.Close())
 		return openStore(t, fs, "logs", smallOptions)
@@ -80,9 +83,11 @@ func TestRetentionReclaimsWholeSegments(t *testing.T) {
 	n, err = s.Retain(time.Time{}, 0)
 	require.NoError(t, err)
 	require.Equal(t, 11, n)
+
 	records, bytes := s.Size()
 	require.Zero(t, records)
 	require.Zero(t, bytes)
+
 	s = reopen()
 	require.Empty(t, storetest.SearchAll(t, s))
 	storetest.Commit(t, s, storetest.TenEntries()[8:]...)

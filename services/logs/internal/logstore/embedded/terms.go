@@ -65,9 +65,11 @@ func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID)
 	if t.logs != v || t.scope != r.Scope {
 		t.logs, t.scope = v, r.Scope
 		t.add(serviceTerm(t.entities.Resolve(&v.Groups, r.Resource).ServiceID))
+
 		for key, value := range v.ResourceAttrs(r.Resource) {
 			t.attribute(key, value)
 		}
+
 		for key, value := range v.ScopeAttrs(r.Scope) {
 			t.attribute(key, value)
 		}
@@ -85,8 +87,10 @@ func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID)
 				t.add(blockstore.Term(termSeverity, []byte{byte(level)}, nil))
 			}
 		}
+
 		t.severity = severity
 	}
+
 	for key, value := range v.RecordAttrs(r) {
 		t.attribute(key, value)
 	}
@@ -127,12 +131,14 @@ func queryTerms(q *logstore.Query) (all []uint64) {
 	if !q.Span.IsZero() {
 		all = append(all, blockstore.Term(termSpan, q.Span[:], nil))
 	}
+
 	for _, level := range slices.Backward(levels[:]) {
 		if level <= q.MinSeverity {
 			all = append(all, blockstore.Term(termSeverity, []byte{byte(level)}, nil))
 			break
 		}
 	}
+
 	for _, a := range requiredAttributes(q) {
 		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
 	}

@@ -52,6 +52,7 @@ func BatchOf(t require.TestingT, e Entry) logstore.Batch {
 	if !e.Trace.IsZero() {
 		r.TraceId, r.SpanId = e.Trace[:], e.Span[:]
 	}
+
 	request, err := proto.Marshal(&collectorv1.ExportLogsServiceRequest{ResourceLogs: []*otlplogsv1.ResourceLogs{{
 		Resource: &resourcev1.Resource{Attributes: append(attribute("service.name", e.Service), attribute("region", e.Resource)...)},
 		ScopeLogs: []*otlplogsv1.ScopeLogs{{
@@ -59,6 +60,7 @@ func BatchOf(t require.TestingT, e Entry) logstore.Batch {
 		}},
 	}}})
 	require.NoError(t, err)
+
 	records := new(otlp.Logs)
 	require.NoError(t, records.Scan(request, otlp.LevelAll))
 	return logstore.Batch{Sender: rand.Text(), Received: Received.Add(e.At + e.Delay), Logs: records, Templates: []drain.ID{{e.Template}}}
@@ -87,6 +89,7 @@ func TenEntries() (all []Entry) {
 		if n%3 == 0 {
 			e.Service, e.Trace, e.Span, e.Resource = "cartography", id.Trace{1}, id.Span{byte(n + 1)}, "south"
 		}
+
 		all = append(all, e)
 	}
 	return all

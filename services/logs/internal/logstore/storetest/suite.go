@@ -57,11 +57,13 @@ func recoverAll(s logstore.Store) (logstore.Recovered, error) {
 	if !ok || err != nil {
 		return rec, err
 	}
+
 	snapshot, err := shared.Sync(context.Background(), func(string) bool { return true })
 	if err == nil && snapshot.Stale {
 		return recoverAll(s)
 	}
 	maps.Copy(rec.Positions, snapshot.Positions)
+
 	for name, service := range snapshot.Services {
 		rec.Templates[name], rec.Histories[name] = service.Templates, service.History
 	}
@@ -90,6 +92,7 @@ func testTenants(t *testing.T, open Engine) {
 
 func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	Commit(t, s, TenEntries()...)
+
 	for pass := range 2 {
 		for _, c := range []struct {
 			q    logstore.Query
@@ -130,12 +133,14 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 		if _, shared := s.(logstore.SharedStore); shared { // has no local index to reload
 			return
 		}
+
 		s = reopen()
 	}
 }
 
 func requireSearch(t *testing.T, s logstore.Store, q logstore.Query, want string) {
 	t.Helper()
+
 	q.Limit, q.ScanLimit = 100, 1000
 	page, err := s.Search(t.Context(), q)
 	require.NoError(t, err)
@@ -146,6 +151,7 @@ func requireSearch(t *testing.T, s logstore.Store, q logstore.Query, want string
 // RequireCount checks that Scan and Aggregate both find n records.
 func RequireCount(t *testing.T, s logstore.Store, q logstore.Query, n int) {
 	t.Helper()
+
 	q.ScanLimit = 1000
 	scanned := 0
 	complete, err := s.Scan(t.Context(), q, func(logstore.ScannedRecord) { scanned++ })
@@ -154,6 +160,7 @@ func RequireCount(t *testing.T, s logstore.Store, q logstore.Query, n int) {
 	require.Equal(t, n, scanned, "%+v", q)
 	table, err := s.Aggregate(t.Context(), q, logstore.Grouping{})
 	require.NoError(t, err)
+
 	_, all := table.Top(0)
 	require.EqualValues(t, n, all.Kept, "%+v", q)
 }
@@ -163,9 +170,11 @@ func testPagination(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		e.At = e.At.Truncate(4*time.Second) * 100 // equal timestamps, minutes apart
 		Commit(t, s, e)
 	}
+
 	full, err := s.Search(t.Context(), logstore.Query{Service: "cart", Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, full.Logs, 6)
+
 	for limit := 1; limit < 5; limit += 2 {
 		for scan := 1; scan < 6; scan += 4 {
 			q, got := logstore.Query{Service: "cart", Limit: limit, ScanLimit: scan}, ""
@@ -188,6 +197,7 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 	for _, line := range []string{"disk low <&>", "other thing 5", "third é"} {
 		m.Add(drain.Line{Text: line, Time: Received, Severity: 17})
 	}
+
 	templates, _ := m.Changed()
 	all, deleted := map[string][]drain.Template{"cart": templates}, templates[0].ID
 	require.NoError(t, s.Commit(t.Context(), &logstore.Commit{Templates: all, Positions: map[string]uint64{"a": 7}}))
@@ -197,6 +207,7 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 	require.NoError(t, err)
 	require.Equal(t, map[string]uint64{"a": 8, "b": 1}, rec.Positions)
 	require.Len(t, rec.Templates["cart"], 2)
+
 	for _, got := range rec.Templates["cart"] {
 		require.NotEqual(t, deleted, got.ID)
 		require.True(t, got.First.Equal(Received))
@@ -212,6 +223,7 @@ func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	Commit(t, s, TenEntries()...)
 	page, err := s.Search(t.Context(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
+
 	s = reopen()
 	for _, listed := range page.Logs {
 		r, err := id.ParseTrace(listed.GetId())
@@ -224,6 +236,7 @@ func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 		full.Resource, full.Scope = nil, nil
 		require.True(t, proto.Equal(listed, full))
 	}
+
 	for _, r := range []logstore.RecordID{{}, {1}, {0: 0xff, 15: 99}, {7: 99}} {
 		_, err = s.Record(t.Context(), r)
 		require.ErrorIs(t, err, logstore.ErrNotFound)
@@ -232,6 +245,7 @@ func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 
 func testAggregate(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 	Commit(t, s, TenEntries()...)
+
 	for _, c := range []struct {
 		keys []string
 		q    logstore.Query
@@ -249,10 +263,13 @@ func testAggregate(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		for _, key := range c.keys {
 			k, err := logstore.ParseGroupKey(key)
 			require.NoError(t, err)
+
 			by.Keys = append(by.Keys, k)
 		}
+
 		table, err := s.Aggregate(t.Context(), c.q, by)
 		require.NoError(t, err)
+
 		rows, _ := table.Top(100)
 		got := map[string]uint64{}
 		for _, r := range rows {
@@ -260,8 +277,10 @@ func testAggregate(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		}
 		require.Equal(t, c.want, got)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	_, err := s.Aggregate(ctx, logstore.Query{}, logstore.Grouping{})
 	require.ErrorIs(t, err, context.Canceled)
 }
@@ -276,6 +295,7 @@ func testRetention(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 
 func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	Commit(t, s, TenEntries()...)
+
 	c := &logstore.Commit{
 		Templates: map[string][]drain.Template{"cart": {{Example: "text"}}}, Digests: []uint64{1},
 		Positions: map[string]uint64{"a": 7}, Checkpoint: logstore.Checkpoint{Source: "s", Sequence: 1},
@@ -285,11 +305,14 @@ func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	n, err := s.Clear(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 10, n)
+
 	s = reopen()
 	rec, err := recoverAll(s)
 	require.NoError(t, err)
+
 	rec.Checkpoint.Epoch = 0
 	require.Equal(t, logstore.Recovered{Templates: map[string][]drain.Template{}, Histories: map[string]logstore.History{}, Positions: c.Positions, Checkpoint: c.Checkpoint}, rec)
+
 	oldest, _, err := s.Next(0)
 	require.NoError(t, err)
 	require.Equal(t, c.Outbox[0], oldest)

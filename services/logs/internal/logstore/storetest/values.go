@@ -50,10 +50,12 @@ func commitRecords(t *testing.T, s logstore.Store, records []*otlplogsv1.LogReco
 		resource.Attributes = append(resource.Attributes, &commonv1.KeyValue{Key: fmt.Sprint("r", 9-i), Value: v})
 		scope.Attributes = append(scope.Attributes, &commonv1.KeyValue{Key: fmt.Sprint("s", 9-i), Value: v})
 	}
+
 	request, err := proto.Marshal(&collectorv1.ExportLogsServiceRequest{ResourceLogs: []*otlplogsv1.ResourceLogs{{
 		Resource: resource, ScopeLogs: []*otlplogsv1.ScopeLogs{{Scope: scope, LogRecords: records}},
 	}}})
 	require.NoError(t, err)
+
 	b := logstore.Batch{Received: Received, Logs: new(otlp.Logs), Templates: make([]drain.ID, len(records))}
 	require.NoError(t, b.Logs.Scan(request, otlp.LevelAll))
 	require.NoError(t, s.Commit(t.Context(), &logstore.Commit{Time: Received, Batches: []logstore.Batch{b}}))
@@ -69,11 +71,13 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 			DroppedAttributesCount: 3, Flags: 0x101, EventName: "event", TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567"),
 		})
 	}
+
 	resource, scope := commitRecords(t, s, records)
 
 	page, err := s.Search(t.Context(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, page.Logs, len(records))
+
 	for i, listed := range page.Logs {
 		r, err := id.ParseTrace(listed.GetId())
 		require.NoError(t, err)
@@ -87,6 +91,7 @@ func testRoundTrip(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		} else if body == nil {
 			body = new(commonv1.AnyValue)
 		}
+
 		trace, _ := id.ParseTrace(got.GetTraceId())
 		span, _ := id.ParseSpan(got.GetSpanId())
 		returned := &otlplogsv1.LogRecord{
@@ -117,6 +122,7 @@ func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		})
 	}
 	commitRecords(t, s, records)
+
 	for condition, want := range map[string]string{
 		`log.v = "1"`:                        "0",
 		`log.v = 1`:                          "21",
@@ -140,12 +146,14 @@ func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		requireSearch(t, s, logstore.Query{Filter: e}, want)
 		RequireCount(t, s, logstore.Query{Filter: e}, len(want))
 	}
+
 	for condition, text := range map[string]string{`log.v = "1"`: "1", `body = "0"`: "0"} {
 		e, err := filter.Parse(otlp.SignalLogs, condition)
 		require.NoError(t, err)
 		requireSearch(t, s, logstore.Query{Filter: e, FilterText: text}, "0")
 	}
 	requireSearch(t, s, logstore.Query{Attributes: []logstore.Attribute{{Key: "v.a", Value: "y"}, {Key: "r1.b", Value: "x"}}}, "87")
+
 	for value, want := range map[string]string{"1": "210", "500": "7", "É'?": "7", "50": "", "": "9", "repeated": ""} {
 		a := []logstore.Attribute{{Key: "v", Value: value}}
 		requireSearch(t, s, logstore.Query{Attributes: a}, want)

@@ -40,10 +40,12 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 	if err != nil {
 		return nil, err
 	}
+
 	before, err := a.currentRatio(ctx, p, action.ErrNotApplicable)
 	if err != nil {
 		return nil, err
 	}
+
 	name := entity.ServiceName(p.GetService())
 	return &remediationv1.Step{
 		Kind: remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST, Parameters: r.Parameters,
@@ -71,6 +73,7 @@ func (a *Action) Apply(ctx context.Context, c action.Call) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	p.Name = policyName(c)
 	boosts, etag, err := a.read(ctx)
 	if err != nil {
@@ -107,6 +110,7 @@ func (a *Action) Undo(ctx context.Context, c action.Call) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	name := policyName(c)
 	boosts = slices.DeleteFunc(boosts, func(p *samplingv1.Policy) bool { return p.GetName() == name })
 	if err := a.write(ctx, boosts, etag, "remove "+name); err != nil {
@@ -121,6 +125,7 @@ func (a *Action) newPolicy(parameters map[string]string) (*samplingv1.Policy, er
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrRefused, err)
 	}
+
 	length, err := time.ParseDuration(parameters["for"])
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrRefused, err)
@@ -141,6 +146,7 @@ func (a *Action) currentRatio(ctx context.Context, p *samplingv1.Policy, noEffec
 	if err != nil {
 		return 0, fmt.Errorf("read sampling policies: %w", err)
 	}
+
 	active, name := policy.Unexpired(resp.GetPolicySet().GetPolicies(), a.now()), entity.ServiceName(p.GetService())
 	switch ratio, dropsAll := policy.MinRatio(active, p.GetService()); {
 	case dropsAll:
@@ -160,6 +166,7 @@ func (a *Action) read(ctx context.Context) (boosts []*samplingv1.Policy, etag st
 	if err != nil {
 		return nil, "", fmt.Errorf("read boosts: %w", err)
 	}
+
 	set, err := policy.Read([]byte(resp.GetDocument().GetContent()))
 	return set.GetPolicies(), resp.GetDocument().GetEtag(), err
 }
@@ -170,6 +177,7 @@ func (a *Action) write(ctx context.Context, boosts []*samplingv1.Policy, etag, c
 	if err != nil {
 		return fmt.Errorf("encode boosts: %w", err)
 	}
+
 	_, err = a.documents.UpdateDocument(ctx, &samplingv1.UpdateDocumentRequest{
 		Name: policy.BoostDocument, Content: string(content), Etag: etag, Author: "triflow remediation", Comment: comment,
 	})

@@ -40,6 +40,7 @@ func (f *fakeSampling) UpdateDocument(_ context.Context, in *samplingv1.UpdateDo
 	if in.GetEtag() != f.boosts.GetEtag() {
 		return nil, status.Error(codes.Aborted, "stale etag")
 	}
+
 	f.boosts = &samplingv1.Document{Content: in.GetContent(), Etag: in.GetEtag() + "+"}
 	return &samplingv1.UpdateDocumentResponse{}, nil
 }
@@ -95,9 +96,11 @@ func TestApplyAndUndoAreIdempotent(t *testing.T) {
 		require.Equal(t, want, names)
 	}
 	run(a.Apply, "A", "boost/a/1")
+
 	now = now.Add(6 * time.Minute)
 	run(a.Apply, "A", "boost/a/1")
 	run(a.Apply, "B", "boost/a/1", "boost/b/1")
+
 	now = now.Add(6 * time.Minute)
 	run(a.Apply, "C", "boost/b/1", "boost/c/1")
 	run(a.Undo, "B", "boost/c/1")

@@ -35,9 +35,11 @@ type timeline struct {
 func newTimeline(in planInput, history []revision, reports []report, pods []pod) timeline {
 	t := timeline{planInput: in, history: history, reports: reports}
 	existing := map[string]pod{}
+
 	for _, p := range pods {
 		existing[p.Metadata.Name], existing[string(p.Metadata.UID)] = p, p
 	}
+
 	for _, r := range reports {
 		if rev, ok := t.revisionOf(r, existing); ok {
 			t.activity = append(t.activity, activity{rev, r.version, r.firstSeen, r.lastSeen})
@@ -75,6 +77,7 @@ func (t timeline) revisionOf(r report, existing map[string]pod) (revision, bool)
 	if declaring := filter(possible, func(rev revision) bool { return t.declares(rev.template, r.version) }); len(declaring) > 0 {
 		possible = declaring
 	}
+
 	possible = filter(possible, func(rev revision) bool { return !rev.created.After(r.firstSeen) })
 	if len(possible) == 0 {
 		return revision{}, false
@@ -101,6 +104,7 @@ func isGeneratedName(name, owner string) bool {
 func (t timeline) declares(template podTemplate, version string) bool {
 	version = strings.TrimPrefix(version, "v")
 	matches := func(v string) bool { return version != "" && strings.TrimPrefix(v, "v") == version }
+
 	for marker, value := range template.versionMarkers() {
 		if matches(value) && t.markerVaries(marker, value) {
 			return true
@@ -138,6 +142,7 @@ func (t timeline) created(template podTemplate) time.Time {
 	if len(revisions) == 0 {
 		return time.Time{}
 	}
+
 	oldest := slices.MinFunc(revisions, func(a, b revision) int { return a.created.Compare(b.created) })
 	return oldest.created
 }
@@ -187,6 +192,7 @@ func (t timeline) baseline() (revision, error) {
 		for _, r := range t.equivalents(trigger.template) {
 			excluded.Insert(r.name)
 		}
+
 		for _, a := range t.activityOf(trigger.template) {
 			badVersions.Insert(a.version)
 		}
@@ -199,6 +205,7 @@ func (t timeline) baseline() (revision, error) {
 		return !sameVersion && !r.template.equivalent(current) && !excluded.Has(r.name)
 	})
 	candidateNames := sets.New[string]()
+
 	for _, r := range candidates {
 		candidateNames.Insert(r.name)
 	}

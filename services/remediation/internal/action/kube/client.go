@@ -87,10 +87,12 @@ func newClient(kubeconfig string) (*rest.RESTClient, error) {
 	if kubeconfig != "" {
 		load = func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", kubeconfig) }
 	}
+
 	cfg, err := load()
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.UserAgent, cfg.WarningHandler = fieldManager, rest.NoWarnings{}
 	cfg.QPS = 50
 	cfg.Burst = 100
@@ -124,6 +126,7 @@ func (c *cluster) do(ctx context.Context, method string, r ref, out any, configu
 	if err := req.Error(); err != nil {
 		return refused("%s: %v", r, err)
 	}
+
 	result := req.Do(ctx)
 	switch err := result.Error(); {
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
@@ -133,6 +136,7 @@ func (c *cluster) do(ctx context.Context, method string, r ref, out any, configu
 	case out == nil:
 		return nil
 	}
+
 	body, _ := result.Raw()
 	return json.Unmarshal(body, out)
 }
@@ -172,6 +176,7 @@ func list[T any](ctx context.Context, c *cluster, kind, namespace string, select
 		if err != nil {
 			return nil, err
 		}
+
 		items = append(items, page.Items...)
 		next = page.Metadata.Continue
 		if next == "" {
@@ -197,6 +202,7 @@ func (c *cluster) patch(ctx context.Context, mode writeMode, r ref, resourceVers
 	for pointer, value := range fields {
 		ops = append(ops, map[string]any{"op": "add", "path": pointer, "value": value})
 	}
+
 	body, err := json.Marshal(ops)
 	if err != nil {
 		return err

@@ -75,6 +75,7 @@ func (a cordonAction) resolveNode(ctx context.Context, r action.Request) (ref, e
 	if target.Name == "" {
 		return ref{}, notApplicable("the cause is not confined to a node")
 	}
+
 	reports, err := a.nodeReports(ctx, r)
 	if err != nil {
 		return ref{}, err
@@ -88,6 +89,7 @@ func (a cordonAction) resolveNode(ctx context.Context, r action.Request) (ref, e
 	if err != nil {
 		return target, err
 	}
+
 	for _, p := range pods {
 		if p.Spec.NodeName == target.Name {
 			return target, nil

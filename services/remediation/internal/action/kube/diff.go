@@ -57,6 +57,7 @@ func flatten(root string, value any) map[string]string {
 			if text == "" {
 				text = `""`
 			}
+
 			leaves[field] = text
 		}
 	})
@@ -76,6 +77,7 @@ func lists(root string, value any) map[string][]string {
 
 func walk(field string, value any, visit func(field string, value any)) {
 	visit(field, value)
+
 	switch v := value.(type) {
 	case map[string]any:
 		for key, child := range v {

@@ -36,14 +36,17 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 	if r.SilenceOnly() && p.ready() {
 		return nil, refuseReady(p.ref())
 	}
+
 	w, err := a.soleWorkload(ctx, sets.New(p.Metadata.controller()))
 	if err != nil {
 		return nil, err
 	}
+
 	radius, err := a.check(ctx, p, w)
 	if err != nil {
 		return nil, err
 	}
+
 	snapshot, err := json.Marshal(evictSnapshot{UID: p.Metadata.UID, Owner: w.ref(), OwnerUID: w.UID, Ready: radius.GetMinReadyReplicas() + 1})
 	return &remediationv1.Step{
 		Kind:        remediationv1.ActionKind_ACTION_KIND_EVICT_POD,
@@ -65,6 +68,7 @@ func (a evictAction) resolvePod(ctx context.Context, r action.Request) (pod, err
 	if len(r.Cause.GetInstances()) == 0 {
 		return pod{}, notApplicable("the cause is not confined to an instance")
 	}
+
 	reports, err := a.serviceReports(ctx, r, lookback)
 	if err != nil {
 		return pod{}, err
@@ -72,6 +76,7 @@ func (a evictAction) resolvePod(ctx context.Context, r action.Request) (pod, err
 	if reports, err = a.inCluster(ofInstances(reports, r.Cause)); err != nil {
 		return pod{}, err
 	}
+
 	pods, err := a.existingPods(ctx, reports)
 	switch {
 	case err != nil:
@@ -90,6 +95,7 @@ func (a evictAction) check(ctx context.Context, p pod, w *workload) (*remediatio
 	if err != nil {
 		return nil, err
 	}
+
 	radius := &remediationv1.BlastRadius{AffectedReplicas: 1, TotalReplicas: w.replicas().desired, ReadyReplicas: others, MinReadyReplicas: others}
 	if p.ready() {
 		radius.ReadyReplicas++
@@ -109,6 +115,7 @@ func (a evictAction) load(ctx context.Context, call action.Call) (evictSnapshot,
 	if err != nil {
 		return s, nil, err
 	}
+
 	p, err := a.findPod(ctx, targetOf(call), s.UID)
 	return s, p, err
 }
@@ -121,6 +128,7 @@ func (a evictAction) Check(ctx context.Context, call action.Call) (*remediationv
 	if p == nil || p.terminating() {
 		return nil, changed("%s was deleted or replaced", targetOf(call))
 	}
+
 	w, err := a.precondition(ctx, call, s, *p)
 	if err != nil {
 		return nil, err
@@ -133,6 +141,7 @@ func (a evictAction) precondition(ctx context.Context, call action.Call, s evict
 	if call.Plan.GetSilenceOnly() && p.ready() {
 		return nil, refuseReady(p.ref())
 	}
+
 	w := new(workload)
 	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
 		return nil, err
@@ -162,10 +171,12 @@ func (a evictAction) Progress(ctx context.Context, call action.Call) (action.Pro
 	if p != nil {
 		return action.Progress{Detail: fmt.Sprintf("%s is terminating", p.ref())}, nil
 	}
+
 	w := new(workload)
 	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
 		return action.Progress{}, err
 	}
+
 	ready, err := a.readyExcept(ctx, w, s.UID)
 	if desired := w.replicas().desired; err != nil || ready < min(s.Ready, desired) {
 		return action.Progress{Detail: fmt.Sprintf("%d of %d replicas are ready", ready, desired)}, err
@@ -193,16 +204,19 @@ func (c *cluster) evict(ctx context.Context, mode writeMode, p pod) error {
 	if p.terminating() {
 		return nil
 	}
+
 	options := metav1.NewPreconditionDeleteOptions(string(p.Metadata.UID))
 	if mode == dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
 	}
+
 	body, err := json.Marshal(map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metav1.ObjectMeta{Name: p.Metadata.Name}, "deleteOptions": options,
 	})
 	if err != nil {
 		return err
 	}
+
 	err = c.do(ctx, http.MethodPost, p.ref(), nil, func(req *rest.Request) {
 		req.SubResource("eviction").SetHeader("Content-Type", runtime.ContentTypeJSON).Body(body)
 	})

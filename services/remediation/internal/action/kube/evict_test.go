@@ -29,6 +29,7 @@ func (f *fixture) addBudget(name, spec string, healthy int64) {
 func (f *fixture) status(apiVersion, kind, name string) map[string]any {
 	o, err := shared.Resource(apiVersion, kind, f.ref.Namespace).Get(f.t.Context(), name, metav1.GetOptions{})
 	require.NoError(f.t, err)
+
 	status, _ := o.Object["status"].(map[string]any)
 	return status
 }
@@ -89,6 +90,7 @@ func TestIntegrationEvictionRespectsBudgets(t *testing.T) {
 			for _, p := range pods[:tc.unready] {
 				f.patch(p.ref(), "metadata: {labels: {"+unready+"}}")
 			}
+
 			for i, spec := range tc.budgets {
 				f.addBudget(fmt.Sprint("budget-", i), spec, int64(tc.replicas-tc.unready))
 			}
@@ -114,8 +116,10 @@ func TestUnprocessedBudgetIsNotRefusal(t *testing.T) {
 			"details": {"retryAfterSeconds": 1, "causes": [{"reason": "DisruptionBudget"}]}}`)
 	}))
 	defer server.Close()
+
 	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(&rest.Config{Host: server.URL}))
 	require.NoError(t, err)
+
 	c := cluster{cfg: Config{Namespaces: []string{"shop"}}, client: client}
 	err = c.evict(t.Context(), persist, pod{Metadata: metadata{Namespace: "shop", Name: "cart-0"}})
 	require.True(t, apierrors.HasStatusCause(err, "DisruptionBudget"), err)

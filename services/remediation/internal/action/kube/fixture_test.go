@@ -77,6 +77,7 @@ func newFixture(t *testing.T, kind string) *fixture {
 	var err error
 	f.actions, err = New(Config{Kubeconfig: shared.TriflowConfig, Namespaces: []string{f.ref.Namespace, "other/other"}}, f.entities)
 	require.NoError(t, err)
+
 	f.cluster = f.actions[evictKind].(evictAction).cluster
 	f.transport = &faultyTransport{next: f.cluster.client.Client.Transport}
 	f.cluster.client.Client.Transport = f.transport
@@ -90,6 +91,7 @@ func newFixture(t *testing.T, kind string) *fixture {
 
 func forKinds(t *testing.T, test func(*testing.T, *fixture), kinds ...string) {
 	t.Parallel()
+
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) { test(t, newFixture(t, kind)) })
 	}
@@ -113,6 +115,7 @@ func (ft *faultyTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if ft.beforeWrite != nil {
 		ft.beforeWrite()
 	}
+
 	resp, err := ft.next.RoundTrip(req)
 	if err == nil && ft.lossy && resp.StatusCode < http.StatusMultipleChoices {
 		resp.Body.Close()
@@ -192,6 +195,7 @@ func (f *fixture) apply(manifest string) {
 // deploy applies each release, and waits for its rollout unless its pods are not ready.
 func (f *fixture) deploy(releases ...release) {
 	f.t.Helper()
+
 	for _, r := range releases {
 		f.apply(fmt.Sprintf(`{apiVersion: apps/v1, kind: %s, metadata: {name: %s}, spec: {
   selector: {matchLabels: {app: %[2]s}},
@@ -215,6 +219,7 @@ func resource(r ref) dynamic.ResourceInterface {
 // patch sends a merge patch in YAML as another client.
 func (f *fixture) patch(r ref, patch string) {
 	f.t.Helper()
+
 	data, err := yaml.YAMLToJSON([]byte(patch))
 	require.NoError(f.t, err)
 	_, err = resource(r).Patch(f.t.Context(), r.Name, types.MergePatchType, data, metav1.PatchOptions{})
@@ -229,6 +234,7 @@ func (f *fixture) await(done func() bool) {
 
 func (f *fixture) workload() *workload {
 	f.t.Helper()
+
 	w := new(workload)
 	require.NoError(f.t, f.cluster.get(f.t.Context(), f.ref, w))
 	return w
@@ -309,6 +315,7 @@ func (f *fixture) withLostResponses(writes int, call func() error) {
 	for range writes {
 		require.ErrorContains(f.t, call(), errLost.Error())
 	}
+
 	f.transport.lossy, f.transport.writes = false, 0
 	require.NoError(f.t, call())
 	require.Zero(f.t, f.transport.writes)

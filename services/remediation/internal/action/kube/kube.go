@@ -37,6 +37,7 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("remediation.kube-namespaces[%d] must be NAMESPACE or TENANT/NAMESPACE, got %q", i, entry))
 		}
 	}
+
 	for i, id := range c.NodeTenants {
 		if len(c.namespacesOf(id)) == 0 {
 			errs = append(errs, fmt.Errorf("remediation.kube-node-tenants[%d] must be a tenant in remediation.kube-namespaces, got %q", i, id))

@@ -27,6 +27,7 @@ func managerOf(w *workload) manager {
 	if owner := metav1.GetControllerOf(w); owner != nil {
 		return manager{name: owner.Kind + " " + owner.Name, source: "resource"}
 	}
+
 	markers := slices.Concat(slices.Sorted(maps.Keys(w.Labels)), slices.Sorted(maps.Keys(w.Annotations)))
 	for _, e := range w.ManagedFields {
 		markers = append(markers, e.Manager)
@@ -75,6 +76,7 @@ func (m manager) describe(step *remediationv1.Step, target ref) {
 	if m.name == "" {
 		return
 	}
+
 	step.ManagedBy = m.name
 	warning := fmt.Sprintf("%s is managed by %s, which may revert this change.", target, m.name)
 	switch step.GetKind() {
@@ -90,6 +92,7 @@ func (m manager) describe(step *remediationv1.Step, target ref) {
 	if step.PreferredCommand != "" {
 		warning += fmt.Sprintf(", using %q", step.PreferredCommand)
 	}
+
 	step.Warnings = slices.Insert(step.Warnings, 0, warning+".")
 }
 

@@ -32,6 +32,7 @@ func TestManager(t *testing.T) {
 	} {
 		var w workload
 		require.NoError(t, yaml.Unmarshal([]byte("{"+tc.metadata+"}"), &w.ObjectMeta))
+
 		step := &remediationv1.Step{Kind: rollbackKind}
 		managerOf(&w).describe(step, w.ref())
 		require.Equal(t, tc.name, step.ManagedBy, tc.metadata)
@@ -46,6 +47,7 @@ func TestIntegrationNewManagerVoidsPlan(t *testing.T) {
 	f.blame(f.pods()[0])
 	plans := []planned{f.plan(restartKind), f.plan(evictKind)}
 	f.patch(f.ref, "metadata: {annotations: {argocd.argoproj.io/tracking-id: shop}}")
+
 	for _, p := range plans {
 		require.ErrorIs(t, p.apply(), action.ErrTargetChanged)
 		require.Equal(t, "Argo CD", f.plan(p.Kind).ManagedBy)
@@ -76,6 +78,7 @@ func TestIntegrationHelmUpgradeAfterRollback(t *testing.T) {
 	}
 	upgrade("1")
 	upgrade("2")
+
 	plan := newPlanFixture(f, "rollback").reconcile()
 	require.Equal(t, remediationv1.Mode_MODE_APPROVAL, plan.Mode)
 	require.Contains(t, plan.Reason, "managed by Helm")

@@ -127,10 +127,12 @@ func (w *workload) progress() action.Progress {
 	if !w.observed() {
 		return action.Progress{Detail: "the controller has not yet observed the change"}
 	}
+
 	n := w.replicas()
 	if n.current == n.desired && n.updated == n.desired && n.available == n.desired {
 		return action.Progress{Done: true}
 	}
+
 	detail := fmt.Sprintf("%d of %d replicas are updated, %d are outdated and %d are available", n.updated, n.desired, n.current-n.updated, n.available)
 	for _, c := range w.Status.Conditions {
 		if c.Type == "ReplicaFailure" || c.Reason == "ProgressDeadlineExceeded" {

@@ -38,6 +38,7 @@ func (c *cluster) releaseFields(ctx context.Context, w *workload, deployer strin
 		if err := csaupgrade.UpgradeManagedFields(object, sets.New(fieldManager), deployer); err != nil {
 			return fmt.Errorf("transfer fields to %s: %w", deployer, err)
 		}
+
 		entries = object.ManagedFields
 	}
 	return c.patch(ctx, persist, w.ref(), w.ResourceVersion, map[string]any{"/metadata/managedFields": entries}, nil)

@@ -67,6 +67,7 @@ func (c incidentConn) Invoke(_ context.Context, _ string, _, out any, _ ...grpc.
 	if !ok {
 		return errors.ErrUnsupported
 	}
+
 	response.Incident = proto.CloneOf(c.incident)
 	return nil
 }
@@ -75,12 +76,15 @@ func (c incidentConn) Invoke(_ context.Context, _ string, _, out any, _ ...grpc.
 func (pf planFixture) reconcile() *remediationv1.Remediation {
 	t := pf.f.t
 	t.Helper()
+
 	known := map[string]bool{}
 	for _, p := range pf.store.Plans(tenant.Default) {
 		known[p.Id] = true
 	}
+
 	reason, err := pf.Reconcile(t.Context(), "incident")
 	require.NoError(t, err)
+
 	created := filter(pf.store.Plans(tenant.Default), func(p *remediationv1.Remediation) bool { return !known[p.Id] })
 	require.Len(t, created, 1, reason)
 	return created[0]
@@ -105,6 +109,7 @@ func TestIntegrationLostTelemetryDoesNotRestartOnlyPod(t *testing.T) {
 	f.request.Cause.Evidence[0].FailureRatio = 0.9
 	p = pf.reconcile()
 	require.NoError(t, pf.Preflight(t.Context(), p))
+
 	f.request.Cause.Evidence[0].FailureRatio = 0.3
 	require.ErrorContains(t, pf.Preflight(t.Context(), p), "the diagnosis has changed")
 }

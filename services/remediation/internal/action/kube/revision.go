@@ -68,10 +68,12 @@ func (t podTemplate) versionMarkers() map[string]string {
 	const label, annotation = "app.kubernetes.io/version", "resource.opentelemetry.io/service.version"
 	labels := t.metadata("labels")
 	markers := map[string]string{label: labels[label], "version": labels["version"], annotation: t.metadata("annotations")[annotation]}
+
 	for field, value := range flatten("spec", t["spec"]) {
 		if !strings.HasSuffix(field, ".env[OTEL_RESOURCE_ATTRIBUTES].value") {
 			continue
 		}
+
 		for attribute := range strings.SplitSeq(value, ",") {
 			if v, ok := strings.CutPrefix(strings.TrimSpace(attribute), "service.version="); ok {
 				markers[field] = v
@@ -114,12 +116,14 @@ func (c *cluster) revisions(ctx context.Context, w *workload) ([]revision, error
 	if w.Kind == kindDeployment {
 		kind = kindReplicaSet
 	}
+
 	objects, err := list[object](ctx, c, kind, w.Namespace, w.Spec.Selector)
 	var history []revision
 	for _, o := range objects {
 		if !metav1.IsControlledBy(&o.Metadata, w) {
 			continue
 		}
+
 		r := revision{o.Metadata.Name, o.Revision, o.Metadata.CreationTimestamp.Time, o.Data.Spec.Template}
 		if kind == kindReplicaSet {
 			r.number, _ = strconv.ParseInt(o.Metadata.Annotations["deployment.kubernetes.io/revision"], 10, 64) // 0 if adopted

@@ -20,6 +20,7 @@ func (r rollback) faultyTimeline(ctx context.Context, in planInput) (timeline, e
 	if err != nil {
 		return timeline{}, err
 	}
+
 	pods, err := r.podsOf(ctx, in.workload)
 	if err != nil {
 		return timeline{}, err
@@ -29,6 +30,7 @@ func (r rollback) faultyTimeline(ctx context.Context, in planInput) (timeline, e
 	if err != nil {
 		return timeline{}, err
 	}
+
 	reports = filter(reports, func(rep report) bool { return rep.cluster == r.cfg.Cluster })
 	t := newTimeline(in, history, reports, pods)
 	return t, r.checkAtFault(ctx, t)
@@ -40,6 +42,7 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 	if err != nil {
 		return nil, err
 	}
+
 	good, err := t.baseline()
 	if err != nil {
 		return nil, err
@@ -128,6 +131,7 @@ func (r rollback) fields(ctx context.Context, w *workload, value string) (map[st
 	if err != nil {
 		return nil, err
 	}
+
 	rev, ok := findRevision(history, value)
 	if !ok {
 		return nil, changed("the revision to restore is no longer in the history of %s", w.ref())

@@ -66,10 +66,12 @@ func (r rollout) planEvictions(ctx context.Context, w *workload, step *remediati
 	if w.Spec.PodManagementPolicy != "OrderedReady" {
 		return nil
 	}
+
 	pods, err := r.podsOf(ctx, w)
 	if err != nil {
 		return err
 	}
+
 	s.Evict = map[string]types.UID{}
 	for _, p := range pods {
 		if !p.ready() && !p.terminating() && p.Metadata.controller() == w.ref() {

@@ -84,6 +84,7 @@ func TestIntegrationRollbackWithoutVersionRequiresRecentRollout(t *testing.T) {
 	f.request.Cause.Version = ""
 	f.deploy(v1, release{version: "1", env: "{name: DEBUG}"})
 	require.Equal(t, []string{"containers[app].env[DEBUG].name: DEBUG -> "}, f.plan(rollbackKind).changes())
+
 	for offset, want := range map[time.Duration]string{-time.Hour: "newer than the incident", 2 * time.Hour: "hour before the incident"} {
 		f.request.Incident.StartTime = timestamppb.New(time.Now().Add(offset))
 		f.requireError(rollbackKind, action.ErrRefused, want)
@@ -93,6 +94,7 @@ func TestIntegrationRollbackWithoutVersionRequiresRecentRollout(t *testing.T) {
 func TestIntegrationRestartsConsumeHistory(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1, release{version: "2", spec: "revisionHistoryLimit: 2"})
+
 	for warnings := range 2 {
 		p := f.plan(restartKind)
 		require.Len(t, p.Warnings, 1+warnings)
@@ -123,6 +125,7 @@ func TestIntegrationNextDeployIsNotBlocked(t *testing.T) {
 
 func TestIntegrationRolloutWithoutEffectIsRefused(t *testing.T) {
 	t.Parallel()
+
 	for _, tc := range []struct{ kind, spec, want string }{
 		{kindDeployment, "paused: true", "paused"},
 		{kindDeployment, "replicas: 0", "no replicas"},

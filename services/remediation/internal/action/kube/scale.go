@@ -18,10 +18,12 @@ func (scale) plan(_ context.Context, in planInput, s *workloadSnapshot) (*remedi
 	if w.Kind == kindDaemonSet {
 		return nil, notApplicable("%s cannot be scaled", w.ref())
 	}
+
 	replicas, err := desiredReplicas(w.Spec.Replicas, in.Parameters)
 	if err != nil {
 		return nil, err
 	}
+
 	s.Requested = strconv.Itoa(int(replicas))
 	step := &remediationv1.Step{
 		Kind:     remediationv1.ActionKind_ACTION_KIND_SCALE,
@@ -43,6 +45,7 @@ func desiredReplicas(current int32, parameters map[string]string) (int32, error)
 		if err != nil || math.IsNaN(value) || math.Abs(value) > math.MaxInt32 {
 			return 0, refused("parameter %s must be a number of at most %d, got %q", name, math.MaxInt32, text)
 		}
+
 		n[name] = value
 	}
 	const roundingError = 1e-9 // 50 * 1.1 is slightly more than 55
@@ -50,6 +53,7 @@ func desiredReplicas(current int32, parameters map[string]string) (int32, error)
 	if desired > float64(current) && float64(current) >= n["max_replicas"] {
 		return 0, refused("the workload already has %d replicas, and max_replicas is %.0f", current, n["max_replicas"])
 	}
+
 	desired = min(desired, n["max_replicas"])
 	if desired < 1 {
 		return 0, refused("the resulting replica count must be at least 1")
@@ -69,6 +73,7 @@ func (s scale) check(ctx context.Context, w *workload, value string) (*remediati
 	case n.updated < n.current:
 		return nil, refused("%s has an unfinished rollout, so scaling could add replicas of either version", w.ref())
 	}
+
 	replicas, err := strconv.ParseInt(value, 10, 32)
 	removed := n.desired - int32(replicas)
 	return &remediationv1.BlastRadius{

@@ -25,10 +25,12 @@ func (c *cluster) inCluster(reports []report) ([]report, error) {
 	if len(reports) == 0 {
 		return nil, notApplicable("the telemetry of the cause has no k8s.namespace.name with a pod or workload")
 	}
+
 	local := filter(reports, func(r report) bool { return r.cluster == c.cfg.Cluster })
 	if len(local) == 0 {
 		return nil, notApplicable("the telemetry is from cluster %q, but remediation.kube-cluster is %q", reports[0].cluster, c.cfg.Cluster)
 	}
+
 	for _, r := range reports {
 		if r.cluster == c.cfg.Cluster {
 			continue
@@ -54,6 +56,7 @@ func (c *cluster) podsInNamespaces(ctx context.Context, reports []report) ([]pod
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, pods...)
 	}
 	return all, nil
@@ -67,6 +70,7 @@ func (c *cluster) existingPods(ctx context.Context, reports []report) ([]reporte
 		key := ref{kindPod, r.namespace, r.pod}
 		byPod[key] = append(byPod[key], r)
 	}
+
 	pods, err := c.podsInNamespaces(ctx, reports)
 	var found []reportedPod
 	for _, p := range pods {
@@ -108,18 +112,21 @@ func (c *cluster) resolveWorkload(ctx context.Context, all []report, cause *diag
 	if err != nil {
 		return nil, err
 	}
+
 	pods := filter(reports, func(r report) bool { return r.pod != "" })
 	if len(pods) == 0 {
 		named := sets.New[ref]()
 		for _, r := range reports {
 			named.Insert(r.workload)
 		}
+
 		w, err := c.soleWorkload(ctx, named)
 		if err == nil && w.Name != cause.GetService() {
 			return nil, refused("nothing confirms that %s runs service %q; add k8s.pod.name to its telemetry", w.ref(), cause.GetService())
 		}
 		return w, err
 	}
+
 	w, err := c.ownerOf(ctx, pods, all)
 	if err != nil {
 		return nil, err
@@ -143,6 +150,7 @@ func (c *cluster) ownerOf(ctx context.Context, reports, all []report) (*workload
 		return nil, refused("none of the reported pods exists, such as %q, and no replacement is known; "+
 			"check k8s.pod.name, k8s.cluster.name and remediation.kube-cluster", reports[0].pod)
 	}
+
 	controllers := sets.New[ref]()
 	for _, p := range pods {
 		controllers.Insert(p.Metadata.controller())
@@ -201,12 +209,14 @@ func (c *cluster) soleWorkload(ctx context.Context, controllers sets.Set[ref]) (
 			if err := c.get(ctx, r, &replicaSet); err != nil && !apierrors.IsNotFound(err) {
 				return nil, err
 			}
+
 			r = replicaSet.Metadata.controller()
 		}
 		if r.isWorkload() {
 			candidates[r.String()] = r
 		}
 	}
+
 	names := slices.Sorted(maps.Keys(candidates))
 	if len(names) == 0 {
 		return nil, notApplicable("the cause does not belong to a Deployment, StatefulSet or DaemonSet")
@@ -214,6 +224,7 @@ func (c *cluster) soleWorkload(ctx context.Context, controllers sets.Set[ref]) (
 	if len(names) > 1 {
 		return nil, refused("the target is ambiguous: the cause belongs to %s and %s", names[0], names[1])
 	}
+
 	w := new(workload)
 	err := c.get(ctx, candidates[names[0]], w)
 	if apierrors.IsNotFound(err) || w.DeletionTimestamp != nil {

@@ -15,6 +15,7 @@ func TestActionsAreDisabledByDefault(t *testing.T) {
 	actions, err := New(Config{}, nil)
 	require.NoError(t, err)
 	require.Len(t, actions, 5)
+
 	for _, a := range actions {
 		_, err := a.DryRun(t.Context(), action.Request{Cause: &diagnosisv1.Cause{Node: "a", Instances: []string{"b"}}})
 		require.ErrorIs(t, err, action.ErrNotApplicable)
@@ -23,6 +24,7 @@ func TestActionsAreDisabledByDefault(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	require.NoError(t, Config{Namespaces: []string{"shop", "acme/shop"}, NodeTenants: []string{"default", "acme"}}.Validate())
+
 	for _, entry := range []string{"", "*", "acme/", "/shop", "a/b/c"} {
 		require.ErrorContains(t, Config{Namespaces: []string{entry}}.Validate(), "kube-namespaces[0]")
 	}
@@ -93,6 +95,7 @@ func TestIntegrationForgedAttributes(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1, v2)
 	f.blame(f.pods()[0])
+
 	other := tenant.NewContext(t.Context(), "other")
 	for _, kind := range []remediationv1.ActionKind{rollbackKind, restartKind, scaleKind, evictKind} {
 		require.ErrorContains(t, errorOf(f.actions[kind].DryRun(other, f.request)), "not in remediation.kube-namespaces")
@@ -115,6 +118,7 @@ func TestIntegrationWorkloadNameDoesNotSelectTarget(t *testing.T) {
 	f.ref.Name = "payments"
 	f.deploy(v1)
 	f.apply(`{apiVersion: v1, kind: Pod, metadata: {name: standalone}, spec: {containers: [{name: app, image: cart}]}}`)
+
 	for _, cluster := range []string{"", "prod"} {
 		f.cluster.cfg.Cluster = cluster
 		for podName, want := range map[string]string{
@@ -169,6 +173,7 @@ func TestIntegrationSameNameInTwoClusters(t *testing.T) {
 	f := newFixture(t, kindStatefulSet)
 	f.cluster.cfg.Cluster = "prod"
 	f.deploy(v1, v2)
+
 	for other, want := range map[string]string{"staging": `from cluster "staging"`, "": "without a cluster name"} {
 		clear(f.entities)
 		f.reportResource(other, f.ref, "cart-0", "2")
@@ -213,6 +218,7 @@ func TestIntegrationSilenceRequiresUnreadyPod(t *testing.T) {
 	f.setReady(only, false)
 	plans := []planned{f.plan(restartKind), f.plan(evictKind)}
 	f.setReady(only, true)
+
 	for _, p := range plans {
 		f.requireError(p.Kind, action.ErrRefused, "most calls to it do not fail")
 		require.ErrorContains(t, p.check(), "most calls to it do not fail")

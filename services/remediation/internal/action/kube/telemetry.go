@@ -43,15 +43,18 @@ func (c *cluster) listEntities(ctx context.Context, r action.Request, before tim
 	if id := tenant.FromContext(ctx); len(c.cfg.namespacesOf(id)) == 0 {
 		return nil, notApplicable("remediation.kube-namespaces has no namespace for tenant %s", id)
 	}
+
 	req.StartTime, req.PageSize = timestamppb.New(r.Incident.GetStartTime().AsTime().Add(-before)), 1000
 	for inv := (inventory{}); len(inv) < maxListed; {
 		page, err := c.entities.ListEntities(ctx, req)
 		if err != nil {
 			return nil, fmt.Errorf("list entities: %w", err)
 		}
+
 		for _, e := range page.GetEntities() {
 			inv[e.GetId()] = e
 		}
+
 		req.PageToken = page.GetNextPageToken()
 		if req.PageToken == "" {
 			return inv, nil
@@ -111,6 +114,7 @@ func (inv inventory) instanceReports(instance *assemblyv1.Entity) []report {
 	for _, container := range inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_CONTAINER) {
 		pods = append(pods, inv.related(container, assemblyv1.EntityKind_ENTITY_KIND_POD)...)
 	}
+
 	versions := inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_VERSION)
 	var reports []report
 	for _, p := range pods {
@@ -119,6 +123,7 @@ func (inv inventory) instanceReports(instance *assemblyv1.Entity) []report {
 		if len(versions) == 0 {
 			reports = append(reports, r)
 		}
+
 		for _, v := range versions {
 			r.version = v.GetName()
 			reports = append(reports, r.during(v))
@@ -166,6 +171,7 @@ func filter[T any](items []T, keep func(T) bool) []T {
 func otherReplicas(reports []report, target ref) int32 {
 	const maxSilence = 30 * time.Second
 	var latest time.Time
+
 	for _, r := range reports {
 		if r.lastSeen.After(latest) {
 			latest = r.lastSeen

@@ -90,6 +90,7 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 	if err != nil {
 		return nil, err
 	}
+
 	target, err := a.resolveWorkload(ctx, reports, r.Cause)
 	if err != nil {
 		return nil, err
@@ -105,6 +106,7 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 	if err != nil {
 		return nil, err
 	}
+
 	step.BlastRadius.OtherReplicas = otherReplicas(reports, target.ref())
 	return step, nil
 }
@@ -114,10 +116,12 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	if in.SilenceOnly() && w.allReady() {
 		return nil, refuseReady(w.ref())
 	}
+
 	autoscaler, err := a.autoscalerOf(ctx, w)
 	if err != nil {
 		return nil, err
 	}
+
 	s := workloadSnapshot{UID: w.UID, Autoscaled: autoscaler != "", Before: a.edit.value(w), Fault: faultOf(in.Request)}
 	step, err := a.edit.plan(ctx, in, &s)
 	if err != nil {
@@ -129,20 +133,24 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	if s.Sequence, err = a.edit.sequence(ctx, w); err != nil {
 		return nil, err
 	}
+
 	result, err := a.write(ctx, dryRun, w, s.Requested)
 	if err != nil {
 		return nil, err
 	}
+
 	s.SpecDigest, s.After = s.specDigest(w), a.edit.value(result)
 	if s.After == s.Before {
 		return nil, refused("the step would not change %s", w.ref())
 	}
+
 	step.Parameters, step.Target = in.Parameters, w.ref().target(w.ref())
 	step.Diff = append(diff("spec", w.Spec.raw, result.Spec.raw), step.Diff...)
 	managerOf(w).describe(step, w.ref())
 	if usesServerSideApply(w) {
 		step.Warnings = append(step.Warnings, conflictWarning)
 	}
+
 	step.Snapshot, err = json.Marshal(s)
 	return step, err
 }
@@ -152,6 +160,7 @@ func (a workloadAction) write(ctx context.Context, mode writeMode, w *workload, 
 	if err != nil {
 		return nil, err
 	}
+
 	result := new(workload)
 	return result, a.patch(ctx, mode, w.ref(), w.ResourceVersion, fields, result)
 }
@@ -161,6 +170,7 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 	if err != nil {
 		return nil, err
 	}
+
 	w, err := a.observedWorkload(ctx, targetOf(call), s.UID)
 	if err != nil {
 		return nil, err
@@ -197,6 +207,7 @@ func (a workloadAction) checkTarget(ctx context.Context, r action.Request, w *wo
 	if err != nil {
 		return err
 	}
+
 	target, err := a.resolveWorkload(ctx, reports, r.Cause)
 	if err != nil {
 		return err
@@ -228,10 +239,12 @@ func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, er
 	if err != nil {
 		return "", err
 	}
+
 	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
 		if a.edit.value(w) == s.After {
 			return nil
 		}
+
 		_, err := a.precondition(ctx, call, w, s)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Requested)
@@ -255,6 +268,7 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 			result = nothingToRestore(w.ref())
 			return nil
 		}
+
 		result = fmt.Sprintf("Restored %s", w.ref())
 		err := a.expect(ctx, w, s.After, s.Sequence+1)
 		if err == nil {
@@ -265,6 +279,7 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 	if err != nil {
 		return "", err
 	}
+
 	s.Evict = nil
 	return result, a.finish(ctx, targetOf(call), s)
 }
@@ -300,6 +315,7 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 	if err != nil {
 		return action.Progress{}, err
 	}
+
 	w := new(workload)
 	if err := a.getSame(ctx, targetOf(call), s.UID, w); err != nil {
 		return action.Progress{}, err

@@ -58,12 +58,14 @@ func TestIntegrationScaleAndUndoApplyOnce(t *testing.T) {
 func TestIntegrationUndoReportsWhetherItRestored(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1)
+
 	for _, want := range []string{"Restored", "Nothing to restore"} {
 		p := f.plan(scaleKind)
 		require.NoError(t, p.apply())
 		if want != "Restored" {
 			f.patch(f.ref, "spec: {replicas: 1}")
 		}
+
 		result, err := f.actions[scaleKind].Undo(t.Context(), p.call)
 		require.NoError(t, err)
 		require.Contains(t, result, want)
@@ -75,6 +77,7 @@ func TestIntegrationPlanExplainsConflictAfterInterruption(t *testing.T) {
 	f.deploy(v1, v2)
 	p := f.plan(rollbackKind)
 	require.Contains(t, p.Warnings, conflictWarning)
+
 	f.transport.lossy = true
 	require.ErrorIs(t, p.apply(), errLost)
 	apply := func(force bool) error {
@@ -128,6 +131,7 @@ func TestDesiredReplicas(t *testing.T) {
 			name, value, _ := strings.Cut(pair, "=")
 			parameters[name] = value
 		}
+
 		got, err := desiredReplicas(50, parameters)
 		require.Equal(t, want, got, query)
 		require.Equal(t, want == 0, errors.Is(err, action.ErrRefused), query)

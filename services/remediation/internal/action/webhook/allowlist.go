@@ -26,6 +26,7 @@ func newAllowList(entries []string) allowList {
 			a.prefixes = append(a.prefixes, p)
 			continue
 		}
+
 		a.hosts[strings.ToLower(e)] = true
 		if addr, err := netip.ParseAddr(e); err == nil {
 			a.prefixes = append(a.prefixes, netip.PrefixFrom(addr.Unmap(), addr.Unmap().BitLen()))
@@ -42,6 +43,7 @@ func (a allowList) checkURL(u *url.URL) error {
 	case u.User != nil:
 		return fmt.Errorf("URL for %s must not contain credentials", u.Hostname())
 	}
+
 	host := strings.ToLower(u.Hostname())
 	if a.hosts[host] {
 		return nil
@@ -59,6 +61,7 @@ func (a allowList) checkDial(address string) error {
 	if err != nil {
 		return fmt.Errorf("%w: invalid address %s", action.ErrRefused, address)
 	}
+
 	addr := ap.Addr().Unmap().WithZone("")
 	if isPrivate(addr) && !a.listed(addr) {
 		return fmt.Errorf("%w: private or special address %s is not in remediation.webhook-allow", action.ErrRefused, addr)
@@ -81,6 +84,7 @@ func isPrivate(addr netip.Addr) bool {
 	if !addr.IsGlobalUnicast() || addr.IsPrivate() {
 		return true // also loopback, link-local, multicast, unspecified, broadcast
 	}
+
 	for _, p := range specialRanges {
 		if p.Contains(addr) {
 			return true

@@ -41,6 +41,7 @@ func (a *Action) checkURL(address string) error {
 func (a *Action) post(ctx context.Context, address string, r hook.Request) (body []byte, result string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req, err := a.newRequest(ctx, address, r)
 	if err != nil {
 		return nil, "", err
@@ -49,11 +50,13 @@ func (a *Action) post(ctx context.Context, address string, r hook.Request) (body
 	resp, err := a.transport.RoundTrip(req)
 	if err == nil {
 		defer resp.Body.Close()
+
 		body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("POST to %s: %w", hook.Redact(address), err)
 	}
+
 	result = fmt.Sprintf("POST to %s returned HTTP %d", hook.Redact(address), resp.StatusCode)
 	var reply hook.Response
 	if json.Unmarshal(body, &reply) == nil && reply.Summary != "" {
@@ -66,10 +69,12 @@ func (a *Action) newRequest(ctx context.Context, address string, r hook.Request)
 	if err := a.checkURL(address); err != nil {
 		return nil, err
 	}
+
 	body, err := json.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, err

@@ -93,11 +93,13 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 	if err != nil {
 		return nil, err
 	}
+
 	s := newSnapshot(tenant.FromContext(ctx), r)
 	preview, err := a.preview(ctx, s)
 	if err != nil {
 		return nil, err
 	}
+
 	s.Request.StateVersion = preview.StateVersion
 	s.Diff = preview.Diff
 
@@ -105,6 +107,7 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 	if summary == "" {
 		summary = fmt.Sprintf("Call %s for %s", hook.Redact(s.URL), s.Request.Service)
 	}
+
 	step := &remediationv1.Step{
 		Kind: remediationv1.ActionKind_ACTION_KIND_WEBHOOK, Parameters: parameters, BlastRadius: blastRadius(preview.Replicas),
 		Target: &remediationv1.Target{Kind: "service", Name: s.Request.Service, Lease: "service/" + s.Request.Tenant + "/" + s.Request.ServiceID},
@@ -116,12 +119,14 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 		if undo == "" {
 			undo = "Send an undo request to " + hook.Redact(s.UndoURL)
 		}
+
 		step.Undoable = true
 		step.Undo = oneLine(undo)
 	}
 	if s.DryRunURL == "" {
 		step.Warnings = []string{"The webhook has no dry_run_url, so its effect is unknown and changes to the target are not detected."}
 	}
+
 	for _, c := range preview.Diff {
 		step.Diff = append(step.Diff, &remediationv1.FieldChange{Path: c.Path, Before: c.Before, After: c.After})
 	}
@@ -141,9 +146,11 @@ func (a *Action) publicParameters(given map[string]string) (map[string]string, e
 			if err := a.checkURL(address); err != nil {
 				return nil, fmt.Errorf("%w (%s)", err, name)
 			}
+
 			public[name] = hook.Redact(address)
 		}
 	}
+
 	mac := hmac.New(sha256.New, a.key)
 	mac.Write([]byte(given["url"]))
 	public["url_fingerprint"] = fmt.Sprintf("%.4x", mac.Sum(nil))
@@ -235,6 +242,7 @@ func (a *Action) send(ctx context.Context, c action.Call, phase hook.Phase) (str
 	if err != nil {
 		return "", err
 	}
+
 	address, r := s.URL, s.Request
 	r.Phase, r.IdempotencyKey = phase, c.Key()
 	r.RemediationID = c.Plan.GetId()
@@ -245,6 +253,7 @@ func (a *Action) send(ctx context.Context, c action.Call, phase hook.Phase) (str
 		r.IdempotencyKey = c.Key() + "/undo"
 		r.ApplyKey = c.Key()
 	}
+
 	_, result, err := a.post(ctx, address, r)
 	if err != nil {
 		return "", err

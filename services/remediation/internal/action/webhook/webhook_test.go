@@ -83,6 +83,7 @@ func TestRepeatsAreIdenticalAndUndoHasItsOwnKey(t *testing.T) {
 		require.NotContains(t, result, "secret")
 		c.Plan.Confidence++
 	}
+
 	first := <-r.requests
 	require.Equal(t, first, <-r.requests)
 	require.Equal(t, hook.Request{
@@ -90,6 +91,7 @@ func TestRepeatsAreIdenticalAndUndoHasItsOwnKey(t *testing.T) {
 	}, first.Request)
 	_, err = a.Undo(t.Context(), c)
 	require.NoError(t, err)
+
 	undo := <-r.requests
 	require.Equal(t, []string{"/undo", "undo", "P/1/undo", "P/1"}, []string{undo.path, string(undo.Phase), undo.IdempotencyKey, undo.ApplyKey})
 
@@ -118,6 +120,7 @@ func TestDryRunSetsDiffAndPrecondition(t *testing.T) {
 		{`"total": 3`, `"total": -1`}: action.ErrRefused, {"{", "<html>"}: action.ErrRefused,
 	} {
 		r.body.Store(strings.Replace(reply, edit[0], edit[1], 1))
+
 		_, err := a.Check(t.Context(), c)
 		require.ErrorIs(t, err, want, edit)
 		require.Equal(t, hook.DryRun, (<-r.requests).Phase)
@@ -128,6 +131,7 @@ func TestOnlyDefiniteFailuresArePermanent(t *testing.T) {
 	r, a := newReceiver(t), newAction(t, "127.0.0.1")
 	c := plan(t, a, map[string]string{"url": r.URL + "/secret"})
 	r.body.Store("Cannot POST /secret")
+
 	check := func(want error) {
 		_, err := a.Apply(t.Context(), c)
 		require.Error(t, err)
@@ -163,6 +167,7 @@ func TestUnlistedTargetsAreRefused(t *testing.T) {
 			require.NotContains(t, err.Error(), "secret")
 		}
 	}
+
 	for _, ip := range []string{"169.254.169.254", "100.100.100.200", "fd00:ec2::254", "64:ff9b::7f00:1", "::ffff:10.2.0.1", "0.0.0.0"} {
 		require.ErrorIs(t, a.allow.checkDial(net.JoinHostPort(ip, "80")), action.ErrRefused, ip)
 	}

@@ -44,10 +44,12 @@ func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediat
 			t.State.Alerts = append(t.State.Alerts, r.alerts(plans[id])...)
 		}
 	}
+
 	firing := map[Labels]bool{}
 	for _, a := range t.State.Alerts {
 		firing[a.Labels] = true
 	}
+
 	continued := 0
 	for _, a := range previous {
 		if a.EndTime.IsZero() {
@@ -55,12 +57,14 @@ func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediat
 				continued++
 				continue
 			}
+
 			a.EndTime, t.Changed = t.now, true
 		}
 		if !firing[a.Labels] && t.now.Sub(a.EndTime) < AlertTTL {
 			t.State.Alerts = append(t.State.Alerts, a)
 		}
 	}
+
 	t.Changed = t.Changed || continued < len(firing)
 }
 

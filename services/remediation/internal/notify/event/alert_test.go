@@ -12,6 +12,7 @@ func TestLocationChangesOnlyWhenKnownOrWithReportedCause(t *testing.T) {
 	h.incident.Causes[0].ServiceId, h.incident.Causes[1].ServiceId = "cart", "db"
 	expect := func(d time.Duration, namespace, want string) {
 		t.Helper()
+
 		h.incident.Namespace = namespace
 		h.after(d)
 		require.Len(t, h.firing(), 1)

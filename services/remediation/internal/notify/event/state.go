@@ -85,14 +85,17 @@ func (s State) OpenIncidents() []string {
 func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 	t := Transition{State: State{Records: map[string]record{}}, now: now}
 	plans := map[string][]*remediationv1.Remediation{}
+
 	for _, p := range slices.Backward(snapshot.Plans) {
 		plans[p.GetIncidentId()] = append(plans[p.GetIncidentId()], p)
 	}
+
 	for _, in := range slices.Backward(snapshot.Incidents) {
 		if _, duplicate := t.State.Records[in.GetId()]; !duplicate {
 			t.updateListed(s.Records[in.GetId()], in, plans[in.GetId()])
 		}
 	}
+
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.Records))) {
 		if _, listed := t.State.Records[id]; !listed {
 			r := s.Records[id]
@@ -116,6 +119,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	if isNew && in.GetRestored() { // record its events without repeating them
 		defer func(earlier int) { t.Events = t.Events[:earlier] }(len(t.Events))
 	}
+
 	r.Incident = summarizeIncident(in)
 	isCurrent := in.GetLive() && !t.isExpired(r.Incident)
 	if isNew && !isCurrent {
@@ -134,6 +138,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	if escalated {
 		r.PeakSeverity = in.GetSeverity()
 	}
+
 	switch {
 	case muted: // its end is reported if its start was, and so are the plans that have started
 	case isNew, open && !wasOpen:
@@ -149,10 +154,12 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 	r.updateLocation()
 	t.updatePlans(&r, plans)
+
 	isEndUnreported := isNew || wasOpen
 	if !open && !held && isEndUnreported {
 		t.emit(Resolved, r.Incident, Plan{})
 	}
+
 	t.State.Records[in.GetId()] = r
 }
 
@@ -218,11 +225,13 @@ func classifyPlan(p *remediationv1.Remediation) (events []planEvent) {
 		if !plan.IsFinal(p.GetState()) {
 			started.alert = "TriflowPlanRunning"
 		}
+
 		events = append(events, started)
 	}
 	if p.GetVerification().GetWorsened() {
 		events = append(events, planEvent{PlanWorsened, "TriflowPlanWorsened"})
 	}
+
 	switch p.GetState() {
 	case plan.Planned:
 		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {

@@ -73,16 +73,20 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 	manual, automatic := h.addPlan(remediationv1.Mode_MODE_APPROVAL), h.addPlan(remediationv1.Mode_MODE_AUTOMATIC)
 	expect(Opened, ApprovalRequired)
 	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowApprovalRequired cart warning"}, h.firing())
+
 	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_EXECUTING
 	expect()
+
 	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_NOT_RECOVERED
 	expect(PlanFinished)
 	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowPlanUnsuccessful cart warning"}, h.firing())
 	h.resolve()
 	expect(Resolved)
 	require.Empty(t, h.firing())
+
 	automatic.State = remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED
 	expect(PlanFinished)
+
 	h.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
 	expect(Opened)
 }
@@ -134,9 +138,11 @@ func TestAutomaticRunIsReportedWhileIncidentsAreUnavailable(t *testing.T) {
 	p.State = remediationv1.RemediationState_REMEDIATION_STATE_VERIFYING
 	p.StartTime, p.Verification = timestamppb.New(h.now), new(remediationv1.Verification)
 	require.Equal(t, []Type{PlanStarted}, h.after(time.Second))
+
 	p.Verification.Worsened = true
 	require.Equal(t, []Type{PlanWorsened}, h.after(time.Second))
 	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowPlanRunning cart warning", "TriflowPlanWorsened cart warning"}, h.firing())
+
 	p.State = remediationv1.RemediationState_REMEDIATION_STATE_INCONCLUSIVE
 	require.Equal(t, []Type{PlanFinished}, h.after(time.Second))
 	require.NotContains(t, h.firing(), "TriflowPlanRunning cart warning")
@@ -181,10 +187,12 @@ func TestFlappingCauseIsDamped(t *testing.T) {
 		h, changes := newHistory(), 0
 		h.incident.Causes[0].Tied, h.incident.Causes[1].Tied = tc.tied, tc.tied
 		h.after(0)
+
 		for second := 0; second < 3600; second += 5 {
 			if second%tc.periodSeconds == 0 {
 				h.swapCauses()
 			}
+
 			changes += len(h.after(5 * time.Second))
 		}
 		require.Equal(t, tc.want, changes, "%+v", tc)

@@ -74,6 +74,7 @@ func (a *alertmanager) send(alerts ...event.Alert) (firing []postableAlert) {
 // expect checks the next notification.
 func (a *alertmanager) expect(want string) {
 	a.t.Helper()
+
 	select {
 	case got := <-a.notifications:
 		require.Equal(a.t, want, got)
@@ -108,6 +109,7 @@ func TestIntegrationAlertFiresAndResolves(t *testing.T) {
 	got = a.send(alert)
 	require.Len(t, got, 1)
 	require.Equal(t, "20 requests failed", got[0].Annotations["impact"])
+
 	alert.EndTime = time.Now().Add(2 * time.Second) // the sender's clock is ahead
 	require.Empty(t, a.send(alert))
 	a.expect("resolved Incident: cart is down") // the new annotation caused no notification
@@ -118,6 +120,7 @@ func TestIntegrationChangedLabelsRequireResolution(t *testing.T) {
 	critical.Labels.Severity = "critical"
 	a.send(warning)
 	require.Len(t, a.send(critical), 2)
+
 	warning.EndTime = time.Now()
 	got := a.send(critical, warning)
 	require.Len(t, got, 1)

@@ -67,6 +67,7 @@ func (m message) cause() string {
 	if c.Service == "" {
 		return ""
 	}
+
 	verdict := m.Incident.Verdict
 	if c.Tied {
 		verdict += ", tied with another cause"
@@ -86,6 +87,7 @@ func (m message) details() []string {
 	add("Impact", m.Incident.Impact)
 	add("Severity", m.Incident.Severity)
 	add("Plan status", m.Plan.Reason)
+
 	for _, warning := range m.Plan.Warnings {
 		add("Warning", warning)
 	}
@@ -109,6 +111,7 @@ func (m message) slack() map[string]any {
 	for _, line := range m.details() {
 		lines = append(lines, escape(line))
 	}
+
 	lines = append(lines, "<"+m.URL+"|Open in Triflow>")
 	return map[string]any{"text": strings.Join(lines, "\n"), "unfurl_links": false}
 }

@@ -100,8 +100,10 @@ func (c Client) post(ctx context.Context, r Receiver, id string, payload any) er
 	if err != nil {
 		return fmt.Errorf("encode notification: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.URL.String(), bytes.NewReader(body))
 	if err != nil {
 		return redact(err)

@@ -69,8 +69,10 @@ func TestMessageIncludesWarningsOfPlan(t *testing.T) {
 func TestErrorsOmitURL(t *testing.T) {
 	redirect := httptest.NewServer(http.RedirectHandler("/token", http.StatusFound))
 	defer redirect.Close()
+
 	untrusted := httptest.NewTLSServer(nil)
 	defer untrusted.Close()
+
 	for address, want := range map[string]string{
 		redirect.URL:         "HTTP 302 Found",
 		untrusted.URL:        "TLS certificate verification failed",
