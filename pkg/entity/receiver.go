@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/truncate"
@@ -44,7 +45,7 @@ var receiverSystems = map[string]string{
 
 // monitoredSystem returns the system that a resource describes, or "", and its type.
 func monitoredSystem(attr func(key string) string) (system, dependency string) {
-	system = firstAttribute(attr, "db.system.name", "db.system")
+	system = semconv.DBSystem.Value(attr)
 	switch {
 	case system != "":
 		return system, Database
@@ -70,7 +71,7 @@ func monitored(attr func(key string) string) (peer spanclass.Peer, dependency st
 		return peer, ""
 	}
 
-	host, port := attr("server.address"), attr("server.port")
+	host, port := semconv.OwnServerAddress.Value(attr), semconv.ServerPort.Value(attr)
 	endpoint := firstAttribute(attr, "mysql.instance.endpoint", "service.instance.id")
 	if colon := strings.LastIndexByte(endpoint, ':'); host == "" && colon > 0 {
 		host, port = strings.Trim(endpoint[:colon], "[]"), endpoint[colon+1:]
@@ -94,7 +95,7 @@ func scrapeTarget(attr func(key string) string) string {
 	}
 
 	host, port := splitAddress(instance)
-	if firstAttribute(attr, "url.scheme", "http.scheme") != "" {
+	if semconv.URLScheme.Value(attr) != "" {
 		return host
 	}
 	if port == 0 {
@@ -102,7 +103,7 @@ func scrapeTarget(attr func(key string) string) string {
 	}
 
 	hasHostOrPod := firstAttribute(attr, "host.name", "k8s.pod.name") != ""
-	if host == attr("server.address") || !hasHostOrPod {
+	if host == semconv.OwnServerAddress.Value(attr) || !hasHostOrPod {
 		return host
 	}
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
@@ -73,7 +74,7 @@ func FromAttributes(attr func(key string) string) Resource {
 		Target:      target,
 		IP:          attr("k8s.pod.ip"),
 		Version:     attr("service.version"),
-		Commit:      commitURL(attr("vcs.repository.url.full"), attr("vcs.ref.head.revision")),
+		Commit:      commitURL(attr("vcs.repository.url.full"), semconv.Revision.Value(attr)),
 		Host:        firstAttribute(attr, "k8s.node.name", "host.name", "host.id"),
 		Zone:        attr("cloud.availability_zone"),
 		Cluster:     firstAttribute(attr, "k8s.cluster.name", "k8s.cluster.uid"),
@@ -87,7 +88,7 @@ func FromAttributes(attr func(key string) string) Resource {
 	r.Service = Service{
 		Name:        cmp.Or(attr("service.name"), r.Workload.Name, UnknownService),
 		Namespace:   cmp.Or(attr("service.namespace"), r.Namespace),
-		Environment: firstAttribute(attr, "deployment.environment.name", "deployment.environment"),
+		Environment: semconv.DeploymentEnvironment.Value(attr),
 	}
 
 	if target != "" { // a job has the form namespace/name

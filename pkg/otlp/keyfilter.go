@@ -3,6 +3,7 @@ package otlp
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
@@ -21,6 +22,11 @@ func (k *KeyFilter) MayContain(key string) bool {
 	b := keyBits(key)
 	hasBits := k.low&b.low == b.low && k.high&b.high == b.high
 	return k.low == 0 || hasBits
+}
+
+// MayContainAny reports whether an attribute with one of the keys may be present.
+func (k *KeyFilter) MayContainAny(keys []string) bool {
+	return slices.ContainsFunc(keys, k.MayContain)
 }
 
 // Hash returns a hash of the filter.

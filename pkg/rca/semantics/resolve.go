@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // Series describes a metric series.
@@ -119,7 +122,7 @@ func (r *rule) subject(labels map[string]string) map[Role]string {
 	subject := map[Role]string{}
 	for role, names := range r.Subject {
 		for _, name := range names {
-			value := labels[Normalize(name)]
+			value := labelValue(labels, Normalize(name))
 			if pattern := r.Extract[Normalize(name)]; pattern != nil {
 				if groups := pattern.FindStringSubmatch(value); len(groups) > 1 {
 					value = cmp.Or(groups[1:]...)
@@ -133,10 +136,47 @@ func (r *rule) subject(labels map[string]string) map[Role]string {
 	return subject
 }
 
+// labelValue returns the value of a label under any of its spellings in the semantic conventions. All
+// names are normalized.
+func labelValue(labels map[string]string, name string) string {
+	if value := labels[name]; value != "" {
+		return value
+	}
+
+	for _, spelling := range labelSpellings()[name] {
+		if value := labels[spelling]; value != "" {
+			return value
+		}
+	}
+	return ""
+}
+
+// labelSpellings maps the normalized name of an attribute to its normalized spellings, newest first.
+// It omits those without a namespace, such as response_code, which other metrics use differently.
+var labelSpellings = sync.OnceValue(func() map[string][]string {
+	byName := map[string][]string{}
+
+	for _, attribute := range semconv.All() {
+		var names []string
+		for _, key := range attribute.Keys() {
+			if strings.Contains(key, ".") {
+				names = append(names, Normalize(key))
+			}
+		}
+
+		for _, name := range names {
+			if byName[name] == nil {
+				byName[name] = names
+			}
+		}
+	}
+	return byName
+})
+
 // count returns the number of patterns that match their label.
 func (p Patterns) count(labels map[string]string) (n int) {
 	for name, pattern := range p {
-		if pattern.MatchString(labels[name]) {
+		if pattern.MatchString(labelValue(labels, name)) {
 			n++
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
@@ -143,15 +144,22 @@ func (c *Contrast) recordSpan(t Trace, i int32, f flame.Frame, self uint64) {
 	}
 }
 
-// ephemeralAttributes identify connections and threads. They are ignored because they differ
-// between any two time ranges.
-var ephemeralAttributes = map[string]bool{
-	"client.port": true, "network.peer.port": true, "net.peer.port": true, "net.sock.peer.port": true, "thread.id": true, "thread.name": true,
+// isEphemeral reports whether an attribute identifies a connection or a thread. Those are ignored
+// because they differ between any two time ranges. The old spelling of server.port was also used for
+// the port of a client.
+func isEphemeral(key []byte) bool {
+	switch attribute, isNewest := semconv.Lookup(key); attribute {
+	case semconv.ClientPort, semconv.PeerPort, semconv.ThreadID, semconv.ThreadName:
+		return true
+	case semconv.ServerPort:
+		return !isNewest
+	}
+	return false
 }
 
 func (c *Contrast) recordAttributes(parent int32, kind Kind, service string, all iter.Seq2[[]byte, otlp.Value]) {
 	for key, value := range all {
-		if ephemeralAttributes[string(key)] {
+		if isEphemeral(key) {
 			continue
 		}
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -35,8 +36,8 @@ func Links(t *tree.Tree, linked func(span int32) iter.Seq[id.Span]) []Link {
 // MessageOf returns a key for the message that a span produced or consumed, based on OpenTelemetry
 // semantic conventions, or "". attr returns the value of the first of keys that the span has.
 func MessageOf(attr func(keys ...string) string) string {
-	if name := attr("messaging.message.id", "messaging.message_id"); name != "" {
-		return attr("messaging.system") + "@" + name
+	if name := attr(semconv.MessageID.Keys()...); name != "" {
+		return attr(semconv.MessagingSystem.Keys()...) + "@" + name
 	}
 	return ""
 }

@@ -1,101 +1,130 @@
 package spanclass
 
-import "github.com/triflow/triflow/pkg/otlp"
+import (
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
+)
 
 // attributes holds the values that classification needs. Absent numbers are 0.
 type attributes struct {
 	peerService, address, socketAddress, url      []byte
 	dbSystem, dbNamespace, dbOperation, statement []byte
-	broker, destination, template, operation      []byte
+	broker, destination, template                 []byte
+	operationType, operationName                  []byte
 	httpMethod, route, path, query, userAgent     []byte
-	rpcMethod, rpcStatus, dbStatus, errorType     []byte
+	rpcMethod, dbStatus, errorType                []byte
 
 	port, socketPort, httpStatus, grpcStatus, errorCode int
 
 	rpc, temporary, stream bool
 }
 
-// add records one attribute. A current key takes precedence over its deprecated forms.
+// add records one attribute. The newest spelling of a key takes precedence over the others.
 func (a *attributes) add(key []byte, v otlp.Value) {
-	switch string(key) {
-	case "service.peer.name":
-		set(&a.peerService, v)
-	case "peer.service":
-		setDefault(&a.peerService, v)
-	case "server.address":
-		set(&a.address, v)
-	case "net.peer.name", "peer.hostname":
-		setDefault(&a.address, v)
-	case "network.peer.address", "net.sock.peer.addr", "net.peer.ip":
-		setDefault(&a.socketAddress, v)
-	case "server.port":
-		a.port = number(v)
-	case "net.peer.port", "peer.port":
-		if a.port == 0 {
+	attribute, isNewest := semconv.Lookup(key)
+	if field := a.textField(attribute); field != nil {
+		if isNewest || *field == nil {
+			set(field, v)
+		}
+		return
+	}
+
+	switch attribute {
+	case semconv.ServerPort:
+		if isNewest || a.port == 0 {
 			a.port = number(v)
 		}
-	case "network.peer.port", "net.sock.peer.port":
+	case semconv.PeerPort:
 		a.socketPort = number(v)
-	case "url.full":
-		set(&a.url, v)
-	case "http.url":
-		setDefault(&a.url, v)
-	case "http.request.method", "http.method":
-		set(&a.httpMethod, v)
-	case "http.route":
-		set(&a.route, v)
-	case "url.path", "http.target":
-		setDefault(&a.path, v)
-	case "url.query":
-		set(&a.query, v)
-	case "user_agent.original", "http.user_agent", "user_agent":
-		set(&a.userAgent, v)
-	case "http.response.header.content-type", "http.response.header.content_type", "http.request.header.accept",
-		"http.request.header.upgrade", "network.protocol.name", "net.protocol.name", "graphql.operation.type":
-		a.stream = a.stream || isStreamValue(v)
-	case "http.response.status_code", "http.status_code":
+	case semconv.HTTPStatusCode:
 		a.httpStatus = max(a.httpStatus, number(v))
-	case "error.type":
+	case semconv.ErrorType:
 		a.errorCode = number(v)
 		set(&a.errorType, v)
-	case "rpc.method":
+	case semconv.RPCMethod:
 		a.rpc = true
 		set(&a.rpcMethod, v)
-	case "rpc.system", "rpc.system.name":
+	case semconv.RPCSystem:
 		a.rpc = true
-	case "rpc.grpc.status_code":
-		a.grpcStatus, a.rpc = number(v), true
-	case "rpc.response.status_code", "rpc.connect_rpc.error_code", "response_code": // the last is from grpc-opentracing
-		set(&a.rpcStatus, v)
-	case "db.system.name":
-		set(&a.dbSystem, v)
-	case "db.system":
-		setDefault(&a.dbSystem, v)
-	case "db.response.status_code":
-		set(&a.dbStatus, v)
-	case "db.namespace":
-		set(&a.dbNamespace, v)
-	case "db.name":
-		setDefault(&a.dbNamespace, v)
-	case "db.operation.name", "db.operation":
-		set(&a.dbOperation, v)
-	case "db.query.text", "db.statement":
-		set(&a.statement, v)
-	case "messaging.system":
-		set(&a.broker, v)
-	case "messaging.destination.name":
-		set(&a.destination, v)
-	case "messaging.destination", "messaging.source.name":
-		setDefault(&a.destination, v)
-	case "messaging.destination.template":
-		set(&a.template, v)
-	case "messaging.operation.type":
-		set(&a.operation, v)
-	case "messaging.operation", "messaging.operation.name":
-		setDefault(&a.operation, v)
-	case "messaging.destination.temporary", "messaging.destination.anonymous", "messaging.temp_destination":
+	case semconv.RPCStatusCode:
+		a.addRPCStatus(key, v)
+	case semconv.DestinationTemporary, semconv.DestinationAnonymous:
 		a.temporary = a.temporary || isTrue(v)
+	case semconv.ProtocolName, semconv.GraphQLOperationType:
+		a.stream = a.stream || isStreamValue(v)
+	default:
+		if isStreamHeader(key) && isStreamValue(v) {
+			a.stream = true
+		}
 	}
+}
+
+// textField returns the field for an attribute whose value is used as it is, or nil.
+func (a *attributes) textField(attribute semconv.Attribute) *[]byte {
+	switch attribute {
+	case semconv.PeerService:
+		return &a.peerService
+	case semconv.ServerAddress:
+		return &a.address
+	case semconv.PeerAddress:
+		return &a.socketAddress
+	case semconv.URLFull:
+		return &a.url
+	case semconv.URLPath:
+		return &a.path
+	case semconv.URLQuery:
+		return &a.query
+	case semconv.HTTPMethod:
+		return &a.httpMethod
+	case semconv.HTTPRoute:
+		return &a.route
+	case semconv.UserAgent:
+		return &a.userAgent
+	case semconv.DBSystem:
+		return &a.dbSystem
+	case semconv.DBStatusCode:
+		return &a.dbStatus
+	case semconv.DBNamespace:
+		return &a.dbNamespace
+	case semconv.DBOperation:
+		return &a.dbOperation
+	case semconv.DBQueryText:
+		return &a.statement
+	case semconv.MessagingSystem:
+		return &a.broker
+	case semconv.Destination:
+		return &a.destination
+	case semconv.DestinationTemplate:
+		return &a.template
+	case semconv.MessagingOperationType:
+		return &a.operationType
+	case semconv.MessagingOperationName:
+		return &a.operationName
+	}
+	return nil
+}
+
+// addRPCStatus records a gRPC status, which is a name or a number. Under a key that the conventions
+// do not define, a number may be the status of any protocol.
+func (a *attributes) addRPCStatus(key []byte, v otlp.Value) {
+	isConventional := hasPrefix(key, "rpc.")
+	a.rpc = a.rpc || isConventional
+
+	name, _ := v.StringBytes()
+	if code := number(v); isConventional && code > 0 && code < len(known.GRPCCodes) {
+		a.grpcStatus = code
+	} else if a.grpcStatus == 0 && len(name) > 0 {
+		a.grpcStatus = grpcCode(name)
+	}
+}
+
+// isStreamHeader reports whether key is an HTTP header that can name a streaming protocol.
+func isStreamHeader(key []byte) bool {
+	switch string(key) {
+	case "http.response.header.content-type", "http.response.header.content_type", "http.request.header.accept", "http.request.header.upgrade":
+		return true
+	}
+	return false
 }
 
 // isRequest reports whether the span describes an HTTP or RPC request.
@@ -116,12 +145,6 @@ func isStreamValue(v otlp.Value) bool {
 func set(dst *[]byte, v otlp.Value) {
 	if text, ok := v.StringBytes(); ok && len(text) > 0 {
 		*dst = text
-	}
-}
-
-func setDefault(dst *[]byte, v otlp.Value) {
-	if *dst == nil {
-		set(dst, v)
 	}
 }
 

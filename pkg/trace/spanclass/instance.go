@@ -4,6 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // Instance returns a hash that distinguishes the replicas of a service. With B3 propagation, every
@@ -21,9 +22,11 @@ func Instance(t *otlp.Traces, s *otlp.Span, instance string) uint32 {
 		text = append(v.AppendText(text), 0)
 	}
 
-	for _, key := range [...]string{"network.local.address", "network.local.port", "net.host.ip", "net.host.port"} {
-		v, _ := t.SpanAttr(s, key)
-		text = append(v.AppendText(text), 0)
+	for _, attribute := range [...]semconv.Attribute{semconv.LocalAddress, semconv.LocalPort} {
+		for _, key := range attribute.Keys() {
+			v, _ := t.SpanAttr(s, key)
+			text = append(v.AppendText(text), 0)
+		}
 	}
 	return uint32(xxhash.Sum64(text))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // MayLackResponse is a fast prefilter for the outcome NoResponse. False positives of the key filter
@@ -13,8 +14,7 @@ func MayLackResponse(keys *otlp.KeyFilter) bool {
 		return true
 	}
 
-	hasMethod := keys.MayContain("http.request.method") || keys.MayContain("http.method")
-	return hasMethod && !keys.MayContain("http.response.status_code") && !keys.MayContain("http.status_code")
+	return keys.MayContainAny(semconv.HTTPMethod.Keys()) && !keys.MayContainAny(semconv.HTTPStatusCode.Keys())
 }
 
 // outcome refines the outcome that the status of a client or server span implies.

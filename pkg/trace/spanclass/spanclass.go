@@ -92,10 +92,6 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		a.add(key, value)
 	}
 
-	if a.rpcStatus != nil && a.grpcStatus == 0 {
-		a.grpcStatus = grpcCode(a.rpcStatus)
-	}
-
 	if s.Kind != otlp.KindServer {
 		a.describePeer(&c.Peer)
 	}
@@ -106,7 +102,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	}
 
 	if c.Peer.Kind == Queue && c.Role != Connect {
-		c.Operation = messagingOperation(a.operation, s.Kind)
+		c.Operation = a.messagingOperation(s.Kind)
 		c.Role = messagingRole(c.Operation, s.Kind)
 	}
 
@@ -125,8 +121,13 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	return c
 }
 
-// messagingOperation parses an operation type or name. The span kind provides the default.
-func messagingOperation(text []byte, kind uint8) Operation {
+// messagingOperation parses the operation type, or else the name. The span kind provides the default.
+func (a *attributes) messagingOperation(kind uint8) Operation {
+	text := a.operationType
+	if text == nil {
+		text = a.operationName
+	}
+
 	switch string(text) {
 	case "create":
 		return Create

@@ -1,4 +1,5 @@
 # The semantic conventions, with the deprecated names that instrumentations still send.
+# A label stands for all of its spellings in pkg/otlp/semconv.
 # docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means describes the format of these files.
 source: https://opentelemetry.io/docs/specs/semconv/
 metrics:
@@ -7,24 +8,20 @@ metrics:
     class: latency
     failed: &http
       http.response.status_code: 5..
-      http.status_code: 5..
       error.type: '[^4].*'
     ignore:
       http.route: &probes '(/api|/actuator|/-|/q)?/(health|healthz|healthy|healthcheck|ready|readyz|readiness|live|livez|liveness|ping|metrics|prometheus)(/.*)?'
-      http.target: *probes
+      url.path: *probes
       http.response.status_code: '101'
-      http.status_code: '101'
   - names: [http.client.request.duration, http.client.duration]
     class: latency
     client: true
     failed: *http
-    subject: &peer {peer: [service.peer.name, peer.service]}
+    subject: &peer {peer: [server.service.name]}
   - names: [rpc.server.call.duration, rpc.server.duration]
     class: latency
     failed: &rpc
-      rpc.grpc.status_code: 2|4|12|13|14|15
-      rpc.response.status_code: '(?i)UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS'
-      rpc.connect_rpc.error_code: unknown|deadline_exceeded|unimplemented|internal|unavailable|data_loss
+      rpc.status_code: '(?i)2|4|12|13|14|15|UNKNOWN|DEADLINE_?EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_?LOSS'
     ignore: &grpcHealth {rpc.service: grpc\.health\..*, rpc.method: grpc\.health\..*}
   - {names: [rpc.client.call.duration, rpc.client.duration], class: latency, client: true, failed: *rpc, ignore: *grpcHealth, subject: *peer}
   - names: [db.client.operation.duration]
@@ -38,7 +35,7 @@ metrics:
     class: latency
     client: true
     failed: *anyError
-    ignore: {messaging.operation.type: receive, messaging.operation.name: receive|poll}
+    ignore: {messaging.operation.type: receive, messaging.operation.name: '(?i)receive|poll|fetch'}
   - {names: [dns.lookup.duration], class: network, min_change: 0.1}
   - {names: [faas.invocations], class: traffic}
   - {names: [faas.errors, faas.timeouts], class: errors}
@@ -90,7 +87,7 @@ metrics:
       http.client.open_connections, http.client.connection.duration,
       rpc.server.request.size, rpc.server.response.size, rpc.server.requests_per_rpc, rpc.server.responses_per_rpc,
       rpc.client.request.size, rpc.client.response.size, rpc.client.requests_per_rpc, rpc.client.responses_per_rpc,
-      db.client.connection.max, db.client.connections.max, db.client.connection.idle.*, db.client.connections.idle.*, db.client.response.returned_rows,
+      db.client.connection.limit, db.client.connection.max, db.client.connections.max, db.client.connection.idle.*, db.client.connections.idle.*, db.client.response.returned_rows,
       messaging.receive.*, messaging.publish.messages, messaging.process.messages,
       messaging.client.consumed.messages, messaging.client.sent.messages, messaging.client.published.messages,
       process.memory.virtual, process.uptime, process.context_switches, process.signals_pending, process.network.io, process.disk.operations,

@@ -69,7 +69,7 @@ words:
     namespace: [k8s.namespace.name, namespace]
     pod: [k8s.pod.name, pod, pod_name]
     host: [k8s.node.name, host.name, node, host]
-    peer: [peer.service, service.peer.name, callee, destination_workload, destination_service_name]
+    peer: [server.service.name, callee, destination_workload, destination_service_name]
 
   # The remaining fields also apply to listed metrics.
   # The harmful direction of a metric that states none. The classes status and ignored have none.

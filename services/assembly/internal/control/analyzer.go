@@ -1,10 +1,12 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -63,7 +65,7 @@ func checkOwnExport(t Trace, faults []Fault) []Fault {
 
 		target := string(t.Name(i))
 		if !strings.HasSuffix(target, "collector.trace.v1.TraceService/Export") {
-			target = t.Text(i, "url.full", "http.url", "url.path", "http.target")
+			target = cmp.Or(t.Text(i, semconv.URLFull.Keys()...), t.Text(i, semconv.URLPath.Keys()...))
 			if !strings.HasSuffix(target, "/v1/traces") {
 				continue
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -87,9 +88,13 @@ func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 		if server == "" || !w.propagation.WantsCall(server, e.Start, e.End, now) {
 			continue
 		}
+
+		url := tv.AttrText(i, semconv.URLFull.Keys()...)
+		if url == "" {
+			url = tv.AttrText(i, semconv.URLPath.Keys()...)
+		}
 		w.propagation.AddCall(server, control.Call{
-			Trace: t.ID, Span: e.ID, Client: tv.ServiceID(i), Start: e.Start, End: e.End,
-			URL: tv.AttrText(i, "url.full", "http.url", "url.path", "http.target"),
+			Trace: t.ID, Span: e.ID, Client: tv.ServiceID(i), Start: e.Start, End: e.End, URL: url,
 		}, now)
 	}
 
@@ -98,7 +103,7 @@ func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.WantsRequest(e.Start, e.End) {
 			w.propagation.AddRequest(control.Request{
 				Trace: t.ID, Span: e.ID, Service: tv.ServiceID(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
-				Address: tv.AttrText(i, "server.address", "net.host.name"), Path: tv.AttrText(i, "url.path", "http.target"),
+				Address: tv.AttrText(i, semconv.OwnServerAddress.Keys()...), Path: tv.AttrText(i, semconv.URLPath.Keys()...),
 			})
 		}
 	}

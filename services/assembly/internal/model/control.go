@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -58,9 +59,6 @@ func (t *ControlTrace) Argument(i int32) (digest uint64, known bool) {
 
 // isURLAttr reports whether key is a current or deprecated attribute for the request URL.
 func isURLAttr(key []byte) bool {
-	switch string(key) {
-	case "url.full", "url.path", "url.query", "http.url", "http.target":
-		return true
-	}
-	return false
+	attribute, _ := semconv.Lookup(key)
+	return attribute == semconv.URLFull || attribute == semconv.URLPath || attribute == semconv.URLQuery
 }

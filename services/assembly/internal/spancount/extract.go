@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
@@ -180,7 +181,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 
 // mayHaveLocalAddress reports whether s may have an attribute with the address of its process.
 func mayHaveLocalAddress(s *otlp.Span) bool {
-	return s.Keys.MayContain("network.local.address") || s.Keys.MayContain("net.host.ip")
+	return s.Keys.MayContainAny(semconv.LocalAddress.Keys())
 }
 
 func (x *Extractor) intern(f operationFields) *operation {

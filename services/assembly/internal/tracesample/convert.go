@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -120,10 +121,10 @@ func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
 
 // responseCode returns the HTTP or gRPC status of span i, or "".
 func responseCode(tv *model.TraceView, i int32) string {
-	if code := tv.AttrText(i, "http.response.status_code", "http.status_code"); code != "" {
+	if code := tv.AttrText(i, semconv.HTTPStatusCode.Keys()...); code != "" {
 		return "HTTP " + code
 	}
-	if code := tv.AttrText(i, "rpc.grpc.status_code", "rpc.response.status_code", "rpc.connect_rpc.error_code", "response_code"); code != "" {
+	if code := tv.AttrText(i, semconv.RPCStatusCode.Keys()...); code != "" {
 		return "gRPC status " + code
 	}
 	return ""

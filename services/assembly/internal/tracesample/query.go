@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -24,12 +25,12 @@ var (
 // queryText returns the SQL statement of span i with ? for its literals and without comments. For
 // other query languages, whose values it cannot recognize, it returns db.query.summary or "".
 func queryText(tv *model.TraceView, i int32) string {
-	text := truncate.Prefix(tv.AttrText(i, "db.query.text", "db.statement"), maxQueryBytes)
+	text := truncate.Prefix(tv.AttrText(i, semconv.DBQueryText.Keys()...), maxQueryBytes)
 	text = strings.TrimSpace(sqlToken.ReplaceAllStringFunc(text, func(token string) string {
 		switch {
 		case strings.ContainsAny(token[:1], "/-#"):
 			return " "
-		case token[0] == '"' && quotesIdentifiers.MatchString(tv.AttrText(i, "db.system.name", "db.system")):
+		case token[0] == '"' && quotesIdentifiers.MatchString(tv.AttrText(i, semconv.DBSystem.Keys()...)):
 			return token
 		}
 		return "?"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
@@ -244,7 +245,7 @@ func (d *directory) peerOf(s *Series) string {
 	m := s.Meaning
 	scope := s.resource
 	name := m.Subject[semantics.Peer]
-	address := s.attr("server.address", "net.peer.name")
+	address := s.attr(semconv.ServerAddress.Keys()...)
 	if name == "" && m.Guessed() && s.attr("client", "caller") != "" {
 		name = s.attr("server")
 	}
@@ -275,12 +276,12 @@ func (d *directory) peerOf(s *Series) string {
 	if address == "" || isOwnAddress {
 		return ""
 	}
-	if port := s.attr("server.port", "net.peer.port"); port != "" && port != "0" {
+	if port := s.attr(semconv.ServerPort.Keys()...); port != "" && port != "0" {
 		if strings.Contains(address, ":") { // IPv6
 			address = "[" + address + "]"
 		}
 
 		address += ":" + port
 	}
-	return d.callee(target{s.Entity, scope.PeerAt(s.attr("db.system.name", "db.system"), address).ID()})
+	return d.callee(target{s.Entity, scope.PeerAt(s.attr(semconv.DBSystem.Keys()...), address).ID()})
 }
