@@ -1,19 +1,25 @@
 package dataset
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
-// annotation is the truth.json of an annotated recording. The package comment describes its fields.
+// maxOverhang is the time by which a fault may outlast the telemetry.
+const maxOverhang = time.Hour
+
+// annotation is a truth.json that is written by hand. The package comment describes its fields.
 type annotation struct {
 	StartUnix       float64 `json:"start_unix"`
 	EndUnix         float64 `json:"end_unix"`
@@ -21,45 +27,74 @@ type annotation struct {
 	Also            [][2]string
 	Faults          int
 	Labelled        map[string]json.RawMessage
+	Description     json.RawMessage
+	InjectedIn      json.RawMessage `json:"injected_in"`
 }
 
-func annotatedCases(dir string) []Case {
-	return slices.DeleteFunc(casesWith(dir, "*/telemetry.jsonl.zst", loadAnnotated), func(c Case) bool {
-		var a annotation
-		err := readJSON(filepath.Join(dir, c.Name, "truth.json"), &a) // Load reports the error
-		return err == nil && len(a.Labelled) > 0
-	})
-}
-
-func loadAnnotated(dir string) (*Data, error) {
+// hasLabelledRanges reports whether the case in dir has anomalies without a known cause.
+func hasLabelledRanges(dir string) bool {
 	var a annotation
-	if err := readJSON(filepath.Join(dir, "truth.json"), &a); err != nil {
-		return nil, err
-	}
-	if a.Faults > 1 && a.Faults != len(a.Entities) {
-		return nil, fmt.Errorf("%s: entities must have one name for each of %d faults, got %d", dir, a.Faults, len(a.Entities))
+	err := readJSON(filepath.Join(dir, "truth.json"), &a) // LoadRecording reports the error
+	return err == nil && len(a.Labelled) > 0
+}
+
+// readAnnotation converts the annotation of the given requests.
+func readAnnotation(path string, requests []Request) (grade.Truth, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return grade.Truth{}, err
 	}
 
-	requests, err := readRequests(filepath.Join(dir, "telemetry.jsonl.zst"))
-	if err != nil {
-		return nil, err
+	var a annotation
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&a); err != nil {
+		return grade.Truth{}, err
 	}
 
 	first, last, err := extent(requests)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
+		return grade.Truth{}, err
+	}
+	if err := a.validate(first, last); err != nil {
+		return grade.Truth{}, err
 	}
 
+	name := filepath.Base(filepath.Dir(path))
 	truth := grade.Truth{Start: first.Add(-eventtime.Step), End: last.Add(eventtime.Step)}
+
 	switch {
 	case a.Faults > 1:
 		for _, entity := range a.Entities {
-			truth.Faults = append(truth.Faults, a.fault(filepath.Base(dir)+"-"+entity, entity))
+			truth.Faults = append(truth.Faults, a.fault(name+"-"+entity, entity))
 		}
 	case len(a.Entities) > 0:
-		truth.Faults = []grade.Fault{a.fault(filepath.Base(dir), a.Entities...)}
+		truth.Faults = []grade.Fault{a.fault(name, a.Entities...)}
 	}
-	return &Data{Requests: requests, Truth: truth}, nil
+	return truth, nil
+}
+
+// validate checks the annotation of telemetry from first to last.
+func (a annotation) validate(first, last time.Time) error {
+	for _, kind := range a.Kinds {
+		if knowledge.Default().Fault(knowledge.Kind(kind)) == nil {
+			return fmt.Errorf("kinds must be fault types of the knowledge base, got %q", kind)
+		}
+	}
+
+	switch {
+	case a.Entities == nil:
+		return errors.New("entities is required; use [] for a healthy case")
+	case len(a.Entities) == 0:
+		return nil
+	case a.Faults > 1 && a.Faults != len(a.Entities):
+		return fmt.Errorf("entities must have one name for each of %d faults, got %d", a.Faults, len(a.Entities))
+	case a.StartUnix < float64(first.Unix()) || a.StartUnix > float64(last.Unix()):
+		return fmt.Errorf("start_unix must be within the telemetry, from %d to %d, got %.0f", first.Unix(), last.Unix(), a.StartUnix)
+	case a.EndUnix <= a.StartUnix || a.EndUnix > float64(last.Add(maxOverhang).Unix()):
+		return fmt.Errorf("end_unix must be after start_unix and near the end of the telemetry, %d, at the latest, got %.0f", last.Unix(), a.EndUnix)
+	}
+	return nil
 }
 
 // fault returns a fault that accepts each of the entities with each of the kinds.
@@ -111,6 +146,10 @@ func appendTimes(times []int64, value any) []int64 {
 		}
 	case map[string]any:
 		for _, key := range []string{"endTimeUnixNano", "timeUnixNano", "observedTimeUnixNano"} {
+			if t, ok := value[key].(float64); ok && t > 0 {
+				return append(times, int64(t))
+			}
+
 			text, _ := value[key].(string)
 			if t, err := strconv.ParseInt(text, 10, 64); err == nil && t > 0 {
 				return append(times, t)

@@ -22,7 +22,7 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 		"healthy":  `{"entities":[]}`,
 		"labelled": `{"labelled":{"latency":[[1,2]]}}`,
 		"one":      `{"start_unix":200.5,"end_unix":260,"entities":["db","mongod"],"kinds":["down"],"also":[["api","slow_dependency"]]}`,
-		"two":      `{"entities":["geo","rate"],"faults":2}`,
+		"two":      `{"start_unix":200,"end_unix":260,"entities":["geo","rate"],"faults":2}`,
 	} {
 		dir := filepath.Join(root, "hotel", name)
 		require.NoError(t, os.MkdirAll(dir, 0o700))
@@ -48,4 +48,40 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 	}}, faults["one"])
 	require.Len(t, faults["two"], 2)
 	require.Equal(t, []string{"rate/"}, faults["two"][1].Also)
+}
+
+func TestLoadRecordingChecksItsInput(t *testing.T) {
+	// It has spaces, a numeric time and a blank line, as Python programs write them.
+	const telemetry = `{"resourceLogs": [{"timeUnixNano": 100000000000}]}` + "\n\n" + `{"resourceLogs": [{"timeUnixNano": "300000000000"}]}` + "\n"
+	const fault = `{"start_unix":200,"end_unix":260,"entities":["db"]`
+	encoder, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+
+	for _, test := range []struct{ file, telemetry, truth, want string }{
+		{"otlp.jsonl.zst", telemetry, fault + "}", ""},
+		{"telemetry.jsonl", telemetry, fault + "}", "must contain either"},
+		{"otlp.jsonl.zst", telemetry + `{"resourceLogs":[`, fault + "}", "line 4: unexpected end"},
+		{"otlp.jsonl.zst", telemetry + `{"spans":[]}`, fault + "}", "line 4 is not an OTLP/JSON export request"},
+		{"otlp.jsonl.zst", telemetry, `{"entity":["db"]}`, `truth.json: json: unknown field "entity"`},
+		{"otlp.jsonl.zst", telemetry, `{"start_unix":200}`, "entities is required"},
+		{"otlp.jsonl.zst", telemetry, fault + `,"kinds":["error"]}`, `kinds must be fault types of the knowledge base, got "error"`},
+		{"otlp.jsonl.zst", telemetry, `{"start_unix":200000,"end_unix":260000,"entities":["db"]}`, "start_unix must be within the telemetry, from 100 to 300"},
+		{"otlp.jsonl.zst", telemetry, `{"start_unix":200,"entities":["db"]}`, "end_unix must be after start_unix"},
+	} {
+		root := t.TempDir()
+		dir := filepath.Join(root, "case")
+		require.NoError(t, os.Mkdir(dir, 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "truth.json"), []byte(test.truth), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, test.file), encoder.EncodeAll([]byte(test.telemetry), nil), 0o600))
+
+		cases := Recordings("own", root).Cases
+		require.Len(t, cases, 1)
+
+		_, err := cases[0].Load()
+		if test.want == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, test.want)
+		}
+	}
 }

@@ -5,12 +5,12 @@
 //	re1-*                RCAEval RE1 (Pham et al. 2025): metrics per second
 //	pymicro              PyMicro: one latency series per service
 //	rootcausebench       RootCauseBench: scripted metrics, traces, logs and deploys
-//	*/*/truth.json       recordings, beside otlp.jsonl.zst or, if annotated, telemetry.jsonl.zst
+//	*/*/truth.json       recordings, beside otlp.jsonl.zst or telemetry.jsonl.zst
 //
 // The converters document their files. The telemetry never depends on the true cause.
 //
 // A recording has one OTLP/JSON export request per line, in arrival order. Its truth.json is a
-// grade.Truth or, for an annotated recording, has these fields:
+// grade.Truth, as the testbed writes it, or an annotation with these fields:
 //
 //	start_unix, end_unix  the time of the fault, in seconds
 //	entities              the accepted names of the faulty entity; empty for a healthy case
@@ -18,6 +18,7 @@
 //	also                  further accepted [entity, type] pairs
 //	faults                the number of simultaneous faults; if above 1, entities has one name for each
 //	labelled              anomalous ranges without a known cause; such a case is skipped
+//	description           a comment, as is injected_in
 package dataset
 
 import (
@@ -60,8 +61,7 @@ type Request struct {
 func Find(dir string) []Set {
 	var sets []Set
 	for _, d := range glob(dir, "*") {
-		cases := append(casesWith(d, "*/otlp.jsonl.zst", LoadRecording), annotatedCases(d)...)
-		sets = append(sets, Set{Name: filepath.Base(d), Cases: cases})
+		sets = append(sets, Recordings(filepath.Base(d), d))
 	}
 
 	for _, d := range glob(dir, "re1-*") {
@@ -83,7 +83,11 @@ func Find(dir string) []Set {
 func Recordings(name string, dirs ...string) Set {
 	s := Set{Name: name}
 	for _, dir := range dirs {
-		s.Cases = append(s.Cases, casesWith(dir, "*/otlp.jsonl.zst", LoadRecording)...)
+		for _, c := range casesWith(dir, "*/truth.json", LoadRecording) {
+			if !hasLabelledRanges(filepath.Join(dir, c.Name)) {
+				s.Cases = append(s.Cases, c)
+			}
+		}
 	}
 	return s
 }

@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,16 +13,33 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// LoadRecording reads truth.json and otlp.jsonl.zst, which has one request per line. The requests stay
-// JSON, so the result does not depend on the file reader of "triflow diagnose".
+// LoadRecording reads truth.json and the telemetry beside it, which has one request per line. The
+// requests stay JSON, so the result does not depend on the file reader of "triflow diagnose".
 func LoadRecording(dir string) (*Data, error) {
-	d := new(Data)
-	if err := readJSON(filepath.Join(dir, "truth.json"), &d.Truth); err != nil {
+	files := append(glob(dir, "otlp.jsonl.zst"), glob(dir, "telemetry.jsonl.zst")...)
+	if len(files) != 1 {
+		return nil, fmt.Errorf("%s must contain either otlp.jsonl.zst or telemetry.jsonl.zst", dir)
+	}
+
+	requests, err := readRequests(files[0])
+	if err != nil {
 		return nil, err
 	}
-	var err error
-	if d.Requests, err = readRequests(filepath.Join(dir, "otlp.jsonl.zst")); err != nil {
+
+	path := filepath.Join(dir, "truth.json")
+	var fields map[string]json.RawMessage
+	if err := readJSON(path, &fields); err != nil {
 		return nil, err
+	}
+
+	d := &Data{Requests: requests}
+	if isFromTestbed := fields["start"] != nil; isFromTestbed {
+		return d, readJSON(path, &d.Truth)
+	}
+
+	d.Truth, err = readAnnotation(path, requests)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
 }
@@ -46,13 +64,24 @@ const linesPerBatch = 40
 func batchLines(text []byte) (requests []Request, err error) {
 	prefixes := []string{otlp.SignalTraces: `{"resourceSpans":[`, otlp.SignalLogs: `{"resourceLogs":[`, otlp.SignalMetrics: `{"resourceMetrics":[`}
 	suffix := []byte("]}")
+	number := 0
 	for lines := range slices.Chunk(slices.Collect(bytes.Lines(text)), linesPerBatch) {
 		resources := make([][][]byte, len(prefixes))
 		for _, line := range lines {
-			line = bytes.TrimSpace(line)
+			number++
+			if len(bytes.TrimSpace(line)) == 0 {
+				continue
+			}
+
+			var compact bytes.Buffer
+			if err := json.Compact(&compact, line); err != nil {
+				return nil, fmt.Errorf("line %d: %w", number, err)
+			}
+
+			line = compact.Bytes()
 			signal := slices.IndexFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) })
 			if signal < 0 || !bytes.HasSuffix(line, suffix) {
-				return nil, fmt.Errorf("not a compact export request: %.40q", line)
+				return nil, fmt.Errorf("line %d is not an OTLP/JSON export request: %.40q", number, line)
 			}
 
 			resources[signal] = append(resources[signal], line[len(prefixes[signal]):len(line)-len(suffix)])
