@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -55,7 +54,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 			return err
 		}
 		cli.Warn(k.Stderr, warnings...)
-		return c.analyzeStored(ctx, &result, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
+		return c.analyzeStored(ctx, &result, k.Stderr, client)
 	})
 	_, writeErr := result.WriteTo(out)
 	return errors.Join(err, writeErr)
@@ -82,10 +81,11 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 	if err != nil {
 		return err
 	}
-	return c.writeIncidents(out, incidents)
+	return c.writeIncidents(out, incidents, offline.Caveats{})
 }
 
-func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client diagnosisv1connect.DiagnosisServiceClient) error {
+func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client) error {
+	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
 	if err := offline.AwaitAnalysis(ctx, client); err != nil {
 		return err
 	}
@@ -101,11 +101,19 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client d
 	if err != nil {
 		return err
 	}
-	return c.writeIncidents(out, incidents)
+
+	caveats, err := offline.FindCaveats(ctx, httpClient, c.Service, incidents)
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		cli.Warn(stderr, caveats.Warnings()...)
+	}
+	return c.writeIncidents(out, incidents, caveats)
 }
 
-// writeIncidents prints a table of the incidents that involve --service, and then their details.
-func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident) error {
+// writeIncidents prints a table of the incidents that involve --service, their details and the caveats.
+func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident, caveats offline.Caveats) error {
 	matchesService := func(id string) bool { return entity.MatchService(c.Service, id) }
 	var incidents []*diagnosisv1.Incident
 	for _, i := range all {
@@ -114,11 +122,18 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident)
 		}
 	}
 
-	sections := []string{incidentcmd.FormatIncidents(incidents)}
+	// "No incidents" would read as an all-clear, so a caveat replaces it.
+	var sections []string
+	if len(incidents) > 0 || caveats.Text() == "" {
+		sections = append(sections, incidentcmd.FormatIncidents(incidents))
+	}
+
 	for _, i := range incidents {
 		sections = append(sections, incidentcmd.FormatIncident(i))
 	}
-	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, strings.Join(sections, "\n"))
+
+	sections = append(sections, caveats.Text())
+	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, cli.Join("\n", sections...))
 }
 
 // runOffline calls use while all services run on a temporary directory and an in-memory network. Only

@@ -17,6 +17,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+// NoBaselineTitle is the title of the diagnosis of a time range in which nothing can be compared with a baseline.
+const NoBaselineTitle = "Too little telemetry in or before this time range"
+
 //go:embed report.md.tmpl
 var source string
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -105,7 +106,7 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 	d := rca.Diagnose(in.Snapshot, r, service, model, in.Known...)
 	out := &diagnosisv1.DiagnoseResponse{Diagnosis: report.Diagnosis(in.Snapshot, d)}
 	if len(d.Causes) == 0 && !hasKnownState(d.Health) {
-		out.Diagnosis.Title = "Too little telemetry in or before this time range"
+		out.Diagnosis.Title = incidentreport.NoBaselineTitle
 	}
 	if len(d.Causes) > 0 && !affects(d, service) {
 		out.Diagnosis.Title = fmt.Sprintf("No effect on %s was found. Elsewhere: %s", entity.ServiceName(service), out.GetDiagnosis().GetTitle())

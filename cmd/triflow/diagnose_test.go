@@ -1,0 +1,90 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testenv"
+)
+
+var recordingStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func writeRecording(t *testing.T, lines []string) string {
+	path := filepath.Join(t.TempDir(), "otlp.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
+	return path
+}
+
+// checkoutRecording has two requests per second to web, each of which calls payment.
+func checkoutRecording(t *testing.T, seconds int, paymentIsDown bool) string {
+	const request = `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}}]},"scopeSpans":[{"spans":[` +
+		`{"traceId":"%032[1]x","spanId":"0000000000000001","name":"POST /checkout","kind":2,"startTimeUnixNano":%[2]d,"endTimeUnixNano":%[3]d,"status":{"code":%[4]d}},` +
+		`{"traceId":"%032[1]x","spanId":"0000000000000002","parentSpanId":"0000000000000001","name":"POST","kind":3,` +
+		`"startTimeUnixNano":%[2]d,"endTimeUnixNano":%[3]d,"status":{"code":%[4]d},` +
+		`"attributes":[{"key":"server.address","value":{"stringValue":"payment"}}]}]}]}]}`
+	status := 0
+	if paymentIsDown {
+		status = 2
+	}
+
+	var lines []string
+
+	for i := range 2 * seconds {
+		start := recordingStart.Add(time.Duration(i) * time.Second / 2)
+		lines = append(lines, fmt.Sprintf(request, i+1, start.UnixNano(), start.Add(20*time.Millisecond).UnixNano(), status))
+	}
+	return writeRecording(t, lines)
+}
+
+// sparseRecording has a gauge with three points, two minutes apart.
+func sparseRecording(t *testing.T) string {
+	const request = `{"resourceMetrics":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}}]},"scopeMetrics":[{"metrics":[` +
+		`{"name":"process.cpu.utilization","gauge":{"dataPoints":[{"timeUnixNano":%d,"asDouble":0.5}]}}]}]}]}`
+
+	var lines []string
+	for i := range 3 {
+		lines = append(lines, fmt.Sprintf(request, recordingStart.Add(time.Duration(i)*2*time.Minute).UnixNano()))
+	}
+	return writeRecording(t, lines)
+}
+
+func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
+	testenv.SkipIfShort(t)
+
+	diagnose := func(t *testing.T, args ...string) (stdout, stderr string) {
+		t.Parallel()
+
+		code, stdout, stderr := triflow(append([]string{"diagnose"}, args...)...)
+		require.Zero(t, code, stderr)
+		return stdout, stderr
+	}
+
+	t.Run("short recording", func(t *testing.T) {
+		out, _ := diagnose(t, checkoutRecording(t, 36, true))
+		require.NotContains(t, out, "No incidents")
+		require.Contains(t, out, "No baseline: the telemetry covers about 40s")
+		require.Regexp(t, `payment +calls from web +72 of 72`, out)
+		require.Regexp(t, `web +POST /checkout +72 of 72`, out)
+	})
+	t.Run("fault from the start", func(t *testing.T) {
+		out, warnings := diagnose(t, "--output", "json", "--service", "payment", checkoutRecording(t, 300, true))
+		require.True(t, json.Valid([]byte(out)), out)
+		require.Equal(t, "triflow: warning: payment: calls from web: 600 of 600 failed, with no baseline to compare with\n", warnings)
+	})
+	t.Run("few points", func(t *testing.T) {
+		out, _ := diagnose(t, sparseRecording(t))
+		require.Contains(t, out, "too few points")
+	})
+	t.Run("healthy", func(t *testing.T) {
+		out, warnings := diagnose(t, checkoutRecording(t, 300, false))
+		require.Equal(t, "No incidents.\n", out)
+		require.Empty(t, warnings)
+	})
+}
