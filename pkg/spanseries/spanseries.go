@@ -13,6 +13,7 @@ const Schema = 4
 // Histograms of durations in seconds.
 const (
 	// Spans covers all spans, by Service, Version, SpanName, SpanKind and StatusCode.
+	// A request that failed without an error status also has the label Failed.
 	// The requests of a service are its server and consumer spans without the label Auxiliary.
 	Spans = "triflow_span_duration_seconds"
 	// InstanceRequests covers requests, by Service, Instance, Version, Host, Zone and Failed.

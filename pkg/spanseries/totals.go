@@ -10,7 +10,7 @@ import (
 
 // Class holds the labels that determine how the increments of a series count.
 type Class struct {
-	// Failed is set by Failed, OwnError or the StatusCode. A series has at most one of these labels.
+	// Failed is set by Failed, OwnError or the StatusCode.
 	Failed bool
 	// Request is set for the series of Spans that count requests.
 	Request                                bool

@@ -10,7 +10,7 @@ type attributes struct {
 	peerService, address, socketAddress, url      []byte
 	dbSystem, dbNamespace, dbOperation, statement []byte
 	broker, destination, template                 []byte
-	operationType, operationName                  []byte
+	operationType, operationName, messageID       []byte
 	httpMethod, route, path, query, userAgent     []byte
 	rpcMethod, dbStatus, errorType                []byte
 
@@ -55,6 +55,8 @@ func (a *attributes) add(key []byte, v otlp.Value) {
 	default:
 		if isStreamHeader(key) && isStreamValue(v) {
 			a.stream = true
+		} else if string(key) == "bullmq.job.id" {
+			set(&a.messageID, v)
 		}
 	}
 }
@@ -100,6 +102,8 @@ func (a *attributes) textField(attribute semconv.Attribute) *[]byte {
 		return &a.operationType
 	case semconv.MessagingOperationName:
 		return &a.operationName
+	case semconv.MessageID:
+		return &a.messageID
 	}
 	return nil
 }

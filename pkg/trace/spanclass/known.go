@@ -14,6 +14,9 @@ type tables struct {
 	StreamMethods, StreamWords                        nameSet
 	BlockingParameters, WaitParameters                nameSet
 	ConstraintCodes                                   nameSet
+	JobFailureEvents, HandledEvents                   []string
+	ExpectedPhrases, HandledExceptionPhrases          []string
+	ResultPrefixes                                    []string
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string

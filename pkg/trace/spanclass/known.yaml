@@ -46,6 +46,28 @@ cancelPhrases: [
   clientabortexception, asyncrequestnotusableexception, clientdisconnect, client disconnected, due to user request]
 timeoutPhrases: [timeout, timed out, deadline]
 
+# The error of an internal span does not fail its request if its type or message has one of these phrases.
+expectedPhrases: [
+  # Missing data.
+  not found, notfound, not_found, no such key, nosuchkey, cache miss, cachemiss, 'redis: nil', no rows in result,
+  no documents in result,
+  # Mistakes of the caller.
+  unauthorized, unauthenticated, not authorized, not authenticated, forbidden, bad_user_input, userinputerror,
+  badrequest, bad request, validationerror, validation failed, zoderror, invalid_argument, invalidargument,
+  cannot query field, 'syntax error:',
+  # Control flow of Next.js.
+  next_redirect, next_http_error_fallback, bail out to client-side rendering, dynamic server usage]
+# Prefixes of the span names and attribute keys of GraphQL resolvers, the tools of agents, and Next.js.
+# These frameworks put an error into the result and continue.
+resultPrefixes: [graphql, gql., execute_tool, gen_ai.tool., ai.toolcall, tool.name, render route, next.span_type]
+
+# Span events of BullMQ and OpenFeature that decide whether an earlier exception ended a job.
+jobFailureEvents: [job failed]
+handledEvents: [job completed, feature_flag, feature_flag.evaluation]
+# Exceptions that do not fail a job: a missing feature flag, and those with which BullMQ postpones a job.
+handledExceptionPhrases: [
+  flagnotfound, flag_not_found, flag not found, delayederror, waitingerror, waitingchildrenerror, 'bullmq:']
+
 # Error codes of MySQL, SQL Server, Oracle and MongoDB. PostgreSQL answers 25P02 for the rest of a
 # transaction after a violation.
 constraintCodes: >

@@ -25,28 +25,52 @@ const (
 // cancelDelay bounds the time that a cancellation takes within a process: a few time slices.
 const cancelDelay = uint64(20 * time.Millisecond)
 
-// Node is a span for Mark. Purpose, Outcome and Canceled are those of its Class.
+// Node is a span for Mark.
 type Node struct {
+	// Name is the span name. The following fields are those of the Class.
+	Name     string
+	Message  uint32
 	Purpose  Purpose
 	Outcome  Outcome
+	Handling Handling
 	Canceled bool
-	// Marks is the result.
+
+	// The remaining fields are results.
 	Marks Marks
+	// Retry reports that the span processes a message again after a failed attempt.
+	Retry bool
+	// Cause is the internal span whose error failed a request that reports success, or tree.None.
+	Cause int32
 
 	request         int32 // the local root
 	excludesSubtree bool
+	// repaired means that a later attempt succeeded. The other two also apply to descendants.
+	repaired, handled, hasFallback bool
+	// These describe the errors of the children.
+	repeatsExpectedError, repeatsCallError bool
+}
+
+// NewNode returns the node of a span.
+func NewNode(name string, c *Class) Node {
+	return Node{
+		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling, Canceled: c.Canceled,
+	}
 }
 
 // Failed reports whether the span counts as an error.
 func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Abandoned) == 0 }
 
-// Mark sets the marks of nodes, which is parallel to t.Spans. topDown lists all spans in
-// breadth-first order. Mark takes linear time.
+// Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
+// A request fails if it did not handle the error of one of its internal spans. A job without an error
+// status succeeds if a later attempt does.
+//
+// topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
-	const maxDistance = 64 // in topDown, between the attempts of a hedged call
+	const maxDistance = 64 // in topDown, between the attempts of an operation
 	for at, i := range topDown {
 		n := &nodes[i]
 		n.request = i
+		n.Cause = tree.None
 		if parent := t.Parent[i]; parent != tree.None {
 			n.excludesSubtree = nodes[parent].excludesSubtree
 			if !t.LocalRoot(i) {
@@ -55,6 +79,8 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 		}
 
 		nearby := topDown[max(0, at-maxDistance):min(len(topDown), at+maxDistance)]
+		findRecovery(t, nodes, i, nearby)
+
 		switch request := &nodes[n.request]; {
 		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && isSuperseded(t, nodes, i, nearby):
 			n.Marks = Excluded
@@ -68,7 +94,9 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 		}
 	}
 
-	for _, i := range slices.Backward(topDown) {
+	for at, i := range slices.Backward(topDown) {
+		matchRetry(t, nodes, i, topDown[at+1:min(len(topDown), at+maxDistance)])
+		propagateError(t, nodes, i)
 		markLongRunning(t, nodes, i)
 	}
 }

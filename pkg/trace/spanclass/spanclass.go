@@ -5,7 +5,11 @@
 // All functions are safe for concurrent use and do not allocate.
 package spanclass
 
-import "github.com/triflow/triflow/pkg/otlp"
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/otlp"
+)
 
 // Role is the part that a span has in the communication between services.
 type Role uint8
@@ -60,6 +64,9 @@ type Class struct {
 	Purpose   Purpose
 	// Canceled reports that the caller stopped waiting. Mark decides whether that was a timeout.
 	Canceled bool
+	Handling Handling
+	// Message is a hash of the ID of the message or job that a consumer span processes, or 0.
+	Message uint32
 	// Peer is the target of a call or connection, or the source of a message.
 	Peer Peer
 }
@@ -67,10 +74,13 @@ type Class struct {
 // Failed reports whether the span by itself is an error.
 func (c *Class) Failed() bool { return c.Outcome >= Error }
 
-// Classify returns the class of s, of which it uses Raw, Name, Kind, Status, Start and End. It reads
-// the attributes once, and not at all for ordinary internal spans.
+// Classify returns the class of s, of which it uses Raw, Name, Parent, Kind, Status, Start, End and
+// whether Events is 0. It reads the attributes once, and not at all for ordinary internal spans.
 func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
-	if s.Status == otlp.StatusError {
+	switch {
+	case s.Status == otlp.StatusOK:
+		c.Handling = Handled
+	case s.Status == otlp.StatusError, s.Events > 0 && isJob(s) && endsWithException(t, s):
 		c.Outcome = Error
 	}
 
@@ -83,7 +93,10 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name):
 		c.Role = Call
 	default:
-		c.Canceled = c.Outcome == Error && new(attributes).isCanceled(t, s, Error)
+		if c.Outcome == Error {
+			c.Canceled = new(attributes).isCanceled(t, s, Error)
+			c.Handling = errorHandling(t, s)
+		}
 		return c
 	}
 
@@ -94,6 +107,10 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	if s.Kind != otlp.KindServer {
 		a.describePeer(&c.Peer)
+	}
+
+	if s.Kind == otlp.KindConsumer && a.messageID != nil {
+		c.Message = uint32(xxhash.Sum64(a.messageID))
 	}
 
 	isClientCall := c.Role == Call && s.Kind == otlp.KindClient

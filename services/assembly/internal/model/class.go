@@ -9,7 +9,10 @@ import (
 // Class classifies span i. The result aliases the span's request.
 func (tv *TraceView) Class(i int32) spanclass.Class {
 	e := &tv.Entries[i]
-	return spanclass.Classify(tv.Request(i), &otlp.Span{Raw: e.Raw, Name: e.Name, Kind: e.Kind, Status: e.Status, Start: e.Start, End: e.End})
+	return spanclass.Classify(tv.Request(i), &otlp.Span{
+		Raw: e.Raw, Name: e.Name, Parent: e.Parent, Kind: e.Kind, Status: e.Status, Start: e.Start, End: e.End,
+		Events: 1, // an entry does not know whether its span has events
+	})
 }
 
 // Endpoint returns Traits.Endpoint of span i of a live trace.

@@ -54,7 +54,7 @@ func (g *graphBuilder) inferCall(i int32) {
 	if len(g.tree.Children(parent)) == 1 && !g.tree.LocalRoot(parent) && server.end != 0 {
 		call = parent
 	}
-	g.setEdge(call, route{client: &client.op.service, server: &server.op.service})
+	g.setEdge(call, route{client: &client.op.service, server: &server.op.service, failed: g.hidesError(i)})
 	g.setServerTime(call, server)
 	if call == parent {
 		g.setTransit(call, server.duration(), client.duration())
@@ -99,7 +99,7 @@ func (g *graphBuilder) countCall(i int32) {
 		if succeeded {
 			g.tree.Spans[i].Failed = false
 		}
-		g.setEdge(i, route{client: &s.op.service, server: state.target, succeeded: succeeded})
+		g.setEdge(i, route{client: &s.op.service, server: state.target, succeeded: succeeded, failed: g.hidesError(state.server)})
 		if server.end != 0 {
 			g.setServerTime(i, server)
 			g.setTransit(i, server.duration(), s.duration())

@@ -37,8 +37,8 @@ type edge struct {
 type route struct {
 	client, server *node
 	messaging      bool
-	// succeeded overrides the outcome of the span.
-	succeeded bool
+	// succeeded and failed override the outcome of the span. failed takes precedence.
+	succeeded, failed bool
 }
 
 type edgeKey struct {
@@ -65,7 +65,7 @@ func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
 
 	key := edgeKey{
 		s.op.TenantKey, r.client.key, r.server.key, uint32(s.end >> periodBits),
-		r.messaging, s.op.failed() && !r.succeeded, marks,
+		r.messaging, r.failed, marks,
 	}
 	e := t.byKey[key]
 	if e != nil {

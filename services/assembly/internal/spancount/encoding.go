@@ -68,7 +68,12 @@ func (ts *traceStore) putSymbol(fields any) symbol {
 
 func appendSpan(b []byte, s *span, previousEnd uint64) []byte {
 	le, r, flagsAt := binary.LittleEndian, &s.counted, len(b)
-	b = le.AppendUint64(le.AppendUint16(b, r.flags), s.op.symbol.key)
+	flags := r.flags
+	if s.message != 0 {
+		flags |= hasMessage
+	}
+
+	b = le.AppendUint64(le.AppendUint16(b, flags), s.op.symbol.key)
 	b = le.AppendUint64(le.AppendUint64(b, le.Uint64(s.id[:])), le.Uint64(s.parent[:]))
 	b = binary.AppendUvarint(binary.AppendVarint(b, int64(s.end-previousEnd)), s.duration())
 	if s.weight != 1 {
@@ -85,6 +90,9 @@ func appendSpan(b []byte, s *span, previousEnd uint64) []byte {
 	}
 	if r.flags&hasSelf != 0 {
 		b = binary.AppendUvarint(b, r.self)
+	}
+	if s.message != 0 {
+		b = binary.AppendUvarint(b, uint64(s.message))
 	}
 	return b
 }
@@ -129,8 +137,11 @@ func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
 	if flags&hasSelf != 0 {
 		s.counted.self = r.Uvarint()
 	}
+	if flags&hasMessage != 0 {
+		s.message = uint32(r.Uvarint())
+	}
 
-	s.counted.flags = flags &^ (hasEdge | hasWeight | hasLink)
+	s.counted.flags = flags &^ (hasEdge | hasWeight | hasLink | hasMessage)
 	return s
 }
 

@@ -98,7 +98,9 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		s, op := &spans[i], spans[i].op
 		g.hasProducer = g.hasProducer || op.produces()
 		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
-		g.nodes = append(g.nodes, spanclass.Node{Purpose: op.Purpose, Outcome: op.Outcome, Canceled: op.Canceled})
+		g.nodes = append(g.nodes, spanclass.Node{
+			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling, Canceled: op.Canceled,
+		})
 		g.treeSpans = append(g.treeSpans, tree.Span{
 			ID: s.id, Parent: s.parent, Start: s.start, End: s.end, Kind: tree.Kind(op.Kind),
 			Service: int32(op.service.key), Instance: op.Process,
@@ -126,6 +128,12 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 }
 
 func (g *graphBuilder) measureRequests() {
+	for i := range g.nodes {
+		if g.failedWithoutStatus(int32(i)) {
+			g.tree.Spans[i].Error = true // for Request.OwnError
+		}
+	}
+
 	g.workload.Measure(g.tree)
 
 	for _, request := range g.workload.Requests {
@@ -139,6 +147,9 @@ func (g *graphBuilder) measureRequests() {
 		if request.OwnError {
 			r.flags |= isOwnError
 		}
+		if g.failedWithoutStatus(request.Root) {
+			r.flags |= failedWithoutStatus
+		}
 
 		first := request.Root
 		if p := g.tree.Parent[first]; p != tree.None && g.results[p].flags&isAuxiliary != 0 {
@@ -150,9 +161,20 @@ func (g *graphBuilder) measureRequests() {
 	}
 }
 
+// failedWithoutStatus reports whether span i failed although it has no error status. Calls are not
+// included, because their edges report their outcome.
+func (g *graphBuilder) failedWithoutStatus(i int32) bool {
+	op := g.spans[i].op
+	return g.nodes[i].Outcome >= spanclass.Error && op.Status != otlp.StatusError && !tree.Kind(op.Kind).Sends()
+}
+
 func (g *graphBuilder) setEdge(i int32, r route) {
+	r.failed = r.failed || g.nodes[i].Outcome >= spanclass.Error && !r.succeeded
 	g.results[i].edge = g.edges.get(&g.spans[i], r, g.nodes[i].Marks)
 }
+
+// hidesError reports whether request i failed behind a successful response.
+func (g *graphBuilder) hidesError(i int32) bool { return g.nodes[i].Cause != tree.None }
 
 func (g *graphBuilder) setServerTime(i int32, server *span) {
 	if r := &g.results[i]; r.edge != nil {

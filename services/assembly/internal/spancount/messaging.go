@@ -57,7 +57,9 @@ func (g *graphBuilder) countConsumer(i int32) {
 
 	g.setEdge(i, route{client: from, server: &s.op.service, messaging: true})
 	g.setServerTime(i, s)
-	if producer != nil && producer.end != 0 {
+
+	// The pause before a retry is not queueing time.
+	if producer != nil && producer.end != 0 && !g.nodes[i].Retry {
 		g.setTransit(i, producer.end, s.deliveryTime())
 	}
 }

@@ -51,21 +51,30 @@ type operationSeries struct {
 func (c *Counter) durations(s *span) *increments.Series {
 	switch {
 	case !s.op.isRequest():
-		return c.operationSeries(s.op, 0).spans
+		return c.operationSeries(s.op, &result{}).spans
 	case s.counted.flags&isAuxiliary != 0:
-		return c.operationSeries(s.op, 0).auxiliary
+		return c.operationSeries(s.op, &result{}).auxiliary
 	}
-	return c.operationSeries(s.op, s.counted.marks()).spans
+	return c.operationSeries(s.op, &s.counted).spans
 }
 
-func (c *Counter) operationSeries(o *operation, marks spanclass.Marks) *operationSeries {
-	if o.series[marks] != nil {
-		return o.series[marks]
+// operationSeries returns the series of the spans of o that have the marks and the outcome of r.
+func (c *Counter) operationSeries(o *operation, r *result) *operationSeries {
+	marks := r.marks()
+	failed := r.flags&failedWithoutStatus != 0
+	cached := &o.series[marks]
+	if failed {
+		cached = &o.failedSeries[marks]
+	}
+
+	if *cached != nil {
+		return *cached
 	}
 
 	labels := withMarks(marks,
 		spanseries.Service, o.Service, spanseries.Version, o.Version, spanseries.SpanName, o.Name,
-		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status])
+		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status],
+		spanseries.Failed, flag(failed))
 	s := &operationSeries{spans: increments.NewSeries(o.Tenant, spanseries.Spans, labels...)}
 	if o.Kind == otlp.KindConsumer {
 		s.auxiliary = increments.NewSeries(o.Tenant, spanseries.Spans, append(labels, spanseries.Auxiliary, spanseries.True)...)
@@ -76,18 +85,18 @@ func (c *Counter) operationSeries(o *operation, marks spanclass.Marks) *operatio
 		s.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests, withMarks(marks,
 			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.Version, o.Version,
 			spanseries.Host, o.Resource.Host, spanseries.Zone, o.Resource.Zone,
-			spanseries.Failed, flag(o.Status == otlp.StatusError))...)
+			spanseries.Failed, flag(failed || o.Status == otlp.StatusError))...)
 		s.variance = increments.NewSeries(o.Tenant, spanseries.RequestVariance, spanseries.Service, o.Service)
 		s.serviceLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service)
 		s.operationLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service, spanseries.SpanName, o.Name)
 	}
 
-	o.series[marks] = s
+	*cached = s
 	return s
 }
 
 func (c *Counter) selfSeries(o *operation, r *result) *increments.Series {
-	s := &c.operationSeries(o, r.marks()).self[r.flags&(isOwnError|isRoot)]
+	s := &c.operationSeries(o, r).self[r.flags&(isOwnError|isRoot)]
 	if *s == nil {
 		*s = increments.NewSeries(o.Tenant, spanseries.SelfTime, withMarks(r.marks(),
 			spanseries.Service, o.Service, spanseries.OwnError, flag(r.flags&isOwnError != 0), spanseries.Root, flag(r.flags&isRoot != 0))...)
@@ -95,12 +104,12 @@ func (c *Counter) selfSeries(o *operation, r *result) *increments.Series {
 	return *s
 }
 
-func (c *Counter) inferredSeries(o *operation, marks spanclass.Marks) *increments.Series {
-	s := c.operationSeries(o, marks)
+func (c *Counter) inferredSeries(o *operation, r *result) *increments.Series {
+	s := c.operationSeries(o, r)
 	if s.inferred == nil {
-		s.inferred = increments.NewSeries(o.Tenant, spanseries.InferredRequests, withMarks(marks,
+		s.inferred = increments.NewSeries(o.Tenant, spanseries.InferredRequests, withMarks(r.marks(),
 			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.SpanName, o.Name,
-			spanseries.Failed, flag(o.failed()))...)
+			spanseries.Failed, flag(r.flags&failedWithoutStatus != 0 || o.failed()))...)
 	}
 	return s.inferred
 }
@@ -151,7 +160,7 @@ func (c *Counter) countSpan(s *span, sign float64) {
 	}
 
 	window := eventtime.WindowEnd(s.end)
-	c.sums.Add(c.operationSeries(s.op, 0).resource, window, sign)
+	c.sums.Add(c.operationSeries(s.op, &result{}).resource, window, sign)
 	if !s.op.isRequest() {
 		c.countDuration(s, window, sign)
 	}
@@ -160,7 +169,7 @@ func (c *Counter) countSpan(s *span, sign float64) {
 // countDuration counts s as a span and, if it is one, as a request. The series of a server or consumer
 // span depend on its result.
 func (c *Counter) countDuration(s *span, window int64, sign float64) {
-	series, weight := c.operationSeries(s.op, s.counted.marks()), sign*s.weight
+	series, weight := c.operationSeries(s.op, &s.counted), sign*s.weight
 	c.sums.Observe(c.durations(s), window, s.duration(), weight)
 	if series.instance != nil && s.counted.flags&isAuxiliary == 0 {
 		c.sums.Observe(series.instance, window, s.duration(), weight)
@@ -190,7 +199,7 @@ func (c *Counter) countResult(s *span, sign float64) {
 	if r.flags&hasSelf != 0 {
 		c.sums.Observe(c.selfSeries(s.op, r), window, r.self, weight)
 		if s.op.lacksKind() {
-			c.sums.Observe(c.inferredSeries(s.op, r.marks()), window, s.duration(), weight)
+			c.sums.Observe(c.inferredSeries(s.op, r), window, s.duration(), weight)
 		}
 	}
 	if r.edge == nil {

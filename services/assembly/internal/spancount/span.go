@@ -30,6 +30,8 @@ type span struct {
 	// linkTrace and linkSpan are the first link of a span that receives a message.
 	linkTrace uint64
 	linkSpan  id.Span
+	// message is spanclass.Class.Message.
+	message uint32
 	// counted is the result that has been added to the series.
 	counted result
 }
@@ -60,7 +62,17 @@ const (
 	marksShift = iota
 )
 
-func (r *result) marks() spanclass.Marks { return spanclass.Marks(r.flags >> marksShift) }
+// These flags follow the three bits of the marks.
+const (
+	// failedWithoutStatus marks a request that failed although it has no error status.
+	failedWithoutStatus = 1 << (marksShift + 3 + iota)
+	// hasMessage occurs only in the encoding.
+	hasMessage
+)
+
+func (r *result) marks() spanclass.Marks {
+	return spanclass.Marks(r.flags &^ failedWithoutStatus >> marksShift)
+}
 
 func (s *span) duration() uint64 { return s.end - s.start }
 
@@ -115,6 +127,7 @@ type operationFields struct {
 	Peer, PeerID, PeerHost string
 	Purpose                spanclass.Purpose
 	Canceled               bool
+	Handling               spanclass.Handling
 	// EmptyBatch marks a receive operation that returned no messages.
 	EmptyBatch bool
 	// Overflow is set if a label was replaced.
@@ -130,7 +143,8 @@ type operation struct {
 	peerFact, hostFact uint64
 	// The remaining fields belong to the Counter.
 	symbol symbol
-	series [spanclass.LongRunning << 1]*operationSeries // by marks
+	// series and failedSeries are indexed by marks. The latter are for the flag failedWithoutStatus.
+	series, failedSeries [spanclass.LongRunning << 1]*operationSeries
 }
 
 func newOperation(f operationFields) *operation {

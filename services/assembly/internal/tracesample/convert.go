@@ -28,7 +28,7 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Tr
 	for next := 0; next < len(topDown); next++ {
 		i := topDown[next]
 		classes[i] = tv.Class(i)
-		nodes[i] = spanclass.Node{Purpose: classes[i].Purpose, Outcome: classes[i].Outcome, Canceled: classes[i].Canceled}
+		nodes[i] = spanclass.NewNode(tv.Operation(i), &classes[i])
 		topDown = append(topDown, t.Children(i)...)
 	}
 	spanclass.Mark(t, topDown, nodes)
@@ -61,7 +61,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 	isClientCall := s.Kind == tree.Client && class.Role == spanclass.Call
 	out := &evidencev1.Span{
 		Id: binary.BigEndian.Uint64(s.ID[:]), Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
-		Instance: truncate.Valid(resource.Instance, maxTextBytes), Name: truncate.Valid(tv.Operation(i), maxTextBytes),
+		Instance: truncate.Valid(resource.Instance, maxTextBytes), Name: truncate.Valid(node.Name, maxTextBytes),
 		Duration: int64(tv.Tree.Duration(i)), Connect: class.Role == spanclass.Connect, Failed: node.Failed(), Marks: uint32(node.Marks),
 		Unidentified: isClientCall && class.Peer.Kind == spanclass.NoPeer && len(tv.Tree.Children(i)) == 0,
 	}
@@ -72,7 +72,9 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		out.Query = queryText(tv, i)
 	}
 
-	if out.GetFailed() {
+	if out.GetFailed() && node.Cause != tree.None {
+		out.Error = truncate.Valid(errorText(tv, node.Cause, spanclass.Error), maxTextBytes)
+	} else if out.GetFailed() {
 		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)
 	} else if class.Outcome == spanclass.CallerError && class.Purpose != spanclass.Probe {
 		text := responseCode(tv, i)

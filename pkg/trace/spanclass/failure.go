@@ -1,0 +1,111 @@
+package spanclass
+
+import (
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// findRecovery records how the request recovered from an error of span i or of an ancestor. The parent
+// must have been visited.
+func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
+	n := &nodes[i]
+	n.handled = n.Handling == Handled
+	if n.request == i {
+		return
+	}
+
+	parent := &nodes[t.Parent[i]]
+	n.handled = n.handled || parent.handled
+	n.hasFallback = parent.hasFallback
+	if n.Outcome == OK {
+		return
+	}
+
+	for _, j := range candidates {
+		if nodes[j].Outcome != OK || t.LocalRoot(j) || !follows(t, j, i) {
+			continue
+		}
+
+		isSibling := t.Parent[j] == t.Parent[i]
+		n.hasFallback = n.hasFallback || isSibling
+		if nodes[j].Name == n.Name && (isSibling || isCousin(t, j, i)) {
+			n.repaired = true
+			n.handled = true
+		}
+	}
+}
+
+// follows reports whether span i started after the earlier span had ended.
+func follows(t *tree.Tree, i, earlier int32) bool {
+	s, end := &t.Spans[i], t.Spans[earlier].End
+	return s.Start+t.RoundingError(i) >= end && s.End > end
+}
+
+// isCousin reports whether two spans of one request have the same grandparent, as the tool calls in
+// different steps of an agent do.
+func isCousin(t *tree.Tree, i, j int32) bool {
+	p, q := t.Parent[i], t.Parent[j]
+	if p == tree.None || q == tree.None || t.LocalRoot(p) || t.LocalRoot(q) {
+		return false
+	}
+	return t.Parent[p] != tree.None && t.Parent[p] == t.Parent[q]
+}
+
+// propagateError applies the error of span i to its parent and its request. The children of i must
+// have been visited.
+func propagateError(t *tree.Tree, nodes []Node, i int32) {
+	n, request := &nodes[i], &nodes[nodes[i].request]
+	if n.Outcome == OK || n.repaired || t.Parent[i] == tree.None {
+		return
+	}
+
+	// A parent with an error usually repeats the error of its child.
+	parent := &nodes[t.Parent[i]]
+	isInternal := n != request && t.Spans[i].Kind <= tree.Internal && !t.Spans[i].Connect
+	isExpected := !n.Failed() || n.Handling == Handled || n.repeatsExpectedError
+	isCallError := !isInternal || n.repeatsCallError
+	parent.repeatsExpectedError = parent.repeatsExpectedError || isExpected
+	parent.repeatsCallError = parent.repeatsCallError || isCallError
+
+	if !isInternal || isExpected || n.handled {
+		return
+	}
+
+	// The error of a call counts on its edge. A request that succeeds without the call did not need it.
+	isOptional := n.hasFallback || isCallError
+	if isOptional && n.Handling != InResult {
+		return
+	}
+
+	reportsSuccess := request.Outcome == OK && !request.Canceled && request.Marks&(Excluded|Abandoned) == 0
+	isRequest := t.LocalRoot(n.request) && !t.Spans[n.request].Kind.Sends()
+	if reportsSuccess && isRequest && t.EndsWithin(i, n.request) {
+		request.Outcome = Error
+		request.Cause = i
+	}
+}
+
+// matchRetry finds the next attempt of job i, if that failed. The candidates are the spans after it
+// in breadth-first order, which must have been visited. A failure that has no error status is
+// retracted if a later attempt succeeds.
+func matchRetry(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
+	n, job := &nodes[i], &t.Spans[i]
+	if job.Kind != tree.Consumer || n.Outcome < Error || t.Parent[i] == tree.None {
+		return
+	}
+
+	for _, j := range candidates {
+		s, next := &t.Spans[j], &nodes[j]
+		sameHandler := s.Kind == tree.Consumer && s.Service == job.Service && next.Name == n.Name
+		sameMessage := t.Parent[j] == t.Parent[i] && next.Message == n.Message
+		if !sameHandler || !sameMessage || !follows(t, j, i) {
+			continue
+		}
+
+		next.Retry = true
+		if next.Outcome == OK && !job.Error {
+			n.Outcome = OK
+			n.Cause = tree.None
+		}
+		return
+	}
+}

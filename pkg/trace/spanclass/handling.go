@@ -1,0 +1,130 @@
+package spanclass
+
+import (
+	"time"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
+)
+
+// Handling is what a span itself says about the effect of an error on its request.
+type Handling uint8
+
+const (
+	// MaybeHandled means that only the other spans of the request can show it.
+	MaybeHandled Handling = iota
+	// Handled means that errors in and below the span do not fail the request. The span has the
+	// status OK, or an expected error such as a cache miss or invalid input.
+	Handled
+	// InResult means that a framework puts the error into the result and continues, as GraphQL does.
+	// Later work is therefore not a fallback.
+	InResult
+)
+
+// maxCleanup bounds the time between the exception that ends a job and the end of its span. It allows
+// for one call to the broker.
+const maxCleanup = uint64(50 * time.Millisecond)
+
+// errorHandling returns the handling of an internal span with an error.
+func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
+	name := t.BytesOf(s.Name)
+	isInvalidQuery := hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate")
+	if isInvalidQuery || isExpectedError(t.StatusMessageBytes(s)) {
+		return Handled
+	}
+
+	for event := range t.Events(s) {
+		kind, message := exception(t, event)
+		if isExpectedError(kind) || isExpectedError(message) {
+			return Handled
+		}
+	}
+
+	handling := MaybeHandled
+	if hasResultPrefix(name) {
+		handling = InResult
+	}
+
+	for key, value := range t.SpanAttrs(s) {
+		attribute, _ := semconv.Lookup(key)
+		text, _ := value.StringBytes()
+		if attribute == semconv.ErrorType && isExpectedError(text) {
+			return Handled
+		}
+
+		if hasResultPrefix(key) {
+			handling = InResult
+		}
+	}
+	return handling
+}
+
+// isExpectedError reports whether the type or message of an error describes missing data, a mistake
+// of the caller or a cancellation.
+func isExpectedError(text []byte) bool {
+	if len(text) == 0 || containsAny(text, known.TimeoutPhrases...) {
+		return false
+	}
+	return containsAny(text, known.ExpectedPhrases...) || containsAny(text, known.CancelPhrases...) || violatesConstraint(nil, text)
+}
+
+func hasResultPrefix(text []byte) bool {
+	for _, prefix := range known.ResultPrefixes {
+		if hasPrefixFold(text, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// isJob reports whether s is a consumer span, or an internal span that starts a trace.
+func isJob(s *otlp.Span) bool {
+	return s.Kind == otlp.KindConsumer || s.Kind <= otlp.KindInternal && s.Parent.IsZero()
+}
+
+// endsWithException reports whether an exception ended a job. An earlier exception was handled,
+// because the job continued.
+func endsWithException(t *otlp.Traces, s *otlp.Span) (failed bool) {
+	duration := s.End - min(s.Start, s.End)
+	cleanupStart := s.End - min(duration/4, maxCleanup)
+
+	for event := range t.Events(s) {
+		switch name := t.BytesOf(event.Name); {
+		case equalsAny(name, known.JobFailureEvents):
+			return true
+		case equalsAny(name, known.HandledEvents):
+			failed = false
+		case string(name) == "exception" && event.Time > cleanupStart:
+			kind, message := exception(t, event)
+			failed = !isHandledException(kind) && !isHandledException(message)
+		}
+	}
+	return failed
+}
+
+func isHandledException(text []byte) bool {
+	isCancellation := containsAny(text, known.CancelPhrases...) && !containsAny(text, known.TimeoutPhrases...)
+	return isCancellation || containsAny(text, known.HandledExceptionPhrases...)
+}
+
+// exception returns the type and message of the exception that an event records, if any.
+func exception(t *otlp.Traces, event otlp.EventOrLink) (kind, message []byte) {
+	for key, value := range t.EventOrLinkAttrs(event) {
+		switch attribute, _ := semconv.Lookup(key); attribute {
+		case semconv.ExceptionType:
+			set(&kind, value)
+		case semconv.ExceptionMessage:
+			set(&message, value)
+		}
+	}
+	return kind, message
+}
+
+func equalsAny(text []byte, names []string) bool {
+	for _, name := range names {
+		if string(text) == name {
+			return true
+		}
+	}
+	return false
+}
