@@ -10,6 +10,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
@@ -82,4 +83,47 @@ func TestAttemptsOfJob(t *testing.T) {
 			slices.Reverse(spans)
 		}
 	}
+}
+
+func TestLongPollIsLearnedAndAppliedToEarlierCalls(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+
+	poll := func(trace uint64, start, duration int) {
+		h.push(trace,
+			ServiceSpans("worker", httpCall(NewSpan(trace, 1, 0, "GET", KindClient, start, start+duration), "tasks", "204")),
+			ServiceSpans("tasks", NewSpan(trace, 2, 1, "GET /next", KindServer, start, start+duration)))
+		h.publish()
+	}
+
+	poll(1, 0, 2000)
+	poll(2, 2000, 20_000)
+	poll(3, 22_000, 20_000)
+	require.Equal(t, []string{"3 42s"}, h.totals(spanseries.EdgeClient, spanseries.LongRunning))
+
+	h.wait(time.Minute)
+	h.crash()
+	poll(4, 42_000, 20_000)
+	poll(5, 62_000, 30_000)
+	require.Equal(t, []string{"1 30s", "true 4 1m2s"}, h.totals(spanseries.EdgeClient, spanseries.LongRunning))
+	require.Equal(t, []string{"1 30s", "true 4 1m2s"}, h.totals(spanseries.InstanceRequests, spanseries.LongRunning))
+
+	for _, s := range h.sample(8).GetTraces()[0].GetSpans() {
+		require.EqualValues(t, spanclass.LongRunning, s.GetMarks())
+	}
+}
+
+func TestExportIsWorkForServiceThatReceivesTelemetry(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+
+	export := func(trace uint64, kind tracev1.Span_SpanKind) *tracev1.Span {
+		s := NewSpan(trace, 1, 0, "opentelemetry.proto.collector.logs.v1.LogsService/Export", kind, 0, 10)
+		return tagged(s, "rpc.system", "grpc", "server.address", "backend")
+	}
+
+	h.push(1, ServiceSpans("cart", export(1, KindClient)), ServiceSpans("proxy", export(2, KindClient)))
+	h.publish()
+	h.push(2, ServiceSpans("proxy", export(3, KindServer)))
+	require.Equal(t, []string{"cart true 1 10ms", "proxy 1 10ms"}, h.totals(spanseries.EdgeClient, spanseries.Client, spanseries.Excluded))
 }

@@ -114,7 +114,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
-	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling)
+	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling, s.spanMetrics)
 
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {

@@ -29,8 +29,14 @@ const (
 	unset, statusOK, statusError         = 0, otlp.StatusOK, otlp.StatusError
 )
 
+// fixedHistory gives the same answers for all spans.
+type fixedHistory struct{ receivesTelemetry, isLongPoll bool }
+
+func (h fixedHistory) ReceivesTelemetry(int32) bool { return h.receivesTelemetry }
+func (h fixedHistory) IsLongPoll(int32) bool        { return h.isLongPoll }
+
 // markSpans classifies and marks a trace.
-func markSpans(t *testing.T, spans []testSpan) []Node {
+func markSpans(t *testing.T, spans []testSpan, history History) []Node {
 	var (
 		in      []tree.Span
 		nodes   []Node
@@ -47,7 +53,7 @@ func markSpans(t *testing.T, spans []testSpan) []Node {
 		})
 	}
 
-	Mark(new(tree.Builder).Build(in), topDown, nodes)
+	Mark(new(tree.Builder).Build(in), topDown, nodes, history)
 	return nodes
 }
 
@@ -123,7 +129,7 @@ func TestErrorOfInternalSpanFailsRequestUnlessHandled(t *testing.T) {
 		"another request":      {[]testSpan{request, {1, "job", otlp.KindConsumer, 5, 90, statusError, ""}}, 0},
 		"enclosing span is OK": {[]testSpan{request, {1, "a", internalKind, 5, 90, statusOK, ""}, {2, "b", internalKind, 9, 80, statusError, ""}}, 0},
 	} {
-		root := markSpans(t, c.spans)[0]
+		root := markSpans(t, c.spans, fixedHistory{})[0]
 		require.Equal(t, c.cause != 0, root.Failed(), name)
 		require.Equal(t, c.cause-1, root.Cause, name)
 	}

@@ -16,6 +16,10 @@ type tables struct {
 	ConstraintCodes                                   nameSet
 	JobFailureEvents, HandledEvents                   []string
 	ExpectedPhrases, HandledExceptionPhrases          []string
+	HandshakeCommands                                 nameSet
+	UnsupportedPhrases                                []string
+	ExportPaths, ExportServices                       []string
+	ExportPorts                                       []int
 	ResultPrefixes                                    []string
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string

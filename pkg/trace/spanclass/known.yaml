@@ -1,4 +1,4 @@
-# The names and phrases that classification recognizes. All are in lower case.
+# The names and phrases that classification recognizes. All except exportServices are in lower case.
 # A text block is a set of names that are separated by whitespace. Phrases are in lists.
 
 # The first product of User-Agent headers.
@@ -15,6 +15,17 @@ probePaths: >
   q/health q/health/live q/health/ready q/health/started q/metrics stats/prometheus
 probePathEndings: >
   healthz livez readyz startupz healthcheck health-check health_check _health readiness liveness
+
+# The endings of the URL paths, the prefixes of the gRPC services, and the default ports to which the
+# exporters of OTLP, Zipkin and Jaeger send.
+exportPaths: [/v1/traces, /v1/metrics, /v1/logs, /v1development/profiles, /api/v2/spans, /api/v1/spans, /api/traces]
+exportServices: [opentelemetry.proto.collector., jaeger.api_v2.CollectorService]
+exportPorts: [4317, 4318, 9411, 14250, 14268]
+
+# Commands with which Redis clients negotiate optional features, and the answers of servers that lack them.
+handshakeCommands: >
+  client hello
+unsupportedPhrases: [unknown command, unknown subcommand]
 
 # Commands of Redis, PostgreSQL, SQL Server and the monitor of MongoDB drivers.
 blockingCommands: >

@@ -13,7 +13,8 @@ type Marks uint8
 
 const (
 	// Excluded spans count toward neither: probes and superseded calls with their descendants,
-	// and requests that were rejected as the caller's mistake.
+	// requests that were rejected as the caller's mistake, the exports of an SDK, and optional
+	// handshakes that failed.
 	Excluded Marks = 1 << iota
 	// Abandoned spans were canceled without a failure, as when a user leaves a page. They count only
 	// toward latency, which shows if users leave because responses are slow.
@@ -34,11 +35,14 @@ type Node struct {
 	Outcome  Outcome
 	Handling Handling
 	Canceled bool
+	PeerKind PeerKind
 
 	// The remaining fields are results.
 	Marks Marks
 	// Retry reports that the span processes a message again after a failed attempt.
 	Retry bool
+	// OwnExport is set for an export of the SDK and the spans of the same request below it.
+	OwnExport bool
 	// Cause is the internal span whose error failed a request that reports success, or tree.None.
 	Cause int32
 
@@ -48,12 +52,23 @@ type Node struct {
 	repaired, handled, hasFallback bool
 	// These describe the errors of the children.
 	repeatsExpectedError, repeatsCallError bool
+	// waitsForCall is set for a request that spent most of its time in an ordinary call.
+	waitsForCall bool
+}
+
+// History answers questions about a client span that its trace cannot answer.
+type History interface {
+	// ReceivesTelemetry reports whether the service of span i has server spans with the purpose Export.
+	ReceivesTelemetry(i int32) bool
+	// IsLongPoll reports whether the PollTimeout of the operation of span i covers that span.
+	IsLongPoll(i int32) bool
 }
 
 // NewNode returns the node of a span.
 func NewNode(name string, c *Class) Node {
 	return Node{
-		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling, Canceled: c.Canceled,
+		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling,
+		Canceled: c.Canceled, PeerKind: c.Peer.Kind,
 	}
 }
 
@@ -65,7 +80,7 @@ func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Ab
 // status succeeds if a later attempt does.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
-func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
+func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 	const maxDistance = 64 // in topDown, between the attempts of an operation
 	for at, i := range topDown {
 		n := &nodes[i]
@@ -80,11 +95,14 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 
 		nearby := topDown[max(0, at-maxDistance):min(len(topDown), at+maxDistance)]
 		findRecovery(t, nodes, i, nearby)
+		n.OwnExport = isOwnExport(t, nodes, i, history)
 
 		switch request := &nodes[n.request]; {
 		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && isSuperseded(t, nodes, i, nearby):
 			n.Marks = Excluded
 			n.excludesSubtree = true
+		case n.OwnExport, isFailedHandshake(t, nodes, i):
+			n.Marks = Excluded
 		case n.Outcome == CallerError, request.Outcome == CallerError && t.Spans[i].Kind <= tree.Internal:
 			n.Marks = Excluded // but a call that fails may be the reason for a rejection
 		case n.Canceled && isAbandoned(t, nodes, i):
@@ -97,8 +115,40 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 	for at, i := range slices.Backward(topDown) {
 		matchRetry(t, nodes, i, topDown[at+1:min(len(topDown), at+maxDistance)])
 		propagateError(t, nodes, i)
+		findLongPoll(t, nodes, i, history)
 		markLongRunning(t, nodes, i)
 	}
+}
+
+// isOwnExport reports whether span i belongs to a call with which a process sends its own telemetry.
+// Exporting is work if a request or job waits for it, or if the service receives telemetry.
+func isOwnExport(t *tree.Tree, nodes []Node, i int32, history History) bool {
+	n := &nodes[i]
+	isNested := n.request != i
+	if isNested && nodes[t.Parent[i]].OwnExport {
+		return true
+	}
+	if n.Purpose != Export || t.Spans[i].Kind != tree.Client {
+		return false
+	}
+
+	isAwaited := isNested && t.EndsWithin(i, n.request)
+	return !isAwaited && !history.ReceivesTelemetry(i)
+}
+
+// isFailedHandshake reports whether span i is a database command that the client could do without.
+// A client sends its handshake within the first command on a connection, which fails if it is required.
+func isFailedHandshake(t *tree.Tree, nodes []Node, i int32) bool {
+	n := &nodes[i]
+	if n.Purpose == Handshake {
+		return true
+	}
+	if n.PeerKind != Database || n.Outcome != Error || n.request == i || t.Spans[i].Connect {
+		return false
+	}
+
+	command := t.Parent[i]
+	return nodes[command].PeerKind == Database && nodes[command].Outcome == OK && t.EndsWithin(i, command)
 }
 
 // isSuperseded reports whether call i was canceled because a concurrent call decided the outcome of its
@@ -145,7 +195,7 @@ func isAbandoned(t *tree.Tree, nodes []Node, i int32) bool {
 	switch kind := t.Spans[i].Kind; {
 	case kind == tree.Server:
 		return t.Parent[i] == tree.None || !nodes[t.Parent[i]].Failed()
-	case n.Purpose >= Wait: // cancellation is the normal end of a stream
+	case n.Purpose.waits(): // cancellation is the normal end of a stream
 		return n == request || !request.Failed()
 	case kind <= tree.Internal:
 		return !request.Failed()
@@ -165,7 +215,7 @@ func isAbandoned(t *tree.Tree, nodes []Node, i int32) bool {
 // server span, and to the spans of the same service that consist mostly of a wait.
 func markLongRunning(t *tree.Tree, nodes []Node, i int32) {
 	n, parent := &nodes[i], t.Parent[i]
-	if n.Purpose < Wait {
+	if !n.Purpose.waits() {
 		return
 	}
 

@@ -87,7 +87,7 @@ func TestMark(t *testing.T) {
 			nodes = append(nodes, s.node)
 			topDown = append(topDown, int32(i))
 		}
-		Mark(new(tree.Builder).Build(in), topDown, nodes)
+		Mark(new(tree.Builder).Build(in), topDown, nodes, fixedHistory{})
 
 		for i, s := range spans {
 			require.Equal(t, s.want, nodes[i].Marks, "%s: span %d", name, i+1)

@@ -2,6 +2,7 @@ package spanclass
 
 import (
 	"bytes"
+	"slices"
 	"time"
 )
 
@@ -17,7 +18,13 @@ const (
 	Wait
 	// Stream is a stream, a subscription or a long poll between services.
 	Stream
+	// Export is a request that sends or receives telemetry.
+	Export
+	// Handshake is a command for an optional feature that the server does not have.
+	Handshake
 )
+
+func (p Purpose) waits() bool { return p == Wait || p == Stream }
 
 // minStreamDuration is the duration from which weak evidence, such as a name, identifies a stream.
 const minStreamDuration = uint64(time.Second)
@@ -41,6 +48,8 @@ func (a *attributes) purpose(c *Class, name []byte, duration uint64) Purpose {
 	switch {
 	case a.isProbe(name, path):
 		return Probe
+	case c.Peer.Kind != Queue && a.isExport(name, path, c.Peer.Port):
+		return Export
 	case known.PollMethods.contains(method), known.PollMethods.contains(lastElement(a.rpcMethod)):
 		return Wait
 	case c.Peer.Kind == Queue: // the name contains that of a destination
@@ -72,6 +81,51 @@ func (a *attributes) commandPurpose(name []byte) Purpose {
 		}
 	}
 	return Work
+}
+
+// isRefusedHandshake reports whether a database span failed because the server lacks an optional feature.
+func (a *attributes) isRefusedHandshake(name, message []byte) bool {
+	for _, text := range [...][]byte{a.dbOperation, a.statement, name} {
+		if known.HandshakeCommands.contains(before(text, ' ')) {
+			return containsAny(message, known.UnsupportedPhrases...)
+		}
+	}
+	return false
+}
+
+func (a *attributes) isExport(name, path []byte, port uint16) bool {
+	if a.rpc {
+		return IsExport(name, 0) || IsExport(a.rpcMethod, 0)
+	}
+	return string(a.httpMethod) == "POST" && IsExport(path, int(port))
+}
+
+// IsExport reports whether a URL path, or the name of a gRPC service or method, belongs to a telemetry
+// protocol. The port decides only if target is empty.
+func IsExport(target []byte, port int) bool {
+	if len(target) == 0 {
+		return slices.Contains(known.ExportPorts, port)
+	}
+
+	for _, ending := range known.ExportPaths {
+		if hasSuffix(target, ending) {
+			return true
+		}
+	}
+
+	// Instrumentations begin the name of a span with "/", "grpc." or "Sent.".
+	for _, prefix := range [...]string{"/", "grpc.", "Sent."} {
+		if hasPrefix(target, prefix) {
+			target = target[len(prefix):]
+		}
+	}
+
+	for _, service := range known.ExportServices {
+		if hasPrefix(target, service) {
+			return true
+		}
+	}
+	return false
 }
 
 // target returns the route, or else the path, and the query of an HTTP request.

@@ -133,6 +133,10 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	duration := s.End - min(s.Start, s.End)
 	c.Purpose = a.purpose(&c, name, duration)
+	if c.Peer.Kind == Database && c.Outcome == Error && a.isRefusedHandshake(name, t.StatusMessageBytes(s)) {
+		c.Purpose = Handshake
+	}
+
 	expired := c.Purpose == Stream && a.grpcStatus == grpcDeadlineExceeded && duration >= minStreamLifetime
 	c.Canceled = expired || a.isCanceled(t, s, c.Outcome)
 	return c

@@ -36,7 +36,7 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 
 	resp := &evidencev1.SampleTracesResponse{More: more}
 	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
-		resp.Traces = append(resp.Traces, tracesample.Convert(selected[i].ID, selected[i].Weight, tv))
+		resp.Traces = append(resp.Traces, tracesample.Convert(selected[i].ID, selected[i].Weight, tv, srv.facts))
 	})
 	if err != nil {
 		return nil, toStatus(err)

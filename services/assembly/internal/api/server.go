@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/tracesample"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -32,6 +33,7 @@ type Server struct {
 	querier  *query.Querier
 	history  *history.Reader
 	sampling DecisionReader
+	facts    tracesample.Facts
 }
 
 // DecisionReader looks up sampling decisions to explain why a trace is missing.
@@ -40,8 +42,8 @@ type DecisionReader interface {
 }
 
 // NewServer returns a Server.
-func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader) *Server {
-	return &Server{querier: querier, history: stats, sampling: sampling}
+func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader, facts tracesample.Facts) *Server {
+	return &Server{querier: querier, history: stats, sampling: sampling, facts: facts}
 }
 
 // decisionTimeout bounds the lookup of a sampling decision.

@@ -23,6 +23,8 @@ const (
 //   - the service that responds as an endpoint or database, for calls without a server span;
 //   - the full name of a database, for connection waits without a port;
 //   - that messages from a queue have process spans, so receive spans must not be counted too.
+//
+// Other facts are that a service receives telemetry, and the timeout of an operation that is a long poll.
 type Fact struct {
 	Tenant uint64
 	ID     string
@@ -30,6 +32,7 @@ type Fact struct {
 	// Seen and Conflict are the latest event times of this value and of any other value, such as a
 	// second service behind a proxy.
 	Seen, Conflict uint64
+	Poll           spanclass.PollTimeout `json:",omitzero"`
 
 	node node
 }

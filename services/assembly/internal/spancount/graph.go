@@ -52,7 +52,7 @@ type spanState struct {
 // build returns one result per span. They are valid until the next call.
 func (g *graphBuilder) build(key uint64, spans []span) []result {
 	g.reset(key, spans)
-	spanclass.Mark(g.tree, g.topDown, g.nodes)
+	spanclass.Mark(g.tree, g.topDown, g.nodes, g)
 
 	for _, i := range g.topDown {
 		switch op := spans[i].op; {
@@ -99,7 +99,8 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		g.hasProducer = g.hasProducer || op.produces()
 		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
 		g.nodes = append(g.nodes, spanclass.Node{
-			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling, Canceled: op.Canceled,
+			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling,
+			Canceled: op.Canceled, PeerKind: op.PeerKind,
 		})
 		g.treeSpans = append(g.treeSpans, tree.Span{
 			ID: s.id, Parent: s.parent, Start: s.start, End: s.end, Kind: tree.Kind(op.Kind),

@@ -62,6 +62,7 @@ func (c *Counter) merge(t *trace, arrived []span) (changed bool) {
 			continue
 		}
 		c.countSpan(s, add)
+		c.facts.observe(s)
 
 		changed = true
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/services/assembly/internal/journal"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
@@ -233,6 +234,16 @@ func (rec *Recorder) OfferExemplars(t model.TraceKey, failed bool) {
 // ServiceAt returns the ID of the service that responds to a client service at an endpoint, or "".
 func (rec *Recorder) ServiceAt(tenant, client, endpoint string) string {
 	return rec.counter.ServiceAt(tenant, client, endpoint)
+}
+
+// ReceivesTelemetry is as in spancount.Counter.
+func (rec *Recorder) ReceivesTelemetry(tenant, service string) bool {
+	return rec.counter.ReceivesTelemetry(tenant, service)
+}
+
+// PollTimeout is as in spancount.Counter.
+func (rec *Recorder) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
+	return rec.counter.PollTimeout(tenant, service, name, peer)
 }
 
 // Uncounted returns the numbers of a tenant's spans that span metrics exclude, by reason.

@@ -18,8 +18,31 @@ import (
 // maxTextBytes equals the limit on the labels of span metrics, so that names agree.
 const maxTextBytes = 256
 
+// Facts provides the facts that span metrics have learned, so that a trace has the same marks in both.
+type Facts interface {
+	ReceivesTelemetry(tenant, service string) bool
+	PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout
+}
+
+// history implements spanclass.History for one trace.
+type history struct {
+	facts   Facts
+	view    *model.TraceView
+	classes []spanclass.Class
+}
+
+func (h *history) ReceivesTelemetry(i int32) bool {
+	return h.facts.ReceivesTelemetry(h.view.Tenant(), h.view.ServiceID(i))
+}
+
+func (h *history) IsLongPoll(i int32) bool {
+	tv := h.view
+	timeout := h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
+	return timeout.Covers(tv.Tree.Duration(i), tv.Tree.Spans[i].End)
+}
+
 // Convert returns the evidence of a trace, with its spans in breadth-first order.
-func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Trace {
+func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *evidencev1.Trace {
 	t := tv.Tree
 	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
 	position := make([]int32, len(t.Spans))
@@ -31,7 +54,7 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Tr
 		nodes[i] = spanclass.NewNode(tv.Operation(i), &classes[i])
 		topDown = append(topDown, t.Children(i)...)
 	}
-	spanclass.Mark(t, topDown, nodes)
+	spanclass.Mark(t, topDown, nodes, &history{facts: facts, view: tv, classes: classes})
 
 	for _, i := range topDown {
 		span := convertSpan(tv, i, &classes[i], &nodes[i])
@@ -76,7 +99,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		out.Error = truncate.Valid(errorText(tv, node.Cause, spanclass.Error), maxTextBytes)
 	} else if out.GetFailed() {
 		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)
-	} else if class.Outcome == spanclass.CallerError && class.Purpose != spanclass.Probe {
+	} else if class.Outcome == spanclass.CallerError && class.Purpose != spanclass.Probe && !node.OwnExport {
 		text := responseCode(tv, i)
 		if text == "" { // as for a constraint violation
 			text = "invalid request"

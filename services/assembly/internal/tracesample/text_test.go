@@ -7,15 +7,24 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
+type noFacts struct{}
+
+func (noFacts) ReceivesTelemetry(_, _ string) bool { return false }
+
+func (noFacts) PollTimeout(_, _, _ string, _ *spanclass.Peer) spanclass.PollTimeout {
+	return spanclass.PollTimeout{}
+}
+
 func evidenceOf(t *testing.T, spans ...*tracev1.Span) (*model.TraceView, []*evidencev1.Span) {
 	tv, err := model.ParseView([]model.Spans{{Request: EncodeRequest(t, ServiceSpans("api", spans...))}})
 	require.NoError(t, err)
-	return tv, Convert(TraceID(1), 1, tv).GetSpans()
+	return tv, Convert(TraceID(1), 1, tv, noFacts{}).GetSpans()
 }
 
 func withEvent(s *tracev1.Span, name string, pairs ...string) *tracev1.Span {

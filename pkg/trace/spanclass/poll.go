@@ -1,0 +1,96 @@
+package spanclass
+
+import (
+	"time"
+
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+const (
+	// MinPollTimeout is the shortest timeout of a long poll that is recognized, in nanoseconds. Shorter
+	// constant delays are more often faults.
+	MinPollTimeout = uint64(5 * time.Second)
+	// minPollWait is the duration from which a long poll is taken to have waited for data.
+	minPollWait = uint64(100 * time.Millisecond)
+	// pollTimeoutLifetime is the time for which a timeout applies after the last call that reached it.
+	pollTimeoutLifetime = uint64(time.Hour)
+
+	// Two durations are equal if they differ by at most one part in timerPrecision: 25 ms of 5 s.
+	timerPrecision = 200
+	// A candidate is confirmed by a lead of minVotes calls. maxVotes bounds the calls needed to replace it.
+	minVotes, maxVotes = 3, 16
+)
+
+// PollTimeout learns the timeout of a long poll from the successful calls of one operation. An idle
+// long poll always ends after the same duration, whereas the durations of slow calls vary. The
+// duration of most calls is found by a majority vote (Boyer and Moore 1991).
+//
+// Times are in Unix nanoseconds. The zero value knows no timeout. Observe requires exclusive access.
+type PollTimeout struct {
+	// Timeout is 0 if it is unknown. Confirmed is the end of the latest call that reached it.
+	Timeout, Confirmed uint64
+	// Candidate is the duration that leads by Votes calls, since the call that ended at Since.
+	Candidate, Since uint64
+	Votes            int
+}
+
+// Observe adds a successful call that took at least MinPollTimeout.
+func (p *PollTimeout) Observe(duration, end uint64) {
+	switch {
+	case equalDurations(duration, p.Candidate):
+		p.Votes = min(p.Votes+1, maxVotes)
+		p.Since = min(p.Since, end)
+	case p.Votes > 1:
+		p.Votes--
+	default:
+		p.Candidate = duration
+		p.Since = end
+		p.Votes = 1
+	}
+
+	// Among many concurrent calls, a few have equal durations by chance, but not for long.
+	isStable := p.Votes >= minVotes && end >= p.Since+MinPollTimeout
+	if isStable && equalDurations(duration, p.Candidate) {
+		p.Timeout = p.Candidate
+		p.Confirmed = max(p.Confirmed, end)
+	}
+}
+
+// Covers reports whether a call took no longer than the timeout. A long poll returns earlier if data
+// arrives.
+func (p *PollTimeout) Covers(duration, end uint64) bool {
+	isCurrent := p.Timeout != 0 && end <= p.Confirmed+pollTimeoutLifetime
+	return isCurrent && duration <= p.Timeout+p.Timeout/20
+}
+
+func equalDurations(a, b uint64) bool { return max(a, b)-min(a, b) <= b/timerPrecision }
+
+// findLongPoll gives span i the purpose Wait if it is a successful long poll for which no request
+// waits. The children of i must have been visited.
+func findLongPoll(t *tree.Tree, nodes []Node, i int32, history History) {
+	n := &nodes[i]
+	if t.Spans[i].Kind != tree.Client || n.Purpose != Work || t.Duration(i) < minPollWait {
+		return
+	}
+
+	if t.Spans[n.request].Kind.Receives() || t.Parent[n.request] != tree.None {
+		if 2*t.Duration(i) > t.Duration(n.request) {
+			nodes[n.request].waitsForCall = true
+		}
+		return
+	}
+
+	// A server that waits for a dependency is slow, even if that delay is constant.
+	server := t.Callee(i)
+	if server != tree.None && (nodes[server].waitsForCall || nodes[server].Outcome != OK) {
+		return
+	}
+	if n.Outcome != OK || !history.IsLongPoll(i) {
+		return
+	}
+
+	n.Purpose = Wait
+	if server != tree.None {
+		nodes[server].Marks |= LongRunning
+	}
+}

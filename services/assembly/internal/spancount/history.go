@@ -1,0 +1,81 @@
+package spancount
+
+import (
+	"strconv"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+func receiverFact(service uint64) uint64 { return hash(service, "telemetry", "receiver") }
+
+func pollFact(service uint64, name, peer string) uint64 { return hash(service, name, peer, "poll") }
+
+// observe learns from a span that has just arrived.
+func (t *factTable) observe(s *span) {
+	op := s.op
+	isSuccessfulCall := op.Kind == otlp.KindClient && op.Purpose == spanclass.Work && op.Outcome == spanclass.OK
+
+	switch {
+	case op.Kind == otlp.KindServer && op.Purpose == spanclass.Export:
+		t.learn(receiverFact(op.ServiceKey), s, &op.service)
+	case isSuccessfulCall && s.duration() >= spanclass.MinPollTimeout && !op.Overflow:
+		t.observeSlowCall(s)
+	}
+}
+
+func (t *factTable) observeSlowCall(s *span) {
+	key := pollFact(s.op.ServiceKey, s.op.Name, s.op.Peer)
+	next := Fact{Tenant: s.op.TenantKey}
+	if f := t.all[key]; f != nil {
+		next = *f
+	}
+
+	wasCovered := next.Poll.Covers(s.duration(), s.end)
+	next.Poll.Observe(s.duration(), s.end)
+	next.Seen = max(next.Seen, s.end)
+
+	// A new value causes the earlier calls to be counted again.
+	if !wasCovered && next.Poll.Covers(s.duration(), s.end) {
+		next.ID = strconv.FormatUint(s.end, 10)
+		next.node = newNode(next.ID, spanclass.NoPeer)
+	}
+	t.replace(key, next, next.Poll.Since)
+}
+
+// ReceivesTelemetry implements spanclass.History.
+func (g *graphBuilder) ReceivesTelemetry(i int32) bool {
+	return g.lookup(receiverFact(g.spans[i].op.ServiceKey)) != nil
+}
+
+// IsLongPoll implements spanclass.History.
+func (g *graphBuilder) IsLongPoll(i int32) bool {
+	s := &g.spans[i]
+	key := pollFact(s.op.ServiceKey, s.op.Name, s.op.Peer)
+	return g.lookup(key) != nil && g.facts.all[key].Poll.Covers(s.duration(), s.end)
+}
+
+// ReceivesTelemetry reports whether the service with the given ID has received an export request. It
+// is safe for concurrent use.
+func (c *Counter) ReceivesTelemetry(tenant, service string) bool {
+	key := receiverFact(hash(tenantKey(c.salt, tenant), service))
+
+	c.facts.mu.RLock()
+	defer c.facts.mu.RUnlock()
+	return c.facts.all[key] != nil
+}
+
+// PollTimeout returns the timeout of the calls from a service to a peer that have the given span name.
+// It is safe for concurrent use.
+func (c *Counter) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
+	name = string(truncate.Prefix([]byte(name), maxLabelBytes))
+	key := pollFact(hash(tenantKey(c.salt, tenant), service), name, string(peer.AppendName(nil)))
+
+	c.facts.mu.RLock()
+	defer c.facts.mu.RUnlock()
+	if f := c.facts.all[key]; f != nil {
+		return f.Poll
+	}
+	return spanclass.PollTimeout{}
+}
