@@ -276,6 +276,12 @@ func (d *directory) peerOf(s *Series) string {
 	if address == "" || isOwnAddress {
 		return ""
 	}
+	return d.callee(s.callTarget())
+}
+
+// callTarget returns the address in the labels of a metric, as spans name it.
+func (s *Series) callTarget() target {
+	address := s.attr(semconv.ServerAddress.Keys()...)
 	if port := s.attr(semconv.ServerPort.Keys()...); port != "" && port != "0" {
 		if strings.Contains(address, ":") { // IPv6
 			address = "[" + address + "]"
@@ -283,5 +289,5 @@ func (d *directory) peerOf(s *Series) string {
 
 		address += ":" + port
 	}
-	return d.callee(target{s.Entity, scope.PeerAt(s.attr(semconv.DBSystem.Keys()...), address).ID()})
+	return target{s.Entity, s.resource.PeerAt(s.attr(semconv.DBSystem.Keys()...), address).ID()}
 }

@@ -57,13 +57,14 @@ func Build(in *Input) *evidence.Snapshot {
 	}
 
 	entities, templates := newDirectory(in), newTemplateTable(in.Templates)
+	overhead := findOverhead(in)
 	kept := in.Series[:0]
 	for i := range in.Series {
 		s := &in.Series[i]
 		if s.Signal == evidence.LogRecords {
 			s.Name = templates.currentID(s.Name)
 		}
-		if entities.attribute(s) {
+		if !overhead.includes(s) && entities.attribute(s) {
 			kept = append(kept, *s)
 		}
 	}
