@@ -14,6 +14,13 @@ type tables struct {
 	StreamMethods, StreamWords                        nameSet
 	BlockingParameters, WaitParameters                nameSet
 	ConstraintCodes                                   nameSet
+	JobFailureEvents, HandledEvents                   []string
+	ExpectedPhrases, HandledExceptionPhrases          []string
+	HandshakeCommands                                 nameSet
+	UnsupportedPhrases                                []string
+	ExportPaths, ExportServices                       []string
+	ExportPorts                                       []int
+	ResultPrefixes                                    []string
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string

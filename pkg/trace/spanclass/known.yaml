@@ -1,4 +1,4 @@
-# The names and phrases that classification recognizes. All are in lower case.
+# The names and phrases that classification recognizes. All except exportServices are in lower case.
 # A text block is a set of names that are separated by whitespace. Phrases are in lists.
 
 # The first product of User-Agent headers.
@@ -15,6 +15,17 @@ probePaths: >
   q/health q/health/live q/health/ready q/health/started q/metrics stats/prometheus
 probePathEndings: >
   healthz livez readyz startupz healthcheck health-check health_check _health readiness liveness
+
+# The endings of the URL paths, the prefixes of the gRPC services, and the default ports to which the
+# exporters of OTLP, Zipkin and Jaeger send.
+exportPaths: [/v1/traces, /v1/metrics, /v1/logs, /v1development/profiles, /api/v2/spans, /api/v1/spans, /api/traces]
+exportServices: [opentelemetry.proto.collector., jaeger.api_v2.CollectorService]
+exportPorts: [4317, 4318, 9411, 14250, 14268]
+
+# Commands with which Redis clients negotiate optional features, and the answers of servers that lack them.
+handshakeCommands: >
+  client hello
+unsupportedPhrases: [unknown command, unknown subcommand]
 
 # Commands of Redis, PostgreSQL, SQL Server and the monitor of MongoDB drivers.
 blockingCommands: >
@@ -45,6 +56,28 @@ cancelPhrases: [
   canceled, cancelled, cancellation, aborterror, abort_err, operation was aborted, request aborted,
   clientabortexception, asyncrequestnotusableexception, clientdisconnect, client disconnected, due to user request]
 timeoutPhrases: [timeout, timed out, deadline]
+
+# The error of an internal span does not fail its request if its type or message has one of these phrases.
+expectedPhrases: [
+  # Missing data.
+  not found, notfound, not_found, no such key, nosuchkey, cache miss, cachemiss, 'redis: nil', no rows in result,
+  no documents in result,
+  # Mistakes of the caller.
+  unauthorized, unauthenticated, not authorized, not authenticated, forbidden, bad_user_input, userinputerror,
+  badrequest, bad request, validationerror, validation failed, zoderror, invalid_argument, invalidargument,
+  cannot query field, 'syntax error:',
+  # Control flow of Next.js.
+  next_redirect, next_http_error_fallback, bail out to client-side rendering, dynamic server usage]
+# Prefixes of the span names and attribute keys of GraphQL resolvers, the tools of agents, and Next.js.
+# These frameworks put an error into the result and continue.
+resultPrefixes: [graphql, gql., execute_tool, gen_ai.tool., ai.toolcall, tool.name, render route, next.span_type]
+
+# Span events of BullMQ and OpenFeature that decide whether an earlier exception ended a job.
+jobFailureEvents: [job failed]
+handledEvents: [job completed, feature_flag, feature_flag.evaluation]
+# Exceptions that do not fail a job: a missing feature flag, and those with which BullMQ postpones a job.
+handledExceptionPhrases: [
+  flagnotfound, flag_not_found, flag not found, delayederror, waitingerror, waitingchildrenerror, 'bullmq:']
 
 # Error codes of MySQL, SQL Server, Oracle and MongoDB. PostgreSQL answers 25P02 for the rest of a
 # transaction after a violation.
