@@ -20,7 +20,8 @@ metrics:
   - {source: *golang, names: [go_sql_wait_duration_seconds_total, go_sql_wait_count_total], class: pool, min_change: 0.1}
   - source: *golang
     class: ignored
-    names: [go_info, go_build_info, go_memstats_*, go_gc_*, go_sched_*, go_sql_*, promhttp_*, process_max_fds, process_start_time_seconds,
+    names: [go_info, go_build_info, go_memstats_*, go_gc_*, go_sched_*, go_cgo_*, go_cpu_classes_*, go_godebug_*, go_sync_*,
+      go_sql_*, promhttp_*, process_max_fds, process_start_time_seconds,
       process_virtual_memory_bytes, process_virtual_memory_max_bytes, process_network_*]
   - {source: 'https://github.com/prometheus/client_python', names: [python_gc_*, python_info], class: ignored}
 
@@ -89,6 +90,34 @@ metrics:
     class: ignored
     names: [nodejs_active_*, nodejs_heap_*, nodejs_eventloop_lag_*, nodejs_external_memory_bytes, nodejs_version_info,
       process_cpu_user_seconds_total, process_cpu_system_seconds_total, process_heap_bytes]
+
+  # kotel, for franz-go. A shutdown or an idle connection also causes read and write errors.
+  - source: &kotel https://github.com/twmb/franz-go/tree/master/plugin/kotel
+    names: [messaging.kafka.connect_errors.count]
+    class: errors
+    client: true
+    counter: true
+    sum: true
+    min_change: 0.1
+  - {source: *kotel, names: [messaging.kafka.read_errors.count, messaging.kafka.write_errors.count], class: unknown, harmful: up, counter: true, indirect: true}
+  - source: *kotel
+    class: ignored
+    names: [messaging.kafka.connects.*, messaging.kafka.disconnects.*, messaging.kafka.write_bytes, messaging.kafka.read_bytes.*,
+      messaging.kafka.produce_bytes.*, messaging.kafka.produce_records.*, messaging.kafka.fetch_bytes.*, messaging.kafka.fetch_records.*]
+
+  # BullMQ. A job has failed after its last attempt. A retry with a back-off counts as delayed.
+  - {source: &bullmq 'https://docs.bullmq.io/guide/telemetry/metrics', names: [bullmq.jobs.failed], class: errors, counter: true, sum: true, min_change: 0.1}
+  - {source: *bullmq, names: [bullmq.job.duration], class: latency, unit: ms, failed: {bullmq.job.status: failed, bullmq.job.state: failed}}
+  - {source: *bullmq, names: [bullmq.jobs.delayed, bullmq.jobs.retried], class: unknown, harmful: up, counter: true, indirect: true}
+  - source: *bullmq
+    names: [bullmq.queue.jobs, bullmq.queue.jobs.count]
+    class: lag
+    min_change: 10
+    ignore: {bullmq.queue.jobs.state: active|completed|failed|delayed|paused|waiting-children}
+  - {source: *bullmq, names: [bullmq.*], class: ignored}
+
+  # OpenFeature. An evaluation that fails returns the default value, so no request fails.
+  - {source: 'https://github.com/open-feature/go-sdk-contrib/tree/main/hooks/open-telemetry', names: [feature_flag.*], class: ignored}
 
   # The runtime instrumentations of OpenTelemetry before the conventions.
   - source: &python https://github.com/open-telemetry/opentelemetry-python-contrib

@@ -74,6 +74,16 @@ metrics:
   - {source: *nginx, names: [nginx_ingress_controller_request_duration_seconds], class: latency, unit: s, client: true, failed: *status, subject: *ingress, ignore: *noBackend}
   - {source: *nginx, names: [nginx_ingress_controller_*], class: ignored}
 
+  # Caddy. Only the histograms have the status code, and none names the upstream. Without health checks,
+  # caddy_reverse_proxy_upstreams_healthy stays 1.
+  - source: &caddy https://caddyserver.com/docs/metrics
+    names: [caddy_http_request_duration_seconds]
+    class: latency
+    unit: s
+    failed: *code
+    ignore: {code: '101', handler: metrics}
+  - {source: *caddy, names: [caddy_*], class: ignored}
+
   # The connectors of the Collector.
   - source: &spanmetrics https://github.com/open-telemetry/opentelemetry-collector-contrib/tree/main/connector/spanmetricsconnector
     names: [traces.span.metrics.calls]

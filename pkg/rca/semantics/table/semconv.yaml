@@ -40,6 +40,16 @@ metrics:
   - {names: [faas.invocations], class: traffic}
   - {names: [faas.errors, faas.timeouts], class: errors}
 
+  # Generative AI. The time to the first token and the token counts depend on the prompt.
+  - {names: [gen_ai.client.operation.duration], class: latency, client: true, failed: *http}
+  - {names: [gen_ai.server.request.duration], class: latency, failed: *http}
+  - names: [gen_ai.client.operation.time_to_first_chunk, gen_ai.client.operation.time_per_output_chunk,
+      gen_ai.server.time_to_first_token, gen_ai.server.time_per_output_token]
+    class: unknown
+    harmful: up
+    indirect: true
+  - {names: [gen_ai.*], class: ignored}
+
   # Connection pools.
   - names: [db.client.connection.pending_requests, db.client.connections.pending_requests, kestrel.queued_requests, kestrel.queued_connections]
     class: pool
