@@ -26,11 +26,19 @@ receivers:
               - '{__name__=~"kube_statefulset_(replicas|status_replicas_ready|status_replicas_updated)"}'
               - '{__name__=~"kube_daemonset_status_(desired_number_scheduled|number_available|updated_number_scheduled)"}'
               - '{__name__=~"kube_node_(status_condition|spec_unschedulable)"}'
+              - '{__name__="kube_pod_container_resource_limits", resource="memory"}'
+              - '{__name__=~"kube_job_(failed|status_succeeded)", condition!~"false|unknown"}'
+              - '{__name__=~"kube_cronjob_(next_schedule_time|spec_suspend|status_(active|last_schedule_time|last_successful_time))"}'
               # cAdvisor and the kubelet
-              - '{__name__=~"container_(cpu_usage_seconds_total|cpu_cfs_throttled_periods_total|memory_working_set_bytes|oom_events_total)", container!=""}'
+              - '{__name__=~"container_(cpu_usage_seconds_total|cpu_cfs_periods_total|cpu_cfs_throttled_periods_total|memory_working_set_bytes|oom_events_total)", container!=""}'
               - '{__name__=~"machine_cpu_cores|kubelet_volume_stats_(available|capacity)_bytes"}'
               # node-exporter
               - '{__name__=~"node_(uname_info|load1|memory_MemAvailable_bytes|filesystem_(avail|size)_bytes|disk_io_time_seconds_total)"}'
+              # Database exporters
+              - '{__name__=~"(pg|mysql|redis|mongodb|pgbouncer)_up|pgbouncer_pools_client_(waiting_connections|maxwait_seconds)"}'
+              - '{__name__=~"pg_(replication_(lag|last_replay)_seconds|stat_replication_pg_wal_lsn_diff|settings_recovery_min_apply_delay_seconds)"}'
+              - '{__name__=~"mysql_slave_status_(seconds_behind_(master|source)|sql_delay|(slave|replica)_(io|sql)_running)"}'
+              - '{__name__=~"redis_(connected_slave_lag_seconds|master_link_up)|mongodb_mongod_replset_member_replication_lag"}'
   k8s_events:
     auth_type: serviceAccount
 

@@ -109,7 +109,8 @@ func FromAttributes(attr func(key string) string) Resource {
 		r.Executable = attr("process.executable.name")
 	}
 
-	r.Instance = cmp.Or(attr("service.instance.id"), r.Pod, r.ContainerID, process)
+	// A resource without a pod or process may describe one run of a CronJob.
+	r.Instance = cmp.Or(attr("service.instance.id"), r.Pod, r.ContainerID, process, attr("k8s.job.name"))
 	return r
 }
 

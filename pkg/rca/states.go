@@ -98,8 +98,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 	latest := map[string]*stateGroup{}
 	bad := all.in(evidence.Range{End: s.Range.End})
 	for _, p := range bad {
-		// A drained node may be shut down, and a finished pod answers no scrapes.
-		if (p.Kind == symptom.NodeNotReady || p.Kind == symptom.FailedScrapes) && all.wasStopped(s, p.Entity, p.Range) {
+		if followsStop(p.Kind) && all.wasStopped(s, p.Entity, p.Range) {
 			continue
 		}
 
@@ -122,6 +121,12 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		g.Impact.Entities = slices.Compact(slices.Sorted(slices.Values(append(g.Impact.Entities, p.Entity))))
 	}
 	return slices.DeleteFunc(groups, func(g *stateGroup) bool { return len(g.own) == 0 })
+}
+
+// followsStop reports whether a state is expected of a stopped entity. A drained node may be shut down,
+// a finished pod answers no scrapes, and a suspended CronJob does not run again.
+func followsStop(kind symptom.Kind) bool {
+	return slices.Contains([]symptom.Kind{symptom.NodeNotReady, symptom.FailedScrapes, symptom.FailedJob, symptom.MissedJob}, kind)
 }
 
 // wasStopped reports whether a state or an event shows that an entity was stopped on purpose in r or
@@ -160,7 +165,8 @@ func (g *stateGroup) belongsTo(i Incident) bool {
 
 	cause, lead := i.Diagnosis.Causes[0], i.Window.Fault.Start.Sub(g.Window.Fault.Start)
 	if cause.Entity == g.own[0].Entity {
-		return lead <= maxStateLead && (g.Severity != incident.Info || cause.Mechanism == knowledge.Disk)
+		lacksResource := cause.Mechanism == knowledge.Disk || cause.Mechanism == knowledge.Memory
+		return lead <= maxStateLead && (g.Severity != incident.Info || lacksResource)
 	}
 	// A state that outlasts the incident is a fault of its own.
 	return lead <= time.Minute && slices.Contains(cause.Affected, g.own[0].Entity) && (i.Ongoing || !g.Ongoing)

@@ -150,9 +150,9 @@ func TestExceptionsDoNotHideBadStates(t *testing.T) {
 
 func TestOrdinaryStatesOpenNoIncident(t *testing.T) {
 	for name, build := range map[string]func(*hour){
-		"one restart after an OOM kill": func(h *hour) {
+		"one restart": func(h *hour) {
 			h.metric("app kube_pod_container_status_restarts_total", between(30, 61, 7, 8))
-			h.metric("app kube_pod_container_status_last_terminated_reason reason=OOMKilled", always(1))
+			h.metric("app kube_pod_container_status_last_terminated_reason reason=Error", always(1))
 		},
 		"slow start":            func(h *hour) { h.events("Unhealthy", "Readiness probe failed", 30, 35) },
 		"a node is provisioned": func(h *hour) { h.events("FailedScheduling", "0/3 nodes are available", 30, 37) },

@@ -72,6 +72,22 @@ symptoms:
     severity: warning
     title: '{entity} is repeatedly killed for lack of memory'
     next_steps: ['Compare the memory limit of {entity} with its usage before each termination.']
+  - name: oom_kill
+    description: a termination for lack of memory
+    weight: 1.5
+    severity: info
+    title: '{entity} was killed for lack of memory'
+    next_steps: ['Compare the memory limit of {entity} with its usage before the termination.']
+  - {name: memory_near_limit, description: memory usage that approaches its limit, weight: 1, severity: info, title: '{entity} is about to reach its memory limit'}
+  - {name: failed_job, description: a failed run without a later success, weight: 3, severity: warning, for: 15m}
+  - name: missed_job
+    description: a scheduled run that did not start
+    weight: 3
+    severity: warning
+    title: CronJob {entity} missed its schedule
+    next_steps: ['Check whether an earlier Job of {entity} is still running, and whether its starting deadline has passed.']
+  - {name: replication_lag, description: replication that has fallen behind, weight: 1.5, severity: warning, induced_by: [load]}
+  - {name: broken_replication, description: replication that is not running, weight: 3, severity: warning, title: 'Replication of {entity} is not running'}
   - name: image_pull
     description: failed image pulls
     weight: 3
@@ -108,7 +124,9 @@ symptoms:
     title: '{entity} blocks publishers because of a disk alarm'
     next_steps: ['Drain or purge the longest queues of {entity}, or enlarge its disk.']
   # States that only qualify others.
+  - {name: restart, description: a restart}
   - {name: restarts, description: restarts}
+  - {name: no_replay, description: no recently replayed transaction}
   - {name: stopped, description: an intended stop}
 
 faults:
@@ -177,7 +195,7 @@ faults:
 
   - kind: memory
     title: '{entity} is under memory pressure'
-    required: [[oom_kills, memory_alarm, memory, out_of_memory]]
+    required: [[oom_kills, memory_alarm, memory, out_of_memory, oom_kill, memory_near_limit]]
     expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, stalls: 0.4, pool_wait: 0.3, transit: 0.4, silence: 0.3, disk: 0.3}
     induces: stall
     why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
@@ -360,6 +378,23 @@ faults:
     next_steps:
       - Read the conditions with kubectl describe node {entity}, and check its kubelet, container runtime and network.
       - Drain and replace {entity} if it does not recover.
+
+  - kind: failed_job
+    title: CronJob {entity} fails
+    required: [[failed_job, missed_job]]
+    contradicting: [oom_kills, image_pull, unschedulable]
+    why: The last scheduled run of {entity} did not succeed.
+    next_steps:
+      - Read the events of {entity} with kubectl describe cronjob, and the logs of its last Job.
+
+  - kind: replication_lag
+    title: Replication of {entity} has fallen behind
+    required: [[replication_lag, broken_replication]]
+    contradicting: [unreachable, full_disk, lock_errors]
+    why: A replica does not apply the changes of its primary in time. Its reads are stale, and a failover may lose data.
+    next_steps:
+      - Read the replication status and the log of the replica.
+      - Check for bulk writes on the primary, and for long queries or a slow disk on the replica.
 
   - kind: failing_check
     title: The uptime check of {entity} fails

@@ -79,7 +79,8 @@ type Symptom struct {
 	// Severity, if set, makes the symptom a bad state, which opens an incident without a baseline. It
 	// is "info", "warning" or "critical". An info state is a notice, and explains no other symptoms.
 	Severity string `yaml:"severity"`
-	// For is the time for which records or events must match Text to be a bad state.
+	// For is the time for which records or events must match Text to be a bad state. Without Text, it
+	// is the time for which the states of an entity's metrics must last together.
 	For time.Duration `yaml:"for"`
 	// Every, if set, is the longest mean time between the occurrences of such an event.
 	Every time.Duration `yaml:"every"`

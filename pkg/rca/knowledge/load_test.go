@@ -18,7 +18,7 @@ func TestDefaultIsValidAndComplete(t *testing.T) {
 		symptom.OwnErrors, symptom.CPU, symptom.Memory, symptom.Disk, symptom.Lag, symptom.Metric, symptom.ErrorLogs,
 		symptom.CriticalPath, symptom.ErrorOrigin, symptom.CodePath, symptom.Network, symptom.LostContext,
 		symptom.CallLatency, symptom.CallErrors, symptom.Transit, symptom.PoolWait, symptom.Unanswered, symptom.Retries,
-		symptom.Stopped, symptom.NodeNotReady, symptom.FailedScrapes,
+		symptom.Stopped, symptom.NodeNotReady, symptom.FailedScrapes, symptom.FailedJob, symptom.MissedJob,
 	}
 	for _, kind := range builtIn {
 		require.NotNil(t, b.Symptom(kind), kind)

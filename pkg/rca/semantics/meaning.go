@@ -5,6 +5,7 @@
 package semantics
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -134,6 +135,13 @@ type State struct {
 	// Of divides the value by the sum of a metric over the series with the same subject and the same
 	// labels, except for those in Where.
 	Of string `yaml:"of"`
+	// Minus subtracts a metric from the value. Its series are selected as those of Of are.
+	Minus string `yaml:"minus"`
+	// On, if not nil, lists the labels that the series of other metrics must share, instead of all of
+	// them. With IncreaseOver, a series continues the earlier ones that share these labels.
+	On []string `yaml:"on"`
+	// Age replaces a Unix time in seconds by the seconds that have passed since then.
+	Age bool `yaml:"age"`
 	// IncreaseOver replaces the value by its increase over this period.
 	IncreaseOver time.Duration `yaml:"increase_over"`
 	// Above and Below are exclusive limits. The state is present if the value passes all that are set.
@@ -141,14 +149,28 @@ type State struct {
 	Below *float64 `yaml:"below"`
 	// ZeroWithin also requires that the value falls steadily and would reach zero in this time.
 	ZeroWithin time.Duration `yaml:"zero_within"`
+	// FullWithin also requires that a ratio rises steadily and would reach 1 in this time.
+	FullWithin time.Duration `yaml:"full_within"`
+	// UnlessIdle is for the seconds since the last event. The condition does not hold while they grow
+	// as fast as the clock, because there may be no events.
+	UnlessIdle bool `yaml:"unless_idle"`
 	// For is the time for which the condition must hold.
 	For time.Duration `yaml:"for"`
-	// Unless names a metric with the same subject and labels. The state is absent if it is never 0.
-	Unless string `yaml:"unless"`
+	// Unless lists metrics with the same subject and labels. The state begins only while all are 0.
+	Unless Names `yaml:"unless"`
+	// Until restricts the state to the Jobs of a CronJob. It ends when one of these metrics is above 0
+	// for a later Job.
+	Until Names `yaml:"until"`
 	// Unchanged lists metrics of the same subject. For starts again when one of them changes.
 	Unchanged []string `yaml:"unchanged"`
 	// During names the symptom of another state that the entity must have at the same time.
 	During string `yaml:"during"`
+}
+
+// Operands returns the names of the other metrics that s reads.
+func (s *State) Operands() []string {
+	names := slices.Concat([]string{s.Of, s.Minus}, s.Unless, s.Until, s.Unchanged)
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // SecondsPer returns the length of a unit of time, or 0 for any other unit.

@@ -26,15 +26,20 @@ func TestClassOfListedMetrics(t *testing.T) {
 		Latency: "http.server.request.duration http_server_request_duration_seconds_sum istio_request_duration_milliseconds " +
 			"grpc_server_handling_seconds http_server_requests_seconds_sum http_server_duration_milliseconds",
 		Traffic: "http_requests_total http_requests http_request_duration_seconds_count nginx_ingress_controller_requests",
-		CPU:     "container_cpu_usage_seconds_total k8s.pod.cpu_limit_utilization nodejs.eventloop.utilization node_load1",
+		CPU:     "container_cpu_usage_seconds_total k8s.pod.cpu_limit_utilization nodejs.eventloop.utilization node_load1 container_pressure_cpu_waiting_seconds_total",
 		Memory:  "jvm.memory.used jvm_memory_used_bytes container_memory_working_set_bytes jvm.gc.duration",
 		Disk:    "container_fs_writes_bytes_total node_disk_io_time_seconds_total",
 		Network: "container_network_receive_packets_dropped_total k8s.pod.network.errors node_netstat_Tcp_RetransSegs:rate5m",
-		Pool:    "db.client.connection.pending_requests hikaricp_connections_active",
-		Lag:     "kafka.consumer_group.lag kafka_consumergroup_lag rabbitmq_queue_messages_ready",
+		Pool:    "db.client.connection.pending_requests hikaricp_connections_active pgbouncer_pools_client_waiting_connections",
+		Lag: "kafka.consumer_group.lag kafka_consumergroup_lag rabbitmq_queue_messages_ready " +
+			"jetstream_consumer_num_pending jetstream_consumer_num_ack_pending bullmq.queue.jobs",
+		Errors:  "messaging.kafka.connect_errors.count messaging_kafka_connect_errors_count_total bullmq.jobs.failed",
+		Unknown: "pg_locks_count pg_stat_database_tup_returned bullmq.jobs.delayed",
 		Status:  "up pg_up probe_success kube_pod_container_status_restarts_total system.filesystem.usage",
 		Ignored: "traefik_service_requests_bytes_total scrape_duration_seconds erlang_vm_statistics_run_queues_length pg_settings_max_connections jvm.memory.limit " +
-			"http_request_duration_seconds_bucket go_gc_duration_seconds_count node_memory_MemTotal_bytes http.server.request.body.size",
+			"http_request_duration_seconds_bucket go_gc_duration_seconds_count node_memory_MemTotal_bytes http.server.request.body.size " +
+			"caddy_reverse_proxy_upstreams_healthy feature_flag.evaluation_error_total gen_ai.client.token.usage gnatsd_varz_out_msgs " +
+			"messaging.kafka.fetch_records.count container_memory_kernel_usage container_memory_total_inactive_file_bytes go_cpu_classes_idle_cpu_seconds_total",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			assert.Equal(t, want, resolve(name).Class, name)
@@ -91,6 +96,10 @@ func TestOutcome(t *testing.T) {
 		"http_requests_total status=5xx":                                           true,
 		"envoy_cluster_upstream_rq_xx envoy_response_code_class=5":                 true,
 		"istio_requests_total response_code=200 grpc_response_status=14":           true,
+		"caddy_http_request_duration_seconds code=502":                             true,
+		"gen_ai.client.operation.duration error.type=RateLimitError":               true,
+		"bullmq.job.duration bullmq.job.status=failed":                             true,
+		"bullmq.job.duration bullmq.job.status=delayed":                            false,
 		"my_rpc_calls_total grpc_code=Unknown":                                     true,
 		"my_calls_total outcome=CLIENT_ERROR":                                      false,
 	} {
@@ -106,6 +115,8 @@ func TestProbesAndStreamsAreIgnored(t *testing.T) {
 		"grpc_server_handling_seconds grpc_type=bidi_stream",
 		"grpc_server_handled_total grpc_service=grpc.health.v1.Health",
 		"node_filesystem_avail_bytes fstype=squashfs",
+		"pg_locks_count mode=accesssharelock",
+		"jetstream_consumer_num_pending is_consumer_leader=false",
 	} {
 		assert.Equal(t, Ignored, resolve(text).Class, text)
 		assert.Empty(t, resolve(text).States, text)
@@ -139,8 +150,14 @@ func TestRealExportersAreMapped(t *testing.T) {
 func TestRatiosHaveADenominator(t *testing.T) {
 	for name, r := range Default().rules {
 		for _, s := range r.States {
-			if s.Of != "" {
-				assert.Equal(t, Status, resolve(s.Of).Class, name)
+			// In a large tenant, only status metrics and those with states are read for all services.
+			for _, operand := range s.Operands() {
+				m := resolve(operand)
+				assert.True(t, m.Class == Status || len(m.States) > 0, "%s of %s", operand, name)
+			}
+
+			// With On, the metrics may come from different senders, whose labels differ.
+			if s.Of != "" && s.On == nil {
 				assert.Equal(t, r.Subject, Default().rules[Normalize(s.Of)].Subject, name)
 			}
 		}

@@ -92,6 +92,18 @@ func (p *Patterns) UnmarshalYAML(node *yaml.Node) error {
 	return nil
 }
 
+// Names is a list of metric names. In YAML, a single name needs no brackets.
+type Names []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (n *Names) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind == yaml.ScalarNode {
+		*n = Names{node.Value}
+		return nil
+	}
+	return node.Decode((*[]string)(n))
+}
+
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (s *State) UnmarshalYAML(node *yaml.Node) error {
 	if err := strictyaml.Decode(node, s); err != nil {
@@ -103,7 +115,7 @@ func (s *State) UnmarshalYAML(node *yaml.Node) error {
 	if s.Above != nil && s.Below != nil && *s.Above >= *s.Below {
 		return strictyaml.Errorf(node, "above", "must be less than below, got %v and %v", *s.Above, *s.Below)
 	}
-	if min(s.For, s.IncreaseOver, s.ZeroWithin) < 0 || max(s.For, s.IncreaseOver) > maxPeriod {
+	if min(s.For, s.IncreaseOver, s.ZeroWithin, s.FullWithin) < 0 || max(s.For, s.IncreaseOver) > maxPeriod {
 		return strictyaml.Errorf(node, "for", "durations must not be negative, and for and increase_over at most %v", maxPeriod)
 	}
 	return nil
@@ -123,8 +135,8 @@ func (t *Table) Extend(source string, entries []yaml.Node, checkSymptom func(nam
 				return nil, strictyaml.Errorf(&entries[i], "states", "%w", err)
 			}
 
-			for _, name := range append([]string{s.Of, s.Unless}, s.Unchanged...) {
-				if other := extended.rules[Normalize(name)]; name != "" && (other == nil || other.Class == Ignored) {
+			for _, name := range s.Operands() {
+				if other := extended.rules[Normalize(name)]; other == nil || other.Class == Ignored {
 					return nil, strictyaml.Errorf(&entries[i], "states", "metric %q must be listed and not ignored", name)
 				}
 			}

@@ -32,16 +32,8 @@ type Period struct {
 
 // Find returns the periods of all states in s, sorted by start. It is safe for concurrent use.
 func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
-	all := slices.Concat(inMetrics(s), inTexts(s, base))
 	var periods []Period
-	for _, p := range all {
-		if i := slices.IndexFunc(all, p.isQualifiedBy); i >= 0 {
-			p.Range.Start = max(p.Range.Start, all[i].Range.Start)
-			p.Range.End = min(p.Range.End, all[i].Range.End)
-			p.Ongoing = p.Ongoing && all[i].Ongoing
-		} else if p.during != "" {
-			continue
-		}
+	for _, p := range lasting(qualified(slices.Concat(inMetrics(s), inTexts(s, base))), base) {
 		// The score is that of a clear symptom, since a state has no magnitude.
 		const score = 30
 		definition := base.Symptom(p.Kind)
@@ -58,8 +50,76 @@ func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
 	return periods
 }
 
+// qualified replaces each period that requires another state by its overlaps with that state.
+func qualified(all []Period) (periods []Period) {
+	for _, p := range all {
+		if p.during == "" {
+			periods = append(periods, p)
+			continue
+		}
+
+		for _, other := range all {
+			if !p.isQualifiedBy(other) {
+				continue
+			}
+
+			overlap := p
+			overlap.Range.Start = max(p.Range.Start, other.Range.Start)
+			overlap.Range.End = min(p.Range.End, other.Range.End)
+			overlap.Ongoing = p.Ongoing && other.Ongoing
+			periods = append(periods, overlap)
+		}
+	}
+	return periods
+}
+
 func (p Period) isQualifiedBy(o Period) bool {
-	return o.Kind == p.during && o.Entity == p.Entity && slices.Equal(o.Instances, p.Instances) && o.Range.Overlaps(p.Range)
+	if o.Kind != p.during || o.Entity != p.Entity || !o.Range.Overlaps(p.Range) {
+		return false
+	}
+	return slices.Equal(o.Instances, p.Instances) && o.container() == p.container()
+}
+
+// container returns the container that the labels of the metric of p name, or "".
+func (p Period) container() string {
+	if p.Series == nil {
+		return ""
+	}
+	return cmp.Or(p.Series.Attributes["exported_container"], p.Series.Attributes["container"], p.Series.Attributes["k8s.container.name"])
+}
+
+// lasting applies the duration of the symptoms that have one but no text. It joins the overlapping
+// periods of an entity, which may come from several series, and omits those that are too short.
+func lasting(all []Period, base *knowledge.Base) (periods []Period) {
+	slices.SortStableFunc(all, func(a, b Period) int { return cmp.Compare(a.Range.Start, b.Range.Start) })
+
+	var joined []Period
+	for _, p := range all {
+		if definition := base.Symptom(p.Kind); definition.Text != nil || definition.For == 0 {
+			periods = append(periods, p)
+			continue
+		}
+
+		i := slices.IndexFunc(joined, func(o Period) bool { return o.Kind == p.Kind && o.Entity == p.Entity && o.Range.Overlaps(p.Range) })
+		if i < 0 {
+			joined = append(joined, p)
+			continue
+		}
+
+		earlier := &joined[i]
+		earlier.Ongoing = earlier.Ongoing || p.Ongoing
+		if p.Range.End >= earlier.Range.End {
+			earlier.Range.End = p.Range.End
+			earlier.Observation = p.Observation
+		}
+	}
+
+	for _, p := range joined {
+		if p.Range.Duration() >= base.Symptom(p.Kind).For {
+			periods = append(periods, p)
+		}
+	}
+	return periods
 }
 
 // runs splits sorted times at pauses, and returns the ranges that last at least minLength.

@@ -45,12 +45,15 @@ const (
 
 // States that the analysis treats specially. The knowledge base defines the others.
 const (
-	// Stopped means that an entity was scaled to zero, finished or drained. It explains silence.
+	// Stopped means that an entity was scaled to zero, finished, drained or suspended. It explains silence.
 	Stopped Kind = "stopped"
 	// NodeNotReady explains the states of the services on a node.
 	NodeNotReady Kind = "node_not_ready"
 	// FailedScrapes is expected of a stopped entity, as NodeNotReady is.
 	FailedScrapes Kind = "failed_scrapes"
+	// FailedJob and MissedJob are expected of a suspended CronJob.
+	FailedJob Kind = "failed_job"
+	MissedJob Kind = "missed_job"
 )
 
 // Window is the time of a suspected fault and the normal time to compare it with.

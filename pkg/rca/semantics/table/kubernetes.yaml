@@ -7,9 +7,11 @@ metrics:
     class: status
     subject: &k8s {namespace: [k8s.namespace.name], pod: [k8s.pod.name]}
     states:
-      - &crashLoop {symptom: crash_loop, increase_over: 15m, above: 2.5}
-      - &restarts {symptom: restarts, increase_over: 30m, above: 1.5}
-      - {symptom: oom_kills, where: {k8s.container.status.last_terminated_reason: OOMKilled}, above: 0, during: restarts}
+      - {symptom: crash_loop, increase_over: 15m, above: 2.5, on: &container [k8s.container.name]}
+      - {symptom: restart, increase_over: 30m, above: 0.5, on: *container}
+      - {symptom: restarts, increase_over: 30m, above: 1.5, on: *container}
+      - {symptom: oom_kill, where: &killed {k8s.container.status.last_terminated_reason: OOMKilled}, above: 0, during: restart}
+      - {symptom: oom_kills, where: *killed, above: 0, during: restarts}
   - source: *cluster
     names: [k8s.container.status.reason]
     class: status
@@ -18,6 +20,8 @@ metrics:
       - {symptom: crash_loop, where: {k8s.container.status.reason: CrashLoopBackOff}, above: 0, for: 3m}
       - {symptom: image_pull, where: {k8s.container.status.reason: &pull ErrImagePull|ImagePullBackOff|InvalidImageName}, above: 0, for: 3m}
       - {symptom: oom_kills, where: {k8s.container.status.reason: OOMKilled}, above: 0, during: restarts}
+      - {symptom: oom_kill, where: {k8s.container.status.reason: OOMKilled}, above: 0, during: restart}
+  - {source: *cluster, names: [k8s.container.memory_limit], class: status, subject: *k8s}
   - source: *cluster
     names: [k8s.pod.phase] # 1 is Pending
     class: status
@@ -70,6 +74,33 @@ metrics:
     class: status
     states: [{symptom: node_not_ready, where: {k8s.node.condition.type: Ready, k8s.node.condition.status: 'false|unknown'}, above: 0, for: 3m}]
   - {source: *cluster, names: [k8s.node.condition_disk_pressure], class: status, states: [{symptom: full_disk, above: 0, for: 2m}]}
+  # The receiver does not report the conditions of a Job. A Job has failed if it starts no further pod
+  # within its back-off, which is 10 s after the first failure and doubles up to 6 min.
+  - source: *cluster
+    names: [k8s.job.failed_pods]
+    class: status
+    states:
+      - symptom: failed_job
+        above: 0
+        below: 4.5
+        for: 2m
+        unchanged: &jobPods [k8s.job.failed_pods, k8s.job.active_pods, k8s.job.successful_pods]
+        unless: &runningJob [k8s.job.active_pods, k8s.job.successful_pods]
+        until: k8s.job.successful_pods
+      - {symptom: failed_job, above: 4.5, for: 7m, unchanged: *jobPods, unless: *runningJob, until: k8s.job.successful_pods}
+  - source: *semconv
+    names: [k8s.job.pod.failed]
+    class: status
+    states:
+      - symptom: failed_job
+        above: 0
+        below: 4.5
+        for: 2m
+        unchanged: &semconvJobPods [k8s.job.pod.failed, k8s.job.pod.active, k8s.job.pod.successful]
+        unless: &semconvRunningJob [k8s.job.pod.active, k8s.job.pod.successful]
+        until: k8s.job.pod.successful
+      - {symptom: failed_job, above: 4.5, for: 7m, unchanged: *semconvJobPods, unless: *semconvRunningJob, until: k8s.job.pod.successful}
+  - {source: *cluster, names: [k8s.job.active_pods, k8s.job.successful_pods, k8s.job.pod.active, k8s.job.pod.successful], class: status}
 
   # The kubelet_stats receiver of the Collector.
   - source: &kubelet https://github.com/open-telemetry/opentelemetry-collector-contrib/tree/main/receiver/kubeletstatsreceiver
@@ -79,12 +110,33 @@ metrics:
     subject: &pod {namespace: [k8s.namespace.name, namespace], pod: [k8s.pod.name, pod, pod_name]}
   - {source: *kubelet, names: [k8s.container.cpu_limit_utilization, k8s.pod.cpu_limit_utilization], class: cpu, capacity: 1, min_change: 0.1, subject: *pod}
   - source: *kubelet
-    names: [container.memory.usage, container.memory.working_set, container.memory.rss, k8s.pod.memory.usage, k8s.pod.memory.working_set]
+    names: [container.memory.usage, container.memory.rss, k8s.pod.memory.usage, k8s.pod.memory.working_set]
     class: memory
     unit: By
     min_change: 1048576
     subject: *pod
-  - {source: *kubelet, names: [k8s.container.memory_limit_utilization, k8s.pod.memory_limit_utilization], class: memory, min_change: 0.05, subject: *pod}
+  # Many runtimes and caches stay just below their limit, so the usage must also keep rising.
+  - source: *kubelet
+    names: [container.memory.working_set]
+    class: memory
+    unit: By
+    min_change: 1048576
+    subject: *pod
+    states:
+      - {symptom: memory_near_limit, of: kube_pod_container_resource_limits, on: [container], above: 0.9, full_within: 1h, for: 5m}
+      - {symptom: memory_near_limit, of: container_spec_memory_limit_bytes, above: 0.9, full_within: 1h, for: 5m}
+      - {symptom: memory_near_limit, of: k8s.container.memory_limit, on: *container, above: 0.9, full_within: 1h, for: 5m}
+  - source: *kubelet
+    names: [container.memory.available] # the limit minus the working set
+    class: status
+    subject: *pod
+    states: [{symptom: memory_near_limit, of: container.memory.working_set, below: 0.11, zero_within: 1h, for: 5m}]
+  - source: *kubelet
+    names: [k8s.container.memory_limit_utilization, k8s.pod.memory_limit_utilization]
+    class: memory
+    min_change: 0.05
+    subject: *pod
+    states: [{symptom: memory_near_limit, above: 0.9, full_within: 1h, for: 5m}]
   - {source: *kubelet, names: [k8s.pod.network.errors], class: network, min_change: 1, subject: *pod}
   - {source: *kubelet, names: [k8s.node.cpu.usage], class: cpu, min_change: 0.2, scope: node}
   - {source: *kubelet, names: [k8s.node.memory.available], class: memory, harmful: down, scope: node}
@@ -108,7 +160,7 @@ metrics:
       k8s.replication_controller.*, k8s.resource_quota.*, k8s.statefulset.*, k8s.volume.*, k8s.persistentvolume.*, k8s.persistentvolumeclaim.*, k8s.service.*]
   - source: *kubelet
     class: ignored
-    names: [container.filesystem.*, container.memory.available, container.memory.page_faults, container.memory.major_page_faults, container.uptime]
+    names: [container.filesystem.*, container.memory.page_faults, container.memory.major_page_faults, container.uptime]
 
   # kube-state-metrics. Prometheus renames a label that its target also has.
   - source: &ksm https://github.com/kubernetes/kube-state-metrics/tree/main/docs/metrics
@@ -116,7 +168,10 @@ metrics:
     class: status
     exporter: cluster
     subject: &ksmPod {namespace: &namespace [exported_namespace, namespace], pod: [exported_pod, pod]}
-    states: [*crashLoop, *restarts]
+    states:
+      - {symptom: crash_loop, increase_over: 15m, above: 2.5}
+      - {symptom: restart, increase_over: 30m, above: 0.5}
+      - {symptom: restarts, increase_over: 30m, above: 1.5}
   - source: *ksm
     names: [kube_pod_container_status_waiting_reason, kube_pod_init_container_status_waiting_reason]
     class: status
@@ -131,7 +186,15 @@ metrics:
     class: status
     exporter: cluster
     subject: *ksmPod
-    states: [{symptom: oom_kills, where: {reason: OOMKilled}, above: 0, during: restarts}]
+    states:
+      - {symptom: oom_kill, where: {reason: OOMKilled}, above: 0, during: restart}
+      - {symptom: oom_kills, where: {reason: OOMKilled}, above: 0, during: restarts}
+  - source: *ksm
+    names: [kube_pod_container_resource_limits]
+    class: status
+    exporter: cluster
+    subject: *ksmPod
+    ignore: {resource: '([^m]|m[^e]|me[^m]).*'} # all but memory
   - {source: *ksm, names: [kube_pod_status_unschedulable], class: status, exporter: cluster, subject: *ksmPod, states: [{symptom: unschedulable, above: 0, for: 10m}]}
   - source: *ksm
     names: [kube_pod_status_phase]
@@ -192,6 +255,37 @@ metrics:
     class: status
     exporter: cluster
     subject: {namespace: *namespace, pod: [exported_pod, pod], host: [exported_node, node]}
+  # A Job is an instance of its CronJob, as a pod is one of its Deployment.
+  - source: *ksm
+    names: [kube_job_failed]
+    class: status
+    exporter: cluster
+    subject: &job {namespace: *namespace, pod: [job_name]}
+    ignore: &notTrue {condition: 'false|unknown'}
+    states: [{symptom: failed_job, above: 0, until: &succeeded [kube_job_status_succeeded, kube_job_complete]}]
+  - source: *ksm
+    names: [kube_job_status_failed] # without a reason, it counts pods that may be retried
+    class: status
+    exporter: cluster
+    subject: *job
+    states: [{symptom: failed_job, where: {reason: '(?i)BackoffLimitExceeded|DeadlineExceeded'}, above: 0, until: *succeeded}]
+  - {source: *ksm, names: *succeeded, class: status, exporter: cluster, subject: *job, ignore: *notTrue}
+  - source: *ksm
+    names: [kube_cronjob_status_last_schedule_time] # remains when failed Jobs are deleted
+    class: status
+    exporter: cluster
+    subject: &cronJob {namespace: *namespace, service: [cronjob]}
+    states: [{symptom: failed_job, minus: kube_cronjob_status_last_successful_time, above: 0, unless: kube_cronjob_status_active}]
+  - source: *ksm
+    names: [kube_cronjob_next_schedule_time] # a running Job may postpone the next one
+    class: status
+    exporter: cluster
+    subject: *cronJob
+    states:
+      - {symptom: missed_job, age: true, above: 0, for: 15m, unchanged: [kube_cronjob_next_schedule_time], unless: kube_cronjob_status_active}
+      - {symptom: missed_job, age: true, above: 3600, for: 15m, unchanged: [kube_cronjob_next_schedule_time]}
+  - {source: *ksm, names: [kube_cronjob_spec_suspend], class: status, exporter: cluster, subject: *cronJob, states: [{symptom: stopped, above: 0}]}
+  - {source: *ksm, names: [kube_cronjob_status_active, kube_cronjob_status_last_successful_time], class: status, exporter: cluster, subject: *cronJob}
   - {source: *ksm, names: [kube_*], class: ignored}
 
   # cAdvisor and the kubelet. kubelet_stats above covers container_cpu_usage_seconds_total and container_memory_*.
@@ -209,14 +303,27 @@ metrics:
     class: network
     min_change: 0.1
     subject: *pod
-  - {source: *cadvisor, names: [container_oom_events_total], class: status, subject: *pod, states: [{symptom: oom_kills, increase_over: 30m, above: 1.5}]}
+  # Pressure is the time in which some tasks waited for a resource, or all of them stalled.
+  - {source: *cadvisor, names: [container_pressure_cpu_waiting_seconds_total], class: cpu, unit: s, min_change: 0.2, subject: *pod}
+  - {source: *cadvisor, names: [container_pressure_memory_stalled_seconds_total], class: memory, unit: s, min_change: 0.1, subject: *pod}
+  - {source: *cadvisor, names: [container_pressure_io_stalled_seconds_total], class: disk, unit: s, min_change: 0.3, subject: *pod}
+  - source: *cadvisor
+    names: [container_oom_events_total]
+    class: status
+    subject: *pod
+    states:
+      - {symptom: oom_kill, increase_over: 30m, above: 0.5}
+      - {symptom: oom_kills, increase_over: 30m, above: 1.5}
+  - {source: *cadvisor, names: [container_spec_memory_limit_bytes], class: status, subject: *pod}
   - {source: *cadvisor, names: [cadvisor_version_info, machine_cpu_cores, machine_memory_bytes], class: ignored, exporter: cluster}
   - source: *cadvisor
     class: ignored
     names: [container_spec_*, container_fs_*, container_network_*, container_tasks_state, container_last_seen, container_start_time_seconds, container_scrape_error,
       container_cpu_cfs_periods_total, container_cpu_load_average_10s, container_cpu_system_seconds_total, container_cpu_user_seconds_total,
       container_memory_cache, container_memory_failcnt, container_memory_failures_total, container_memory_mapped_file, container_memory_max_usage_bytes,
-      container_memory_swap, container_file_descriptors, container_processes, container_sockets, container_threads, container_threads_max, container_ulimits_soft]
+      container_memory_swap, container_file_descriptors, container_processes, container_sockets, container_threads, container_threads_max, container_ulimits_soft,
+      container_pressure_*, container_memory_kernel_usage, container_memory_total_*, container_memory_numa_pages, container_memory_migrate, container_swap_*,
+      container_cpu_schedstat_*, container_cpu_load_d_average_10s, container_hugetlb_*, container_referenced_bytes, container_health_state]
   - source: &metrics https://kubernetes.io/docs/reference/instrumentation/metrics/
     names: [kubelet_volume_stats_available_bytes]
     class: status

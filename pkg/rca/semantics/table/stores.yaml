@@ -10,9 +10,42 @@ metrics:
     states: &unreachable [{symptom: unreachable, below: 1, for: 1m}]
   - {source: *pg, names: [pg_stat_database_xact_commit], class: traffic, counter: true, sum: true, exporter: postgresql, subject: *server}
   - {source: *pg, names: [pg_stat_database_deadlocks], class: errors, counter: true, min_change: 0.1, exporter: postgresql, subject: *server}
-  - {source: *pg, names: [pg_replication_lag_seconds, pg_replication_lag], class: unknown, harmful: up, unit: s, min_change: 30, indirect: true, exporter: postgresql, subject: *server}
+  # Older exporters report the age of the last replayed transaction, which also grows while the primary
+  # is idle. Those that have pg_replication_last_replay_seconds report a lag of 0 in that case.
   - source: *pg
-    names: [pg_stat_database_numbackends, pg_locks_count]
+    names: [pg_replication_lag_seconds, pg_replication_lag]
+    class: unknown
+    harmful: up
+    unit: s
+    min_change: 30
+    indirect: true
+    exporter: postgresql
+    subject: *server
+    states:
+      - {symptom: replication_lag, above: 60, for: 5m, unless_idle: true, unless: &applyDelay pg_settings_recovery_min_apply_delay_seconds, on: []}
+      - {symptom: replication_lag, above: 60, for: 5m, during: no_replay, unless: *applyDelay, on: []}
+  - {source: *pg, names: [pg_replication_last_replay_seconds], class: status, exporter: postgresql, subject: *server, states: [{symptom: no_replay, above: 60}]}
+  - {source: *pg, names: [*applyDelay], class: status, exporter: postgresql, subject: *server}
+  - source: *pg
+    names: [pg_stat_replication_pg_wal_lsn_diff]
+    class: status
+    exporter: postgresql
+    subject: *server
+    states: &bytesBehind [{symptom: replication_lag, above: 1073741824, for: 5m}]
+  # Only the lock of ALTER TABLE, LOCK TABLE and similar statements blocks reads.
+  - source: *pg
+    names: [pg_locks_count]
+    class: unknown
+    harmful: up
+    min_change: 0.5
+    indirect: true
+    ignore: {mode: '(?i)(accessshare|rowshare|rowexclusive|shareupdateexclusive|share|sharerowexclusive|exclusive|siread)lock'}
+    exporter: postgresql
+    subject: *server
+  # Sequential scans, as after the loss of an index, return many more rows.
+  - {source: *pg, names: [pg_stat_database_tup_returned], class: unknown, harmful: up, counter: true, min_change: 10000, indirect: true, exporter: postgresql, subject: *server}
+  - source: *pg
+    names: [pg_stat_database_numbackends]
     class: pool
     indirect: true
     sum: true
@@ -28,7 +61,19 @@ metrics:
     class: traffic
   - {source: *pgReceiver, names: [postgresql.deadlocks], class: errors, min_change: 0.1}
   - {source: *pgReceiver, names: [postgresql.backends], class: pool, indirect: true, min_change: 10}
+  - source: *pgReceiver
+    names: [postgresql.wal.delay, postgresql.wal.lag]
+    class: status
+    states: &secondsBehind [{symptom: replication_lag, above: 30, for: 5m}]
+  - {source: *pgReceiver, names: [postgresql.replication.data_delay], class: status, states: *bytesBehind}
   - {source: *pgReceiver, names: [postgresql.*], class: ignored}
+
+  # PgBouncer is a service of its own. pgbouncer_up stays 1 without PostgreSQL.
+  - {source: &pgbouncer 'https://github.com/prometheus-community/pgbouncer_exporter', names: [pgbouncer_up], class: status, states: *unreachable}
+  - {source: *pgbouncer, names: [pgbouncer_pools_client_waiting_connections], class: pool, min_change: 1}
+  - {source: *pgbouncer, names: [pgbouncer_pools_client_maxwait_seconds], class: pool, unit: s, min_change: 1}
+  - {source: *pgbouncer, names: [pgbouncer_pools_server_active_connections], class: pool, indirect: true}
+  - {source: *pgbouncer, names: [pgbouncer_*], class: ignored}
 
   # MySQL.
   - {source: &mysql 'https://github.com/prometheus/mysqld_exporter', names: [mysql_up], class: status, exporter: mysql, states: *unreachable}
@@ -43,10 +88,43 @@ metrics:
     indirect: true
     min_change: 0.1
     exporter: mysql
-  - {source: *mysql, names: [mysql_slave_status_seconds_behind_master], class: unknown, harmful: up, unit: s, min_change: 30, indirect: true, exporter: mysql}
+  - source: *mysql
+    names: [mysql_slave_status_seconds_behind_master, mysql_slave_status_seconds_behind_source]
+    class: unknown
+    harmful: up
+    unit: s
+    min_change: 30
+    indirect: true
+    exporter: mysql
+    states: # a replica may be delayed on purpose
+      - {symptom: replication_lag, above: 30, for: 5m, unless: mysql_slave_status_sql_delay}
+      - {symptom: replication_lag, above: 30, for: 5m, minus: mysql_slave_status_sql_delay}
+  - {source: *mysql, names: [mysql_slave_status_sql_delay], class: status, exporter: mysql}
+  - source: *mysql
+    names: [mysql_slave_status_slave_io_running, mysql_slave_status_slave_sql_running, mysql_slave_status_replica_io_running, mysql_slave_status_replica_sql_running]
+    class: status
+    exporter: mysql
+    states: &notReplicating [{symptom: broken_replication, below: 1, for: 5m}]
   - source: *mysql
     class: ignored
     names: [mysql_global_*, mysql_info_schema_*, mysql_perf_schema_*, mysql_slave_*, mysql_exporter_*, mysql_version_info, mysql_transaction_isolation, mysqld_exporter_*]
+  - source: &mysqlReceiver https://github.com/open-telemetry/opentelemetry-collector-contrib/tree/main/receiver/mysqlreceiver
+    names: [mysql.replica.time_behind_source]
+    class: status
+    states:
+      - {symptom: replication_lag, above: 30, for: 5m, unless: mysql.replica.sql_delay}
+      - {symptom: replication_lag, above: 30, for: 5m, minus: mysql.replica.sql_delay}
+  - {source: *mysqlReceiver, names: [mysql.replica.sql_delay], class: status}
+
+  # MongoDB. The exporter reports the lag only with --compatible-mode. An arbiter has no data.
+  - {source: &mongodb 'https://github.com/percona/mongodb_exporter', names: [mongodb_up], class: status, exporter: mongodb, states: *unreachable}
+  - source: *mongodb
+    names: [mongodb_mongod_replset_member_replication_lag]
+    class: status
+    exporter: mongodb
+    ignore: {state: 'ARBITER|STARTUP2?'}
+    states: *secondsBehind
+  - {source: *mongodb, names: [mongodb_mongod_replset_*, mongodb_rs_*], class: ignored}
 
   # Redis.
   - {source: &redis 'https://github.com/oliver006/redis_exporter', names: [redis_up], class: status, exporter: redis, subject: &addr {address: [addr]}, states: *unreachable}
@@ -56,6 +134,9 @@ metrics:
   - {source: *redis, names: [redis_cpu_user_seconds_total, redis_cpu_sys_seconds_total], class: cpu, unit: s, min_change: 0.1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_evicted_keys_total], class: memory, indirect: true, min_change: 1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_connected_clients], class: pool, indirect: true, min_change: 10, exporter: redis, subject: *addr}
+  # A replica acknowledges every second, also while the primary is idle.
+  - {source: *redis, names: [redis_connected_slave_lag_seconds], class: status, exporter: redis, subject: *addr, ignore: {slave_state: wait_bgsave|send_bulk}, states: *secondsBehind}
+  - {source: *redis, names: [redis_master_link_up], class: status, exporter: redis, subject: *addr, states: *notReplicating}
   - source: *redis
     class: ignored
     names: [redis_active_defrag_running, redis_allocator_*, redis_aof_*, redis_blocked_clients, redis_client_recent_*, redis_clients_in_timeout_table, redis_cluster_*,
@@ -124,3 +205,19 @@ metrics:
     min_change: 100
     subject: *topic
   - {source: *kafkaReceiver, names: [kafka.consumer_group.*, kafka.partition.*], class: ignored}
+
+  # NATS. All series are gauges, and the Helm chart replaces their prefixes by nats. The backlog of a
+  # consumer has two parts: undelivered messages if it is down, and unacknowledged ones if it is blocked.
+  - source: &nats https://github.com/nats-io/prometheus-nats-exporter
+    names: [jetstream_consumer_num_pending, jetstream_consumer_num_ack_pending, nats_consumer_num_pending, nats_consumer_num_ack_pending]
+    class: lag
+    min_change: 10
+    ignore: {is_consumer_leader: 'false'}
+    exporter: nats
+  - {source: *nats, names: [gnatsd_varz_in_msgs, nats_varz_in_msgs], class: traffic, counter: true, exporter: nats}
+  - {source: *nats, names: [gnatsd_varz_mem, nats_varz_mem], class: memory, unit: By, min_change: 1048576, exporter: nats}
+  - {source: *nats, names: [gnatsd_varz_slow_consumers, nats_varz_slow_consumers], class: unknown, harmful: up, counter: true, indirect: true, exporter: nats}
+  - source: *nats
+    class: ignored
+    names: [gnatsd_*, jetstream_account_*, jetstream_consumer_*, jetstream_server_*, jetstream_stream_*,
+      nats_account_*, nats_connz_*, nats_consumer_*, nats_server_*, nats_stream_*, nats_varz_*]

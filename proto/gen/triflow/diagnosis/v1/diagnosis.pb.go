@@ -144,6 +144,10 @@ const (
 	CauseKind_CAUSE_KIND_TLS_FAILURE CauseKind = 32
 	// Calls exceed a rate limit.
 	CauseKind_CAUSE_KIND_RATE_LIMITED CauseKind = 33
+	// The last scheduled run of a CronJob failed or did not start.
+	CauseKind_CAUSE_KIND_FAILED_JOB CauseKind = 34
+	// A replica of a database has fallen behind its primary.
+	CauseKind_CAUSE_KIND_REPLICATION_LAG CauseKind = 35
 )
 
 // Enum value maps for CauseKind.
@@ -181,6 +185,8 @@ var (
 		31: "CAUSE_KIND_DNS_FAILURE",
 		32: "CAUSE_KIND_TLS_FAILURE",
 		33: "CAUSE_KIND_RATE_LIMITED",
+		34: "CAUSE_KIND_FAILED_JOB",
+		35: "CAUSE_KIND_REPLICATION_LAG",
 	}
 	CauseKind_value = map[string]int32{
 		"CAUSE_KIND_UNSPECIFIED":            0,
@@ -215,6 +221,8 @@ var (
 		"CAUSE_KIND_DNS_FAILURE":            31,
 		"CAUSE_KIND_TLS_FAILURE":            32,
 		"CAUSE_KIND_RATE_LIMITED":           33,
+		"CAUSE_KIND_FAILED_JOB":             34,
+		"CAUSE_KIND_REPLICATION_LAG":        35,
 	}
 )
 
@@ -4917,7 +4925,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\rIncidentState\x12\x1e\n" +
 	"\x1aINCIDENT_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13INCIDENT_STATE_OPEN\x10\x01\x12\x1b\n" +
-	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\x86\a\n" +
+	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\xc1\a\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCAUSE_KIND_SLOW\x10\x01\x12\x16\n" +
@@ -4951,7 +4959,9 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x18CAUSE_KIND_FAILING_CHECK\x10\x1e\x12\x1a\n" +
 	"\x16CAUSE_KIND_DNS_FAILURE\x10\x1f\x12\x1a\n" +
 	"\x16CAUSE_KIND_TLS_FAILURE\x10 \x12\x1b\n" +
-	"\x17CAUSE_KIND_RATE_LIMITED\x10!\"\x04\b\x03\x10\x03\"\x04\b\x06\x10\x06*g\n" +
+	"\x17CAUSE_KIND_RATE_LIMITED\x10!\x12\x19\n" +
+	"\x15CAUSE_KIND_FAILED_JOB\x10\"\x12\x1e\n" +
+	"\x1aCAUSE_KIND_REPLICATION_LAG\x10#\"\x04\b\x03\x10\x03\"\x04\b\x06\x10\x06*g\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14VERDICT_INCONCLUSIVE\x10\x01\x12\x12\n" +
