@@ -6,6 +6,7 @@
 package evidence
 
 import (
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/trace/spanclass"
@@ -111,6 +112,13 @@ type Entity struct {
 	// Namespace and Cluster locate the entity in Kubernetes. Each is empty if it is unknown or not unique.
 	Namespace string `json:"namespace,omitempty"`
 	Cluster   string `json:"cluster,omitempty"`
+	// WorkloadKind is the kind of the Kubernetes controller that sends its spans, or empty if it is unknown.
+	WorkloadKind string `json:"workloadKind,omitempty"`
+}
+
+// RunsContinuously reports whether e is a host or has a controller that keeps it running.
+func (e Entity) RunsContinuously() bool {
+	return e.Kind == Host || slices.Contains([]string{"Deployment", "StatefulSet", "DaemonSet"}, e.WorkloadKind)
 }
 
 // Instance is a replica of a service.

@@ -49,13 +49,13 @@ func (s *subject) hash() uint64 {
 // resource is the comparable form of evidencev1.Resource.
 type resource struct {
 	id, kind, instance, version, host, pod, container, containerID, namespace string
-	workload, ip, process, executable, target, cluster, commit                string
+	workload, ip, process, executable, target, cluster, commit, workloadKind  string
 }
 
 func resourceOf(r *entity.Resource) resource {
 	return resource{
 		r.Service.ID(), r.Dependency, r.Instance, r.Version, r.Host, r.Pod, r.Container, r.ContainerID, r.Namespace,
-		r.Workload.Name, r.IP, r.Process, r.Executable, r.Target, r.Cluster, r.Commit,
+		r.Workload.Name, r.IP, r.Process, r.Executable, r.Target, r.Cluster, r.Commit, r.Workload.Kind,
 	}
 }
 
@@ -67,6 +67,7 @@ func (r resource) proto() *evidencev1.Resource {
 		ServiceId: r.id, Kind: r.kind, Instance: r.instance, Version: r.version,
 		Host: r.host, Pod: r.pod, Container: r.container, ContainerId: r.containerID, Namespace: r.namespace,
 		Workload: r.workload, Ip: r.ip, Process: r.process, Executable: r.executable, Target: r.target, Cluster: r.cluster, Commit: r.commit,
+		WorkloadKind: r.workloadKind,
 	}
 }
 

@@ -163,9 +163,13 @@ func (d *directory) callee(t target) string {
 func (d *directory) list(series []Series) (out []evidence.Entity) {
 	instances := map[string]map[string]evidence.Instance{}
 	namespaces, clusters := entity.Unique[string, string]{}, entity.Unique[string, string]{}
+	workloadKinds := entity.Unique[string, string]{}
 	for i := range series {
 		s := &series[i]
 		clusters.Add(s.Entity, s.cluster)
+		if s.Source == evidence.Spans {
+			workloadKinds.Add(s.Entity, s.workloadKind())
+		}
 		if d.kinds[s.Entity] == evidence.Service { // other entities have the namespace of their exporter
 			namespaces.Add(s.Entity, s.resource.Namespace)
 		}
@@ -188,9 +192,20 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 
 	for _, id := range slices.Sorted(maps.Keys(d.kinds)) {
 		sorted := slices.SortedFunc(maps.Values(instances[id]), func(a, b evidence.Instance) int { return cmp.Compare(a.ID, b.ID) })
-		out = append(out, evidence.Entity{ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id]})
+		out = append(out, evidence.Entity{
+			ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id], WorkloadKind: workloadKinds[id],
+		})
 	}
 	return out
+}
+
+// workloadKind returns the kind of the controller that the resource or the name of its pod shows, or "".
+func (s *Series) workloadKind() string {
+	kind := s.resource.Workload.Kind
+	if kind == "" && entity.TemplateHash(s.resource.Pod) != "" {
+		return "Deployment"
+	}
+	return kind
 }
 
 // mergeInstances combines two observations of an instance. The version and host of the one that was

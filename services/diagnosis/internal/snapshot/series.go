@@ -33,7 +33,8 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 	r := in.GetResource()
 	resource := entity.Resource{
 		Service: entity.ParseService(r.GetServiceId()), Dependency: r.GetKind(), Instance: r.GetInstance(), Version: r.GetVersion(), Commit: r.GetCommit(),
-		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Name: r.GetWorkload()}, Pod: r.GetPod(), IP: r.GetIp(),
+		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Kind: r.GetWorkloadKind(), Name: r.GetWorkload()},
+		Pod: r.GetPod(), IP: r.GetIp(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
 	return Series{resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{

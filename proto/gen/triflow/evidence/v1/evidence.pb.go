@@ -291,21 +291,23 @@ type Resource struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// "database", "queue" or "external". Empty for a service.
-	Kind          string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Instance      string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	Version       string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Host          string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
-	Pod           string `protobuf:"bytes,6,opt,name=pod,proto3" json:"pod,omitempty"`
-	Container     string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
-	ContainerId   string `protobuf:"bytes,8,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
-	Namespace     string `protobuf:"bytes,9,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Workload      string `protobuf:"bytes,10,opt,name=workload,proto3" json:"workload,omitempty"`
-	Ip            string `protobuf:"bytes,11,opt,name=ip,proto3" json:"ip,omitempty"`
-	Process       string `protobuf:"bytes,12,opt,name=process,proto3" json:"process,omitempty"`
-	Executable    string `protobuf:"bytes,13,opt,name=executable,proto3" json:"executable,omitempty"`
-	Target        string `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
-	Cluster       string `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Commit        string `protobuf:"bytes,16,opt,name=commit,proto3" json:"commit,omitempty"`
+	Kind        string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Instance    string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	Version     string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Host        string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	Pod         string `protobuf:"bytes,6,opt,name=pod,proto3" json:"pod,omitempty"`
+	Container   string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
+	ContainerId string `protobuf:"bytes,8,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	Namespace   string `protobuf:"bytes,9,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Workload    string `protobuf:"bytes,10,opt,name=workload,proto3" json:"workload,omitempty"`
+	Ip          string `protobuf:"bytes,11,opt,name=ip,proto3" json:"ip,omitempty"`
+	Process     string `protobuf:"bytes,12,opt,name=process,proto3" json:"process,omitempty"`
+	Executable  string `protobuf:"bytes,13,opt,name=executable,proto3" json:"executable,omitempty"`
+	Target      string `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
+	Cluster     string `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Commit      string `protobuf:"bytes,16,opt,name=commit,proto3" json:"commit,omitempty"`
+	// As in the Kubernetes API, such as "Deployment".
+	WorkloadKind  string `protobuf:"bytes,17,opt,name=workload_kind,json=workloadKind,proto3" json:"workload_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -448,6 +450,13 @@ func (x *Resource) GetCluster() string {
 func (x *Resource) GetCommit() string {
 	if x != nil {
 		return x.Commit
+	}
+	return ""
+}
+
+func (x *Resource) GetWorkloadKind() string {
+	if x != nil {
+		return x.WorkloadKind
 	}
 	return ""
 }
@@ -1845,7 +1854,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\xa8\x03\n" +
+	"\tselection\x18\x03 \x01(\x04R\tselection\"\xcd\x03\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -1866,7 +1875,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"executable\x12\x16\n" +
 	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
 	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
-	"\x06commit\x18\x10 \x01(\tR\x06commit\"\x84\x04\n" +
+	"\x06commit\x18\x10 \x01(\tR\x06commit\x12#\n" +
+	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\"\x84\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +
