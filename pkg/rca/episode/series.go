@@ -25,7 +25,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				runs = withoutPeriodic(t, runs)
 			} else if t.Step >= baseline.MinDuration && len(p.Counts) > 0 && p.Source == evidence.Metrics {
 				// Distant samples would join consecutive faults that spans distinguish.
-				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
+				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.spansCover(p, t.Range(r)) })
 			}
 
 			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
@@ -48,6 +48,12 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	}
 	discountNoise(gauged, Threshold(len(f.snapshot.Series)))
 	return append(counted, gauged...)
+}
+
+// spansCover reports whether the spans of an entity measure the requests of the metric p in r. They do
+// not if they lack failures that p has, because a span may have the wrong status.
+func (f *finder) spansCover(p *series.Prepared, r evidence.Range) bool {
+	return f.activity.isTraced(p.Entity, r) && !p.ExceedsSpanErrors(f.prepared, r)
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

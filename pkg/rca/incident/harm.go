@@ -73,11 +73,18 @@ func combine(all []*series.Prepared, signal evidence.Signal) *evidence.Series {
 // entity as a whole.
 func (f *finder) harmOf(g *group, entity string, w symptom.Window) (harms []harm) {
 	// The series that cover each request once: those derived from spans, or else those of one metric.
+	// Metrics also take precedence if they have failures that the spans lack.
+	spansLackErrors := slices.ContainsFunc(f.Prepared, func(p series.Prepared) bool {
+		return p.Entity == entity && p.ExceedsSpanErrors(f.Prepared, w.Fault)
+	})
 	byOperation := map[string]map[symptom.Kind][]*series.Prepared{}
 	for i := range f.Prepared {
 		p := &f.Prepared[i]
 		isRequests := p.Kind == symptom.Latency || p.Kind == symptom.Errors && p.Ratio
 		if p.Entity != entity || !isRequests || p.Source == evidence.Spans && p.Instance != "" {
+			continue
+		}
+		if spansLackErrors && p.Signal == evidence.Errors {
 			continue
 		}
 		if byOperation[p.Operation] == nil {
