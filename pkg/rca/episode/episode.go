@@ -30,6 +30,8 @@ type Episode struct {
 	Gross bool
 	// Usual is true if the same happened at the same time on earlier days.
 	Usual bool
+	// Stalled is true for the silence of a worker that should have continued its regular work.
+	Stalled bool
 }
 
 // Threshold returns the significance that opens an incident in a system with n series. It grows with

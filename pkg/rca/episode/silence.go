@@ -19,6 +19,8 @@ const (
 	// minCalleeSilence applies to an entity with callers, which also pauses when they do. If it is
 	// down, their errors show it sooner.
 	minCalleeSilence = 90 * time.Second
+	// minWorkerSilence exceeds a restart of a worker and a run that takes unusually long.
+	minWorkerSilence = 5 * time.Minute
 	// maxPauses limits the multiples of the longest pause that count as evidence.
 	maxPauses = 12
 	// minActive is the number of windows with data that shows that an entity sends continuously.
@@ -103,7 +105,9 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 
 		silent, length := f.activeDuring(source, gap, step)
 		established := i+1 >= minActive && last.Sub(times[0]) >= absent
-		if !established || length < pauseFactor*pause || length < f.shortestSilence(entity) || f.isIdle(entity, silent) {
+		isLong := length >= pauseFactor*pause && length >= f.shortestSilence(entity)
+		stalled := established && isLong && source == evidence.Spans && f.isStalledWorker(entity, times[:i+1], silent)
+		if !established || !isLong || !stalled && f.isIdle(entity, silent) {
 			pause = max(pause, length)
 			continue
 		}
@@ -116,7 +120,7 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		}
 		// A pause longer than all i earlier ones has a probability of 1/(i+1).
 		significance := min(maxPauses, float64(length)/float64(pause)) * math.Log10(float64(i+1))
-		episodes = append(episodes, Episode{Step: step, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
+		episodes = append(episodes, Episode{Step: step, Stalled: stalled, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
 			Kind: symptom.Silence, Entity: entity, Range: silent, Ongoing: i+1 == len(times), Significance: significance,
 		}})
 	}
@@ -163,4 +167,56 @@ func (f *finder) isIdle(entity string, silent evidence.Range) bool {
 		}
 	}
 	return false
+}
+
+// isStalledWorker reports whether a workload without requests or messages stopped working at regular
+// intervals, although its metrics show that it still exists. active has its earlier windows with spans.
+// Work that arrives irregularly may simply have run out.
+func (f *finder) isStalledWorker(entity string, active []evidence.Time, silent evidence.Range) bool {
+	isWorkload := func(e evidence.Entity) bool { return e.ID == entity && e.RunsContinuously() }
+	isCalled := func(e evidence.Edge) bool { return e.Callee == entity }
+	if silent.Duration() < minWorkerSilence || !slices.ContainsFunc(f.snapshot.Entities, isWorkload) {
+		return false
+	}
+	if slices.ContainsFunc(f.snapshot.Edges, isCalled) || f.hasRequestSpans(entity) {
+		return false
+	}
+	if f.changedNear([]string{entity}, silent.Start, evidence.Scale) {
+		return false
+	}
+
+	// The metrics of a deleted workload continue for a short time.
+	late := evidence.Range{Start: silent.Start.Add(minWorkerSilence / 2), End: silent.End}
+	showsExistence := func(s evidence.Series) bool {
+		return s.Entity == entity && s.Source == evidence.Metrics && len(within(s.Times, late)) > 0
+	}
+	return isRegular(active) && slices.ContainsFunc(f.snapshot.Series, showsExistence)
+}
+
+// hasRequestSpans reports whether the sampled traces have a server or consumer span of an entity.
+func (f *finder) hasRequestSpans(entity string) bool {
+	const server, consumer = 2, 5 // OTLP span kinds
+
+	for _, t := range f.snapshot.Traces {
+		for _, s := range t.Spans {
+			if s.Entity == entity && (s.Kind == server || s.Kind == consumer) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isRegular reports whether nearly all distances between sorted times are within a window of their median.
+func isRegular(times []evidence.Time) bool {
+	const minShare = 0.95
+
+	usual := baseline.Interval(times)
+	regular := 0
+	for i := 1; i < len(times); i++ {
+		if (times[i].Sub(times[i-1]) - usual).Abs() <= Resolution {
+			regular++
+		}
+	}
+	return float64(regular) >= minShare*float64(len(times)-1)
 }

@@ -160,6 +160,65 @@ func TestSilence(t *testing.T) {
 	}
 }
 
+func TestWorkerWithoutRequestsStops(t *testing.T) {
+	const stop = 900
+	regular := constant(1).with(0, stop, ongoing)
+	irregular := func(t int) float64 {
+		if t*t%35 < 20 {
+			return 0
+		}
+		return regular(t)
+	}
+
+	for name, test := range map[string]struct {
+		kind     string
+		spans    curve
+		replicas curve
+		want     []string // the cause of each incident, or "" for lost telemetry
+	}{
+		"still deployed":     {kind: "Deployment", spans: regular, replicas: constant(1), want: []string{"worker"}},
+		"no other telemetry": {kind: "Deployment", spans: regular, want: []string{""}},
+		"irregular work":     {kind: "Deployment", spans: irregular, replicas: constant(1), want: []string{""}},
+		"scaled to zero":     {kind: "Deployment", spans: regular, replicas: constant(1).with(0, stop, ongoing)},
+		"CronJob":            {kind: "CronJob", spans: regular},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(1500)
+			s.chain(constant(10), healthy("web"))
+			s.add(evidence.Series{Entity: "worker", Source: evidence.Spans, Signal: evidence.Items}, window, test.spans, test.spans)
+			if test.replicas != nil {
+				s.add(evidence.Series{Entity: "worker", Source: evidence.Metrics, Name: "kube_deployment_spec_replicas"}, 30, test.replicas, constant(1))
+			}
+
+			s.Entities[1].WorkloadKind = test.kind
+			s.Traces = []evidence.Trace{{Start: at(10), Spans: []evidence.Span{{Parent: -1, Entity: "worker", Kind: 1}}}}
+			checkCauses(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestMetricsShowFailuresThatSpansLack(t *testing.T) {
+	for _, step := range []int{5, 15, 60} {
+		s := newSystem(1200)
+		s.chain(constant(10), healthy("proxy"))
+
+		failed := constant(0).with(4, 900, ongoing)
+		succeeded := constant(10).with(6, 900, ongoing)
+		for code, rate := range map[string]curve{"200": succeeded, "502": failed} {
+			s.add(evidence.Series{
+				Entity: "proxy", Source: evidence.Metrics, Name: "caddy_http_request_duration_seconds_count", Rate: true,
+				Attributes: map[string]string{"code": code},
+			}, step, rate, constant(1))
+		}
+
+		incidents := s.analyze()
+		checkCauses(t, incidents, "proxy")
+		if len(incidents) == 1 && incidents[0].Impact.Failed != 1200 {
+			t.Errorf("step %d: got %v failed requests, want 1200", step, incidents[0].Impact.Failed)
+		}
+	}
+}
+
 func TestSilenceIsJudgedByDemand(t *testing.T) {
 	steady := constant(10)
 	for name, test := range map[string]struct {

@@ -21,6 +21,9 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 		}
 
 		demand := series.DemandOf(f.Snapshot, f.Prepared, e.Entity, e.Range)
+		if e.Stalled && !f.Stopped(e.Entity, e.Range) {
+			demand = series.UnmetDemand // the demand for a worker is its own schedule
+		}
 		if demand == series.MetDemand || demand == series.UnknownDemand && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range) {
 			lost = append(lost, e)
 		}
@@ -34,8 +37,12 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 	return symptoms, lost
 }
 
-// runsContinuously reports whether an entity is a host or serves requests or messages, unlike a job.
+// runsContinuously reports whether an entity is kept running or serves requests or messages, unlike a job.
 func (f *finder) runsContinuously(id string) bool {
+	if slices.ContainsFunc(f.Snapshot.Entities, func(e evidence.Entity) bool { return e.ID == id && e.RunsContinuously() }) {
+		return true
+	}
+
 	const server, consumer = 2, 5 // OTLP span kinds
 	traced := false
 	for _, t := range f.Snapshot.Traces {
@@ -48,11 +55,10 @@ func (f *finder) runsContinuously(id string) bool {
 		}
 	}
 
-	isHost := func(e evidence.Entity) bool { return e.ID == id && e.Kind == evidence.Host }
 	hasRequests := func(p series.Prepared) bool {
 		return p.Entity == id && !p.Client && (p.Class == semantics.Traffic || p.Class == semantics.Latency)
 	}
-	return slices.ContainsFunc(f.Snapshot.Entities, isHost) || !traced && slices.ContainsFunc(f.Prepared, hasRequests)
+	return !traced && slices.ContainsFunc(f.Prepared, hasRequests)
 }
 
 // lostTelemetry returns an incident without a cause for each set of silences that began together and
