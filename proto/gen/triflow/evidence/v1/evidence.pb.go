@@ -147,7 +147,10 @@ type ReadSeriesRequest struct {
 	// If set, only points after this time in the range are returned.
 	After int64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
 	// Whether to omit the series that are derived from the spans and logs of other services.
-	Exclusive     bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
+	Exclusive bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
+	// Names of the OTLP metrics to read for all services if the tenant has too many series, in order of
+	// priority. The caller has the table that defines bad states.
+	StateMetrics  []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +225,13 @@ func (x *ReadSeriesRequest) GetExclusive() bool {
 		return x.Exclusive
 	}
 	return false
+}
+
+func (x *ReadSeriesRequest) GetStateMetrics() []string {
+	if x != nil {
+		return x.StateMetrics
+	}
+	return nil
 }
 
 // ReadSeriesResponse lists the series that have points, in any order.
@@ -462,16 +472,19 @@ type Series struct {
 	Operation string    `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
 	Peer      *Resource `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`
 	// Whether the peer is reached through messaging.
-	Async         bool              `protobuf:"varint,6,opt,name=async,proto3" json:"async,omitempty"`
-	Name          string            `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
-	Unit          string            `protobuf:"bytes,8,opt,name=unit,proto3" json:"unit,omitempty"`
-	Attributes    map[string]string `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Rate          bool              `protobuf:"varint,10,opt,name=rate,proto3" json:"rate,omitempty"`
-	Times         []int64           `protobuf:"varint,11,rep,packed,name=times,proto3" json:"times,omitempty"`
-	Values        []float64         `protobuf:"fixed64,12,rep,packed,name=values,proto3" json:"values,omitempty"`
-	Counts        []float64         `protobuf:"fixed64,13,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	P50           []float64         `protobuf:"fixed64,14,rep,packed,name=p50,proto3" json:"p50,omitempty"`
-	P90           []float64         `protobuf:"fixed64,15,rep,packed,name=p90,proto3" json:"p90,omitempty"`
+	Async      bool              `protobuf:"varint,6,opt,name=async,proto3" json:"async,omitempty"`
+	Name       string            `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
+	Unit       string            `protobuf:"bytes,8,opt,name=unit,proto3" json:"unit,omitempty"`
+	Attributes map[string]string `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Rate       bool              `protobuf:"varint,10,opt,name=rate,proto3" json:"rate,omitempty"`
+	Times      []int64           `protobuf:"varint,11,rep,packed,name=times,proto3" json:"times,omitempty"`
+	Values     []float64         `protobuf:"fixed64,12,rep,packed,name=values,proto3" json:"values,omitempty"`
+	Counts     []float64         `protobuf:"fixed64,13,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	P50        []float64         `protobuf:"fixed64,14,rep,packed,name=p50,proto3" json:"p50,omitempty"`
+	P90        []float64         `protobuf:"fixed64,15,rep,packed,name=p90,proto3" json:"p90,omitempty"`
+	// For a rate of an OTLP metric, the value of the counter at the start of its first interval. It is 0
+	// for delta temporality, and unset if earlier points were omitted from the history.
+	InitialTotal  *float64 `protobuf:"fixed64,16,opt,name=initial_total,json=initialTotal,proto3,oneof" json:"initial_total,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -609,6 +622,13 @@ func (x *Series) GetP90() []float64 {
 		return x.P90
 	}
 	return nil
+}
+
+func (x *Series) GetInitialTotal() float64 {
+	if x != nil && x.InitialTotal != nil {
+		return *x.InitialTotal
+	}
+	return 0
 }
 
 // ListMetricsRequest is empty.
@@ -1834,14 +1854,15 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xe4\x01\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x89\x02\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
 	"\ahistory\x18\x03 \x01(\bR\ahistory\x12\x1a\n" +
 	"\bservices\x18\x04 \x03(\tR\bservices\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x03R\x05after\x12\x1c\n" +
-	"\texclusive\x18\x06 \x01(\bR\texclusive\"\x83\x01\n" +
+	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
+	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
@@ -1866,7 +1887,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"executable\x12\x16\n" +
 	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
 	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
-	"\x06commit\x18\x10 \x01(\tR\x06commit\"\x84\x04\n" +
+	"\x06commit\x18\x10 \x01(\tR\x06commit\"\xc0\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +
@@ -1885,10 +1906,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06values\x18\f \x03(\x01R\x06values\x12\x16\n" +
 	"\x06counts\x18\r \x03(\x01R\x06counts\x12\x10\n" +
 	"\x03p50\x18\x0e \x03(\x01R\x03p50\x12\x10\n" +
-	"\x03p90\x18\x0f \x03(\x01R\x03p90\x1a=\n" +
+	"\x03p90\x18\x0f \x03(\x01R\x03p90\x12(\n" +
+	"\rinitial_total\x18\x10 \x01(\x01H\x00R\finitialTotal\x88\x01\x01\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
+	"\x0e_initial_total\"\x14\n" +
 	"\x12ListMetricsRequest\"L\n" +
 	"\x13ListMetricsResponse\x125\n" +
 	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"T\n" +
@@ -2082,6 +2105,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 	if File_triflow_evidence_v1_evidence_proto != nil {
 		return
 	}
+	file_triflow_evidence_v1_evidence_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
