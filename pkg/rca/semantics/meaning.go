@@ -5,6 +5,7 @@
 package semantics
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -67,6 +68,8 @@ const (
 	// Peer is the name or address of the called service, in PeerNamespace.
 	Peer          Role = "peer"
 	PeerNamespace Role = "peer_namespace"
+	// Part is a part of a pod, such as a container or a device. See Meaning.Measure.
+	Part Role = "part"
 )
 
 // Properties is the part of a meaning that all series of a metric share.
@@ -114,6 +117,30 @@ type Meaning struct {
 	HasOutcome, Failed bool
 	// States has the bad states whose labels match the series.
 	States []*State
+
+	partLabels []string
+}
+
+// Measure returns the attributes that stay the same when the pod or container of a series is replaced.
+// These are the labels with the role Part or, if the metric has none, all but the name of the pod.
+// The result may be attributes itself.
+func (m *Meaning) Measure(attributes map[string]string) map[string]string {
+	pod := m.Subject[Pod]
+	if pod == "" {
+		return attributes
+	}
+
+	measure := map[string]string{}
+	for key, value := range attributes {
+		isStable := value != pod
+		if len(m.partLabels) > 0 {
+			isStable = slices.ContainsFunc(m.partLabels, func(label string) bool { return Normalize(label) == Normalize(key) })
+		}
+		if isStable {
+			measure[key] = value
+		}
+	}
+	return measure
 }
 
 // Guessed reports whether the meaning rests on the words of a name. Such a series cannot confirm a cause.

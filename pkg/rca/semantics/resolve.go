@@ -103,7 +103,7 @@ func (m *Meaning) applySuffixes(suffixes string, units map[string]string) {
 }
 
 func (r *rule) meaning(name string, labels map[string]string) *Meaning {
-	m := &Meaning{Properties: r.Properties, Metric: name, Reference: r.Source, Subject: r.subject(labels)}
+	m := &Meaning{Properties: r.Properties, Metric: name, Reference: r.Source, Subject: r.subject(labels), partLabels: r.Subject[Part]}
 	m.HasOutcome = len(r.Failed) > 0
 	m.Failed = r.Failed.count(labels) > 0
 	if q, err := strconv.ParseFloat(labels["quantile"], 64); err == nil && q >= 0 && q <= 1 {

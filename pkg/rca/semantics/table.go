@@ -209,6 +209,6 @@ func (r *rule) validate(node *yaml.Node) error {
 		strictyaml.CheckOptional(node, "harmful", r.Harmful, Up, Down, Either),
 		strictyaml.CheckOptional(node, "scope", r.Scope, System, Node),
 		strictyaml.CheckAllowed(node, "subject", slices.Sorted(maps.Keys(r.Subject)),
-			Service, Namespace, Pod, Host, Address, Topic, Peer, PeerNamespace),
+			Service, Namespace, Pod, Host, Address, Topic, Peer, PeerNamespace, Part),
 	)
 }

@@ -43,7 +43,7 @@ func byMeasure(all []*Prepared) [][]*Prepared {
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(p *Prepared) bool { return p.Instance == "" })
 	return groupBy(all, func(p *Prepared) measure {
-		return measure{p.topic(), p.Signal, p.Name, p.Operation, fmt.Sprint(p.Attributes)}
+		return measure{p.topic(), p.Signal, p.Name, p.Operation, fmt.Sprint(p.Measure(p.Attributes))}
 	})
 }
 
@@ -57,8 +57,18 @@ func linkPredecessors(prepared []Prepared) {
 		starts[k] = min(cmp.Or(starts[k], p.Times[0]), p.Times[0])
 	}
 
-	start := func(p *Prepared) evidence.Time { return starts[[2]string{p.Entity, p.Instance}] }
 	for _, group := range byMeasure(pointers(prepared)) {
+		firsts := map[string]evidence.Time{}
+		for _, p := range group {
+			firsts[p.Instance] = min(cmp.Or(firsts[p.Instance], p.Times[0]), p.Times[0])
+		}
+
+		start := func(p *Prepared) evidence.Time {
+			if p.Times[0] > firsts[p.Instance] {
+				return p.Times[0] // a restarted container has a new series in the same pod
+			}
+			return starts[[2]string{p.Entity, p.Instance}]
+		}
 		oldest := slices.MinFunc(group, func(a, b *Prepared) int { return cmp.Compare(a.Times[0], b.Times[0]) })
 		isOld := func(p *Prepared) bool {
 			return start(p).Sub(oldest.Times[0]) < max(baseline.MinDuration, baseline.MinCompared*baseline.Interval(oldest.Times))

@@ -98,7 +98,10 @@ func (p *Prepared) topic() topic { return topic{p.Kind, p.Entity, p.Peer} }
 
 // sameMeasure reports whether two series of one topic differ at most in their instance.
 func (p *Prepared) sameMeasure(q *Prepared) bool {
-	return p.Signal == q.Signal && p.Name == q.Name && p.Operation == q.Operation && maps.Equal(p.Attributes, q.Attributes)
+	if p.Signal != q.Signal || p.Name != q.Name || p.Operation != q.Operation {
+		return false
+	}
+	return maps.Equal(p.Measure(p.Attributes), q.Measure(q.Attributes))
 }
 
 func (o *observer) testAll(group []*Prepared) []result {

@@ -76,7 +76,8 @@ metrics:
     names: [container.cpu.usage, container.cpu.time, k8s.pod.cpu.usage, k8s.pod.cpu.time]
     class: cpu
     min_change: 0.01
-    subject: &pod {namespace: [k8s.namespace.name, namespace], pod: [k8s.pod.name, pod, pod_name]}
+    subject: &pod {namespace: [k8s.namespace.name, namespace], pod: [k8s.pod.name, pod, pod_name],
+      part: [k8s.container.name, container, container_name, cpu, device, operation, interface, direction]}
   - {source: *kubelet, names: [k8s.container.cpu_limit_utilization, k8s.pod.cpu_limit_utilization], class: cpu, capacity: 1, min_change: 0.1, subject: *pod}
   - source: *kubelet
     names: [container.memory.usage, container.memory.working_set, container.memory.rss, k8s.pod.memory.usage, k8s.pod.memory.working_set]
