@@ -50,8 +50,8 @@ func TestReadStreamsRestoresOTLPAfterReorderingAndRestart(t *testing.T) {
 		Columns:  restore.Columns{Times: times, Values: []float64{2, 3}},
 	}, got["Queue.Wait"])
 
-	for _, name := range []string{"total", "delta"} {
-		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true}, got[name].Columns)
+	for name, initial := range map[string]float64{"total": 10, "delta": 0} {
+		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true, InitialTotal: initial}, got[name].Columns)
 
 		for suffix, p90 := range map[string]float64{".classic": 1.9, ".native": math.Exp2(0.9)} {
 			require.Equal(t, []float64{1.5, 1.5}, got[name+suffix].Values)

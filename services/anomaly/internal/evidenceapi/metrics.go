@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -93,6 +95,10 @@ func alignStarts(byID map[uint64]*evidencev1.Series, points map[uint64]int) {
 
 	for _, s := range byID {
 		n, _ := slices.BinarySearch(s.GetTimes(), starts[key(s)])
+		if n > 0 {
+			s.InitialTotal = nil
+		}
+
 		s.Times = s.GetTimes()[n:]
 		for _, column := range []*[]float64{&s.Values, &s.Counts, &s.P50, &s.P90} {
 			*column = (*column)[min(n, len(*column)):]
@@ -111,6 +117,11 @@ func (r *reader) prepend(byID map[uint64]*evidencev1.Series, s *metricstore.Stre
 
 		out = &evidencev1.Series{Id: s.ID, Resource: resourceOf(&owner).proto(), Name: s.Name, Unit: s.Unit, Attributes: s.Attributes, Rate: s.Rate}
 		byID[s.ID], r.out.Series = out, append(r.out.Series, out)
+	}
+
+	out.InitialTotal = nil
+	if s.Rate && n >= len(s.Times) {
+		out.InitialTotal = proto.Float64(s.InitialTotal)
 	}
 
 	out.Times, out.Values = prependLast(out.Times, s.Times, n), prependLast(out.Values, s.Values, n)

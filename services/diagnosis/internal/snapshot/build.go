@@ -71,7 +71,7 @@ func Build(in *Input) *evidence.Snapshot {
 	in.Series = kept
 	setTemplateVersions(in.Series)
 	out := &evidence.Snapshot{
-		Range: in.Range, Complete: in.Complete, Series: limitOperations(mergeSeries(in.Series)),
+		Range: in.Range, Complete: in.Complete, Series: limitOperations(mergeSeries(withEarlierZeros(in.Series))),
 		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))), Partial: in.Partial,
 	}
 	out.Traces, out.Edges = buildTraces(in, entities, templates)

@@ -17,6 +17,8 @@ type Series struct {
 	cluster  string // of the sender
 	peerKind string
 	async    bool
+	// initialTotal is the value of a counter before the first of its rates, or nil if it is unknown.
+	initialTotal *float64
 }
 
 // NewSeries converts a series. The result aliases it. The caller sets the Meaning of a metric.
@@ -36,12 +38,14 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Name: r.GetWorkload()}, Pod: r.GetPod(), IP: r.GetIp(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
-	return Series{resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
+	out := Series{resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
 		Entity: in.GetResource().GetServiceId(), Instance: in.GetResource().GetInstance(), Peer: in.GetPeer().GetServiceId(),
 		Source: sources[source], Signal: evidence.Signal(in.GetSignal()), Operation: in.GetOperation(),
 		Name: in.GetName(), Unit: in.GetUnit(), Attributes: in.GetAttributes(), Rate: in.GetRate(),
 		Times: times, Values: in.GetValues(), Counts: in.GetCounts(), P50: in.GetP50(), P90: in.GetP90(),
 	}}
+	out.initialTotal = in.InitialTotal //nolint:protogetter // nil differs from 0
+	return out
 }
 
 // SizeBytes estimates the memory that s uses.
@@ -65,6 +69,10 @@ func (s Series) Until(t evidence.Time) Series {
 // Overlay returns s, which must have points, with the points of base that precede or follow them.
 func (s Series) Overlay(base Series) Series {
 	from, to := base.Bounds(evidence.Range{Start: s.Times[0] - 1, End: s.Times[len(s.Times)-1]})
+	if from > 0 {
+		s.initialTotal = base.initialTotal
+	}
+
 	s.Times, s.Values = splice(base.Times, from, to, s.Times), splice(base.Values, from, to, s.Values)
 	s.Counts = splice(base.Counts, from, to, s.Counts)
 	s.P50 = splice(base.P50, from, to, s.P50)

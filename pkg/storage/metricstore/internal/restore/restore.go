@@ -99,6 +99,8 @@ type Columns struct {
 	// Values holds gauge values, increases per second if Rate is set, or the means of a distribution.
 	Values []float64
 	Rate   bool
+	// InitialTotal is the value of a cumulative sum at the start of its first interval, and otherwise 0.
+	InitialTotal float64
 	// These are set for distributions, whose intervals without observations are omitted. A quantile
 	// that the stream does not provide equals the mean.
 	Counts, P50, P90 []float64
@@ -120,6 +122,10 @@ func ToColumns(points []Point, temporality translate.Temporality, after int64) (
 		case p.IsDistribution():
 			c.addDistribution(s)
 		default:
+			if len(c.Times) == 0 {
+				c.InitialTotal = p.Count() - s.Value
+			}
+
 			c.Rate = true
 			c.add(s.Time, s.Rate())
 		}
