@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -23,7 +24,9 @@ var circumstantialKinds = []symptom.Kind{
 func (a *analysis) decidingCheck(n *node) string {
 	fault := n.fault().fault
 	defining := n.defining(fault)
-	isDirect := func(f *finding) bool { return !f.Guessed && !slices.Contains(circumstantialKinds, f.Kind) }
+	isDirect := func(f *finding) bool {
+		return !f.Guessed && !f.isStaleHeartbeat() && !slices.Contains(circumstantialKinds, f.Kind)
+	}
 	switch {
 	case n.doubt != "":
 		return n.doubt
@@ -35,6 +38,8 @@ func (a *analysis) decidingCheck(n *node) string {
 		return "Only timing connects the change with the fault. Set service.version and service.instance.id on {entity}, and roll out gradually, so that instances can be compared."
 	case fault.Kind == knowledge.Down && defining[0].Kind == symptom.Unanswered && defining[0].During < mostCalls:
 		return "Most calls to {entity} are answered. Check whether one instance has stopped, or only its telemetry."
+	case fault.Kind == knowledge.SlowCode && n.find(symptom.CPU) == nil && a.hasCPUMetric(n):
+		return "The CPU metrics of {entity} have too few points for a comparison. Check its CPU usage and throttling."
 	case fault.Kind == knowledge.SlowCode && n.find(symptom.CPU) == nil:
 		return "Send the CPU usage or throttling of {entity}, to rule out a shortage of CPU."
 	case fault.Kind == knowledge.Queueing && a.window.Fault.Duration() < maxBurst:
@@ -45,10 +50,31 @@ func (a *analysis) decidingCheck(n *node) string {
 		return ""
 	case defining[0].Guessed:
 		return "The meaning of a metric of {entity} is a guess. Declare it in the knowledge base."
+	case defining[0].isStaleHeartbeat():
+		return "Only stale series show that {entity} is unreachable. Read the log of its exporter, and check whether the scrape was changed."
 	case defining[0].Kind == symptom.Silence:
 		return "Send the traces of the callers of {entity} or its Kubernetes state, to distinguish a stop from lost telemetry."
 	}
 	return "Send traces and runtime metrics from {entity} and its callers, to show where requests fail or wait."
+}
+
+// isStaleHeartbeat reports whether f rests on the absence of a metric.
+func (f *finding) isStaleHeartbeat() bool {
+	return f.Kind == symptom.Unreachable && f.Series != nil && f.Series.MetricMeaning().Heartbeat
+}
+
+// hasCPUMetric reports whether the snapshot has a CPU metric of the processes of n.
+func (a *analysis) hasCPUMetric(n *node) bool {
+	for i := range a.snapshot.Series {
+		s := &a.snapshot.Series[i]
+		if s.Entity != n.ID || s.Signal != "" {
+			continue
+		}
+		if m := s.MetricMeaning(); m.Class == semantics.CPU && m.Scope != semantics.Node && !m.Indirect {
+			return true
+		}
+	}
+	return false
 }
 
 // confidenceLimit returns the highest confidence that the number of affected requests supports, by

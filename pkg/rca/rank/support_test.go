@@ -43,8 +43,12 @@ func TestServiceThatAnswersMostCallsIsNotConfirmedDown(t *testing.T) {
 func TestOnlyDirectEvidenceConfirms(t *testing.T) {
 	withoutCPU := shop().slowPay()
 	withoutCPU.observations = slices.DeleteFunc(withoutCPU.observations, func(o symptom.Observation) bool { return o.Kind == symptom.CPU })
+	withNewCPU := shop().slowPay()
+	withNewCPU.observations = withoutCPU.observations
+	withNewCPU.snapshot.Series = []evidence.Series{{Entity: "pay", Source: evidence.Metrics, Name: "container_cpu_usage_seconds_total"}}
 	guessed := symptom.Observation{Strength: 1, Score: 100, Guessed: true}
 	for check, s := range map[string]*scenario{
+		"have too few points":            withNewCPU,
 		"Send the CPU usage":             withoutCPU,
 		"Send the traces of the callers": shop().with(symptom.Silence, "pay"),
 		"Send traces":                    shop().with(symptom.Errors, "pay"),

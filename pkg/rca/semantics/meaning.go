@@ -100,6 +100,9 @@ type Properties struct {
 	// client spans name it, or "host", "cluster" or "endpoint". The metrics of such a sender that
 	// have no Exporter describe the exporter itself.
 	Exporter string `yaml:"exporter"`
+	// Heartbeat is true if the exporter reports the metric whenever it reaches its subject, whichever
+	// tables, queues or clients that has.
+	Heartbeat bool `yaml:"heartbeat"`
 }
 
 // Meaning is the interpretation of one series. It must not be modified.

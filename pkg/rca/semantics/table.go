@@ -196,6 +196,8 @@ func (r *rule) validate(node *yaml.Node) error {
 		return strictyaml.Errorf(node, "source", "must not be empty")
 	case slices.Contains(r.States, nil):
 		return strictyaml.Errorf(node, "states", "must not have an empty element")
+	case r.Heartbeat && (r.Exporter == "" || r.Class == Ignored):
+		return strictyaml.Errorf(node, "heartbeat", "requires an exporter and a class other than ignored")
 	case !(r.MinChange >= 0):
 		return strictyaml.Errorf(node, "min_change", "must not be negative, got %v", r.MinChange)
 	case !(r.Capacity >= 0):

@@ -32,7 +32,7 @@ type Period struct {
 
 // Find returns the periods of all states in s, sorted by start. It is safe for concurrent use.
 func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
-	all := slices.Concat(inMetrics(s), inTexts(s, base))
+	all := slices.Concat(inMetrics(s), inExporters(s), inTexts(s, base))
 	var periods []Period
 	for _, p := range all {
 		if i := slices.IndexFunc(all, p.isQualifiedBy); i >= 0 {

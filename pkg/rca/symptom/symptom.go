@@ -51,6 +51,8 @@ const (
 	NodeNotReady Kind = "node_not_ready"
 	// FailedScrapes is expected of a stopped entity, as NodeNotReady is.
 	FailedScrapes Kind = "failed_scrapes"
+	// Unreachable means that an exporter cannot connect to the system that it monitors.
+	Unreachable Kind = "unreachable"
 )
 
 // Window is the time of a suspected fault and the normal time to compare it with.

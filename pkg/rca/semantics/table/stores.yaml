@@ -8,7 +8,7 @@ metrics:
     exporter: postgresql
     subject: &server {address: [server]}
     states: &unreachable [{symptom: unreachable, below: 1, for: 1m}]
-  - {source: *pg, names: [pg_stat_database_xact_commit], class: traffic, counter: true, sum: true, exporter: postgresql, subject: *server}
+  - {source: *pg, names: [pg_stat_database_xact_commit], class: traffic, heartbeat: true, counter: true, sum: true, exporter: postgresql, subject: *server}
   - {source: *pg, names: [pg_stat_database_deadlocks], class: errors, counter: true, min_change: 0.1, exporter: postgresql, subject: *server}
   - {source: *pg, names: [pg_replication_lag_seconds, pg_replication_lag], class: unknown, harmful: up, unit: s, min_change: 30, indirect: true, exporter: postgresql, subject: *server}
   - source: *pg
@@ -32,7 +32,7 @@ metrics:
 
   # MySQL.
   - {source: &mysql 'https://github.com/prometheus/mysqld_exporter', names: [mysql_up], class: status, exporter: mysql, states: *unreachable}
-  - {source: *mysql, names: [mysql_global_status_questions], class: traffic, counter: true, exporter: mysql}
+  - {source: *mysql, names: [mysql_global_status_questions], class: traffic, heartbeat: true, counter: true, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_connection_errors_total], class: errors, min_change: 0.1, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_threads_connected, mysql_global_status_threads_running], class: pool, indirect: true, min_change: 10, exporter: mysql}
   - source: *mysql
@@ -50,9 +50,9 @@ metrics:
 
   # Redis.
   - {source: &redis 'https://github.com/oliver006/redis_exporter', names: [redis_up], class: status, exporter: redis, subject: &addr {address: [addr]}, states: *unreachable}
-  - {source: *redis, names: [redis_commands_processed_total], class: traffic, exporter: redis, subject: *addr}
+  - {source: *redis, names: [redis_commands_processed_total], class: traffic, heartbeat: true, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_rejected_connections_total, redis_commands_rejected_calls_total], class: errors, sum: true, min_change: 0.1, exporter: redis, subject: *addr}
-  - {source: *redis, names: [redis_memory_used_bytes], class: memory, unit: By, min_change: 1048576, exporter: redis, subject: *addr}
+  - {source: *redis, names: [redis_memory_used_bytes], class: memory, heartbeat: true, unit: By, min_change: 1048576, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_cpu_user_seconds_total, redis_cpu_sys_seconds_total], class: cpu, unit: s, min_change: 0.1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_evicted_keys_total], class: memory, indirect: true, min_change: 1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_connected_clients], class: pool, indirect: true, min_change: 10, exporter: redis, subject: *addr}
@@ -72,6 +72,14 @@ metrics:
     min_change: 1048576
   - {source: *redisReceiver, names: [redis.connections.rejected], class: errors, min_change: 0.1}
   - {source: *redisReceiver, names: [redis.clients.*, redis.keys.*, redis.changes_since_last_save, redis.latest_fork, redis.slaves.connected, redis.uptime, redis.replication.*], class: ignored}
+
+  # The NATS exporter has no metric for its connection, and gnatsd_varz_* keep their last values.
+  - source: https://github.com/nats-io/prometheus-nats-exporter
+    names: [jetstream_server_total_streams, jetstream_server_total_consumers, jetstream_server_total_messages,
+      nats_server_total_streams, nats_server_total_consumers, nats_server_total_messages]
+    class: status
+    heartbeat: true
+    exporter: nats
 
   # RabbitMQ. During an alarm the broker blocks all publishers.
   - source: &rabbitmq https://github.com/rabbitmq/rabbitmq-server/blob/main/deps/rabbitmq_prometheus/metrics.md
@@ -111,7 +119,7 @@ metrics:
     min_change: 100
     exporter: kafka
     subject: &topic {topic: [topic]}
-  - {source: *kafka, names: [kafka_brokers], class: status, exporter: kafka}
+  - {source: *kafka, names: [kafka_brokers], class: status, heartbeat: true, exporter: kafka}
   - source: *kafka
     names: [kafka_topic_partition_under_replicated_partition]
     class: status
