@@ -136,3 +136,42 @@ func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
 	}
 	require.ElementsMatch(t, []int{361, 36}, points)
 }
+
+func TestMetricEvidenceHasInitialTotal(t *testing.T) {
+	h := newHarness(t, nil)
+	var metrics []*metricsv1.Metric
+
+	for i := -400; i <= 1; i++ {
+		metrics = append(metrics, counter("old", windowEnd(i), int64(1000+i)))
+		if i >= -5 {
+			metrics = append(metrics, counter("new", windowEnd(i), int64(12+i)))
+		}
+	}
+	h.push(1, metrics...)
+
+	got, _ := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
+	require.InDelta(t, 7, got["pay new"].GetInitialTotal(), 0)
+	require.Nil(t, got["pay old"].InitialTotal, "its history is truncated")
+}
+
+func TestLargeTenantGetsStateMetrics(t *testing.T) {
+	h := newHarness(t, nil)
+	var metrics []*metricsv1.Metric
+
+	for i := range 5600 {
+		metrics = append(metrics, gauge(fmt.Sprint("m", i), windowEnd(1), 1))
+	}
+	h.deliver(metricsBatch(t, 1, metrics...))
+	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "db"}, []*metricsv1.Metric{gauge("backup_age_hours", windowEnd(1), 30)}))
+
+	// The series of a service with an anomaly exceed the limit by themselves.
+	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m1"}})
+	require.NoError(t, h.s.anomalies.Flush())
+
+	out, err := h.evidence.ReadSeries(t.Context(), &evidencev1.ReadSeriesRequest{
+		Source: evidencev1.Source_SOURCE_METRICS, StateMetrics: []string{"backup_age_hours"},
+		Range: &evidencev1.Range{Start: windowEnd(0).UnixMilli(), End: windowEnd(1).UnixMilli()},
+	})
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(out.GetSeries(), func(s *evidencev1.Series) bool { return s.GetName() == "backup_age_hours" }))
+}

@@ -2,6 +2,7 @@ package system
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -43,6 +44,40 @@ func TestIntegrationConsulDiscovery(t *testing.T) {
 	diagnose(t, s, startShop(t, s), "slow-leaf", func() {})
 }
 
+// Only diagnosis reads the knowledge file, but the anomaly service selects the series of a large tenant.
+func TestCustomStateOpensIncidentInLargeTenant(t *testing.T) {
+	t.Parallel()
+	knowledge, config := tempPath(t, "backup.yaml"), tempPath(t, "triflow.yaml")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, "diagnosis: {knowledge-files: [%q]}", knowledge), 0o600))
+	require.NoError(t, os.WriteFile(knowledge, []byte(`
+symptoms:
+  - {name: stale_backup, description: a stale backup, weight: 3, severity: warning, title: 'The backup of {entity} is stale'}
+metrics:
+  - {names: [backup_age_hours], class: status, states: [{symptom: stale_backup, above: 26, for: 5m}]}`), 0o600))
+
+	ports := freePorts(t, len(services))
+	args := []string{"--config", config}
+	for i, service := range services {
+		args = append(args, "--peer", service+"=static:///127.0.0.1:"+ports[i])
+	}
+
+	s := startMicroservices(t, tempPath(t, "data"), ports, args...)
+	now := time.Now()
+	for minutes := 8; minutes > 0; minutes-- {
+		at := uint64(now.Add(-time.Duration(minutes) * time.Minute).UnixNano())
+		request := metricPayload(resourceWith("service.name", "db"), gaugeMetric("backup_age_hours", at, 30))
+		for i := range 5200 {
+			other := metricPayload(resourceWith("service.name", "web"), gaugeMetric(fmt.Sprint("gauge_", i), at, 1))
+			request.body = append(request.body, other.body...)
+		}
+
+		s.deliver([]payload{request})
+	}
+
+	s.gateway.await(diagnosisTimeout, "an incident", func() bool { return len(s.incidents()) > 0 })
+	require.Equal(t, "The backup of db is stale", s.incidents()[0].Title)
+}
+
 // startConsul runs a Consul agent until the test ends and returns its URL.
 func startConsul(t *testing.T) string {
 	t.Helper()
@@ -79,6 +114,7 @@ func startMicroservices(t *testing.T, data string, ports []string, args ...strin
 		p.match(`serving.*service=(` + p.name + `) `)
 		if p.name == "ingestion" {
 			s.otlp = p.match(`receiving OTLP.*grpc.address=(\S+)`)[0]
+			s.otlpHTTP = "http://" + p.match(`receiving OTLP.*http.address=(\S+)`)[0]
 		}
 	}
 

@@ -19,7 +19,7 @@ type system struct {
 	gateway  *process // serves the REST API
 	rest     string   // http://host:port of the gateway
 	otlp     string   // host:port of OTLP over gRPC
-	otlpHTTP string   // http://host:port of OTLP over HTTP; set by startAll
+	otlpHTTP string   // http://host:port of OTLP over HTTP
 }
 
 // startAll starts `triflow all` on free ports.

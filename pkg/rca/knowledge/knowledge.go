@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -116,6 +117,30 @@ type Fault struct {
 // AppliesTo reports whether an entity of the given kind can have the fault.
 func (f *Fault) AppliesTo(kind evidence.EntityKind) bool {
 	return len(f.Entities) == 0 || slices.Contains(f.Entities, kind)
+}
+
+// WithAliases returns the IDs of some entities and the IDs under which their aliases send telemetry,
+// sorted. An alias that is a name stands for the ID in the namespace and environment of the entity.
+func (b *Base) WithAliases(ids []string) []string {
+	all := slices.Clone(ids)
+	for _, id := range ids {
+		service := entity.ParseService(id)
+		for alias, target := range b.Aliases {
+			if target != id && target != service.Name {
+				continue
+			}
+
+			all = append(all, alias)
+			if alias == entity.ServiceName(alias) {
+				scoped := service
+				scoped.Name = alias
+				all = append(all, scoped.ID())
+			}
+		}
+	}
+
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Fault returns the fault type of the given kind, or nil.

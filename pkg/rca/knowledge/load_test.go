@@ -86,3 +86,25 @@ func TestLoadReportsFileAndLine(t *testing.T) {
 		require.ErrorContains(t, err, "my.yaml: "+want)
 	}
 }
+
+func TestStateMetricsBeginWithThoseOfUsers(t *testing.T) {
+	b, err := Load(File{"backup.yaml", `
+symptoms: [{name: stale_backup, weight: 3, severity: warning}]
+metrics:
+  - {names: [vault.backup.age], class: status, states: [{symptom: stale_backup, above: 26}]}
+  - {names: [wal_age], class: lag, states: [{symptom: stale_backup, where: {db: main}, above: 26}]}
+  - {names: [pg_up], class: ignored}`})
+	require.NoError(t, err)
+
+	sent := []string{"kafka_brokers", "pg_up", "redis_memory_used_bytes", "threads", "up", "vault_backup_age_seconds", "wal_age"}
+	want := []string{"vault_backup_age_seconds", "wal_age", "kafka_brokers", "up", "redis_memory_used_bytes"}
+	require.Equal(t, want, b.Metrics.StateMetrics(sent))
+}
+
+func TestAliasAppliesWithinEachNamespace(t *testing.T) {
+	b, err := Load(File{"aliases.yaml", `aliases: {legacy-cart: cart, "basket,namespace=old": "cart,namespace=shop", post: mail}`})
+	require.NoError(t, err)
+
+	want := []string{"basket,namespace=old", "cart,namespace=shop", "legacy-cart", "legacy-cart,namespace=shop"}
+	require.Equal(t, want, b.WithAliases([]string{"cart,namespace=shop"}))
+}

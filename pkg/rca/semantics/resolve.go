@@ -183,6 +183,33 @@ func (p Patterns) count(labels map[string]string) (n int) {
 	return n
 }
 
+// StateMetrics returns those of the names that bad states depend on, most important first: the metrics
+// of users' files, then those that only have states, and then those that also have a baseline.
+func (t *Table) StateMetrics(names []string) []string {
+	var custom, status, others []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		metric, _, _ := strings.Cut(Normalize(name), ":")
+		r, _ := t.lookup(metric)
+		if r == nil || !r.definesState() {
+			continue
+		}
+
+		switch builtInRule, _ := builtIn().lookup(metric); {
+		case r != builtInRule:
+			custom = append(custom, name)
+		case r.Class == Status:
+			status = append(status, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	return slices.Concat(custom, status, others)
+}
+
+func (r *rule) definesState() bool {
+	return r.Class == Status || len(r.States) > 0 || r.Heartbeat
+}
+
 // Describe returns the subject, failure values, ignored series and bad states of the named metric as
 // the table defines them, each in one line of YAML.
 func (t *Table) Describe(name string) []string {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -153,20 +152,26 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 		}
 	}
 
-	limit, selected := q.Limit, slices.Clone(focus.services)
+	selected := slices.Clone(focus.services)
 	for _, a := range focus.anomalies {
 		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
 		selected = append(selected, a.GetId())
 	}
 
-	q.Matchers = append(q.Matchers, resourceMatchers(active, focus.services)...)
-	// A bad state need not have an anomaly, so its metrics are read for all services.
-	for _, d := range r.store.Descriptors(ctx) {
-		if semantics.Default().Resolve(semantics.Series{Name: d.Name}).Class == semantics.Status {
-			q.Matchers = append(q.Matchers, r.store.MetricMatchers(ctx, "", []string{d.Name}, nil)...)
-			q.Limit = limit + maxStreams
+	q.Matchers = append(q.Matchers, resourceMatchers(active, focus.services[:focus.near])...)
+
+	// A bad state need not have an anomaly, so its metrics are read for all services. They precede the
+	// other services with anomalies, one of which could fill the limit.
+	if names := r.in.GetStateMetrics(); len(names) > 0 {
+		for _, name := range names {
+			q.Matchers = append(q.Matchers, r.store.MetricMatchers(ctx, "", []string{name}, nil)...)
 		}
+
+		q.Limit += maxStreams
+		selected = append(selected, names...)
 	}
+
+	q.Matchers = append(q.Matchers, resourceMatchers(active, focus.services[focus.near:])...)
 	r.restrict("metric series", maxStreams, selected)
 	return q, err
 }

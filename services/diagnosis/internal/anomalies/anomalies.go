@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -52,7 +53,7 @@ var seriesNames = map[symptom.Kind]string{
 
 // Refresh updates the anomalies of an incident of the context's tenant. It keeps those that the
 // anomaly service has evicted, and changes nothing if it fails.
-func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error {
+func Refresh(ctx context.Context, client Client, base *knowledge.Base, i *diagnosisv1.Incident) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
@@ -63,9 +64,10 @@ func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error 
 		return fmt.Errorf("list anomalies: %w", err)
 	}
 
+	services := base.WithAliases(i.GetServiceIds())
 	byID := map[string]*anomalyv1.Anomaly{}
 	for _, a := range slices.Concat(i.GetAnomalies(), out.GetAnomalies()) {
-		if slices.Contains(i.GetServiceIds(), a.GetServiceId()) {
+		if slices.Contains(services, a.GetServiceId()) {
 			byID[a.GetId()] = a
 		}
 	}
@@ -86,7 +88,7 @@ func compareScores(a, b *anomalyv1.Anomaly) int {
 
 // HasNewHarm reports whether an open anomaly of the context's tenant began shortly before end and may
 // show harm, as opposed to a change in resource usage. It also returns true if that is unknown.
-func HasNewHarm(ctx context.Context, client Client, end time.Time) bool {
+func HasNewHarm(ctx context.Context, client Client, table *semantics.Table, end time.Time) bool {
 	const recent, latest = time.Minute, 50
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -96,14 +98,14 @@ func HasNewHarm(ctx context.Context, client Client, end time.Time) bool {
 		if end.Sub(a.GetStartTime().AsTime()) > recent {
 			return false
 		}
-		if a.GetEndTime() == nil && mayShowHarm(a) {
+		if a.GetEndTime() == nil && mayShowHarm(a, table) {
 			return true
 		}
 	}
 	return err != nil || out.GetNextPageToken() != ""
 }
 
-func mayShowHarm(a *anomalyv1.Anomaly) bool {
+func mayShowHarm(a *anomalyv1.Anomaly, table *semantics.Table) bool {
 	name := a.GetSeries().GetName()
 	if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE || slices.Contains(slices.Collect(maps.Values(seriesNames)), name) {
 		return true
@@ -117,7 +119,7 @@ func mayShowHarm(a *anomalyv1.Anomaly) bool {
 	}
 
 	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
-	return slices.Contains(harms, semantics.Default().Resolve(semantics.Series{Name: name}).Class)
+	return slices.Contains(harms, table.Resolve(semantics.Series{Name: name}).Class)
 }
 
 // Link sets the anomaly of each piece of evidence for which the incident lists one. It adds a

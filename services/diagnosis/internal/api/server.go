@@ -148,7 +148,7 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	}
 
 	i := report.Public(record)
-	if err := anomalies.Refresh(ctx, srv.Anomaly, i); err != nil {
+	if err := anomalies.Refresh(ctx, srv.Anomaly, srv.Knowledge, i); err != nil {
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)

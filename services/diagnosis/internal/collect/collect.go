@@ -7,7 +7,6 @@ package collect
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -84,13 +83,7 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
-	run.Services = slices.Clone(req.Services)
-	for name, target := range c.knowledge.Aliases {
-		if slices.Contains(req.Services, target) {
-			run.Services = append(run.Services, name)
-		}
-	}
-	slices.Sort(run.Services)
+	run.Services = c.knowledge.WithAliases(req.Services)
 	if req.Fresh {
 		run.cache = newCache(0, c.now)
 	}

@@ -66,6 +66,10 @@ func (f *fakeStores) ListUpdates(_ context.Context, in *evidencev1.ListUpdatesRe
 	return &evidencev1.ListUpdatesResponse{Updates: f.written[in.GetAfterRevision():], Revision: uint64(len(f.written)), Watermark: f.watermark}, nil
 }
 
+func (*fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, ...grpc.CallOption) (*evidencev1.ListMetricsResponse, error) {
+	return &evidencev1.ListMetricsResponse{}, nil
+}
+
 func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest, _ ...grpc.CallOption) (*evidencev1.ReadSeriesResponse, error) {
 	start := in.GetRange().GetStart()
 	if in.GetHistory() {

@@ -24,6 +24,11 @@ type seriesSet struct {
 }
 
 func (c *collection) readSeries(ctx context.Context) error {
+	stateMetrics, err := c.stateMetrics(ctx)
+	if err != nil {
+		return err
+	}
+
 	for _, source := range []evidencev1.Source{evidencev1.Source_SOURCE_SPANS, evidencev1.Source_SOURCE_METRICS, evidencev1.Source_SOURCE_LOGS} {
 		aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
 		requests := []*evidencev1.ReadSeriesRequest{{Source: source, Range: toProto(aligned), History: !c.OnlySeries, Services: c.Services, Exclusive: c.OnlySeries}}
@@ -33,6 +38,10 @@ func (c *collection) readSeries(ctx context.Context) error {
 
 		byID := map[uint64]snapshot.Series{}
 		for _, req := range requests {
+			if source == evidencev1.Source_SOURCE_METRICS {
+				req.StateMetrics = stateMetrics
+			}
+
 			set, err := c.cachedSeries(ctx, req)
 			if err != nil {
 				return err
@@ -50,6 +59,21 @@ func (c *collection) readSeries(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// stateMetrics returns the names of the tenant's metrics that bad states depend on. The anomaly service
+// cannot select them, because it does not have the users' tables.
+func (c *collection) stateMetrics(ctx context.Context) ([]string, error) {
+	out, err := call(ctx, "list metrics", c.clients.Series.ListMetrics, &evidencev1.ListMetricsRequest{})
+	if err != nil {
+		return nil, err
+	}
+
+	var names []string
+	for _, m := range out.GetMetrics() {
+		names = append(names, m.GetName())
+	}
+	return c.metrics.StateMetrics(names), nil
 }
 
 // cachedSeries returns the result of req, reading only the points after the first change.

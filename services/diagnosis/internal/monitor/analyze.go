@@ -168,7 +168,7 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 		i := u.New.GetIncident()
 		var err error
 		if i.GetEndTime() != nil {
-			err = anomalies.Refresh(ctx, m.deps.Anomaly, i) // the incident may outlive them
+			err = anomalies.Refresh(ctx, m.deps.Anomaly, m.deps.Knowledge, i) // the incident may outlive them
 		}
 		if u.Diagnosed {
 			bundle, errEncode := encode()

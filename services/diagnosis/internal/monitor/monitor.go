@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
@@ -45,12 +46,13 @@ const (
 
 // Deps holds the Monitor's dependencies.
 type Deps struct {
-	Log     *slog.Logger
-	Meter   metric.Meter
-	Now     func() time.Time
-	Source  *source.Source
-	Store   *store.Store
-	Anomaly anomalies.Client
+	Log       *slog.Logger
+	Meter     metric.Meter
+	Now       func() time.Time
+	Source    *source.Source
+	Store     *store.Store
+	Anomaly   anomalies.Client
+	Knowledge *knowledge.Base
 }
 
 // Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
@@ -150,7 +152,7 @@ func (m *Monitor) wake(ctx context.Context) {
 	m.mu.Unlock()
 
 	for name, end := range idle {
-		if anomalies.HasNewHarm(tenant.NewContext(ctx, name), m.deps.Anomaly, end.UTC()) {
+		if anomalies.HasNewHarm(tenant.NewContext(ctx, name), m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
 			m.mu.Lock()
 			m.schedule.Wake(name, m.deps.Now())
 			m.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -150,8 +151,7 @@ func addChanges(s *evidence.Snapshot, reported []*diagnosisv1.Change, aliases ma
 			continue
 		}
 
-		name := cmp.Or(aliases[c.GetServiceId()], c.GetServiceId())
-		for _, service := range analysis.MatchEntities(s, name) {
+		for _, service := range analysis.MatchEntities(s, resolveAlias(c.GetServiceId(), aliases)) {
 			s.Changes = append(s.Changes, evidence.Change{
 				Time: at, Kind: report.ChangeType(c.GetKind()), Entity: service,
 				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(), Actor: c.GetActor(),
@@ -160,4 +160,21 @@ func addChanges(s *evidence.Snapshot, reported []*diagnosisv1.Change, aliases ma
 	}
 
 	slices.SortStableFunc(s.Changes, func(a, b evidence.Change) int { return cmp.Compare(a.Time, b.Time) })
+}
+
+// resolveAlias returns the name or ID that id is an alias of, or id. An alias that is a name applies
+// within each namespace and environment.
+func resolveAlias(id string, aliases map[string]string) string {
+	service := entity.ParseService(id)
+	target := cmp.Or(aliases[id], aliases[service.Name])
+
+	switch {
+	case target == "":
+		return id
+	case aliases[id] != "", target != entity.ServiceName(target):
+		return target
+	}
+
+	service.Name = target
+	return service.ID()
 }
