@@ -68,6 +68,8 @@ const (
 	// Peer is the name or address of the called service, in PeerNamespace.
 	Peer          Role = "peer"
 	PeerNamespace Role = "peer_namespace"
+	// Part is a part of a pod, such as a container or a device. See Meaning.Measure.
+	Part Role = "part"
 )
 
 // Properties is the part of a meaning that all series of a metric share.
@@ -98,6 +100,9 @@ type Properties struct {
 	// client spans name it, or "host", "cluster" or "endpoint". The metrics of such a sender that
 	// have no Exporter describe the exporter itself.
 	Exporter string `yaml:"exporter"`
+	// Heartbeat is true if the exporter reports the metric whenever it reaches its subject, whichever
+	// tables, queues or clients that has.
+	Heartbeat bool `yaml:"heartbeat"`
 }
 
 // Meaning is the interpretation of one series. It must not be modified.
@@ -115,6 +120,30 @@ type Meaning struct {
 	HasOutcome, Failed bool
 	// States has the bad states whose labels match the series.
 	States []*State
+
+	partLabels []string
+}
+
+// Measure returns the attributes that stay the same when the pod or container of a series is replaced.
+// These are the labels with the role Part or, if the metric has none, all but the name of the pod.
+// The result may be attributes itself.
+func (m *Meaning) Measure(attributes map[string]string) map[string]string {
+	pod := m.Subject[Pod]
+	if pod == "" {
+		return attributes
+	}
+
+	measure := map[string]string{}
+	for key, value := range attributes {
+		isStable := value != pod
+		if len(m.partLabels) > 0 {
+			isStable = slices.ContainsFunc(m.partLabels, func(label string) bool { return Normalize(label) == Normalize(key) })
+		}
+		if isStable {
+			measure[key] = value
+		}
+	}
+	return measure
 }
 
 // Guessed reports whether the meaning rests on the words of a name. Such a series cannot confirm a cause.

@@ -103,7 +103,7 @@ func (m *Meaning) applySuffixes(suffixes string, units map[string]string) {
 }
 
 func (r *rule) meaning(name string, labels map[string]string) *Meaning {
-	m := &Meaning{Properties: r.Properties, Metric: name, Reference: r.Source, Subject: r.subject(labels)}
+	m := &Meaning{Properties: r.Properties, Metric: name, Reference: r.Source, Subject: r.subject(labels), partLabels: r.Subject[Part]}
 	m.HasOutcome = len(r.Failed) > 0
 	m.Failed = r.Failed.count(labels) > 0
 	if q, err := strconv.ParseFloat(labels["quantile"], 64); err == nil && q >= 0 && q <= 1 {
@@ -181,6 +181,33 @@ func (p Patterns) count(labels map[string]string) (n int) {
 		}
 	}
 	return n
+}
+
+// StateMetrics returns those of the names that bad states depend on, most important first: the metrics
+// of users' files, then those that only have states, and then those that also have a baseline.
+func (t *Table) StateMetrics(names []string) []string {
+	var custom, status, others []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		metric, _, _ := strings.Cut(Normalize(name), ":")
+		r, _ := t.lookup(metric)
+		if r == nil || !r.definesState() {
+			continue
+		}
+
+		switch builtInRule, _ := builtIn().lookup(metric); {
+		case r != builtInRule:
+			custom = append(custom, name)
+		case r.Class == Status:
+			status = append(status, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	return slices.Concat(custom, status, others)
+}
+
+func (r *rule) definesState() bool {
+	return r.Class == Status || len(r.States) > 0 || r.Heartbeat
 }
 
 // Describe returns the subject, failure values, ignored series and bad states of the named metric as

@@ -32,8 +32,9 @@ type Period struct {
 
 // Find returns the periods of all states in s, sorted by start. It is safe for concurrent use.
 func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
+	all := slices.Concat(inMetrics(s), inExporters(s), inTexts(s, base))
 	var periods []Period
-	for _, p := range lasting(qualified(slices.Concat(inMetrics(s), inTexts(s, base))), base) {
+	for _, p := range lasting(qualified(all), base) {
 		// The score is that of a clear symptom, since a state has no magnitude.
 		const score = 30
 		definition := base.Symptom(p.Kind)

@@ -54,6 +54,8 @@ const (
 	// FailedJob and MissedJob are expected of a suspended CronJob.
 	FailedJob Kind = "failed_job"
 	MissedJob Kind = "missed_job"
+	// Unreachable means that an exporter cannot connect to the system that it monitors.
+	Unreachable Kind = "unreachable"
 )
 
 // Window is the time of a suspected fault and the normal time to compare it with.

@@ -8,7 +8,7 @@ metrics:
     exporter: postgresql
     subject: &server {address: [server]}
     states: &unreachable [{symptom: unreachable, below: 1, for: 1m}]
-  - {source: *pg, names: [pg_stat_database_xact_commit], class: traffic, counter: true, sum: true, exporter: postgresql, subject: *server}
+  - {source: *pg, names: [pg_stat_database_xact_commit], class: traffic, heartbeat: true, counter: true, sum: true, exporter: postgresql, subject: *server}
   - {source: *pg, names: [pg_stat_database_deadlocks], class: errors, counter: true, min_change: 0.1, exporter: postgresql, subject: *server}
   # Older exporters report the age of the last replayed transaction, which also grows while the primary
   # is idle. Those that have pg_replication_last_replay_seconds report a lag of 0 in that case.
@@ -77,7 +77,7 @@ metrics:
 
   # MySQL.
   - {source: &mysql 'https://github.com/prometheus/mysqld_exporter', names: [mysql_up], class: status, exporter: mysql, states: *unreachable}
-  - {source: *mysql, names: [mysql_global_status_questions], class: traffic, counter: true, exporter: mysql}
+  - {source: *mysql, names: [mysql_global_status_questions], class: traffic, heartbeat: true, counter: true, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_connection_errors_total], class: errors, min_change: 0.1, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_threads_connected, mysql_global_status_threads_running], class: pool, indirect: true, min_change: 10, exporter: mysql}
   - source: *mysql
@@ -128,9 +128,9 @@ metrics:
 
   # Redis.
   - {source: &redis 'https://github.com/oliver006/redis_exporter', names: [redis_up], class: status, exporter: redis, subject: &addr {address: [addr]}, states: *unreachable}
-  - {source: *redis, names: [redis_commands_processed_total], class: traffic, exporter: redis, subject: *addr}
+  - {source: *redis, names: [redis_commands_processed_total], class: traffic, heartbeat: true, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_rejected_connections_total, redis_commands_rejected_calls_total], class: errors, sum: true, min_change: 0.1, exporter: redis, subject: *addr}
-  - {source: *redis, names: [redis_memory_used_bytes], class: memory, unit: By, min_change: 1048576, exporter: redis, subject: *addr}
+  - {source: *redis, names: [redis_memory_used_bytes], class: memory, heartbeat: true, unit: By, min_change: 1048576, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_cpu_user_seconds_total, redis_cpu_sys_seconds_total], class: cpu, unit: s, min_change: 0.1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_evicted_keys_total], class: memory, indirect: true, min_change: 1, exporter: redis, subject: *addr}
   - {source: *redis, names: [redis_connected_clients], class: pool, indirect: true, min_change: 10, exporter: redis, subject: *addr}
@@ -192,7 +192,7 @@ metrics:
     min_change: 100
     exporter: kafka
     subject: &topic {topic: [topic]}
-  - {source: *kafka, names: [kafka_brokers], class: status, exporter: kafka}
+  - {source: *kafka, names: [kafka_brokers], class: status, heartbeat: true, exporter: kafka}
   - source: *kafka
     names: [kafka_topic_partition_under_replicated_partition]
     class: status
@@ -213,6 +213,13 @@ metrics:
     class: lag
     min_change: 10
     ignore: {is_consumer_leader: 'false'}
+    exporter: nats
+  # The NATS exporter has no metric for its connection, and gnatsd_varz_* keep their last values.
+  - source: *nats
+    names: [jetstream_server_total_streams, jetstream_server_total_consumers, jetstream_server_total_messages,
+      nats_server_total_streams, nats_server_total_consumers, nats_server_total_messages]
+    class: status
+    heartbeat: true
     exporter: nats
   - {source: *nats, names: [gnatsd_varz_in_msgs, nats_varz_in_msgs], class: traffic, counter: true, exporter: nats}
   - {source: *nats, names: [gnatsd_varz_mem, nats_varz_mem], class: memory, unit: By, min_change: 1048576, exporter: nats}
