@@ -96,6 +96,8 @@ func TestOutcome(t *testing.T) {
 		"http_requests_total status=5xx":                                           true,
 		"envoy_cluster_upstream_rq_xx envoy_response_code_class=5":                 true,
 		"istio_requests_total response_code=200 grpc_response_status=14":           true,
+		"haproxy_backend_http_responses_total proxy=orders code=5xx":               true,
+		"haproxy_backend_http_responses_total proxy=orders code=4xx":               false,
 		"caddy_http_request_duration_seconds code=502":                             true,
 		"gen_ai.client.operation.duration error.type=RateLimitError":               true,
 		"bullmq.job.duration bullmq.job.status=failed":                             true,
@@ -126,6 +128,7 @@ func TestProbesAndStreamsAreIgnored(t *testing.T) {
 func TestSubject(t *testing.T) {
 	for text, want := range map[string]map[Role]string{
 		"kube_pod_status_phase namespace=monitoring pod=ksm-0 exported_namespace=shop exported_pod=db-0": {Namespace: "shop", Pod: "db-0"},
+		"haproxy_backend_http_responses_total proxy=orders":                                              {Peer: "orders"},
 		"traefik_service_requests_total service=portal@file":                                             {Peer: "portal"},
 		"envoy_cluster_upstream_rq_xx cluster_name=outbound|80||cart.shop.svc.cluster.local":             {Peer: "cart.shop.svc.cluster.local"},
 		"istio_requests_total source_canonical_service=unknown source_workload=web destination_app=cart": {Service: "web", Peer: "cart"},

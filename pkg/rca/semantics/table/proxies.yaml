@@ -74,6 +74,24 @@ metrics:
   - {source: *nginx, names: [nginx_ingress_controller_request_duration_seconds], class: latency, unit: s, client: true, failed: *status, subject: *ingress, ignore: *noBackend}
   - {source: *nginx, names: [nginx_ingress_controller_*], class: ignored}
 
+  # HAProxy. The label proxy names a frontend or a backend. The responses of a backend include the 503 that
+  # HAProxy sends when no server is available. Times are averages over the last 1,024 requests.
+  - source: &haproxy https://github.com/haproxy/haproxy/tree/master/addons/promex
+    names: [haproxy_backend_http_responses_total]
+    class: traffic
+    client: true
+    failed: &codeClass {code: 5xx}
+    subject: &haproxyBackend {peer: [proxy]}
+  - source: *haproxy
+    names: [haproxy_backend_connection_errors_total, haproxy_backend_response_errors_total]
+    class: errors
+    client: true
+    min_change: 0.1
+    subject: *haproxyBackend
+  - {source: *haproxy, names: [haproxy_backend_response_time_average_seconds], class: latency, unit: s, client: true, subject: *haproxyBackend}
+  - {source: *haproxy, names: [haproxy_frontend_http_responses_total], class: traffic, failed: *codeClass}
+  - {source: *haproxy, names: [haproxy_*], class: ignored}
+
   # Caddy. Only the histograms have the status code, and none names the upstream. Without health checks,
   # caddy_reverse_proxy_upstreams_healthy stays 1.
   - source: &caddy https://caddyserver.com/docs/metrics
