@@ -45,7 +45,7 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Name: in.GetName(), Unit: in.GetUnit(), Attributes: in.GetAttributes(), Rate: in.GetRate(),
 		Times: times, Values: in.GetValues(), Counts: in.GetCounts(), P50: in.GetP50(), P90: in.GetP90(),
 	}}
-	out.initialTotal = in.InitialTotal //nolint:protogetter // nil differs from 0
+	out.initialTotal = in.InitialTotal // nil differs from 0
 	return out
 }
 
