@@ -75,6 +75,9 @@ func NewNode(name string, c *Class) Node {
 // Failed reports whether the span counts as an error.
 func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Abandoned) == 0 }
 
+// Repaired reports whether a later attempt of the same request succeeded in place of the span.
+func (n *Node) Repaired() bool { return n.repaired }
+
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
 // A request fails if it did not handle the error of one of its internal spans. A job without an error
 // status succeeds if a later attempt does.

@@ -1,0 +1,65 @@
+package charge
+
+import "github.com/triflow/triflow/pkg/trace/tree"
+
+// origin returns the span that is responsible for the outcome of span i. That is the deepest span of
+// an unbroken chain with the same outcome. After a timeout, it is the span that took the most time.
+func (d *Divider) origin(i int32) int32 {
+	outcome := d.spans[i].Outcome
+	for {
+		next := d.lastWait(i, outcome)
+		if outcome == Failed && d.timedOut(i, next) {
+			return d.slowest(i)
+		}
+		if next == tree.None {
+			return i
+		}
+
+		i = next
+	}
+}
+
+// lastWait returns the last span with the given outcome that span i waited for, or tree.None.
+func (d *Divider) lastWait(i int32, outcome Outcome) int32 {
+	last := tree.None
+	for c := d.links[i].first; c != tree.None; c = d.links[c].next {
+		if !d.links[c].awaited || d.spans[c].Outcome != outcome {
+			continue
+		}
+		if last == tree.None || d.tree.Spans[c].End > d.tree.Spans[last].End {
+			last = c
+		}
+	}
+	return last
+}
+
+// timedOut reports whether span i failed for lack of time. failed is its last failed wait, or tree.None.
+func (d *Divider) timedOut(i, failed int32) bool {
+	if failed != tree.None {
+		return d.spans[i].Canceled && d.spans[failed].Canceled
+	}
+	if d.spans[i].Canceled {
+		return true
+	}
+
+	// The callee did not notice that its caller gave up.
+	for c := d.links[i].first; c != tree.None; c = d.links[c].next {
+		isCallee := d.links[c].awaited && d.spans[c].Role == Request
+		if isCallee && (d.spans[c].Canceled || d.align(i, c).end > d.tree.Spans[i].End) {
+			return true
+		}
+	}
+	return false
+}
+
+// slowest returns the span with the largest share among span i and those below it.
+func (d *Divider) slowest(i int32) int32 {
+	slowest := i
+	d.stack = append(d.stack[:0], i)
+	for len(d.stack) > 0 {
+		if c := d.pop(); d.shares[c].Nanos > d.shares[slowest].Nanos {
+			slowest = c
+		}
+	}
+	return slowest
+}
