@@ -58,6 +58,48 @@ const (
 	EdgeVariance = "triflow_edge_sampling_variance_total"
 )
 
+// The request ledger. An entry is a request, job or message that someone waits for. All series have
+// its Service, SpanName and SpanKind, and count it in the window of its end.
+const (
+	// Entries is a histogram of the durations of entries in seconds, which also has the label Failed.
+	// The duration of a message includes its time in the queue.
+	Entries = "triflow_entry_duration_seconds"
+	// ChargedSeconds divides the durations of entries by Owner, OwnerKind, Part, Client and Failed.
+	// Its sum is that of Entries without the labels Excluded and LongRunning.
+	ChargedSeconds = "triflow_charged_seconds_total"
+	// ChargedCalls counts the requests, calls and waits of the same entries, with the same labels.
+	ChargedCalls = "triflow_charged_calls_total"
+	// ChargedEntries counts the entries that did not succeed, by Outcome and by the Owner, OwnerKind,
+	// Part and Client that are responsible.
+	ChargedEntries = "triflow_charged_entries_total"
+)
+
+// Values of the label Part, which says how an owner took part in an entry.
+const (
+	// PartSelf is the time in which a service handled a request and waited for none of its traced calls.
+	PartSelf = "self"
+	// PartTransit is the time of a call from Client outside the span of the service that answered it.
+	PartTransit = "transit"
+	// PartPool is the time for which Client waited for a pooled or new connection to the owner.
+	PartPool = "pool"
+	// PartQueue is the time for which a message from Client waited for the owner.
+	PartQueue = "queue"
+	// PartDependency is the time of a call from Client for which the owner sent no span. If the callee
+	// is unknown, the owner is the client.
+	PartDependency = "dependency"
+)
+
+// Values of the label Outcome.
+const (
+	// OutcomeFailed is charged once for each entry that failed.
+	OutcomeFailed = "failed"
+	// OutcomeRejected is charged once for each entry that was refused as the caller's mistake.
+	OutcomeRejected = "rejected"
+	// OutcomeUnfinished is charged to each usual consumer of a message of the entry, and to the usual
+	// backend of a proxy, that has no span for it. It is retracted when that span arrives.
+	OutcomeUnfinished = "unfinished"
+)
+
 // Label names.
 const (
 	// Service, Client and Server hold service IDs; see entity.Service. For dependencies, see
@@ -80,6 +122,11 @@ const (
 	// Connection is "database", "messaging_system" or "virtual_node", and absent for a synchronous
 	// call between services.
 	Connection = "connection_type"
+	// Owner is the ID of a service or dependency, and OwnerKind is like ServerKind.
+	Owner     = "owner_id"
+	OwnerKind = "owner_kind"
+	Part      = "part"
+	Outcome   = "outcome"
 )
 
 // Names of labels that are either True or absent.

@@ -44,12 +44,23 @@ func drawTrace(t *rapid.T) (spans []*tracev1.ResourceSpans) {
 	return spans
 }
 
+// typicalSpans returns the spans of each case of the table tests.
+func typicalSpans() (all [][]*tracev1.ResourceSpans) {
+	for _, c := range slices.Concat(callCases(), messagingCases()) {
+		all = append(all, c.spans)
+	}
+	for _, c := range chargeCases() {
+		all = append(all, c.spans)
+	}
+	return all
+}
+
 // drawTelemetry returns the spans of several scenarios within a minute, one per resource.
 func drawTelemetry(t *rapid.T) (all []*tracev1.ResourceSpans) {
 	for scenario := range rapid.ByteRange(1, 5).Draw(t, "scenarios") {
 		var spans []*tracev1.ResourceSpans
-		if cases := slices.Concat(callCases(), messagingCases()); rapid.Bool().Draw(t, "typical") {
-			spans = splitSpans(cases[rapid.IntRange(0, len(cases)-1).Draw(t, "case")].spans)
+		if cases := typicalSpans(); rapid.Bool().Draw(t, "typical") {
+			spans = splitSpans(cases[rapid.IntRange(0, len(cases)-1).Draw(t, "case")])
 		} else {
 			spans = drawTrace(t)
 		}

@@ -157,7 +157,7 @@ func TestInstanceSlotsExpireInEventTime(t *testing.T) {
 
 func TestLimitsAreFairAndKeepTotals(t *testing.T) {
 	h := newHarness(t, func(c *Config) {
-		c.tuning.spanMetrics = spancount.Limits{Services: 2, Operations: 500, Series: 2, Edges: 2}
+		c.tuning.spanMetrics = spancount.Limits{Services: 2, Operations: 500, Series: 2, Edges: 2, Accounts: 2}
 	})
 	defer h.close()
 

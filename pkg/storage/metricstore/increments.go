@@ -29,6 +29,7 @@ import (
 const (
 	// These prefixes name the series derived from logs and resources. All others derive from spans.
 	logPrefix, resourcePrefix = "triflow_log_", "triflow_resource_"
+	chargePrefix              = "triflow_charged_"
 	// maxReadValues limits the increments and buckets that ReadIncrements returns.
 	maxReadValues = 4_000_000
 	// maxBucketIndex covers the range of float64.
@@ -88,6 +89,8 @@ func (x *transaction) addSeries(ls labels.Labels, in *anomalyv1.SeriesUpdate, wr
 		c, counts = classLogs, x.ledger.LogIncrements
 	case strings.HasPrefix(name, resourcePrefix):
 		c, counts = classResources, Counts{} // they describe entities, not items in the ledger
+	case strings.HasPrefix(name, chargePrefix):
+		c = classCharges
 	}
 
 	if outcome := x.admitDerived(c, in, ls); outcome != Stored {

@@ -22,6 +22,8 @@ const (
 	classSpans
 	classLogs
 	classResources
+	// classCharges keeps the request ledger from displacing span metrics.
+	classCharges
 	numClasses
 )
 

@@ -95,6 +95,7 @@ func (g *graphBuilder) countCall(i int32) {
 	case state.server != tree.None:
 		server := &g.spans[state.server]
 		state.target = &server.op.service
+		state.answered = true
 		succeeded := s.omitsSuccessCode(server)
 		if succeeded {
 			g.tree.Spans[i].Failed = false
@@ -124,6 +125,7 @@ func (g *graphBuilder) countCall(i int32) {
 	if s.op.produces() || !g.spans[outer].op.produces() {
 		g.states[outer].replaced = true
 		g.states[outer].target = state.target
+		g.states[outer].answered = state.answered
 	}
 }
 

@@ -69,6 +69,7 @@ func NewCounter(limits Limits, salt string, journal Journal, facts map[uint64]*F
 		byTrace: make(map[uint64]*fragment),
 	}
 	c.graph = graphBuilder{facts: c.facts, traces: &c.traces, edges: edgeTable{limits: limits}}
+	c.graph.ledger.accounts.limits = limits
 	return c
 }
 
@@ -121,7 +122,8 @@ func (c *Counter) countTrace(first *fragment) {
 	}
 }
 
-// update computes the results of the spans that end after since, and reports whether any changed.
+// update computes the postings of t and the results of its spans that end after since. It reports
+// whether any changed.
 func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 	results := c.graph.build(key, t.spans)
 	for i := range t.spans {
@@ -131,7 +133,16 @@ func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 			c.countResult(s, add)
 		}
 	}
-	return changed
+
+	postings := c.graph.post()
+	if slices.Equal(postings, t.postings) {
+		return changed
+	}
+
+	c.countPostings(t.postings, retract)
+	c.countPostings(postings, add)
+	t.postings = append(t.postings[:0], postings...)
+	return true
 }
 
 // recountDependents updates the traces that were counted before a fact or a linked producer was known.

@@ -31,6 +31,12 @@ type edge struct {
 	edgeFields
 	symbol symbol
 	series *edgeSeries
+	// client and server are the ends after limits are applied.
+	client, server node
+}
+
+func newEdge(f edgeFields) *edge {
+	return &edge{edgeFields: f, client: newNode(f.Client, f.ClientKind), server: newNode(f.Server, f.ServerKind)}
 }
 
 // route describes an edge before limits are applied.
@@ -81,7 +87,7 @@ func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
 		f.Server = spanseries.Overflow
 	}
 	if e = t.byFields[f]; e == nil {
-		e = &edge{edgeFields: f}
+		e = newEdge(f)
 		t.byFields.put(f, e)
 	}
 	t.byKey.put(key, e)

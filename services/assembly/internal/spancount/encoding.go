@@ -19,13 +19,17 @@ type Journal interface {
 // trace holds the counted spans of one trace.
 type trace struct {
 	spans []span
+	// postings is the contribution to the request ledger that has been added to the series.
+	postings []posting
 	// written is the total number of spans in all versions of this record.
 	written uint64
 	// parts is the number of earlier parts (see Counter.split), and partsEnd their latest end time.
 	parts, partsEnd uint64
 }
 
-// symbol is the journal entry of an operation or edge, which spans refer to by key. It is written
+func (t *trace) reset() { *t = trace{spans: t.spans[:0], postings: t.postings[:0]} }
+
+// symbol is the journal entry of an operation, edge or account, which spans refer to by key. It is written
 // once per generation, so it expires no earlier than those spans.
 type symbol struct{ key, generation uint64 }
 
@@ -35,6 +39,7 @@ type traceStore struct {
 	salt       string
 	operations cache[uint64, *operation]
 	edges      cache[uint64, *edge]
+	accounts   cache[uint64, *account]
 	buffer     []byte
 }
 
@@ -55,8 +60,50 @@ func (ts *traceStore) put(key uint64, t *trace, tags []uint64) {
 
 		b, previousEnd = appendSpan(b, s, previousEnd), s.end
 	}
+
+	b = ts.appendPostings(b, t.postings)
 	ts.journal.Put(key, b, tags...)
 	ts.buffer = b
+}
+
+func (ts *traceStore) appendPostings(b []byte, postings []posting) []byte {
+	if len(postings) == 0 {
+		return b
+	}
+
+	le := binary.LittleEndian
+	generation := ts.journal.Generation()
+	b = le.AppendUint16(b, endOfSpans)
+
+	var previous posting
+	for _, p := range postings {
+		if a := p.account; a.symbol.generation != generation {
+			a.symbol = ts.putSymbol(&a.accountFields)
+			ts.accounts.put(a.symbol.key, a)
+		}
+
+		// The postings of an entry have the same window and weight, so these take one byte each.
+		b = le.AppendUint64(b, p.account.symbol.key)
+		b = binary.AppendVarint(b, p.window-previous.window)
+		b = binary.AppendUvarint(b, math.Float64bits(p.weight)^math.Float64bits(previous.weight))
+		b = binary.AppendUvarint(b, p.nanos)
+		b = binary.AppendUvarint(b, p.count)
+		previous = p
+	}
+	return b
+}
+
+func (ts *traceStore) readPostings(r *codec.Reader, postings []posting) []posting {
+	var p posting
+	for len(r.Buf) > 0 && !r.Failed {
+		p.account = readSymbol(r, ts.journal, &ts.accounts, newAccount)
+		p.window += r.Varint()
+		p.weight = math.Float64frombits(math.Float64bits(p.weight) ^ r.Uvarint())
+		p.nanos = r.Uvarint()
+		p.count = r.Uvarint()
+		postings = append(postings, p)
+	}
+	return postings
 }
 
 func (ts *traceStore) putSymbol(fields any) symbol {
@@ -99,7 +146,7 @@ func appendSpan(b []byte, s *span, previousEnd uint64) []byte {
 
 // get replaces t with the trace at key. t is empty if that is unknown or unreadable.
 func (ts *traceStore) get(key uint64, t *trace) {
-	*t = trace{spans: t.spans[:0]}
+	t.reset()
 	// Copy the value, because reading symbols invalidates it.
 	if ts.buffer = append(ts.buffer[:0], ts.journal.Get(key)...); len(ts.buffer) == 0 {
 		return
@@ -108,16 +155,21 @@ func (ts *traceStore) get(key uint64, t *trace) {
 	r := codec.Reader{Buf: ts.buffer}
 	t.written, t.parts, t.partsEnd = r.Uvarint(), r.Uvarint(), r.Uvarint()
 	for previousEnd := uint64(0); len(r.Buf) > 0 && !r.Failed; {
-		s := ts.readSpan(&r, previousEnd)
+		flags := uint16(r.Byte()) | uint16(r.Byte())<<8
+		if flags == endOfSpans {
+			t.postings = ts.readPostings(&r, t.postings)
+			break
+		}
+
+		s := ts.readSpan(&r, flags, previousEnd)
 		t.spans, previousEnd = append(t.spans, s), s.end
 	}
 	if r.Failed {
-		*t = trace{spans: t.spans[:0]}
+		t.reset()
 	}
 }
 
-func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
-	flags := uint16(r.Byte()) | uint16(r.Byte())<<8
+func (ts *traceStore) readSpan(r *codec.Reader, flags uint16, previousEnd uint64) span {
 	s := span{op: readSymbol(r, ts.journal, &ts.operations, newOperation), weight: 1}
 	copy(s.id[:], r.Next(8))
 	copy(s.parent[:], r.Next(8))
@@ -131,7 +183,7 @@ func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
 		copy(s.linkSpan[:], r.Next(8))
 	}
 	if flags&hasEdge != 0 {
-		s.counted.edge = readSymbol(r, ts.journal, &ts.edges, func(f edgeFields) *edge { return &edge{edgeFields: f} })
+		s.counted.edge = readSymbol(r, ts.journal, &ts.edges, newEdge)
 		s.counted.server, s.counted.transit = r.Uvarint(), r.Uvarint()
 	}
 	if flags&hasSelf != 0 {

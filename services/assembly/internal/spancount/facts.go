@@ -10,7 +10,7 @@ import (
 
 const (
 	// maxTenantFacts and maxFacts bound the table. At a limit, one of the least recent facts is evicted.
-	maxTenantFacts, maxFacts = 10_000, 200_000
+	maxTenantFacts, maxFacts = 30_000, 200_000
 	evictionSample           = 8
 	// conflictLifetime is the event time for which a fact is unknown after a different observation.
 	conflictLifetime = uint64(time.Hour)
@@ -24,7 +24,8 @@ const (
 //   - the full name of a database, for connection waits without a port;
 //   - that messages from a queue have process spans, so receive spans must not be counted too.
 //
-// Other facts are that a service receives telemetry, and the timeout of an operation that is a long poll.
+// Other facts are that a service receives telemetry, and for an operation: its timeout if it is a long
+// poll, its usual children, and that its callers send spans.
 type Fact struct {
 	Tenant uint64
 	ID     string
@@ -33,6 +34,8 @@ type Fact struct {
 	// second service behind a proxy.
 	Seen, Conflict uint64
 	Poll           spanclass.PollTimeout `json:",omitzero"`
+	// Children is not modified after the fact is stored.
+	Children []Child `json:",omitempty"`
 
 	node node
 }
@@ -65,6 +68,10 @@ func newFactTable(saved map[uint64]*Fact) *factTable {
 	}
 	for key, f := range saved {
 		f.node = newNode(f.ID, f.Kind)
+		for i := range f.Children {
+			child := &f.Children[i]
+			child.node = newNode(child.ID, child.Kind)
+		}
 		t.insert(key, f)
 	}
 	return t
@@ -101,8 +108,8 @@ func (t *factTable) learn(key uint64, s *span, n *node) {
 
 func (t *factTable) replace(key uint64, f Fact, at uint64) {
 	before, after := t.all[key].value(), f.value()
-	if _, ok := t.changed[key]; !ok && !equalNodes(before, after) {
-		t.changed[key] = at
+	if !equalNodes(before, after) {
+		t.markChanged(key, at)
 	}
 
 	t.mu.Lock()
@@ -113,6 +120,13 @@ func (t *factTable) replace(key uint64, f Fact, at uint64) {
 		t.evict(own)
 	} else if len(t.all) > maxFacts {
 		t.evict(t.all)
+	}
+}
+
+// markChanged causes the traces that depend on a fact to be counted again, from about the given time.
+func (t *factTable) markChanged(key, at uint64) {
+	if since, ok := t.changed[key]; !ok || at < since {
+		t.changed[key] = at
 	}
 }
 

@@ -36,6 +36,7 @@ type graphBuilder struct {
 	builder   tree.Builder
 	workload  tree.Workload
 	linked    trace
+	ledger    ledgerBuilder
 }
 
 type spanState struct {
@@ -47,6 +48,10 @@ type spanState struct {
 	// A call is not counted if it is the transport of an enclosing call, or if a nested call or a
 	// consumer span replaces it.
 	transport, replaced bool
+	// answered marks a call whose target sent a span for it or for a nested call.
+	answered bool
+	// receivesMessage marks a span that a message was delivered to.
+	receivesMessage bool
 }
 
 // build returns one result per span. They are valid until the next call.

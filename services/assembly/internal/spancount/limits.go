@@ -17,6 +17,8 @@ type Limits struct {
 	// Series and Edges are shared by the services of a tenant. Even when they are exhausted, a service
 	// can use an equal share: the limit divided by Services.
 	Series, Edges int
+	// Accounts is shared in the same way. It counts the pairs of an entry operation and an owner.
+	Accounts int
 }
 
 const (

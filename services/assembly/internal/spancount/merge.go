@@ -81,7 +81,9 @@ func (c *Counter) split(key uint64, t *trace) {
 		t.partsEnd = max(t.partsEnd, t.spans[i].end)
 	}
 
-	t.spans, t.written = t.spans[:0], 0
+	t.spans = t.spans[:0]
+	t.postings = t.postings[:0]
+	t.written = 0
 	t.parts++
 }
 

@@ -21,6 +21,8 @@ func (g *graphBuilder) countConsumer(i int32) {
 		g.markAuxiliary(receive) // even if it names a different destination, or none
 	}
 
+	g.states[i].receivesMessage = true
+
 	var from *node
 	if s.op.PeerKind == spanclass.Queue {
 		from = &s.op.peer

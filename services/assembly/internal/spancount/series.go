@@ -180,10 +180,13 @@ func (c *Counter) countDuration(s *span, window int64, sign float64) {
 
 func (c *Counter) countVariance(s *span, sign float64, series *increments.Series) {
 	if s.weight > 1 {
-		// Multiples of 2^-9 are exact both in binary and in the nine decimals of the metric store.
-		c.sums.Add(series, eventtime.WindowEnd(s.end), sign*math.Round(s.weight*(s.weight-1)*0x1p9)*0x1p-9)
+		c.sums.Add(series, eventtime.WindowEnd(s.end), sign*roundForCounter(s.weight*(s.weight-1)))
 	}
 }
+
+// roundForCounter rounds v to a multiple of 2^-9. These are exact both in binary and in the nine
+// decimals of the metric store.
+func roundForCounter(v float64) float64 { return math.Round(v*0x1p9) * 0x1p-9 }
 
 // countResult adds or retracts s.counted.
 func (c *Counter) countResult(s *span, sign float64) {

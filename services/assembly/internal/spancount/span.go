@@ -68,6 +68,8 @@ const (
 	failedWithoutStatus = 1 << (marksShift + 3 + iota)
 	// hasMessage occurs only in the encoding.
 	hasMessage
+	// endOfSpans takes the place of a span in the encoding. The postings of the trace follow it.
+	endOfSpans
 )
 
 func (r *result) marks() spanclass.Marks {
@@ -141,10 +143,15 @@ type operation struct {
 	service, peer node
 	// peerFact and hostFact are the keys of the facts about Peer and PeerHost.
 	peerFact, hostFact uint64
+	// childFact is the key of the fact about the children of the spans, and parentFact that about their parents.
+	childFact, parentFact uint64
 	// The remaining fields belong to the Counter.
 	symbol symbol
 	// series and failedSeries are indexed by marks. The latter are for the flag failedWithoutStatus.
 	series, failedSeries [spanclass.LongRunning << 1]*operationSeries
+	// learned is the last child that was learned, and hadParent the last period with a parent, plus one.
+	learned   learnedChild
+	hadParent uint64
 }
 
 func newOperation(f operationFields) *operation {
@@ -164,6 +171,8 @@ func newOperation(f operationFields) *operation {
 		peer:            newNode(f.PeerID, f.PeerKind),
 		peerFact:        hash(f.ServiceKey, subject),
 		hostFact:        hash(f.ServiceKey, host, "port"),
+		childFact:       hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "children"),
+		parentFact:      hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "parent"),
 	}
 }
 

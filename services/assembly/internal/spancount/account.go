@@ -1,0 +1,187 @@
+package spancount
+
+import (
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// maxOwners limits the accounts of one entry operation.
+const maxOwners = 200
+
+// part is a value of the label spanseries.Part.
+type part uint8
+
+const (
+	// wholeEntry marks the account of the entries themselves, which has no owner.
+	wholeEntry part = iota
+	partSelf
+	partTransit
+	partPool
+	partQueue
+	partDependency
+)
+
+// outcome selects the series of an account.
+type outcome uint8
+
+const (
+	// succeeded and failed accounts have the time and the calls of such entries.
+	succeeded outcome = iota
+	failed
+	// The remaining accounts count the entries for whose outcome the owner is responsible.
+	causedFailure
+	causedRejection
+	leftUnfinished
+)
+
+var (
+	partLabels = [...]string{
+		partSelf: spanseries.PartSelf, partTransit: spanseries.PartTransit, partPool: spanseries.PartPool,
+		partQueue: spanseries.PartQueue, partDependency: spanseries.PartDependency,
+	}
+	outcomeLabels = [...]string{
+		causedFailure: spanseries.OutcomeFailed, causedRejection: spanseries.OutcomeRejected, leftUnfinished: spanseries.OutcomeUnfinished,
+	}
+)
+
+// subject is the owner of a span and its part in the entry. client is nil for partSelf.
+type subject struct {
+	owner, client *node
+	part          part
+}
+
+// accountFields holds the labels of the ledger series.
+type accountFields struct {
+	Tenant, Service, Name string
+	Kind                  uint8
+	Marks                 spanclass.Marks
+	Owner, Client         string
+	OwnerKind             spanclass.PeerKind
+	Part                  part
+	Outcome               outcome
+}
+
+// account is one line of the request ledger.
+type account struct {
+	accountFields
+	symbol symbol
+	// seconds is nil if the account only counts entries. count is nil for wholeEntry.
+	seconds, count *increments.Series
+	// position is the index of the latest posting to the account; see ledgerBuilder.add.
+	position int
+}
+
+func newAccount(f accountFields) *account {
+	a := &account{accountFields: f}
+	labels := []string{spanseries.Service, f.Service, spanseries.SpanName, f.Name, spanseries.SpanKind, "SPAN_KIND_" + spanKinds[f.Kind]}
+	if f.Part == wholeEntry {
+		labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
+		a.seconds = increments.NewSeries(f.Tenant, spanseries.Entries, withMarks(f.Marks, labels...)...)
+		return a
+	}
+
+	labels = append(labels,
+		spanseries.Owner, f.Owner, spanseries.OwnerKind, nodeKinds[f.OwnerKind],
+		spanseries.Part, partLabels[f.Part], spanseries.Client, f.Client)
+	if f.Outcome >= causedFailure {
+		a.count = increments.NewSeries(f.Tenant, spanseries.ChargedEntries, append(labels, spanseries.Outcome, outcomeLabels[f.Outcome])...)
+		return a
+	}
+
+	labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
+	a.seconds = increments.NewSeries(f.Tenant, spanseries.ChargedSeconds, labels...)
+	a.count = increments.NewSeries(f.Tenant, spanseries.ChargedCalls, labels...)
+	return a
+}
+
+// posting is the contribution of one entry to one account.
+type posting struct {
+	account      *account
+	window       int64
+	weight       float64
+	nanos, count uint64
+}
+
+// countPostings adds or retracts postings.
+func (c *Counter) countPostings(postings []posting, sign float64) {
+	for _, p := range postings {
+		a, weight := p.account, sign*p.weight
+		if a.Part == wholeEntry {
+			c.sums.Observe(a.seconds, p.window, p.nanos, weight)
+			continue
+		}
+
+		if p.nanos > 0 {
+			c.sums.AddDuration(a.seconds, p.window, p.nanos, weight)
+		}
+		if p.count > 0 {
+			c.sums.Add(a.count, p.window, float64(p.count)*weight)
+		}
+	}
+}
+
+// accountKey consists of words without padding, which a map hashes fastest.
+type accountKey struct {
+	entry, owner, client uint64
+	// traits has the period, the part, the outcome and the marks.
+	traits uint64
+}
+
+// accountTable interns accounts and limits their number.
+type accountTable struct {
+	limits   Limits
+	limiter  limiter
+	byKey    cache[accountKey, *account]
+	byFields cache[accountFields, *account]
+}
+
+// get returns the account of an entry for a subject, which is empty for the entry itself.
+func (t *accountTable) get(entry *span, marks spanclass.Marks, s subject, o outcome) *account {
+	op := entry.op
+	key := accountKey{
+		entry:  op.childFact,
+		traits: entry.end>>periodBits<<24 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
+	}
+	if s.owner != nil {
+		key.owner = s.owner.key
+	}
+	if s.client != nil {
+		key.client = s.client.key
+	}
+	if a := t.byKey[key]; a != nil {
+		return a
+	}
+
+	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: op.Name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o}
+	switch {
+	case s.owner == nil:
+	case !t.admit(entry, key, s.part):
+		f.Owner = spanseries.Overflow
+	default:
+		f.Owner = s.owner.id
+		f.OwnerKind = s.owner.kind
+		if s.client != nil {
+			f.Client = s.client.id
+		}
+	}
+
+	a := t.byFields[f]
+	if a == nil {
+		a = newAccount(f)
+		t.byFields.put(f, a)
+	}
+	t.byKey.put(key, a)
+	return a
+}
+
+// admit ignores the outcome, so that the first failure of an owner keeps its name.
+func (t *accountTable) admit(entry *span, key accountKey, p part) bool {
+	owner := combine(combine(key.owner, key.client), uint64(p))
+	if !t.limiter.admit(key.entry, owner, entry.end, maxOwners) {
+		return false
+	}
+
+	op := entry.op
+	return t.limiter.admitShared(op.TenantKey, op.ServiceKey, combine(key.entry, owner), entry.end, t.limits.Accounts, t.limits.Services)
+}

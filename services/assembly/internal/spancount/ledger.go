@@ -1,0 +1,324 @@
+package spancount
+
+import (
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/charge"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// ledgerBuilder holds the state for computing the postings of a trace.
+type ledgerBuilder struct {
+	accounts accountTable
+	divider  charge.Divider
+	spans    []charge.Span
+	shares   []charge.Share
+	// next links the spans of each entry, beginning with the entry.
+	next     []int32
+	postings []posting
+
+	// entry is the entry that is being posted, and first the index of its first posting.
+	entry *span
+	first int
+}
+
+// post returns the postings of the trace that was built last. They are valid until the next call.
+// See docs/decisions/0097-request-ledger.md.
+func (g *graphBuilder) post() []posting {
+	l := &g.ledger
+	l.postings = l.postings[:0]
+	l.spans = l.spans[:0]
+	l.next = l.next[:0]
+
+	hasEntry := false
+	for i := range int32(len(g.spans)) {
+		g.learnUsual(i)
+		l.spans = append(l.spans, g.describeForLedger(i))
+		l.next = append(l.next, tree.None)
+		hasEntry = hasEntry || l.spans[i].Entry
+	}
+	if !hasEntry {
+		return nil
+	}
+
+	l.shares = l.divider.Divide(g.tree, g.topDown, l.spans)
+	for _, i := range g.topDown {
+		if entry := l.shares[i].Entry; entry != tree.None && entry != i {
+			l.next[i] = l.next[entry]
+			l.next[entry] = i
+		}
+	}
+
+	for _, i := range g.topDown {
+		if l.spans[i].Entry {
+			g.postEntry(i)
+		}
+	}
+	return l.postings
+}
+
+// learnUsual records the relation of span i to its parent and its peer.
+func (g *graphBuilder) learnUsual(i int32) {
+	s, state := &g.spans[i], &g.states[i]
+
+	switch parent := g.upstream(i); {
+	case s.op.Role == spanclass.Call && s.op.PeerKind == spanclass.Endpoint:
+		g.facts.learnChild(s, &s.op.peer)
+	case parent == tree.None:
+	case s.op.consumes() && g.spans[parent].op.produces():
+		g.facts.learnChild(&g.spans[parent], &s.op.service)
+	case s.op.Kind == otlp.KindServer && g.spans[parent].op.ServiceKey != s.op.ServiceKey:
+		g.facts.learnChild(&g.spans[parent], &s.op.service)
+	}
+
+	if s.op.Kind == otlp.KindServer && g.tree.Parent[i] != tree.None && !state.receivesMessage {
+		g.facts.learnParent(s)
+	}
+}
+
+func (g *graphBuilder) describeForLedger(i int32) charge.Span {
+	n := &g.nodes[i]
+	out := charge.Span{Role: g.roleInLedger(i), Entry: g.isEntry(i), Canceled: n.Canceled}
+
+	switch {
+	case n.Repaired():
+	case n.Failed():
+		out.Outcome = charge.Failed
+		out.Hidden = g.hidesError(i)
+	case n.Outcome == spanclass.CallerError && n.Purpose != spanclass.Probe:
+		out.Outcome = charge.Rejected
+	}
+	return out
+}
+
+func (g *graphBuilder) roleInLedger(i int32) charge.Role {
+	switch role := g.spans[i].op.Role; {
+	case g.results[i].flags&isAuxiliary != 0:
+		return charge.Internal
+	case role == spanclass.Call, role == spanclass.Connect, role == spanclass.Poll:
+		return charge.Wait
+	case g.tree.LocalRoot(i):
+		return charge.Request
+	case g.results[i].edge != nil: // see inferCall
+		return charge.Wait
+	}
+	return charge.Internal
+}
+
+// isEntry reports whether span i starts a trace, handles a message, or is a request from a caller that
+// sends no spans. If its callers usually do, the request belongs to an entry that has not arrived yet.
+func (g *graphBuilder) isEntry(i int32) bool {
+	s := &g.spans[i]
+	isOverhead := s.op.Role == spanclass.Connect || g.results[i].flags&isAuxiliary != 0
+
+	switch {
+	case s.end == 0, isOverhead:
+		return false
+	case g.states[i].receivesMessage:
+		return true
+	case g.tree.Parent[i] != tree.None:
+		return false
+	case s.parent.IsZero():
+		return true
+	case s.op.Kind != otlp.KindServer, g.facts.expectsParent(s):
+		return false
+	}
+
+	g.tag(s.op.parentFact)
+	return true
+}
+
+func (g *graphBuilder) postEntry(entry int32) {
+	l := &g.ledger
+	l.entry = &g.spans[entry]
+	l.first = len(l.postings)
+
+	share, marks := &l.shares[entry], g.nodes[entry].Marks
+	result := succeeded
+	if share.Outcome == charge.Failed && marks&spanclass.Excluded == 0 {
+		result = failed
+	}
+
+	delay, isQueued := g.queueingTime(entry)
+	l.add(l.accounts.get(l.entry, marks, subject{}, result), delay+l.entry.duration(), 1)
+
+	switch {
+	case result == failed:
+		l.addOnce(g.originOf(share.Origin), causedFailure)
+	case share.Outcome == charge.Rejected:
+		l.addOnce(g.originOf(share.Origin), causedRejection)
+	}
+	if marks&(spanclass.Excluded|spanclass.LongRunning) != 0 {
+		return
+	}
+
+	if isQueued {
+		queue := subject{owner: &l.entry.op.service, client: &g.results[entry].edge.client, part: partQueue}
+		l.add(l.accounts.get(l.entry, 0, queue, result), delay, 1)
+	}
+
+	for i := entry; i != tree.None; i = l.next[i] {
+		owner := g.subjectOf(i)
+		l.add(l.accounts.get(l.entry, 0, owner, result), l.shares[i].Nanos, g.callsOf(i))
+		g.postUnfinished(i, owner)
+	}
+}
+
+// queueingTime returns the nanoseconds for which the message of span i waited, if they are known.
+func (g *graphBuilder) queueingTime(i int32) (nanos uint64, known bool) {
+	if r := &g.results[i]; r.edge != nil && r.edge.Messaging && r.flags&hasTransit != 0 {
+		return r.transit, true
+	}
+	return 0, false
+}
+
+// callsOf returns 0 for a span that wraps or carries another call, and otherwise 1.
+func (g *graphBuilder) callsOf(i int32) uint64 {
+	state := &g.states[i]
+	isWrapper := state.replaced && !g.spans[i].op.produces()
+	isNestedConnect := state.outer != tree.None && g.spans[state.outer].op.Role == spanclass.Connect
+	if isWrapper || state.transport || isNestedConnect {
+		return 0
+	}
+	return 1
+}
+
+// subjectOf returns the owner of the share of span i.
+func (g *graphBuilder) subjectOf(i int32) subject {
+	s := &g.spans[i]
+	self := &s.op.service
+	if g.ledger.spans[i].Role != charge.Wait {
+		return g.subjectOfRequest(i)
+	}
+
+	out := subject{owner: self, client: self, part: partDependency}
+	target, answered := g.calleeOf(i)
+	if target != nil {
+		out.owner = target
+	}
+
+	switch {
+	case s.op.Role == spanclass.Connect:
+		out.part = partPool
+	case answered:
+		out.part = partTransit
+	}
+	return out
+}
+
+// subjectOfRequest charges the time of a proxy without client spans to its backend.
+func (g *graphBuilder) subjectOfRequest(i int32) subject {
+	s := &g.spans[i]
+	self := &s.op.service
+	children := g.tree.Children(i)
+
+	switch {
+	case s.op.Kind != otlp.KindServer:
+	case len(children) == 1 && g.isBackend(children[0], s):
+		return subject{owner: &g.spans[children[0]].op.service, client: self, part: partTransit}
+	case len(children) == 0 && g.ledger.spans[i].Entry:
+		if backend := g.usualChild(s); backend != nil {
+			return subject{owner: backend, client: self, part: partDependency}
+		}
+	}
+	return subject{owner: self, part: partSelf}
+}
+
+func (g *graphBuilder) isBackend(i int32, proxy *span) bool {
+	op := g.spans[i].op
+	return op.Kind == otlp.KindServer && op.ServiceKey != proxy.op.ServiceKey
+}
+
+// originOf returns the owner of an outcome that originates in span i. A request whose backend
+// answered is itself responsible.
+func (g *graphBuilder) originOf(i int32) subject {
+	s := g.subjectOf(i)
+	isForwarded := g.ledger.spans[i].Role != charge.Wait && s.part == partTransit
+	isRejection := g.ledger.spans[i].Outcome == charge.Rejected && g.ledger.spans[i].Role != charge.Wait
+	if isRejection || isForwarded && !g.nodes[i].Canceled {
+		return subject{owner: &g.spans[i].op.service, part: partSelf}
+	}
+	return s
+}
+
+// calleeOf returns the target of wait i, or nil, and whether that sent a span for the call.
+func (g *graphBuilder) calleeOf(i int32) (target *node, answered bool) {
+	const maxNesting = 8 // bounds the work per span
+
+	// The transport of a call and a wait for its connection have the target of that call.
+	for range maxNesting {
+		outer := g.states[i].outer
+		isNested := g.states[i].transport || g.spans[i].op.Role == spanclass.Connect
+		if !isNested || outer == tree.None || g.ledger.spans[outer].Role != charge.Wait {
+			break
+		}
+
+		i = outer
+	}
+
+	s, state := &g.spans[i], &g.states[i]
+	e := g.results[i].edge
+	switch {
+	case state.target != nil && state.target.id != "":
+		return state.target, state.answered
+	case e != nil && !e.Messaging:
+		return &e.server, g.results[i].flags&hasServer != 0
+	case s.op.peer.id != "":
+		return &s.op.peer, false
+	case s.op.Role == spanclass.Call && !s.op.produces():
+		return g.usualChild(s), false
+	}
+	return nil, false
+}
+
+// postUnfinished charges the usual children of span i that are missing. owner is its subject.
+func (g *graphBuilder) postUnfinished(i int32, owner subject) {
+	l, s := &g.ledger, &g.spans[i]
+	if l.spans[i].Outcome != charge.OK || s.end == 0 {
+		return
+	}
+	if l.spans[i].Role == charge.Request && owner.part == partDependency {
+		l.addOnce(owner, leftUnfinished)
+	}
+	if !s.op.produces() {
+		return
+	}
+
+	consumers := g.usualChildren(s)
+	for c := range consumers {
+		consumer := &consumers[c]
+		if consumer.Kind == spanclass.NoPeer && consumer.isExpectedAt(s.end) && !g.hasChildIn(i, &consumer.node) {
+			l.addOnce(subject{owner: &consumer.node, client: &s.op.service, part: partQueue}, leftUnfinished)
+		}
+	}
+}
+
+// hasChildIn reports whether a service has received the message of span i.
+func (g *graphBuilder) hasChildIn(i int32, service *node) bool {
+	for _, c := range g.tree.Children(i) {
+		if op := g.spans[c].op; op.service.key == service.key && (op.consumes() || op.isRequest()) {
+			return true
+		}
+	}
+	return false
+}
+
+// add adds to the posting of the current entry to an account, and returns that posting.
+func (l *ledgerBuilder) add(a *account, nanos, count uint64) *posting {
+	isPosted := l.first <= a.position && a.position < len(l.postings) && l.postings[a.position].account == a
+	if !isPosted {
+		a.position = len(l.postings)
+		l.postings = append(l.postings, posting{account: a, window: eventtime.WindowEnd(l.entry.end), weight: roundForCounter(l.entry.weight)})
+	}
+
+	p := &l.postings[a.position]
+	p.nanos += nanos
+	p.count += count
+	return p
+}
+
+// addOnce makes a subject responsible for an outcome of the current entry.
+func (l *ledgerBuilder) addOnce(s subject, o outcome) {
+	l.add(l.accounts.get(l.entry, 0, s, o), 0, 0).count = 1
+}
