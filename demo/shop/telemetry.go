@@ -40,7 +40,8 @@ type telemetry struct {
 // newTelemetry starts a replica's SDK. The caller must call shutdown. Outgoing calls carry trace
 // context only while shouldInject returns true.
 func newTelemetry(name, version string, d *random, ex exporters, shouldInject func() bool) (*telemetry, error) {
-	res, err := resource.New(context.Background(), resource.WithTelemetrySDK(), resource.WithSchemaURL(semconv.SchemaURL),
+	// The resource has no schema URL of its own, which would conflict with that of a newer SDK.
+	res, err := resource.New(context.Background(), resource.WithTelemetrySDK(),
 		resource.WithAttributes(
 			semconv.ServiceName(name),
 			semconv.ServiceVersion(version),
