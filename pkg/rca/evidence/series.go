@@ -39,6 +39,8 @@ const (
 	LogRecords Signal = "log_records"
 	// Items is the rate of spans, log records or metric points of an instance. It shows silence.
 	Items Signal = "items"
+	// Ledger marks a stored series of the request ledger. A snapshot has Entries instead.
+	Ledger Signal = "ledger"
 )
 
 // Series is a time series of one entity.

@@ -55,6 +55,8 @@ type Snapshot struct {
 	// cycles.
 	Edges  []Edge   `json:"edges,omitempty"`
 	Series []Series `json:"series,omitempty"`
+	// Entries is the request ledger, sorted by entity and operation. It is empty unless it was requested.
+	Entries []Entry `json:"entries,omitempty"`
 	// Traces is a sample of the stored traces, spread over time and sorted by start.
 	Traces    []Trace    `json:"traces,omitempty"`
 	Templates []Template `json:"templates,omitempty"`

@@ -18,6 +18,12 @@ func (s *Snapshot) Validate() error {
 		}
 	}
 
+	for i := range s.Entries {
+		if err := s.Entries[i].validate(); err != nil {
+			return fmt.Errorf("entries[%d].%w", i, err)
+		}
+	}
+
 	for i, e := range s.Earlier {
 		if err := (&Snapshot{Range: e.Range, Series: e.Series}).Validate(); err != nil {
 			return fmt.Errorf("earlier[%d].%w", i, err)

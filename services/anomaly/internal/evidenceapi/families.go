@@ -29,6 +29,12 @@ func (r *reader) readLogs(ctx context.Context) error {
 }
 
 func (r *reader) readSpans(ctx context.Context) error {
+	if r.in.GetLedger() {
+		if err := r.readLedger(ctx); err != nil {
+			return err
+		}
+	}
+
 	hasKinds := map[string]bool{}
 	err := r.store.ViewDerived(ctx, metricstore.Selector(spanseries.InstanceRequests, spanseries.Excluded, ""), func(stored []metricstore.DerivedSeries) error {
 		for _, s := range stored {

@@ -56,6 +56,7 @@ func Build(in *Input) *evidence.Snapshot {
 		in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && s.resource.IsUnnamed() })
 	}
 
+	ledger := takeLedger(in)
 	entities, templates := newDirectory(in), newTemplateTable(in.Templates)
 	overhead := findOverhead(in)
 	kept := in.Series[:0]
@@ -77,6 +78,7 @@ func Build(in *Input) *evidence.Snapshot {
 	}
 	out.Traces, out.Edges = buildTraces(in, entities, templates)
 	out.Edges = edges(in.Series, entities, out.Edges)
+	out.Entries = buildEntries(ledger, entities)
 	out.Changes = changes(in, entities)
 	out.Entities, out.Templates = entities.list(in.Series), templates.used
 	for i := range out.Templates {

@@ -1,0 +1,93 @@
+package evidence
+
+import (
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/entity"
+)
+
+// Part is the way in which an owner takes part in a request. See package spanseries.
+type Part string
+
+// The parts.
+const (
+	PartSelf       Part = "self"
+	PartTransit    Part = "transit"
+	PartPool       Part = "pool"
+	PartQueue      Part = "queue"
+	PartDependency Part = "dependency"
+)
+
+// Entry is an operation that someone waits for, with its part of the request ledger. All columns of an
+// entry and of its charges are parallel to Times.
+type Entry struct {
+	Entity    string `json:"entity"`
+	Operation string `json:"operation,omitempty"`
+	// Kind is the OTLP span kind.
+	Kind uint8 `json:"kind,omitempty"`
+	// Times has the ends of the windows with any request, in increasing order.
+	Times []Time `json:"times"`
+	// Requests omits probes and rejected requests. Timed is the part that succeeded and does not wait
+	// by design.
+	Requests []float64 `json:"requests"`
+	Timed    []float64 `json:"timed"`
+	// Charges is sorted by owner, part and client.
+	Charges []Charge `json:"charges,omitempty"`
+}
+
+// Charge is the part of an entry that one owner is responsible for.
+type Charge struct {
+	Owner     string     `json:"owner"`
+	OwnerKind EntityKind `json:"ownerKind"`
+	Part      Part       `json:"part"`
+	// Client is the entity that waited for the owner. It is empty for PartSelf.
+	Client string `json:"client,omitempty"`
+	// Seconds and Calls are those of the timed requests.
+	Seconds []float64 `json:"seconds"`
+	Calls   []float64 `json:"calls"`
+	// FailedSeconds and FailedCalls are those of the failed requests, whoever failed them.
+	FailedSeconds []float64 `json:"failedSeconds"`
+	FailedCalls   []float64 `json:"failedCalls"`
+	// These count the requests for whose outcome the owner is responsible.
+	Failed     []float64 `json:"failed"`
+	Rejected   []float64 `json:"rejected"`
+	Unfinished []float64 `json:"unfinished"`
+}
+
+// Name returns the service and the operation of e for display.
+func (e *Entry) Name() string {
+	if e.Operation == "" {
+		return entity.ServiceName(e.Entity)
+	}
+	return entity.ServiceName(e.Entity) + " (" + e.Operation + ")"
+}
+
+// Sum adds up the values of a column of e in the given ranges, which must not overlap.
+func (e *Entry) Sum(column []float64, ranges ...Range) (sum float64) {
+	times := Series{Times: e.Times}
+	for _, r := range ranges {
+		from, to := times.Bounds(r)
+		for _, v := range column[from:to] {
+			sum += v
+		}
+	}
+	return sum
+}
+
+func (e *Entry) validate() error {
+	if err := (&Series{Times: e.Times, Values: e.Requests}).validate(); err != nil {
+		return err
+	}
+
+	columns := [][]float64{e.Timed}
+	for _, c := range e.Charges {
+		columns = append(columns, c.Seconds, c.Calls, c.FailedSeconds, c.FailedCalls, c.Failed, c.Rejected, c.Unfinished)
+	}
+
+	for _, column := range columns {
+		if len(column) != len(e.Times) {
+			return fmt.Errorf("charges: each column must have %d elements, got %d", len(e.Times), len(column))
+		}
+	}
+	return nil
+}

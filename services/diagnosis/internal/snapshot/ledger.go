@@ -1,0 +1,168 @@
+package snapshot
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/spanseries"
+)
+
+var spanKinds = map[string]uint8{
+	"SPAN_KIND_INTERNAL": otlp.KindInternal, "SPAN_KIND_SERVER": otlp.KindServer, "SPAN_KIND_CLIENT": otlp.KindClient,
+	"SPAN_KIND_PRODUCER": otlp.KindProducer, "SPAN_KIND_CONSUMER": otlp.KindConsumer,
+}
+
+// takeLedger removes the series of the request ledger from in and returns them.
+func takeLedger(in *Input) (ledger []evidence.Series) {
+	others := in.Series[:0]
+	for i := range in.Series {
+		if s := &in.Series[i]; s.Signal == evidence.Ledger {
+			ledger = append(ledger, s.Series)
+		} else {
+			others = append(others, *s)
+		}
+	}
+
+	in.Series = others
+	return ledger
+}
+
+type entryKey struct {
+	entity, operation string
+	kind              uint8
+}
+
+// buildEntries returns the entries of the ledger, sorted by entity, operation and kind.
+func buildEntries(ledger []evidence.Series, entities *directory) []evidence.Entry {
+	byEntry := map[entryKey][]*evidence.Series{}
+	for i := range ledger {
+		labels := ledger[i].Attributes
+		key := entryKey{entities.id(labels[spanseries.Service], ""), labels[spanseries.SpanName], spanKinds[labels[spanseries.SpanKind]]}
+		byEntry[key] = append(byEntry[key], &ledger[i])
+	}
+
+	var entries []evidence.Entry
+	for _, key := range slices.SortedFunc(maps.Keys(byEntry), compareEntries) {
+		e := evidence.Entry{Entity: key.entity, Operation: key.operation, Kind: key.kind}
+		for _, s := range byEntry[key] {
+			e.Times = evidence.Union(e.Times, s.Times)
+		}
+
+		e.Requests = make([]float64, len(e.Times))
+		e.Timed = make([]float64, len(e.Times))
+		for _, s := range byEntry[key] {
+			addToEntry(&e, s, entities)
+		}
+
+		slices.SortFunc(e.Charges, compareCharges)
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+func compareEntries(a, b entryKey) int {
+	return cmp.Or(cmp.Compare(a.entity, b.entity), cmp.Compare(a.operation, b.operation), cmp.Compare(a.kind, b.kind))
+}
+
+func compareCharges(a, b evidence.Charge) int {
+	return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Client, b.Client))
+}
+
+func addToEntry(e *evidence.Entry, s *evidence.Series, entities *directory) {
+	class := spanseries.Classify(func(name string) string { return s.Attributes[name] })
+	if s.Name != spanseries.Entries {
+		if column := chargeOf(e, s.Attributes, entities).column(s, class); column != nil {
+			addColumn(column, e.Times, s)
+		}
+		return
+	}
+
+	if class.Excluded {
+		return
+	}
+
+	addColumn(e.Requests, e.Times, s)
+	if !class.Failed && !class.LongRunning {
+		addColumn(e.Timed, e.Times, s)
+	}
+}
+
+// addColumn adds the values of s to a column. times must include the times of s.
+func addColumn(column []float64, times []evidence.Time, s *evidence.Series) {
+	at := 0
+	for i, t := range s.Times {
+		for times[at] < t {
+			at++
+		}
+
+		column[at] += s.Values[i]
+	}
+}
+
+type charge struct{ *evidence.Charge }
+
+// column returns the column of c that a series belongs to, or nil.
+func (c charge) column(s *evidence.Series, class spanseries.Class) []float64 {
+	switch outcome := s.Attributes[spanseries.Outcome]; {
+	case s.Name == spanseries.ChargedSeconds && class.Failed:
+		return c.FailedSeconds
+	case s.Name == spanseries.ChargedSeconds:
+		return c.Seconds
+	case s.Name == spanseries.ChargedCalls && class.Failed:
+		return c.FailedCalls
+	case s.Name == spanseries.ChargedCalls:
+		return c.Calls
+	case outcome == spanseries.OutcomeFailed:
+		return c.Failed
+	case outcome == spanseries.OutcomeRejected:
+		return c.Rejected
+	case outcome == spanseries.OutcomeUnfinished:
+		return c.Unfinished
+	}
+	return nil
+}
+
+// chargeOf returns the charge of e with the given labels, which it adds if necessary.
+func chargeOf(e *evidence.Entry, labels map[string]string, entities *directory) charge {
+	part := evidence.Part(labels[spanseries.Part])
+	owner, kind := entities.owner(labels)
+
+	client := labels[spanseries.Client]
+	if client != "" {
+		client = entities.id(client, entities.nodes[client])
+	}
+
+	for i := range e.Charges {
+		if c := &e.Charges[i]; c.Owner == owner && c.Part == part && c.Client == client {
+			return charge{c}
+		}
+	}
+
+	column := func() []float64 { return make([]float64, len(e.Times)) }
+	e.Charges = append(e.Charges, evidence.Charge{
+		Owner: owner, OwnerKind: kind, Part: part, Client: client,
+		Seconds: column(), Calls: column(), FailedSeconds: column(), FailedCalls: column(),
+		Failed: column(), Rejected: column(), Unfinished: column(),
+	})
+	return charge{&e.Charges[len(e.Charges)-1]}
+}
+
+// owner returns the entity that the labels of a charge name.
+func (d *directory) owner(labels map[string]string) (id string, kind evidence.EntityKind) {
+	owner, client := labels[spanseries.Owner], labels[spanseries.Client]
+	part := evidence.Part(labels[spanseries.Part])
+	if owner == client && (part == evidence.PartDependency || part == evidence.PartPool) {
+		return entity.Unidentified(d.id(client, ""), ""), evidence.External
+	}
+
+	dependency := labels[spanseries.OwnerKind]
+	id = d.id(owner, dependency)
+	if callee := d.callee(target{client, owner}); dependency != "" && callee != "" {
+		id = callee
+	}
+	return id, cmp.Or(d.kinds[id], entityKind(dependency))
+}
