@@ -17,6 +17,9 @@ type Incident = incident.Diagnosed
 
 // Analyze returns the incidents that overlap s.Range, sorted by start. known has the incidents that
 // earlier calls returned for the same tenant.
+//
+// If s has the request ledger, incidents and their owners come from it. The ranking of symptoms then
+// adds only the incidents for whose harm the ledger does not account.
 func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
 	all := findStates(s, m)
 	incidents := incident.Find(incident.Input{
@@ -32,6 +35,9 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 			return rank.Rank(s, w, append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...), focus, m)
 		},
 	})
+	if len(s.Entries) > 0 {
+		incidents = withFallback(s, findInLedger(s, m, all, withBaseline(known)), incidents)
+	}
 	return all.addIncidents(s, incidents, m)
 }
 

@@ -37,6 +37,16 @@ func (all states) observations() (observations []symptom.Observation) {
 	return observations
 }
 
+// leadingTo returns the bad states that overlap a fault and did not begin long before it.
+func (all states) leadingTo(fault evidence.Range) (recent states) {
+	for _, p := range all.in(fault) {
+		if fault.Start.Sub(p.Range.Start) <= maxStateLead {
+			recent = append(recent, p)
+		}
+	}
+	return recent
+}
+
 // explaining returns the bad states that may have caused the given symptoms: they began at about the
 // same time, in an entity that has symptoms, is called by one that has, or is its host.
 func (all states) explaining(s *evidence.Snapshot, fault evidence.Range, symptoms []symptom.Observation) states {

@@ -123,6 +123,10 @@ func (f *finder) isEntry(entity string, affected []string) bool {
 
 // String describes the impact in one sentence.
 func (i Impact) String() string {
+	if i.Summary != "" {
+		return i.Summary
+	}
+
 	affected := fmt.Sprintf("%d services are affected", len(i.Entities))
 	if len(i.Entities) == 1 {
 		affected = "1 service is affected"

@@ -62,6 +62,8 @@ type Impact struct {
 	Failed float64 `json:"failed"`
 	// Slowed is the number of slow requests or, without sampled traces, of those in slow intervals.
 	Slowed float64 `json:"slowed"`
+	// Summary, if set, describes the harm to the entry operations.
+	Summary string `json:"summary,omitempty"`
 	// Series is the error ratio or the latency of the worst affected entry operation or queue or, if none
 	// is harmed, of another operation. It may be nil, and must not be modified.
 	Series *evidence.Series `json:"-"`

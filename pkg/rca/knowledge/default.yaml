@@ -53,7 +53,18 @@ symptoms:
     text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)'
   - name: lock_errors
     description: lock timeouts or deadlocks
+    title: Queries to {entity} wait for locks
     text: '(?i)lock (wait |request )?time ?out|deadlock|could not obtain lock|database is locked|ORA-00054'
+  - name: connection_limit
+    description: connections that are refused because of a limit
+    title: '{entity} refuses connections because it has reached a limit'
+    next_steps: ['Compare the connection limit of {entity} with the pool sizes and the replicas of its clients.']
+    text: '(?i)too many (clients|connections)|max(imum)? number of clients|remaining connection slots|max_user_connections|max_client_conn'
+  - name: read_only
+    description: writes that are refused by a read-only server
+    title: '{entity} is read-only'
+    next_steps: ['Check whether {entity} has become a replica after a failover, or protects a full disk.']
+    text: '(?i)in a read.only transaction|running with the --(super-)?read-only|READONLY You can|readonly database|NotWritablePrimary|database is read.only'
   - name: dns_errors
     description: failed DNS lookups
     text: '(?i)no such host|server misbehaving|DNSError|name_resolution_error|ENOTFOUND|EAI_AGAIN|UnknownHostException|NameResolutionError|gaierror|name or service not known|(failure in|DNS) (name )?resolution|could not (resolve|translate) host|name resolution failed|lookup \S+( on \S+)?: .*timeout'
@@ -247,7 +258,7 @@ faults:
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
     entities: [database, queue, external]
-    required: [[unreachable, call_errors, errors, unanswered, error_origin, silence]]
+    required: [[connection_limit, read_only, unreachable, call_errors, errors, unanswered, error_origin, silence]]
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: '{entity} rejects calls or does not respond to them.'
     next_steps:

@@ -38,11 +38,20 @@ func (n *node) discountSideEffects() {
 			f.Strength *= share(f.addedSeconds(), total)
 		case f.Kind == symptom.Silence && n.idle(f):
 			f.Strength = 0
-		case slices.Contains(resourceKinds, f.Kind) && f.Effect > 0:
-			// Slow requests overlap more, which by itself raises resource usage a little.
+		}
+	}
+	n.discountResources()
+}
+
+// discountResources weakens the use of resources that results from slow requests or from another resource.
+func (n *node) discountResources() {
+	for _, f := range n.findings {
+		// Slow requests overlap more, which by itself raises resource usage a little.
+		if slices.Contains(resourceKinds, f.Kind) && f.Effect > 0 {
 			f.Strength *= baseline.Exceeds(f.Effect, 1)
 		}
 	}
+
 	// Allocation, paging and garbage collection use CPU time, whereas computing needs little memory.
 	if memory := n.find(symptom.Memory); memory.present() && memory.Effect > 0 && n.has(symptom.CPU) {
 		if memory.Effect < grossMemoryEffect {

@@ -66,12 +66,16 @@ func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observa
 	return d
 }
 
-func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, m Model) *analysis {
+func (m Model) withDefaults() Model {
 	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
 	if m.Weights == nil {
 		m.Weights = DefaultWeights()
 	}
+	return m
+}
 
+func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, m Model) *analysis {
+	m = m.withDefaults()
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
 	observations = sanitize(observations)
 	a.addEntities(observations)

@@ -85,9 +85,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 	for _, n := range h.affected {
 		c.Affected = append(c.Affected, n.ID)
 	}
-	if state := h.badState(); state != nil && (c.Kind == knowledge.Unknown || slices.Contains(h.defining(fault), state)) {
-		c.Title = cmp.Or(h.expand(state.definition.Title), c.Title)
-		c.NextSteps = slices.Clone(state.definition.NextSteps)
+	if f := h.refining(fault); f != nil {
+		c.Title = cmp.Or(h.expand(f.definition.Title), c.Title)
+		c.NextSteps = slices.Clone(f.definition.NextSteps)
 	}
 
 	c.NextSteps = append(c.NextSteps, fault.NextSteps...)
@@ -102,6 +102,21 @@ func (a *analysis) cause(h hypothesis) Cause {
 		c.NextSteps[i] = h.expand(step)
 	}
 	return c
+}
+
+// refining returns the finding whose title and next steps are more specific than those of a fault type, or nil.
+func (n *node) refining(fault *knowledge.Fault) *finding {
+	defining := n.defining(fault)
+	if state := n.badState(); state != nil && (fault.Kind == knowledge.Unknown || slices.Contains(defining, state)) {
+		return state
+	}
+
+	for _, f := range defining {
+		if f.definition.Title != "" {
+			return f
+		}
+	}
+	return nil
 }
 
 // explanation states the mechanism and the trigger with their main evidence.

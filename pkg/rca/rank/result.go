@@ -1,6 +1,8 @@
 package rank
 
 import (
+	"slices"
+
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -20,6 +22,8 @@ const (
 type Diagnosis struct {
 	Window  symptom.Window
 	Verdict Verdict
+	// Title, if set, says what is known although there are no causes.
+	Title string `json:",omitempty"`
 	// Causes has at most one element per entity, most probable first. The confidences sum to at most
 	// 1. It is empty if there are no symptoms.
 	Causes []Cause
@@ -36,6 +40,19 @@ type Diagnosis struct {
 	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
 	// Concurrent is empty.
 	Concurrent []Diagnosis
+}
+
+// Unconfirmed returns d with the verdict and the confidences of circumstantial evidence, at most.
+func (d Diagnosis) Unconfirmed() Diagnosis {
+	if d.Verdict == Confirmed {
+		d.Verdict = Likely
+	}
+
+	d.Causes = slices.Clone(d.Causes)
+	for i := range d.Causes {
+		d.Causes[i].Confidence = min(d.Causes[i].Confidence, circumstantialConfidence)
+	}
+	return d
 }
 
 // Candidate is an entity with the evidence that it is the cause. Node is as in Cause.

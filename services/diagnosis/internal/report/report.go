@@ -39,7 +39,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
 		setServices(out, in.Impact.Entities)
-		out.Title = "Unexplained symptoms in " + entity.ServiceName(in.Episodes[0].Entity)
+		out.Title = cmp.Or(in.Diagnosis.Title, "Unexplained symptoms in "+entity.ServiceName(in.Episodes[0].Entity))
 	}
 	if in.TelemetryLost {
 		out.TelemetryLost = true

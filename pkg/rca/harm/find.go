@@ -1,0 +1,321 @@
+package harm
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// warmUp is the first time of an entry, whose connections and caches are still cold.
+	warmUp = 30 * time.Second
+	// minHarmed is the number of requests below which a share is chance.
+	minHarmed = 5
+	// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
+	// the SDKs, and those of a Collector and of assembly.
+	exportDelay = 15 * time.Second
+)
+
+// scannedKinds are the kinds that have a column in the ledger.
+var scannedKinds = []Kind{Failed, Unanswered, Rejected, Unfinished, Slow}
+
+// Finder finds and measures the harm in one snapshot.
+type Finder struct {
+	snapshot *evidence.Snapshot
+	prepared []series.Prepared
+	known    []evidence.Range
+	// tests is about the number of series that Find scans.
+	tests int
+	// received has the windows with any span.
+	received []evidence.Time
+	// end is the time up to which the ledger is complete.
+	end evidence.Time
+	// delays has the longest usual duration of the entries of each service.
+	delays map[string]time.Duration
+}
+
+// NewFinder returns a finder for s. prepared is the result of series.Prepare, and known has the times
+// of earlier incidents, which are no baseline.
+func NewFinder(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) *Finder {
+	f := &Finder{snapshot: s, prepared: prepared, known: known, delays: map[string]time.Duration{}}
+	f.received = s.Windows("", evidence.Spans)
+
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		if len(e.Times) == 0 {
+			continue
+		}
+
+		f.tests += len(scannedKinds) + len(ByOwner(e))
+		f.end = max(f.end, e.Times[len(e.Times)-1])
+		f.delays[e.Entity] = max(f.delays[e.Entity], usualDuration(e))
+	}
+
+	if s.Complete != 0 {
+		f.end = min(f.end, s.Complete)
+	}
+	return f
+}
+
+// usualDuration returns the typical duration in the first half of the windows of e.
+func usualDuration(e *evidence.Entry) time.Duration {
+	first := symptom.Window{Baseline: []evidence.Range{{End: e.Times[len(e.Times)/2]}}}
+	seconds := Harm{Entry: e, Kind: Slow, Window: first}.usual(Column(e, Slow, AllCharges(e)), e.Timed)
+	return time.Duration(seconds * float64(time.Second))
+}
+
+// Threshold returns the significance from which a harm justifies an incident. It grows with the number
+// of tests (Bonferroni), so that the rate of false incidents does not.
+func (f *Finder) Threshold() float64 {
+	const (
+		perTest  = 5.5 // once in about 18 days of 5 s windows
+		minTests = 30
+	)
+	return perTest + math.Log10(float64(max(f.tests, minTests)))
+}
+
+// Find returns the harms of all entries, including those below Threshold.
+func (f *Finder) Find() []Harm {
+	var all []Harm
+	for i := range f.snapshot.Entries {
+		all = append(all, f.inEntry(&f.snapshot.Entries[i])...)
+	}
+	return append(all, f.missing()...)
+}
+
+func (f *Finder) inEntry(e *evidence.Entry) []Harm {
+	if len(e.Times) == 0 {
+		return nil
+	}
+
+	charges := AllCharges(e)
+
+	var found []Harm
+	for _, kind := range scannedKinds {
+		found = append(found, f.scan(Harm{Entry: e, Kind: kind}, charges, 0)...)
+	}
+
+	found = append(found, f.slowRoutes(e, found)...)
+
+	abnormal := slices.Clone(f.known)
+	for _, h := range found {
+		abnormal = append(abnormal, h.Window.Fault)
+	}
+
+	var harms []Harm
+	for _, h := range found {
+		h.Window = WindowOf(h.Window.Fault, e.Times[0].Add(-baseline.Resolution), abnormal)
+		h = f.measure(h, h.Charges())
+		if f.matters(h) {
+			harms = append(harms, h)
+		}
+	}
+	return harms
+}
+
+// slowRoutes returns the periods in which only the requests of e that reach one owner were slow. A proxy
+// has one operation for all routes, whose mean hides that. found has the harms of the whole entry.
+func (f *Finder) slowRoutes(e *evidence.Entry, found []Harm) (routes []Harm) {
+	minSeconds := (series.LatencyFactor - 1) * usualDuration(e).Seconds()
+	for _, charges := range ByOwner(e) {
+		for _, route := range f.scan(Harm{Entry: e, Kind: Slow, Via: charges}, charges, minSeconds) {
+			if rest, ok := f.after(route, found); ok {
+				routes = append(routes, rest)
+			}
+		}
+	}
+	return routes
+}
+
+// after returns the part of a slow route that outlasts the slowdowns of the whole entry that count it.
+func (f *Finder) after(route Harm, found []Harm) (rest Harm, ok bool) {
+	r := &route.Window.Fault
+	for _, h := range found {
+		if h.Kind == Slow && h.Significance >= f.Threshold() && h.Window.Fault.Overlaps(*r) {
+			r.Start = h.Window.Fault.End
+		}
+	}
+	return route, r.Start < r.End
+}
+
+// Part returns the parts of h that some charges of its entry are responsible for. They have their own
+// periods, in which those charges were abnormal. If no such period stands out, the part has that of h
+// and no significance.
+func (f *Finder) Part(h Harm, charges []*evidence.Charge) []Harm {
+	// A quarter of the usual duration is half of the smallest slowdown that is harm.
+	const minSlowShare = (series.LatencyFactor - 1) / 2
+
+	var parts []Harm
+	for _, own := range f.scan(h, charges, minSlowShare*h.UsualSeconds) {
+		if !own.Window.Fault.Overlaps(h.Window.Fault) {
+			continue
+		}
+
+		part := h
+		part.Window.Fault.Start = max(h.Window.Fault.Start, own.Window.Fault.Start)
+		part.Window.Fault.End = min(h.Window.Fault.End, own.Window.Fault.End)
+		part.Ongoing = h.Ongoing && own.Ongoing
+		part.Significance = min(h.Significance, own.Significance)
+		parts = append(parts, f.measure(part, charges))
+	}
+	if len(parts) > 0 {
+		return parts
+	}
+
+	h.Significance = 0
+	return []Harm{f.measure(h, charges)}
+}
+
+// scan returns the periods in which some charges have the kind of harm of h. They have no baseline and
+// no size yet.
+func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []Harm {
+	e, kind := h.Entry, h.Kind
+	column, counts := Column(e, kind, charges), h.counts()
+	settled := f.settled(kind, charges)
+
+	var times []evidence.Time
+	var values, weights []float64
+	for i, t := range e.Times {
+		if counts[i] > 0 && t <= settled {
+			times = append(times, t)
+			values = append(values, column[i]/counts[i])
+			weights = append(weights, counts[i])
+		}
+	}
+	if len(times) == 0 {
+		return nil
+	}
+
+	effect := series.ErrorEffect()
+	if kind == Slow {
+		effect = series.LatencyEffect()
+		effect.Increase = max(effect.Increase, minSeconds)
+	}
+	// Nobody waits for the result of a message as for a response.
+	if kind == Slow && e.Kind == otlp.KindConsumer {
+		effect.Increase = max(effect.Increase, noticeableDelay.Seconds())
+	}
+
+	track := baseline.NewTrack(times, values, weights, effect)
+	track.Events = kind != Slow
+	track.Received = f.received
+
+	var found []Harm
+	for _, run := range track.Scan(f.known, func(baseline.Run) bool { return false }) {
+		// An entry without requests shows no recovery, until its last window says nothing anymore.
+		isCurrent := f.end.Sub(times[len(times)-1]) <= baseline.Staleness
+		found = append(found, Harm{
+			Entry: e, Kind: kind, Via: h.Via, Window: symptom.Window{Fault: track.Range(run)},
+			Ongoing: run.Open && isCurrent, Significance: run.Significance,
+		})
+	}
+	return found
+}
+
+// settled returns the latest window that later spans will not revise in normal operation. Until then,
+// work appears to be unfinished because it is in progress or its spans are on their way.
+func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
+	const durations = 3 // most requests take less than this multiple of their mean
+
+	if kind != Unfinished && kind != Unanswered {
+		return math.MaxInt64
+	}
+
+	var longest time.Duration
+	for _, c := range charges {
+		if c.Part == evidence.PartQueue {
+			longest = max(longest, f.delays[c.Owner])
+		}
+	}
+	return f.end.Add(-exportDelay - durations*longest)
+}
+
+// matters reports whether a measured harm of a whole entry is more than a change in its telemetry.
+func (f *Finder) matters(h Harm) bool {
+	e, w := h.Entry, h.Window
+	isWarm := w.Fault.Start.Sub(e.Times[0]) >= warmUp || slices.ContainsFunc(f.known, w.Fault.Overlaps)
+	if !isWarm || h.Harmed < minHarmed {
+		return false
+	}
+
+	switch h.Kind {
+	case Slow:
+		// If spans are lost, their time only moves to the owner of their parent.
+		whole := Harm{Entry: e, Kind: Slow, Window: w}
+		return !h.hasFewerSpans() || whole.Excess(AllCharges(e)...) >= h.AddedSeconds/2
+	case Unanswered:
+		// If the requests take as long as they did, only the spans of the backend are missing.
+		return h.changesDuration()
+	case Rejected:
+		// A scan or a broken client adds requests, and leaves the others as they were.
+		expected := e.Sum(e.Requests, w.Baseline...) * w.Fault.Duration().Seconds() / length(w.Baseline).Seconds()
+		return expected-e.Sum(e.Requests, w.Fault) >= h.Harmed/2
+	}
+	return true
+}
+
+// hasFewerSpans reports whether any charge of the entry of h has lost half of its calls per request.
+func (h Harm) hasFewerSpans() bool {
+	e, w := h.Entry, h.Window
+	for _, c := range e.Charges {
+		expected := ratio(e.Sum(c.Calls, w.Baseline...), e.Sum(e.Timed, w.Baseline...)) * e.Sum(e.Timed, w.Fault)
+		if expected >= h.Requests/2 && e.Sum(c.Calls, w.Fault) < expected/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// changesDuration reports whether the unanswered requests of h take half or twice their usual time.
+func (h Harm) changesDuration() bool {
+	var seconds, calls float64
+	for _, c := range AllCharges(h.Entry) {
+		if isBackend(c) && h.Entry.Sum(c.Unfinished, h.Window.Fault) > 0 {
+			seconds += h.Entry.Sum(c.Seconds, h.Window.Fault)
+			calls += h.Entry.Sum(c.Calls, h.Window.Fault)
+		}
+	}
+
+	usual := calls * h.UsualSeconds
+	return seconds > 2*usual || 2*seconds < usual
+}
+
+// WindowOf returns fault with its baseline: the time since first that is outside the abnormal ranges.
+// It leaves a margin for a partly affected window before a range and for the backlog after it. A range
+// that would leave no baseline is ignored.
+func WindowOf(fault evidence.Range, first evidence.Time, abnormal []evidence.Range) symptom.Window {
+	normal := []evidence.Range{{Start: min(first, fault.Start), End: fault.Start}}
+	for _, r := range abnormal {
+		excluded := evidence.Range{Start: r.Start.Add(-baseline.Resolution), End: r.End.Add(2 * baseline.Resolution)}
+		if rest := subtract(normal, excluded); len(rest) > 0 {
+			normal = rest
+		}
+	}
+	return symptom.Window{Fault: fault, Baseline: normal}
+}
+
+func subtract(ranges []evidence.Range, excluded evidence.Range) []evidence.Range {
+	var rest []evidence.Range
+	for _, r := range ranges {
+		if r.Start < excluded.Start {
+			rest = append(rest, evidence.Range{Start: r.Start, End: min(r.End, excluded.Start)})
+		}
+		if r.End > excluded.End {
+			rest = append(rest, evidence.Range{Start: max(r.Start, excluded.End), End: r.End})
+		}
+	}
+	return rest
+}
+
+func length(ranges []evidence.Range) (total time.Duration) {
+	for _, r := range ranges {
+		total += r.Duration()
+	}
+	return total
+}

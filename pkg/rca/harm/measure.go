@@ -1,0 +1,229 @@
+package harm
+
+import (
+	"math"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// AllCharges returns pointers to the charges of e.
+func AllCharges(e *evidence.Entry) []*evidence.Charge {
+	all := make([]*evidence.Charge, len(e.Charges))
+	for i := range e.Charges {
+		all[i] = &e.Charges[i]
+	}
+	return all
+}
+
+// Column returns the amount of a kind of harm that some charges of e have in each window, including
+// what is usual. It is in the unit of Harm.Size.
+func Column(e *evidence.Entry, kind Kind, charges []*evidence.Charge) []float64 {
+	column := make([]float64, len(e.Times))
+	for _, c := range charges {
+		for i := range column {
+			column[i] += amount(e, kind, c, i)
+		}
+	}
+	return column
+}
+
+func amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float64 {
+	switch {
+	case kind == Failed:
+		return c.Failed[window]
+	case kind == Rejected:
+		return c.Rejected[window]
+	case kind == Slow:
+		return c.Seconds[window]
+	case kind == Unanswered && isBackend(c), kind == Unfinished && c.Part == evidence.PartQueue:
+		return c.Unfinished[window]
+	case kind == Unfinished && c.OwnerKind == evidence.Queue && c.Part == evidence.PartDependency:
+		// A client that buffers messages does not end their spans while the broker is down.
+		return max(0, e.Timed[window]-c.Calls[window])
+	}
+	return 0
+}
+
+func isBackend(c *evidence.Charge) bool {
+	return c.Part == evidence.PartDependency && c.OwnerKind == evidence.Service
+}
+
+// ByOwner returns the charges of e, grouped by owner.
+func ByOwner(e *evidence.Entry) (groups [][]*evidence.Charge) {
+	for _, c := range AllCharges(e) {
+		last := len(groups) - 1
+		if last < 0 || groups[last][0].Owner != c.Owner {
+			groups = append(groups, nil)
+			last++
+		}
+
+		groups[last] = append(groups[last], c)
+	}
+	return groups
+}
+
+// counts returns the number of requests in each window of the entry of h that can have its harm.
+func (h Harm) counts() []float64 {
+	e := h.Entry
+	switch {
+	case len(h.Via) > 0:
+		reaching := make([]float64, len(e.Times))
+		for i := range reaching {
+			for _, c := range h.Via {
+				reaching[i] = min(max(reaching[i], c.Calls[i]), e.Timed[i])
+			}
+		}
+		return reaching
+	case h.Kind == Slow, h.Kind == Unfinished:
+		return e.Timed
+	case h.Kind == Rejected:
+		all := Column(e, Rejected, AllCharges(e))
+		for i, requests := range e.Requests {
+			all[i] += requests
+		}
+		return all
+	}
+	return e.Requests
+}
+
+// Excess returns the part of h that some charges of its entry have, in the unit of Size. It is negative
+// if they are lower than in the baseline.
+func (h Harm) Excess(charges ...*evidence.Charge) float64 {
+	column, counts := Column(h.Entry, h.Kind, charges), h.counts()
+	return h.Entry.Sum(column, h.Window.Fault) - h.usual(column, counts)*h.Entry.Sum(counts, h.Window.Fault)
+}
+
+// usual returns the amount per request in the baseline. For seconds it is the median of the windows,
+// because a few timeouts dominate the mean.
+func (h Harm) usual(column, counts []float64) float64 {
+	e := h.Entry
+	if h.Kind != Slow {
+		return ratio(e.Sum(column, h.Window.Baseline...), e.Sum(counts, h.Window.Baseline...))
+	}
+
+	var means []float64
+	for i, t := range e.Times {
+		if counts[i] > 0 && h.Window.InBaseline(t) {
+			means = append(means, column[i]/counts[i])
+		}
+	}
+	if len(means) == 0 {
+		return 0
+	}
+	return baseline.Median(means)
+}
+
+// measure returns h with the size that some charges of its entry have in its window.
+func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
+	e, counts := h.Entry, h.counts()
+	whole := Harm{Entry: e, Kind: Slow, Window: h.Window}
+	excess := max(0, h.Excess(charges...))
+
+	h.Requests = e.Sum(counts, h.Window.Fault)
+	h.UsualSeconds = whole.usual(Column(e, Slow, AllCharges(e)), e.Timed)
+	if h.Kind != Slow {
+		h.Harmed = min(excess, h.Requests)
+		return f.withUnsampledCounts(h)
+	}
+
+	// The ledger has sums, so all requests of a window count if it has half of the mean delay.
+	column := Column(e, Slow, charges)
+	limit := h.usual(column, counts) + ratio(excess, h.Requests)/2
+
+	h.AddedSeconds = excess
+	h.Harmed = 0
+	for i, t := range e.Times {
+		if h.Window.Fault.Contains(t) && column[i] > limit*counts[i] {
+			h.Harmed += counts[i]
+		}
+	}
+	return h
+}
+
+// tally is a number of requests and of their failures.
+type tally struct{ requests, failures float64 }
+
+func (t *tally) add(ratios *series.Prepared, r evidence.Range) {
+	from, to := ratios.Bounds(r)
+	for i := from; i < to; i++ {
+		t.requests += ratios.Counts[i]
+		t.failures += ratios.Counts[i] * ratios.Values[i]
+	}
+}
+
+// withUnsampledCounts scales the failures of h to a metric that counts far more requests than the spans
+// do. A sampler that records no probability usually keeps most failures and drops most of the rest.
+func (f *Finder) withUnsampledCounts(h Harm) Harm {
+	const minFactor = 2
+
+	var spans, measured tally
+	byMetric := map[string]tally{}
+	for i := range f.prepared {
+		p := &f.prepared[i]
+		switch {
+		case p.Entity != h.Entry.Entity, p.Kind != symptom.Errors, len(p.Counts) == 0, p.Operation != "":
+		case p.Source == evidence.Spans && p.Instance == "":
+			spans.add(p, h.Window.Fault)
+		case p.Source == evidence.Metrics && !p.Guessed():
+			all := byMetric[p.Name]
+			all.add(p, h.Window.Fault)
+			byMetric[p.Name] = all
+			if all.requests > measured.requests {
+				measured = all
+			}
+		}
+	}
+
+	if h.Kind != Failed || spans.failures == 0 || measured.requests < minFactor*spans.requests {
+		return h
+	}
+
+	h.Requests *= measured.requests / spans.requests
+	h.Harmed = min(h.Requests, h.Harmed*max(1, measured.failures/spans.failures))
+	return h
+}
+
+// ratio returns a/b, or 0 if b is 0.
+func ratio(a, b float64) float64 {
+	if b == 0 {
+		return 0
+	}
+	return a / b
+}
+
+// Series returns the share of requests that have the harm of h in some charges over time, or for Slow
+// their mean time in those charges. It returns nil for Missing.
+func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
+	if h.Kind == Missing {
+		return nil
+	}
+
+	e := h.Entry
+	out := &evidence.Series{Entity: e.Entity, Source: evidence.Spans, Operation: e.Operation, Signal: evidence.Errors}
+	limit := 1.0 // a message can have several consumers
+	if h.Kind == Slow {
+		out.Signal = evidence.Latency
+		limit = math.Inf(1)
+	}
+
+	column := Column(e, h.Kind, charges)
+	for i, count := range h.counts() {
+		if count > 0 {
+			out.Times = append(out.Times, e.Times[i])
+			out.Values = append(out.Values, min(column[i]/count, limit))
+			out.Counts = append(out.Counts, count)
+		}
+	}
+	return out
+}
+
+// Charges returns the charges that h concerns.
+func (h Harm) Charges() []*evidence.Charge {
+	if len(h.Via) > 0 {
+		return h.Via
+	}
+	return AllCharges(h.Entry)
+}

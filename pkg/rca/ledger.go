@@ -1,0 +1,179 @@
+package rca
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/mechanism"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// findInLedger returns one incident for each fault in the request ledger of s.
+func findInLedger(s *evidence.Snapshot, m Model, all states, known []incident.Known) []Incident {
+	var abnormal []evidence.Range
+	for _, k := range known {
+		abnormal = append(abnormal, k.Window.Fault)
+	}
+
+	faults := owner.Find(s, harm.NewFinder(s, series.Prepare(s), abnormal))
+	for _, f := range faults {
+		abnormal = append(abnormal, f.Range)
+	}
+
+	var incidents []Incident
+	for i := range faults {
+		f := &faults[i]
+		if !f.Ongoing && !f.Range.Overlaps(s.Range) {
+			continue
+		}
+
+		w := harm.WindowOf(f.Range, firstTime(s), abnormal)
+		answer := mechanism.Find(mechanism.Input{
+			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
+			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),
+		})
+		incidents = append(incidents, Incident{Incident: incidentOf(f, w), Diagnosis: tell(s, w, f, answer, m)})
+	}
+	return incidents
+}
+
+// firstTime returns a time before all series of s.
+func firstTime(s *evidence.Snapshot) evidence.Time {
+	first := s.Range.End
+	for i := range s.Series {
+		if times := s.Series[i].Times; len(times) > 0 {
+			first = min(first, times[0].Add(-baseline.Resolution))
+		}
+	}
+	return first
+}
+
+// incidentOf returns the answer to the first question.
+func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
+	harms := f.Harms()
+	out := incident.Incident{Window: w, Ongoing: f.Ongoing, Severity: incident.Severity(f.Severity().String())}
+	out.Impact = incident.Impact{Summary: summarize(harms), Series: harms[0].Series(harms[0].Charges())}
+
+	requests := map[*evidence.Entry]float64{}
+	for _, h := range harms {
+		out.Impact.Requests += math.Round(max(0, h.Requests-requests[h.Entry]))
+		requests[h.Entry] = max(requests[h.Entry], h.Requests)
+
+		kind := symptom.Errors
+		if h.Kind == harm.Slow {
+			kind = symptom.Latency
+			out.Impact.Slowed += math.Round(h.Harmed)
+		} else {
+			out.Impact.Failed += math.Round(h.Harmed)
+		}
+
+		out.Impact.Entities = append(out.Impact.Entities, h.Entry.Entity)
+		out.Episodes = append(out.Episodes, symptom.Episode{
+			Kind: kind, Entity: h.Entry.Entity, Range: h.Window.Fault, Ongoing: h.Ongoing, Significance: h.Significance,
+		})
+	}
+
+	for _, id := range f.Owners() {
+		out.Impact.Entities = append(out.Impact.Entities, entity.Identified(id))
+	}
+
+	slices.Sort(out.Impact.Entities)
+	out.Impact.Entities = slices.Compact(out.Impact.Entities)
+	return out
+}
+
+// summarize describes the worst harm, and counts the other harmed operations.
+func summarize(harms []harm.Harm) string {
+	others := map[*evidence.Entry]bool{}
+	for _, h := range harms {
+		if h.Entry != harms[0].Entry {
+			others[h.Entry] = true
+		}
+	}
+
+	switch len(others) {
+	case 0:
+		return harms[0].String()
+	case 1:
+		return harms[0].String() + " 1 other operation is harmed."
+	}
+	return fmt.Sprintf("%s %d other operations are harmed.", harms[0], len(others))
+}
+
+// tell returns a diagnosis whose title, explanation, example and why-chain all come from the same answers.
+func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechanism.Result, m Model) Diagnosis {
+	if answer.Cause.Entity == "" {
+		return Diagnosis{Window: w, Verdict: rank.Inconclusive, Title: sharedTitle(f)}
+	}
+
+	d := rank.Explain(s, w, answer.Cause, m)
+	c := &d.Causes[0]
+	c.Path = answer.Path
+	c.Affected = slices.Compact(slices.Sorted(slices.Values(slices.Concat(answer.Path, incidentOf(f, w).Impact.Entities))))
+	if !strings.Contains(c.Explanation, answer.Charged.Statement) {
+		c.Explanation += " " + answer.Charged.Statement
+	}
+
+	worst := f.Harms()[0]
+	harmed := symptom.Observation{Kind: symptom.Errors, Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(worst.Charges())}
+	if worst.Kind == harm.Slow {
+		harmed.Kind = symptom.Latency
+	}
+
+	steps := []rank.Step{
+		{Question: "Who is harmed?", Answer: "The callers of " + worst.Entry.Name() + ".", Entity: worst.Entry.Entity, Evidence: harmed},
+		{Question: "Where does the harm arise?", Answer: answer.Where, Entity: answer.Charged.Entity, Evidence: answer.Charged},
+	}
+	c.Why = append(steps, c.Why...)
+	return d
+}
+
+// sharedTitle names what is known of a fault without an owner, and the telemetry that would show it.
+func sharedTitle(f *owner.Fault) string {
+	switch f.Shares[0].Kind {
+	case harm.Unfinished:
+		return fmt.Sprintf("%d consumers stopped together; send the metrics of their broker", len(f.Owners()))
+	case harm.Failed:
+		return fmt.Sprintf("%d dependencies became unreachable together; send the metrics of their hosts and network", len(f.Owners()))
+	}
+	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", len(f.Owners()))
+}
+
+// fallbackKinds are the harms that the ledger does not count.
+var fallbackKinds = []symptom.Kind{symptom.Silence, symptom.CodePath, symptom.LostContext, symptom.Lag, symptom.Memory}
+
+// withFallback adds the ranked incidents for whose harm the ledger does not account. They are never confirmed.
+func withFallback(s *evidence.Snapshot, charged, ranked []Incident) []Incident {
+	inLedger := map[string]bool{}
+	for _, e := range s.Entries {
+		inLedger[e.Entity] = true
+		for _, c := range e.Charges {
+			inLedger[c.Owner] = true
+		}
+	}
+
+	incidents := charged
+	for _, r := range ranked {
+		isUncounted := slices.ContainsFunc(r.Episodes, func(e symptom.Episode) bool {
+			return !inLedger[e.Entity] && !inLedger[e.Peer] || slices.Contains(fallbackKinds, e.Kind)
+		})
+		isCharged := slices.ContainsFunc(charged, func(c Incident) bool { return c.Window.Fault.Overlaps(r.Window.Fault) })
+		if r.TelemetryLost || isUncounted && !isCharged {
+			r.Diagnosis = r.Diagnosis.Unconfirmed()
+			incidents = append(incidents, r)
+		}
+	}
+	return incidents
+}

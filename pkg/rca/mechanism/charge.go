@@ -1,0 +1,120 @@
+package mechanism
+
+import (
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// minTimeoutSeconds is the shortest common timeout. Calls that fail sooner were refused.
+	minTimeoutSeconds = 0.1
+	// minCallFactor is the increase of the calls per request that a change in the mix of requests
+	// does not cause.
+	minCallFactor = 2
+)
+
+// totals adds up a charge over successful and failed requests.
+type totals struct{ requests, calls, seconds float64 }
+
+func (t totals) callsPerRequest() float64 { return t.calls / max(t.requests, 1) }
+func (t totals) secondsPerCall() float64  { return t.seconds / max(t.calls, 1) }
+
+// usage compares a charge in the baseline and in the fault.
+type usage struct{ before, during totals }
+
+// hasMoreCalls reports whether requests make several times their usual calls.
+func (u usage) hasMoreCalls() bool {
+	return u.before.calls > 0 && u.during.callsPerRequest() >= minCallFactor*u.before.callsPerRequest()
+}
+
+// hasSlowerCalls reports whether calls take several times as long as they did, and long enough to time out.
+func (u usage) hasSlowerCalls() bool {
+	return u.during.secondsPerCall() >= max(baseline.GrossFactor*u.before.secondsPerCall(), minTimeoutSeconds)
+}
+
+// usageOf adds up the charges of the main entry that have the owner, part and client of c.
+func (a *analysis) usageOf(c *evidence.Charge) usage {
+	e, w := a.main.Entry, a.main.Window
+	sum := func(ranges ...evidence.Range) totals {
+		return totals{
+			requests: e.Sum(e.Requests, ranges...),
+			calls:    e.Sum(c.Calls, ranges...) + e.Sum(c.FailedCalls, ranges...),
+			seconds:  e.Sum(c.Seconds, ranges...) + e.Sum(c.FailedSeconds, ranges...),
+		}
+	}
+	return usage{before: sum(w.Baseline...), during: sum(w.Fault)}
+}
+
+// isDelay reports whether the harm consists of time, which includes timeouts.
+func (a *analysis) isDelay() bool {
+	return a.main.Kind == harm.Slow || a.main.Kind == harm.Failed && a.usage.hasSlowerCalls()
+}
+
+// isUnanswered reports whether the calls of the main charge lack the spans that their callee usually sends.
+func (a *analysis) isUnanswered() bool {
+	if a.charge.Part != evidence.PartDependency || a.charge.OwnerKind != evidence.Service {
+		return false
+	}
+
+	for _, c := range a.main.Charges {
+		if c.Part == evidence.PartTransit && a.usageOf(c).before.calls > a.usage.before.calls {
+			return true
+		}
+	}
+	return false
+}
+
+// observeCharge returns the symptom of the owner that the main charge shows.
+func (a *analysis) observeCharge() symptom.Observation {
+	c := a.charge
+	name, client := entity.ServiceName(c.Owner), entity.ServiceName(c.Client)
+	harmed := fmt.Sprintf("%.0f of %.0f requests to %s", a.main.Harmed, a.main.Requests, a.main.Entry.Name())
+	change := fmt.Sprintf("%s instead of %s", harm.FormatSeconds(a.usage.during.secondsPerCall()), harm.FormatSeconds(a.usage.before.secondsPerCall()))
+
+	var kind symptom.Kind
+	var statement string
+	switch {
+	case a.main.Kind == harm.Unfinished && c.Part == evidence.PartQueue:
+		kind, statement = symptom.Lag, fmt.Sprintf("%s has not handled the messages of %s.", name, harmed)
+	case a.main.Kind == harm.Unfinished:
+		kind, statement = symptom.Unanswered, fmt.Sprintf("%s did not finish sending their usual message to %s.", harmed, name)
+	case a.main.Kind == harm.Rejected:
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s rejected %s.", name, harmed)
+	case a.isUnanswered():
+		kind, statement = symptom.Unanswered, fmt.Sprintf("For %s, %s did not answer the call from %s.", harmed, name, client)
+	case !a.isDelay() && c.Part == evidence.PartSelf:
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s failed in %s, although none of its calls did.", harmed, name)
+	case !a.isDelay():
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s failed in a call from %s to %s.", harmed, client, name)
+	case c.Part == evidence.PartSelf:
+		kind, statement = symptom.SelfTime, fmt.Sprintf("A request spends %s in %s, outside its traced calls.", change, name)
+	case c.Part == evidence.PartTransit:
+		kind, statement = symptom.Transit, fmt.Sprintf("A call from %s spends %s before %s starts it or after it responds.", client, change, name)
+	case c.Part == evidence.PartQueue:
+		kind, statement = symptom.Lag, fmt.Sprintf("A message waits %s for %s.", change, name)
+	case c.Part == evidence.PartPool:
+		kind, statement = symptom.CallLatency, fmt.Sprintf("%s waits %s for a connection to %s.", client, change, name)
+	default:
+		kind, statement = symptom.CallLatency, fmt.Sprintf("A call from %s to %s takes %s.", client, name, change)
+	}
+
+	o := a.observation(kind, c.Owner, statement)
+	o.Series = a.main.Series(a.main.Charges)
+	o.Before = a.usage.before.secondsPerCall()
+	o.During = a.usage.during.secondsPerCall()
+	o.Unit = "s"
+	if !a.isDelay() || kind == symptom.Unanswered {
+		o.Before = 0
+		o.During = a.main.Harmed / a.main.Requests
+		o.Unit = ""
+	}
+
+	a.addExample(&o)
+	o.Instances = a.harmedInstances()
+	return o
+}

@@ -1,0 +1,176 @@
+package mechanism
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// example is a sampled span that the main charge counts.
+type example struct {
+	trace *evidence.Trace
+	span  *evidence.Span
+}
+
+// addExample adds a harmed request that the owner was charged for, with its error and its query.
+func (a *analysis) addExample(o *symptom.Observation) {
+	examples := a.examples()
+	if len(examples) == 0 {
+		return
+	}
+
+	counts := map[string]int{}
+	for _, e := range examples {
+		counts[e.span.Error]++
+	}
+
+	// The example has the most frequent error, and among those the longest time.
+	best := slices.MaxFunc(examples, func(x, y example) int {
+		return cmp.Or(cmp.Compare(counts[x.span.Error], counts[y.span.Error]), cmp.Compare(x.span.Critical, y.span.Critical))
+	})
+	o.TraceIDs = []string{best.trace.ID}
+	o.ErrorText = best.span.Error
+	o.Query = best.span.Query
+}
+
+func (a *analysis) examples() (examples []example) {
+	for i := range a.Snapshot.Traces {
+		t := &a.Snapshot.Traces[i]
+		entry := a.harmedEntry(t)
+		if entry < 0 {
+			continue
+		}
+
+		if s := a.chargedSpan(t, entry); s != nil {
+			examples = append(examples, example{t, s})
+		}
+	}
+	return examples
+}
+
+// harmedEntry returns the index of a span of t that is a harmed request of the main entry, or -1.
+func (a *analysis) harmedEntry(t *evidence.Trace) int {
+	for i := range t.Spans {
+		s := &t.Spans[i]
+		isEntry := s.Entity == a.main.Entry.Entity && s.Name == a.main.Entry.Operation
+		if isEntry && a.main.Window.Fault.Contains(t.Start.Add(s.Offset+s.Duration)) && a.showsHarm(s) {
+			return i
+		}
+	}
+	return -1
+}
+
+// showsHarm reports whether a span has the outcome of the main harm.
+func (a *analysis) showsHarm(s *evidence.Span) bool {
+	switch a.main.Kind {
+	case harm.Failed:
+		return s.Failed
+	case harm.Rejected:
+		return !s.Failed && s.Error != ""
+	}
+	return !s.Failed
+}
+
+// chargedSpan returns the span below an entry that the main charge counts, or nil. Of several, it returns
+// the last that has the outcome of the harm or, for a delay, the one with the most time.
+func (a *analysis) chargedSpan(t *evidence.Trace, entry int) *evidence.Span {
+	c := a.charge
+	isBelow := make([]bool, len(t.Spans))
+	isBelow[entry] = true
+	hasOwner := false
+
+	var found *evidence.Span
+	for i := entry; i < len(t.Spans); i++ {
+		s := &t.Spans[i]
+		isBelow[i] = isBelow[i] || s.Parent >= 0 && isBelow[s.Parent]
+		if !isBelow[i] {
+			continue
+		}
+
+		hasOwner = hasOwner || s.Entity == c.Owner
+		switch {
+		case !a.isCharged(s):
+		case a.isDelay():
+			if found == nil || s.Critical > found.Critical {
+				found = s
+			}
+		case a.showsHarm(s) && (found == nil || s.Error != ""):
+			found = s
+		}
+	}
+
+	// The example of a missing span is a request that lacks it.
+	if a.main.Kind == harm.Unanswered || a.main.Kind == harm.Unfinished {
+		if hasOwner {
+			return nil
+		}
+		return &t.Spans[entry]
+	}
+	return found
+}
+
+// isCharged reports whether the main charge counts the time of s.
+func (a *analysis) isCharged(s *evidence.Span) bool {
+	c := a.charge
+	if c.Part == evidence.PartSelf || c.Part == evidence.PartQueue {
+		return s.Entity == c.Owner && s.Peer == ""
+	}
+
+	isUnnamed := s.Kind == int(otlp.KindClient) && (s.Peer == "" || entity.Identified(s.Peer) != s.Peer) && c.Part == evidence.PartDependency
+	isProxy := s.Peer == "" && a.main.Entry.Entity == c.Client && s.Parent < 0 && c.Part == evidence.PartTransit
+	return s.Entity == c.Client && (s.Peer == c.Owner || isUnnamed || isProxy)
+}
+
+// harmedInstances returns the instances of the owner to which the harm is confined, or nil.
+func (a *analysis) harmedInstances() []string {
+	kinds := []symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.ErrorOrigin}
+	if a.isDelay() {
+		kinds = []symptom.Kind{symptom.Latency, symptom.SelfTime, symptom.CriticalPath}
+	}
+
+	for _, o := range a.Observations {
+		if o.Entity == a.main.Owner && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) {
+			return o.Instances
+		}
+	}
+
+	// The series of instances omit rejected requests.
+	if a.main.Kind == harm.Rejected {
+		return a.rejectingInstances()
+	}
+	return nil
+}
+
+// rejectingInstances returns the instances that have all sampled rejections, if others have requests too.
+func (a *analysis) rejectingInstances() []string {
+	// minRequests makes it unlikely that an instance has no rejection by chance.
+	const minRequests = 10
+
+	rejecting := map[string]bool{}
+	examples := a.examples()
+	for _, e := range examples {
+		rejecting[e.span.Instance] = true
+	}
+
+	others := 0
+	for i := range a.Snapshot.Traces {
+		t := &a.Snapshot.Traces[i]
+		for _, s := range t.Spans {
+			isSameOperation := len(examples) > 0 && s.Entity == a.main.Owner && s.Name == examples[0].span.Name
+			if isSameOperation && a.main.Window.Fault.Contains(t.Start) && !rejecting[s.Instance] {
+				others++
+			}
+		}
+	}
+
+	if min(len(examples), others) < minRequests || rejecting[""] {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(rejecting))
+}

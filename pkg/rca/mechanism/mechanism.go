@@ -1,0 +1,212 @@
+// Package mechanism answers the third question of a diagnosis: how does the owner cause the harm?
+//
+// It reads from the request ledger whether calls became more or slower, and whether the owner works, waits
+// or does not answer. Only then does it consult the metrics, logs and changes of that owner. The cause
+// may lie deeper than the owner, as when a client repeats its queries, but the owner's charges stay
+// in the evidence. All functions are deterministic and safe for concurrent use.
+package mechanism
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// present is the strength from which a symptom counts.
+	present = 0.5
+	// ledgerScore is the score of an observation in the ledger, which is a count and not an estimate.
+	ledgerScore = 100
+)
+
+// Input holds the arguments of Find.
+type Input struct {
+	Snapshot *evidence.Snapshot
+	Fault    *owner.Fault
+	Window   symptom.Window
+	// Observations has the deviations and the bad states of all entities in Window.
+	Observations []symptom.Observation
+	Knowledge    *knowledge.Base
+}
+
+// Result is the answer to the second and the third question.
+type Result struct {
+	// Where states the part of the harm that the owner is charged for.
+	Where string
+	// Charged is the observation in the ledger that shows how the harm arises.
+	Charged symptom.Observation
+	// Cause has no entity if several owners share a cause that sends no telemetry.
+	Cause rank.Located
+	// Path leads from the cause to the worst harmed entry.
+	Path []string
+}
+
+// analysis holds the state of one call to Find.
+type analysis struct {
+	Input
+	// main is the worst share of the owner, and charge the one of its charges with the most harm.
+	main   owner.Share
+	charge *evidence.Charge
+	// usage is that of charge, and of the equal charges of other entries.
+	usage usage
+}
+
+// Find returns the mechanism of a fault.
+func Find(in Input) Result {
+	a := analysis{Input: in, main: mainShare(in.Fault)}
+	if a.main.Kind == harm.Missing {
+		return a.missingTraffic()
+	}
+
+	a.charge = largestCharge(a.main)
+	a.usage = a.usageOf(a.charge)
+
+	r := Result{Where: a.where(), Charged: a.observeCharge()}
+	r.Cause = a.locate(r.Charged)
+	r.Path = a.path(r.Cause.Entity)
+	return r
+}
+
+// mainShare returns the worst share of the owner of f, or of any owner if f has none.
+func mainShare(f *owner.Fault) owner.Share {
+	for _, s := range f.Shares {
+		if s.Owner == f.Owner {
+			return s
+		}
+	}
+	return f.Shares[0]
+}
+
+func largestCharge(s owner.Share) *evidence.Charge {
+	return slices.MaxFunc(s.Charges, func(x, y *evidence.Charge) int { return cmp.Compare(s.Excess(x), s.Excess(y)) })
+}
+
+// share returns the part of the main kind of harm that the owner accounts for. The rest is the own work
+// of other services. Queues in front of those and the calls of the owner follow from its fault.
+func (a *analysis) share() float64 {
+	var total, others float64
+	for _, s := range a.Fault.Shares {
+		if s.Kind != a.main.Kind {
+			continue
+		}
+
+		for _, c := range s.Charges {
+			excess := max(0, s.Excess(c))
+			total += excess
+			if c.Owner != a.main.Owner && c.Part == evidence.PartSelf {
+				others += excess
+			}
+		}
+	}
+	if total == 0 {
+		return 0
+	}
+	return 1 - others/total
+}
+
+func (a *analysis) where() string {
+	unit := "harmed requests"
+	if a.main.Kind == harm.Slow {
+		unit = "added time"
+	}
+
+	if a.Fault.Owner == "" {
+		return fmt.Sprintf("%d owners began to be charged for the %s together, and none has most of it.", len(a.Fault.Owners()), unit)
+	}
+
+	percent := 100 * a.Fault.Size(a.main.Kind, a.main.Owner) / a.Fault.Size(a.main.Kind, "")
+	return fmt.Sprintf("%s is charged for %.0f%% of the %s.", entity.ServiceName(a.main.Owner), percent, unit)
+}
+
+func (a *analysis) missingTraffic() Result {
+	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
+	return Result{
+		Where:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
+		Charged: o,
+		Path:    []string{a.main.Owner},
+		Cause: rank.Located{
+			Entity: a.main.Owner, Kind: evidence.Service, Share: 1,
+			Observations: append(a.evidenceOf(a.main.Owner), o),
+			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
+		},
+	}
+}
+
+func (a *analysis) observation(kind symptom.Kind, id, statement string) symptom.Observation {
+	return symptom.Observation{
+		Kind: kind, Entity: id, Strength: 1, Score: ledgerScore, Statement: statement,
+		Onset: a.Fault.Range.Start, Requests: a.main.Harmed,
+	}
+}
+
+// ledgerKinds are the symptoms of requests, which the ledger shows without ambiguity.
+var ledgerKinds = []symptom.Kind{
+	symptom.Errors, symptom.SelfTime, symptom.OwnErrors, symptom.CriticalPath, symptom.ErrorOrigin,
+	symptom.CallLatency, symptom.CallErrors, symptom.Transit, symptom.Unanswered, symptom.Retries,
+	symptom.CodePath, symptom.LostContext, symptom.TrafficDown,
+}
+
+// evidenceOf returns what the metrics, logs and states of an entity show.
+func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
+	for _, o := range a.Observations {
+		isFromSpans := o.Series == nil || o.Series.Source == evidence.Spans
+		isInLedger := slices.Contains(ledgerKinds, o.Kind) || o.Kind == symptom.PoolWait && isFromSpans
+		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay()
+		if o.Entity == id && !isInLedger && !isIrrelevant {
+			own = append(own, o)
+		}
+	}
+	return own
+}
+
+// has reports whether an entity has one of the given symptoms.
+func (a *analysis) has(id string, kinds ...symptom.Kind) bool {
+	for _, o := range a.Observations {
+		if o.Entity == id && o.Strength >= present && slices.Contains(kinds, o.Kind) {
+			return true
+		}
+	}
+	return false
+}
+
+func (a *analysis) kindOf(id string) evidence.EntityKind {
+	for _, e := range a.Snapshot.Entities {
+		if e.ID == id {
+			return e.Kind
+		}
+	}
+	return evidence.External
+}
+
+// path follows the clients of the main entry from the owner upward. It begins with the cause.
+func (a *analysis) path(cause string) []string {
+	path := []string{a.main.Owner}
+	for client := a.charge.Client; ; client = "" {
+		for _, c := range a.main.Entry.Charges {
+			if client == "" && c.Owner == path[len(path)-1] && c.Part != evidence.PartQueue {
+				client = c.Client
+			}
+		}
+		if client == "" || slices.Contains(path, client) {
+			break
+		}
+
+		path = append(path, client)
+	}
+
+	if !slices.Contains(path, a.main.Entry.Entity) {
+		path = append(path, a.main.Entry.Entity)
+	}
+	if i := slices.Index(path, cause); i >= 0 {
+		return path[i:]
+	}
+	return append([]string{cause}, path...)
+}

@@ -1,0 +1,304 @@
+package owner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+const (
+	// propagation is the time within which the effects of one fault usually begin.
+	propagation = 20 * time.Second
+	// majority is the part of the added time from which one owner accounts for a slowdown.
+	majority = 0.6
+	// sideEffect is the part of the added time below which an owner only shares a machine with the
+	// slowest one.
+	sideEffect = 0.2
+	// minShared is the number of owners that do not slow down or fail together by coincidence. Consumers
+	// do not depend on each other's speed, so fewer of them suffice.
+	minShared, minConsumers = 3, 2
+)
+
+// callGraph has the pairs of a client and an owner that it waits for.
+type callGraph map[[2]string]bool
+
+func newCallGraph(s *evidence.Snapshot) callGraph {
+	g := callGraph{}
+	for i := range s.Entries {
+		for _, c := range s.Entries[i].Charges {
+			if c.Client != "" && c.Part != evidence.PartQueue {
+				g[[2]string{c.Client, c.Owner}] = true
+			}
+		}
+	}
+	return g
+}
+
+// dependsOn reports whether a client waits for an owner, directly or through others.
+func (g callGraph) dependsOn(client, owner string) bool {
+	reached := map[string]bool{client: true}
+	for grew := true; grew && !reached[owner]; {
+		grew = false
+		for edge := range g {
+			if reached[edge[0]] && !reached[edge[1]] {
+				reached[edge[1]] = true
+				grew = true
+			}
+		}
+	}
+	return client != owner && reached[owner]
+}
+
+// join returns the faults that remain after each one has joined the fault that explains it.
+func join(s *evidence.Snapshot, faults []Fault) []Fault {
+	slices.SortStableFunc(faults, byStart)
+
+	var joined []Fault
+	for _, together := range groupByOnset(faults) {
+		together = joinSlowdowns(together)
+		together = joinAll(together, minConsumers, (*Fault).isStoppedConsumer)
+		together = joinAll(together, minShared, (*Fault).isUnreachable)
+		joined = append(joined, together...)
+	}
+
+	graph := newCallGraph(s)
+	for i := 0; i < len(joined); {
+		cause := slices.IndexFunc(joined, func(f Fault) bool { return graph.explains(&f, &joined[i]) })
+		if cause < 0 {
+			i++
+			continue
+		}
+
+		joined[cause].add(joined[i].Shares...)
+		joined = slices.Delete(joined, i, i+1)
+	}
+
+	for i := range joined {
+		for _, other := range joined {
+			// A fault that begins as the other ends overlaps it by a window.
+			beganDuring := other.Range.Contains(joined[i].Range.Start) && other.Range.End.Sub(joined[i].Range.Start) > baseline.Resolution
+			if beganDuring && graph.dependsOn(joined[i].Owner, other.Owner) {
+				joined[i].FaultyDependency = other.Owner
+			}
+		}
+	}
+
+	slices.SortStableFunc(joined, byStart)
+	return joined
+}
+
+func byStart(a, b Fault) int { return cmp.Compare(a.Range.Start, b.Range.Start) }
+
+// groupByOnset partitions sorted faults into those that began together.
+func groupByOnset(faults []Fault) (groups [][]Fault) {
+	for _, f := range faults {
+		last := len(groups) - 1
+		if last < 0 || !beganTogether(&groups[last][0], &f) {
+			groups = append(groups, nil)
+			last++
+		}
+
+		groups[last] = append(groups[last], f)
+	}
+	return groups
+}
+
+func beganTogether(a, b *Fault) bool {
+	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= propagation
+}
+
+// hasOnly reports whether all shares of f have one of the given kinds.
+func (f *Fault) hasOnly(kinds ...harm.Kind) bool {
+	for _, s := range f.Shares {
+		if !slices.Contains(kinds, s.Kind) {
+			return false
+		}
+	}
+	return true
+}
+
+// joinSlowdowns joins the faults of a group that only add time. If one service has most of it, in its
+// own work and in its calls, the others follow from it. If many have a part, they share a cause.
+func joinSlowdowns(together []Fault) []Fault {
+	var slow, others []Fault
+	for _, f := range together {
+		if f.hasOnly(harm.Slow) && !f.isMostly(isOpaque) {
+			slow = append(slow, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	if len(slow) < 2 {
+		return together
+	}
+
+	all := merge("", slow)
+	slices.SortStableFunc(slow, func(a, b Fault) int { return cmp.Compare(b.delay(), a.delay()) })
+
+	var total float64
+	for _, f := range slow {
+		total += f.delay()
+	}
+
+	if slow[0].delay() < majority*total {
+		if client := all.stalledClient(); client != "" {
+			return append(others, merge(client, slow))
+		}
+		if len(slow) >= minShared {
+			return append(others, all)
+		}
+	}
+
+	others = append(others, slow[0])
+	slowest := len(others) - 1
+	for _, f := range slow[1:] {
+		if f.delay() < sideEffect*total {
+			others[slowest].add(f.Shares...)
+		} else {
+			others = append(others, f)
+		}
+	}
+	return others
+}
+
+// isOpaque reports whether c is the time of a service that sent no spans for it, as without trace
+// context. It includes the time of that service's own dependencies.
+func isOpaque(c *evidence.Charge) bool {
+	return c.Part == evidence.PartDependency && c.OwnerKind == evidence.Service
+}
+
+// delay returns the most seconds that f adds to the mean duration of an entry. Unlike the total, it does
+// not grow with the traffic of an owner.
+func (f *Fault) delay() (seconds float64) {
+	for _, h := range f.Harms() {
+		seconds = max(seconds, h.AddedSeconds/h.Requests)
+	}
+	return seconds
+}
+
+// stalledClient returns the service that has nearly all of the added time of f in its own requests and
+// in the calls that it makes, or "". A process that is not scheduled reads its responses late.
+func (f *Fault) stalledClient() string {
+	var total float64
+	own, calls := map[string]float64{}, map[string]float64{}
+	for _, s := range f.Shares {
+		for _, c := range s.Charges {
+			added := max(0, s.Excess(c))
+			total += added
+			own[c.Owner] += added
+			calls[c.Client] += added
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(own)) {
+		if own[id] >= sideEffect*total && own[id]+calls[id] >= (1-sideEffect)*total {
+			return id
+		}
+	}
+	return ""
+}
+
+// joinAll joins the selected faults of a group if there are at least minCount of them.
+func joinAll(together []Fault, minCount int, selected func(*Fault) bool) []Fault {
+	var joined, others []Fault
+	for _, f := range together {
+		if selected(&f) {
+			joined = append(joined, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	if len(joined) < minCount {
+		return together
+	}
+	return append(others, merge("", joined))
+}
+
+func (f *Fault) isStoppedConsumer() bool { return f.hasOnly(harm.Unfinished) }
+
+// isUnreachable reports whether the calls to the owner of f fail before it handles them.
+func (f *Fault) isUnreachable() bool { return f.Size(harm.Failed, "") > 0 && f.isBacklog() }
+
+func merge(owner string, faults []Fault) Fault {
+	merged := Fault{Owner: owner, Range: faults[0].Range}
+	for _, f := range faults {
+		merged.add(f.Shares...)
+	}
+	return merged
+}
+
+// explains reports whether the effect follows from the cause.
+func (g callGraph) explains(cause, effect *Fault) bool {
+	switch {
+	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range):
+		return false
+	case cause.stalls(effect):
+		return true
+	case effect.stalls(cause):
+		return false
+	case beganTogether(cause, effect) && effect.waitsForMessagesOf(cause.Owner):
+		return true
+	}
+
+	// A service that waits for a faulty dependency retries, holds its workers and lets requests queue. That
+	// either begins with the fault of the dependency, or appears later as time in front of the service.
+	isLater := cause.Range.Start < effect.Range.Start
+	return g.dependsOn(effect.Owner, cause.Owner) && (beganTogether(cause, effect) || isLater && effect.isBacklog())
+}
+
+// stalls reports whether a dependency only appears slow because the owner of f reads its responses late.
+// No other client finds it slow, and the owner became slow first or lost more time in its own work.
+func (f *Fault) stalls(dependency *Fault) bool {
+	isOwnCall := func(c *evidence.Charge) bool { return c.Client == f.Owner && c.Part != evidence.PartQueue }
+	if !f.hasOnly(harm.Slow) || !dependency.hasOnly(harm.Slow) || !dependency.isMostly(isOwnCall) {
+		return false
+	}
+
+	added := dependency.Size(harm.Slow, "")
+	wasFirst := dependency.Range.Start.Sub(f.Range.Start) > 2*baseline.Resolution && f.Size(harm.Slow, "") > added
+	return wasFirst || f.excessIn(evidence.PartSelf) > added
+}
+
+// waitsForMessagesOf reports whether most of the harm of f is the time since a producer created a message.
+// With an outbox or a buffer, that includes the time until the producer sent it.
+func (f *Fault) waitsForMessagesOf(producer string) bool {
+	return f.isMostly(func(c *evidence.Charge) bool { return c.Part == evidence.PartQueue && c.Client == producer })
+}
+
+// isBacklog reports whether most of the harm of f arises before its owner starts to work.
+func (f *Fault) isBacklog() bool {
+	return f.isMostly(func(c *evidence.Charge) bool { return c.Part != evidence.PartSelf })
+}
+
+// isMostly reports whether the selected charges have most of each share of f.
+func (f *Fault) isMostly(selected func(*evidence.Charge) bool) bool {
+	for _, s := range f.Shares {
+		var size float64
+		for _, c := range s.Charges {
+			if selected(c) {
+				size += s.Excess(c)
+			}
+		}
+		if 2*size <= s.Size() {
+			return false
+		}
+	}
+	return true
+}
+
+// excessIn returns the time that f adds in one part of its owner.
+func (f *Fault) excessIn(part evidence.Part) (seconds float64) {
+	for _, s := range f.Shares {
+		for _, c := range s.Charges {
+			if s.Kind == harm.Slow && c.Part == part && c.Owner == f.Owner {
+				seconds += s.Excess(c)
+			}
+		}
+	}
+	return seconds
+}

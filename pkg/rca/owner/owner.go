@@ -1,0 +1,236 @@
+// Package owner answers the second question of a diagnosis: where does the harm arise?
+//
+// It divides each harm among the owners that the request ledger charges for it. The shares of one owner
+// form a fault. Faults are joined only where one of them explains the other, so an unrelated fault changes
+// neither the owner nor the size of another. All functions are deterministic and safe for concurrent use.
+package owner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+const (
+	// recurrence is the longest pause after which the harm of an owner continues its fault.
+	recurrence = 3 * time.Minute
+	// minShare is the part of a harm below which an owner is ignored, unless its own charges stand out.
+	minShare = 0.1
+	// corroboration is the weight of a second harm, which is not independent of the first.
+	corroboration = 0.5
+)
+
+// Share is the part of a harm that one owner is charged for.
+type Share struct {
+	harm.Harm
+	Owner string
+	// Charges has the charges of the entry to Owner.
+	Charges []*evidence.Charge
+	// whole is the significance of the harm that the share is a part of.
+	whole float64
+}
+
+// Fault is the harm that arises in one place during one period.
+type Fault struct {
+	// Owner is empty if several owners rose together and none of them explains the others.
+	Owner string
+	// Shares is not empty, and sorted by descending severity. It includes the shares of other owners
+	// that follow from the fault.
+	Shares  []Share
+	Range   evidence.Range
+	Ongoing bool
+	// FaultyDependency is an owner that Owner depends on and that had a fault when this one began, if any.
+	FaultyDependency string
+}
+
+// Find returns the faults in the ledger of a snapshot, sorted by start.
+func Find(s *evidence.Snapshot, f *harm.Finder) []Fault {
+	byOwner := map[string][]Share{}
+	for _, h := range f.Find() {
+		for _, share := range divide(f, h) {
+			byOwner[share.Owner] = append(byOwner[share.Owner], share)
+		}
+	}
+
+	var faults []Fault
+	for _, id := range slices.Sorted(maps.Keys(byOwner)) {
+		faults = append(faults, faultsOf(id, byOwner[id])...)
+	}
+
+	var significant []Fault
+	for _, fault := range join(s, faults) {
+		if fault.significance() >= f.Threshold() {
+			significant = appendOrContinue(significant, fault)
+		}
+	}
+
+	for _, fault := range significant {
+		slices.SortStableFunc(fault.Shares, bySeverity)
+	}
+	return significant
+}
+
+// appendOrContinue adds a fault to the earlier ones, or to the one that it is a recurrence of.
+func appendOrContinue(earlier []Fault, f Fault) []Fault {
+	for i := range earlier {
+		if e := &earlier[i]; e.Owner == f.Owner && f.Range.Start.Sub(e.Range.End) <= recurrence {
+			e.add(f.Shares...)
+			return earlier
+		}
+	}
+	return append(earlier, f)
+}
+
+// divide returns the shares of h that matter.
+func divide(f *harm.Finder, h harm.Harm) []Share {
+	if h.Kind == harm.Missing {
+		return []Share{{Harm: h, Owner: h.Entry.Entity, whole: h.Significance}}
+	}
+
+	if len(h.Via) > 0 {
+		return []Share{{Harm: h, Owner: h.Via[0].Owner, Charges: h.Via, whole: h.Significance}}
+	}
+
+	var shares []Share
+	for _, charges := range harm.ByOwner(h.Entry) {
+		for _, part := range f.Part(h, charges) {
+			standsOut := part.Significance > 0 && part.Size() > 0
+			if standsOut || part.Size() >= minShare*h.Size() {
+				shares = append(shares, Share{Harm: part, Owner: charges[0].Owner, Charges: charges, whole: h.Significance})
+			}
+		}
+	}
+	return shares
+}
+
+// faultsOf joins the shares of an owner that overlap or follow each other closely.
+func faultsOf(owner string, shares []Share) []Fault {
+	slices.SortStableFunc(shares, func(a, b Share) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
+
+	var faults []Fault
+	for _, s := range shares {
+		last := len(faults) - 1
+		if last < 0 || s.Window.Fault.Start.Sub(faults[last].Range.End) > propagation {
+			faults = append(faults, Fault{Owner: owner, Range: s.Window.Fault})
+			last++
+		}
+
+		faults[last].add(s)
+	}
+	return faults
+}
+
+func (f *Fault) add(shares ...Share) {
+	for _, s := range shares {
+		f.Shares = append(f.Shares, s)
+		f.Range.Start = min(f.Range.Start, s.Window.Fault.Start)
+		f.Range.End = max(f.Range.End, s.Window.Fault.End)
+		f.Ongoing = f.Ongoing || s.Ongoing
+	}
+}
+
+// significance combines the two most significant harms of f. A share counts with its whole harm if f has
+// most of that harm, although no single owner stands out.
+func (f *Fault) significance() float64 {
+	type harmKey struct {
+		entry *evidence.Entry
+		kind  harm.Kind
+	}
+
+	byHarm := map[harmKey]float64{}
+	for _, s := range f.Shares {
+		key := harmKey{s.Entry, s.Kind}
+		significance := s.Significance
+		if f.Owner == "" {
+			significance = s.whole
+		}
+
+		byHarm[key] = max(byHarm[key], significance)
+	}
+
+	all := slices.Sorted(maps.Values(byHarm))
+	if len(all) == 1 {
+		return all[0]
+	}
+	return all[len(all)-1] + corroboration*all[len(all)-2]
+}
+
+// bySeverity orders shares by descending severity, and then by the part of their requests that is harmed.
+func bySeverity(a, b Share) int {
+	if c := cmp.Compare(b.Severity(), a.Severity()); c != 0 {
+		return c
+	}
+	if isSlow := a.Kind == harm.Slow; isSlow != (b.Kind == harm.Slow) {
+		if isSlow {
+			return 1
+		}
+		return -1
+	}
+	return cmp.Compare(b.Size(), a.Size())
+}
+
+// Severity returns the severity of the worst harm of f.
+func (f *Fault) Severity() harm.Severity {
+	severity := harm.Info
+	for _, h := range f.Harms() {
+		severity = max(severity, h.Severity())
+	}
+	return severity
+}
+
+// Harms returns one harm per entry and kind, which adds up the shares of all owners and periods of f.
+func (f *Fault) Harms() []harm.Harm {
+	var harms []harm.Harm
+	for _, s := range f.Shares {
+		i := slices.IndexFunc(harms, func(h harm.Harm) bool { return h.Entry == s.Entry && h.Kind == s.Kind })
+		if i < 0 {
+			harms = append(harms, s.Harm)
+			continue
+		}
+
+		h := &harms[i]
+		isSameTime := h.Window.Fault.Overlaps(s.Window.Fault)
+		h.Window.Fault.Start = min(h.Window.Fault.Start, s.Window.Fault.Start)
+		h.Window.Fault.End = max(h.Window.Fault.End, s.Window.Fault.End)
+		h.AddedSeconds += s.AddedSeconds
+		h.Ongoing = h.Ongoing || s.Ongoing
+
+		if len(s.Via) == 0 {
+			h.Via = nil
+		}
+		if isSameTime {
+			h.Requests = max(h.Requests, s.Requests)
+		} else {
+			h.Requests += s.Requests
+		}
+
+		h.Harmed = min(h.Harmed+s.Harmed, h.Requests)
+	}
+	return harms
+}
+
+// Owners returns the sorted owners of the shares of f.
+func (f *Fault) Owners() []string {
+	var owners []string
+	for _, s := range f.Shares {
+		owners = append(owners, s.Owner)
+	}
+
+	slices.Sort(owners)
+	return slices.Compact(owners)
+}
+
+// Size returns the total size of the shares of one kind that are charged to an owner, or to all
+// owners if it is empty.
+func (f *Fault) Size(kind harm.Kind, owner string) (size float64) {
+	for _, s := range f.Shares {
+		if s.Kind == kind && (owner == "" || s.Owner == owner) {
+			size += s.Size()
+		}
+	}
+	return size
+}
