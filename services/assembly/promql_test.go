@@ -144,3 +144,19 @@ func TestConcurrencyMetrics(t *testing.T) {
 		h.promQL("triflow_operation_concurrency_peak"))
 	require.Equal(t, []string{`{} => 2`}, h.promQL("count(triflow_operation_utilisation > 0.08 < 0.09)"), "5 s of 60")
 }
+
+func TestChargedSecondsEqualEntryDurations(t *testing.T) {
+	h := newPromQLHarness(t)
+	for i := range 8 {
+		// Each span arrives on its own, so earlier charges are retracted.
+		for j, span := range splitSpans(ShopTraceAt(uint64(i+1), 10_000+i*5000)) {
+			h.push(uint64(10*i+j+1), span)
+			h.publish()
+		}
+		h.wait(5 * time.Second)
+	}
+
+	want := []string{`{} => 0.4`}
+	require.Equal(t, want, h.promQL(`round(sum(increase(triflow_charged_seconds_total[20s])), 0.0001)`))
+	require.Equal(t, want, h.promQL(`round(histogram_sum(sum(increase(triflow_entry_duration_seconds{excluded="", long_running=""}[20s]))), 0.0001)`))
+}

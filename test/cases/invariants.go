@@ -67,7 +67,7 @@ func (r *run) checkStillServing(ctx context.Context) error {
 func (r *run) queriesAreJSON() error {
 	paths := []string{
 		"/api/v1/traces", "/api/v1/logs", "/api/v1/log-templates", "/api/v1/series", "/api/v1/metrics", "/api/v1/anomalies", "/api/v1/services", "/api/v1/graph",
-		"/api/v1/ingestion/ledger",
+		"/api/v1/charges", "/api/v1/ingestion/ledger",
 	}
 	for _, id := range r.traceIDs() {
 		paths = append(paths, "/api/v1/traces/"+id)

@@ -43,13 +43,28 @@ func (srv *Server) GetService(ctx context.Context, req *assemblyv1.GetServiceReq
 	}
 
 	resp, err := srv.history.Service(ctx, req.GetService(), r)
+	return resp, serviceStatus(err, req.GetService())
+}
+
+func (srv *Server) ListCharges(ctx context.Context, req *assemblyv1.ListChargesRequest) (*assemblyv1.ListChargesResponse, error) {
+	r, violations := parseRange(req, defaultStatsWindow)
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+
+	resp, err := srv.history.Charges(ctx, history.ChargeQuery{Range: r, Service: req.GetService(), Owner: req.GetOwner()})
+	return resp, serviceStatus(err, req.GetService())
+}
+
+// serviceStatus is like historyStatus for a query that names a service.
+func serviceStatus(err error, service string) error {
 	switch {
 	case errors.Is(err, history.ErrNotFound):
-		return nil, rpc.NotFound("service", req.GetService())
+		return rpc.NotFound("service", service)
 	case errors.Is(err, history.ErrAmbiguous):
-		return nil, rpc.InvalidArgument("service", err.Error())
+		return rpc.InvalidArgument("service", err.Error())
 	}
-	return resp, historyStatus(err)
+	return historyStatus(err)
 }
 
 // historyStatus keeps the status code of an error from the metric store. It returns nil for nil.

@@ -27,6 +27,8 @@ type query struct {
 	relative bool
 	// operationsOf is the ID of the service whose operations are read, if any.
 	operationsOf string
+	// readsCharges selects the request ledger instead of the statistics.
+	readsCharges bool
 	graph        *graph
 }
 
@@ -141,7 +143,7 @@ func (q *query) readAround(ctx context.Context, ends interval, sel selection) ([
 	}
 
 	for _, in := range []interval{tail, head} {
-		found, err := q.read(ctx, in, step, slices.Concat(sel.durations, sel.load)...)
+		found, err := q.read(ctx, in, step, slices.Concat(sel.totals, sel.load)...)
 		if err != nil {
 			return nil, err
 		}
@@ -152,13 +154,13 @@ func (q *query) readAround(ctx context.Context, ends interval, sel selection) ([
 }
 
 func (q *query) readTotals(ctx context.Context, in interval, sel selection) ([]*series, error) {
-	durations, err := q.read(ctx, in, total, sel.durations...)
+	totals, err := q.read(ctx, in, total, sel.totals...)
 	if err != nil {
 		return nil, err
 	}
 
 	load, err := q.read(ctx, in, peakResolution(q.length), sel.load...)
-	return append(durations, load...), err
+	return append(totals, load...), err
 }
 
 // peakResolution returns the length of the intervals among which peak concurrency is the highest.
@@ -173,8 +175,8 @@ func peakResolution(length int64) int64 {
 	return (6 * time.Hour).Milliseconds()
 }
 
-// selection holds the selectors of duration histograms and of load counters.
-type selection struct{ durations, load []string }
+// selection holds the selectors of series that are summed over the range, and of load counters.
+type selection struct{ totals, load []string }
 
 // selectors selects the series whose sender, as defined by senderOf, satisfies a condition such as
 // =~"a|b". An empty condition selects all.
@@ -191,10 +193,20 @@ func (q *query) selectors(senders string) (sel selection) {
 		add(to, name, spanseries.Client, spanseries.ClientKind+`=""`)
 		add(to, name, spanseries.Server, spanseries.ClientKind+`!=""`)
 	}
-	add(&sel.durations, spanseries.InstanceRequests, spanseries.Service)
 
-	for _, name := range []string{spanseries.EdgeClient, spanseries.EdgeTransit, spanseries.EdgeConnect} {
-		addEdges(&sel.durations, name)
+	// The aligner needs these series to choose the range of each sender.
+	add(&sel.totals, spanseries.InstanceRequests, spanseries.Service)
+	addEdges(&sel.totals, spanseries.EdgeClient)
+
+	if q.readsCharges {
+		for _, name := range []string{spanseries.Entries, spanseries.ChargedSeconds, spanseries.ChargedCalls, spanseries.ChargedEntries} {
+			add(&sel.totals, name, spanseries.Service)
+		}
+		return sel
+	}
+
+	for _, name := range []string{spanseries.EdgeTransit, spanseries.EdgeConnect} {
+		addEdges(&sel.totals, name)
 	}
 
 	for _, name := range []string{spanseries.InFlight, spanseries.Busy} {
@@ -203,7 +215,7 @@ func (q *query) selectors(senders string) (sel selection) {
 	}
 	if q.operationsOf != "" {
 		service := fmt.Sprintf("%s=%q", spanseries.Service, q.operationsOf)
-		add(&sel.durations, spanseries.Spans, spanseries.Service, service)
+		add(&sel.totals, spanseries.Spans, spanseries.Service, service)
 		add(&sel.load, spanseries.InFlight, spanseries.Service, service, spanseries.SpanName+`!=""`)
 		add(&sel.load, spanseries.Busy, spanseries.Service, service, spanseries.SpanName+`!=""`)
 	}

@@ -1,5 +1,5 @@
-// Package history computes service statistics, the service graph and the list of entities from the
-// series in the metric store. It holds no state, so every replica returns the same results.
+// Package history computes service statistics, the service graph, charges and the list of entities
+// from the series in the metric store. It holds no state, so every replica returns the same results.
 package history
 
 import (
@@ -82,6 +82,9 @@ const total = 0
 // read returns the increments in an interval at a resolution. Their times are within the interval.
 func (rd *Reader) read(ctx context.Context, in interval, resolution int64, selectors ...string) ([]*series, error) {
 	if in.start = max(in.start, 0); in.start >= in.end {
+		return nil, nil
+	}
+	if len(selectors) == 0 {
 		return nil, nil
 	}
 

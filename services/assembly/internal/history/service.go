@@ -15,7 +15,7 @@ import (
 
 const maxOperations = 500
 
-// Errors of Reader.Service.
+// Errors of Reader.Service and Reader.Charges.
 var (
 	ErrNotFound  = errors.New("service not found")
 	ErrAmbiguous = errors.New("several services have this name")

@@ -40,7 +40,9 @@ func (st *stats) addAs(c spanseries.Class, s *series) {
 	st.last = max(st.last, lastTime(s))
 }
 
-func isFailed(s *series) bool { return spanseries.ClassOf(s).Failed }
+func isFailed(s *series) bool {
+	return spanseries.ClassOf(s).Failed || s.GetLabels()[spanseries.Outcome] == spanseries.OutcomeFailed
+}
 
 // red returns the statistics for a range of the given length.
 func (st *stats) red(length int64) *assemblyv1.Red {

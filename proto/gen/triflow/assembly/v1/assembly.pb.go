@@ -87,6 +87,71 @@ func (NodeKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{0}
 }
 
+// ChargePart is the way in which an owner took part in an entry.
+type ChargePart int32
+
+const (
+	ChargePart_CHARGE_PART_UNSPECIFIED ChargePart = 0
+	// The owner handled a request and waited for none of its traced calls.
+	ChargePart_CHARGE_PART_SELF ChargePart = 1
+	// A call from the client was outside the span of the owner that answered it.
+	ChargePart_CHARGE_PART_TRANSIT ChargePart = 2
+	// The client waited for a pooled or new connection to the owner.
+	ChargePart_CHARGE_PART_POOL ChargePart = 3
+	// A message from the client waited for the owner.
+	ChargePart_CHARGE_PART_QUEUE ChargePart = 4
+	// The client waited for a call for which the owner sent no span. If the callee is unknown, the
+	// owner is the client.
+	ChargePart_CHARGE_PART_DEPENDENCY ChargePart = 5
+)
+
+// Enum value maps for ChargePart.
+var (
+	ChargePart_name = map[int32]string{
+		0: "CHARGE_PART_UNSPECIFIED",
+		1: "CHARGE_PART_SELF",
+		2: "CHARGE_PART_TRANSIT",
+		3: "CHARGE_PART_POOL",
+		4: "CHARGE_PART_QUEUE",
+		5: "CHARGE_PART_DEPENDENCY",
+	}
+	ChargePart_value = map[string]int32{
+		"CHARGE_PART_UNSPECIFIED": 0,
+		"CHARGE_PART_SELF":        1,
+		"CHARGE_PART_TRANSIT":     2,
+		"CHARGE_PART_POOL":        3,
+		"CHARGE_PART_QUEUE":       4,
+		"CHARGE_PART_DEPENDENCY":  5,
+	}
+)
+
+func (x ChargePart) Enum() *ChargePart {
+	p := new(ChargePart)
+	*p = x
+	return p
+}
+
+func (x ChargePart) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChargePart) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[1].Descriptor()
+}
+
+func (ChargePart) Type() protoreflect.EnumType {
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[1]
+}
+
+func (x ChargePart) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChargePart.Descriptor instead.
+func (ChargePart) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+}
+
 // TraceState indicates whether a trace is live, complete or incomplete.
 type TraceState int32
 
@@ -127,11 +192,11 @@ func (x TraceState) String() string {
 }
 
 func (TraceState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[1].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[2].Descriptor()
 }
 
 func (TraceState) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[1]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[2]
 }
 
 func (x TraceState) Number() protoreflect.EnumNumber {
@@ -140,7 +205,7 @@ func (x TraceState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TraceState.Descriptor instead.
 func (TraceState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
 }
 
 // TracePhase is the lifecycle stage of a trace. It never decreases.
@@ -183,11 +248,11 @@ func (x TracePhase) String() string {
 }
 
 func (TracePhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[2].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[3].Descriptor()
 }
 
 func (TracePhase) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[2]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[3]
 }
 
 func (x TracePhase) Number() protoreflect.EnumNumber {
@@ -196,7 +261,7 @@ func (x TracePhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TracePhase.Descriptor instead.
 func (TracePhase) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
 }
 
 // StatusFilter selects traces by their worst span status.
@@ -233,11 +298,11 @@ func (x StatusFilter) String() string {
 }
 
 func (StatusFilter) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[3].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[4].Descriptor()
 }
 
 func (StatusFilter) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[3]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[4]
 }
 
 func (x StatusFilter) Number() protoreflect.EnumNumber {
@@ -246,7 +311,7 @@ func (x StatusFilter) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StatusFilter.Descriptor instead.
 func (StatusFilter) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
 }
 
 // FindingKind is a type of structural problem in a trace.
@@ -310,11 +375,11 @@ func (x FindingKind) String() string {
 }
 
 func (FindingKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[4].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[5].Descriptor()
 }
 
 func (FindingKind) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[4]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[5]
 }
 
 func (x FindingKind) Number() protoreflect.EnumNumber {
@@ -323,7 +388,7 @@ func (x FindingKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FindingKind.Descriptor instead.
 func (FindingKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
 }
 
 // SpanPlace is the position of a span in the trace's span forest.
@@ -370,11 +435,11 @@ func (x SpanPlace) String() string {
 }
 
 func (SpanPlace) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[5].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[6].Descriptor()
 }
 
 func (SpanPlace) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[5]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[6]
 }
 
 func (x SpanPlace) Number() protoreflect.EnumNumber {
@@ -383,7 +448,7 @@ func (x SpanPlace) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SpanPlace.Descriptor instead.
 func (SpanPlace) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
 }
 
 // ControlPattern is a class of control flow fault.
@@ -426,11 +491,11 @@ func (x ControlPattern) String() string {
 }
 
 func (ControlPattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[6].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[7].Descriptor()
 }
 
 func (ControlPattern) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[6]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[7]
 }
 
 func (x ControlPattern) Number() protoreflect.EnumNumber {
@@ -439,7 +504,7 @@ func (x ControlPattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlPattern.Descriptor instead.
 func (ControlPattern) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
 }
 
 // CriticalPathStatus indicates whether the critical path is fully known.
@@ -478,11 +543,11 @@ func (x CriticalPathStatus) String() string {
 }
 
 func (CriticalPathStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[7].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[8].Descriptor()
 }
 
 func (CriticalPathStatus) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[7]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[8]
 }
 
 func (x CriticalPathStatus) Number() protoreflect.EnumNumber {
@@ -491,7 +556,7 @@ func (x CriticalPathStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CriticalPathStatus.Descriptor instead.
 func (CriticalPathStatus) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
 }
 
 // SpanRelation is the happens-before relation between two span starts or events.
@@ -534,11 +599,11 @@ func (x SpanRelation) String() string {
 }
 
 func (SpanRelation) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[8].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[9].Descriptor()
 }
 
 func (SpanRelation) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[8]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[9]
 }
 
 func (x SpanRelation) Number() protoreflect.EnumNumber {
@@ -547,7 +612,7 @@ func (x SpanRelation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SpanRelation.Descriptor instead.
 func (SpanRelation) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
 }
 
 // SectionShape describes how the spans of a section are ordered.
@@ -590,11 +655,11 @@ func (x SectionShape) String() string {
 }
 
 func (SectionShape) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[9].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[10].Descriptor()
 }
 
 func (SectionShape) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[9]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[10]
 }
 
 func (x SectionShape) Number() protoreflect.EnumNumber {
@@ -603,7 +668,7 @@ func (x SectionShape) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SectionShape.Descriptor instead.
 func (SectionShape) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
 }
 
 // FlameFormat is a file format of flame graphs.
@@ -651,11 +716,11 @@ func (x FlameFormat) String() string {
 }
 
 func (FlameFormat) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[10].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[11].Descriptor()
 }
 
 func (FlameFormat) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[10]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[11]
 }
 
 func (x FlameFormat) Number() protoreflect.EnumNumber {
@@ -664,7 +729,7 @@ func (x FlameFormat) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FlameFormat.Descriptor instead.
 func (FlameFormat) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
 }
 
 // ControlState is a state of the per-trace state machine. States are entered in the order listed.
@@ -715,11 +780,11 @@ func (x ControlState) String() string {
 }
 
 func (ControlState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[11].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[12].Descriptor()
 }
 
 func (ControlState) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[11]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[12]
 }
 
 func (x ControlState) Number() protoreflect.EnumNumber {
@@ -728,7 +793,7 @@ func (x ControlState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlState.Descriptor instead.
 func (ControlState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
 }
 
 // ControlEvent triggers a transition between control states.
@@ -775,11 +840,11 @@ func (x ControlEvent) String() string {
 }
 
 func (ControlEvent) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[12].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[13].Descriptor()
 }
 
 func (ControlEvent) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[12]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[13]
 }
 
 func (x ControlEvent) Number() protoreflect.EnumNumber {
@@ -788,7 +853,7 @@ func (x ControlEvent) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlEvent.Descriptor instead.
 func (ControlEvent) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
 }
 
 // FlowKind is a way of invoking work. A trace may use several.
@@ -839,11 +904,11 @@ func (x FlowKind) String() string {
 }
 
 func (FlowKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[13].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[14].Descriptor()
 }
 
 func (FlowKind) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[13]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[14]
 }
 
 func (x FlowKind) Number() protoreflect.EnumNumber {
@@ -852,7 +917,7 @@ func (x FlowKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FlowKind.Descriptor instead.
 func (FlowKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
 }
 
 // Red is rate, errors and duration over a window, from all spans before sampling.
@@ -1876,6 +1941,383 @@ func (x *GetGraphResponse) GetEdges() []*Edge {
 	return nil
 }
 
+// ListChargesRequest selects a time range and contains optional filters.
+type ListChargesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ListServicesRequest.
+	Window    *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Selects the entry operations of one service: an ID, or a name that only one service has.
+	Service string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
+	// Selects the entry operations that have a charge to this service or dependency. They keep all
+	// their charges. A name that is not an ID matches in every namespace and environment.
+	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListChargesRequest) Reset() {
+	*x = ListChargesRequest{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChargesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChargesRequest) ProtoMessage() {}
+
+func (x *ListChargesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChargesRequest.ProtoReflect.Descriptor instead.
+func (*ListChargesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListChargesRequest) GetWindow() *durationpb.Duration {
+	if x != nil {
+		return x.Window
+	}
+	return nil
+}
+
+func (x *ListChargesRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ListChargesRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *ListChargesRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ListChargesRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+// ListChargesResponse lists entry operations.
+type ListChargesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Most seconds first, at most 200. Operations without charges, such as probes, are omitted.
+	Entries []*EntryOperation `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Whether entries or the charges of an entry operation were truncated.
+	Truncated     bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListChargesResponse) Reset() {
+	*x = ListChargesResponse{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChargesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChargesResponse) ProtoMessage() {}
+
+func (x *ListChargesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChargesResponse.ProtoReflect.Descriptor instead.
+func (*ListChargesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ListChargesResponse) GetEntries() []*EntryOperation {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ListChargesResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// EntryOperation sums the entries with one service, span name and span kind. An entry is a request,
+// job or message that someone waits for. It counts in the window of its end time. Counts and seconds
+// are adjusted for upstream sampling, and counts are rounded.
+type EntryOperation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the service that handled the entries, as in Service.
+	ServiceId string `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Name of the entries' spans.
+	SpanName string `protobuf:"bytes,2,opt,name=span_name,json=spanName,proto3" json:"span_name,omitempty"`
+	// Kind of the entries' spans.
+	SpanKind v1.Span_SpanKind `protobuf:"varint,3,opt,name=span_kind,json=spanKind,proto3,enum=opentelemetry.proto.trace.v1.Span_SpanKind" json:"span_kind,omitempty"`
+	// Number of entries.
+	Requests uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
+	// Number of entries whose time is charged: all except probes, rejected entries and long-running
+	// ones. Divide seconds and calls by it to get the mean per request.
+	TimedRequests uint64 `protobuf:"varint,5,opt,name=timed_requests,json=timedRequests,proto3" json:"timed_requests,omitempty"`
+	// Number of entries that failed.
+	Failed uint64 `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Number of entries that were refused as the caller's mistake, such as with HTTP status 404.
+	Rejected uint64 `protobuf:"varint,7,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// Total duration of the timed requests in seconds, which is the sum of the seconds of all charges.
+	// The duration of a message includes its time in the queue.
+	Seconds float64 `protobuf:"fixed64,8,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// Most seconds first, at most 200.
+	Charges       []*Charge `protobuf:"bytes,9,rep,name=charges,proto3" json:"charges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EntryOperation) Reset() {
+	*x = EntryOperation{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EntryOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EntryOperation) ProtoMessage() {}
+
+func (x *EntryOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EntryOperation.ProtoReflect.Descriptor instead.
+func (*EntryOperation) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *EntryOperation) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *EntryOperation) GetSpanName() string {
+	if x != nil {
+		return x.SpanName
+	}
+	return ""
+}
+
+func (x *EntryOperation) GetSpanKind() v1.Span_SpanKind {
+	if x != nil {
+		return x.SpanKind
+	}
+	return v1.Span_SpanKind(0)
+}
+
+func (x *EntryOperation) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *EntryOperation) GetTimedRequests() uint64 {
+	if x != nil {
+		return x.TimedRequests
+	}
+	return 0
+}
+
+func (x *EntryOperation) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *EntryOperation) GetRejected() uint64 {
+	if x != nil {
+		return x.Rejected
+	}
+	return 0
+}
+
+func (x *EntryOperation) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *EntryOperation) GetCharges() []*Charge {
+	if x != nil {
+		return x.Charges
+	}
+	return nil
+}
+
+// Charge is the time and the outcomes of an entry operation for which one owner is responsible, in
+// one part and for one client.
+type Charge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of a service or dependency, as in Service, or "other" for owners beyond a cardinality limit.
+	OwnerId string `protobuf:"bytes,1,opt,name=owner_id,json=ownerId,proto3" json:"owner_id,omitempty"`
+	// Unspecified for "other".
+	OwnerKind NodeKind   `protobuf:"varint,2,opt,name=owner_kind,json=ownerKind,proto3,enum=triflow.assembly.v1.NodeKind" json:"owner_kind,omitempty"`
+	Part      ChargePart `protobuf:"varint,3,opt,name=part,proto3,enum=triflow.assembly.v1.ChargePart" json:"part,omitempty"`
+	// ID of the caller or the sender of the message. Empty for the part SELF and the owner "other".
+	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// Time charged to the owner in seconds, summed over the timed requests.
+	Seconds float64 `protobuf:"fixed64,5,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// Number of requests, calls or waits of the owner in the timed requests.
+	Calls uint64 `protobuf:"varint,6,opt,name=calls,proto3" json:"calls,omitempty"`
+	// Number of entries whose failure originated in the owner.
+	Failed uint64 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Number of entries whose rejection originated in the owner.
+	Rejected uint64 `protobuf:"varint,8,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// Number of entries for which the owner has not sent a span, although it is a usual consumer of
+	// their messages or the usual backend of their proxy. It decreases when such a span arrives.
+	Unfinished    uint64 `protobuf:"varint,9,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Charge) Reset() {
+	*x = Charge{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Charge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Charge) ProtoMessage() {}
+
+func (x *Charge) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Charge.ProtoReflect.Descriptor instead.
+func (*Charge) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Charge) GetOwnerId() string {
+	if x != nil {
+		return x.OwnerId
+	}
+	return ""
+}
+
+func (x *Charge) GetOwnerKind() NodeKind {
+	if x != nil {
+		return x.OwnerKind
+	}
+	return NodeKind_NODE_KIND_UNSPECIFIED
+}
+
+func (x *Charge) GetPart() ChargePart {
+	if x != nil {
+		return x.Part
+	}
+	return ChargePart_CHARGE_PART_UNSPECIFIED
+}
+
+func (x *Charge) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Charge) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *Charge) GetCalls() uint64 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *Charge) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Charge) GetRejected() uint64 {
+	if x != nil {
+		return x.Rejected
+	}
+	return 0
+}
+
+func (x *Charge) GetUnfinished() uint64 {
+	if x != nil {
+		return x.Unfinished
+	}
+	return 0
+}
+
 // TraceSummary is a search result.
 type TraceSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1935,7 +2377,7 @@ type TraceSummary struct {
 
 func (x *TraceSummary) Reset() {
 	*x = TraceSummary{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1947,7 +2389,7 @@ func (x *TraceSummary) String() string {
 func (*TraceSummary) ProtoMessage() {}
 
 func (x *TraceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1960,7 +2402,7 @@ func (x *TraceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceSummary.ProtoReflect.Descriptor instead.
 func (*TraceSummary) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TraceSummary) GetTraceId() string {
@@ -2171,7 +2613,7 @@ type SearchTracesRequest struct {
 
 func (x *SearchTracesRequest) Reset() {
 	*x = SearchTracesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2625,7 @@ func (x *SearchTracesRequest) String() string {
 func (*SearchTracesRequest) ProtoMessage() {}
 
 func (x *SearchTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2638,7 @@ func (x *SearchTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTracesRequest.ProtoReflect.Descriptor instead.
 func (*SearchTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SearchTracesRequest) GetService() string {
@@ -2312,7 +2754,7 @@ type SearchTracesResponse struct {
 
 func (x *SearchTracesResponse) Reset() {
 	*x = SearchTracesResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2324,7 +2766,7 @@ func (x *SearchTracesResponse) String() string {
 func (*SearchTracesResponse) ProtoMessage() {}
 
 func (x *SearchTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2337,7 +2779,7 @@ func (x *SearchTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTracesResponse.ProtoReflect.Descriptor instead.
 func (*SearchTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SearchTracesResponse) GetTraces() []*TraceSummary {
@@ -2374,7 +2816,7 @@ type GetTraceRequest struct {
 
 func (x *GetTraceRequest) Reset() {
 	*x = GetTraceRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2828,7 @@ func (x *GetTraceRequest) String() string {
 func (*GetTraceRequest) ProtoMessage() {}
 
 func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2841,7 @@ func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceRequest.ProtoReflect.Descriptor instead.
 func (*GetTraceRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetTraceRequest) GetTraceId() string {
@@ -2432,7 +2874,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2886,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2899,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Finding) GetKind() FindingKind {
@@ -2523,7 +2965,7 @@ type SpanNote struct {
 
 func (x *SpanNote) Reset() {
 	*x = SpanNote{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2977,7 @@ func (x *SpanNote) String() string {
 func (*SpanNote) ProtoMessage() {}
 
 func (x *SpanNote) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2990,7 @@ func (x *SpanNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanNote.ProtoReflect.Descriptor instead.
 func (*SpanNote) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SpanNote) GetSpanId() string {
@@ -2647,7 +3089,7 @@ type Cycle struct {
 
 func (x *Cycle) Reset() {
 	*x = Cycle{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +3101,7 @@ func (x *Cycle) String() string {
 func (*Cycle) ProtoMessage() {}
 
 func (x *Cycle) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +3114,7 @@ func (x *Cycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cycle.ProtoReflect.Descriptor instead.
 func (*Cycle) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Cycle) GetSpanIds() []string {
@@ -2696,7 +3138,7 @@ type ControlAnomaly struct {
 
 func (x *ControlAnomaly) Reset() {
 	*x = ControlAnomaly{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +3150,7 @@ func (x *ControlAnomaly) String() string {
 func (*ControlAnomaly) ProtoMessage() {}
 
 func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +3163,7 @@ func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlAnomaly.ProtoReflect.Descriptor instead.
 func (*ControlAnomaly) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ControlAnomaly) GetPattern() ControlPattern {
@@ -2768,7 +3210,7 @@ type GetTraceResponse struct {
 
 func (x *GetTraceResponse) Reset() {
 	*x = GetTraceResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +3222,7 @@ func (x *GetTraceResponse) String() string {
 func (*GetTraceResponse) ProtoMessage() {}
 
 func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +3235,7 @@ func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceResponse.ProtoReflect.Descriptor instead.
 func (*GetTraceResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetTraceResponse) GetSummary() *TraceSummary {
@@ -2856,7 +3298,7 @@ type GetCriticalPathRequest struct {
 
 func (x *GetCriticalPathRequest) Reset() {
 	*x = GetCriticalPathRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +3310,7 @@ func (x *GetCriticalPathRequest) String() string {
 func (*GetCriticalPathRequest) ProtoMessage() {}
 
 func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +3323,7 @@ func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathRequest.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetCriticalPathRequest) GetTraceId() string {
@@ -2915,7 +3357,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2927,7 +3369,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2940,7 +3382,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Segment) GetSpanId() string {
@@ -3020,7 +3462,7 @@ type PathShare struct {
 
 func (x *PathShare) Reset() {
 	*x = PathShare{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3032,7 +3474,7 @@ func (x *PathShare) String() string {
 func (*PathShare) ProtoMessage() {}
 
 func (x *PathShare) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,7 +3487,7 @@ func (x *PathShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathShare.ProtoReflect.Descriptor instead.
 func (*PathShare) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PathShare) GetService() string {
@@ -3105,7 +3547,7 @@ type GetCriticalPathResponse struct {
 
 func (x *GetCriticalPathResponse) Reset() {
 	*x = GetCriticalPathResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3559,7 @@ func (x *GetCriticalPathResponse) String() string {
 func (*GetCriticalPathResponse) ProtoMessage() {}
 
 func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3572,7 @@ func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathResponse.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetCriticalPathResponse) GetSegments() []*Segment {
@@ -3181,7 +3623,7 @@ type GetExecutionOrderRequest struct {
 
 func (x *GetExecutionOrderRequest) Reset() {
 	*x = GetExecutionOrderRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3635,7 @@ func (x *GetExecutionOrderRequest) String() string {
 func (*GetExecutionOrderRequest) ProtoMessage() {}
 
 func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3648,7 @@ func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderRequest.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetExecutionOrderRequest) GetTraceId() string {
@@ -3267,7 +3709,7 @@ type Section struct {
 
 func (x *Section) Reset() {
 	*x = Section{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3721,7 @@ func (x *Section) String() string {
 func (*Section) ProtoMessage() {}
 
 func (x *Section) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3734,7 @@ func (x *Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Section.ProtoReflect.Descriptor instead.
 func (*Section) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Section) GetParentSpanId() string {
@@ -3349,7 +3791,7 @@ type ServiceLoad struct {
 
 func (x *ServiceLoad) Reset() {
 	*x = ServiceLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3361,7 +3803,7 @@ func (x *ServiceLoad) String() string {
 func (*ServiceLoad) ProtoMessage() {}
 
 func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3374,7 +3816,7 @@ func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLoad.ProtoReflect.Descriptor instead.
 func (*ServiceLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ServiceLoad) GetService() string {
@@ -3481,7 +3923,7 @@ type OperationLoad struct {
 
 func (x *OperationLoad) Reset() {
 	*x = OperationLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3493,7 +3935,7 @@ func (x *OperationLoad) String() string {
 func (*OperationLoad) ProtoMessage() {}
 
 func (x *OperationLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3506,7 +3948,7 @@ func (x *OperationLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationLoad.ProtoReflect.Descriptor instead.
 func (*OperationLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OperationLoad) GetService() string {
@@ -3612,7 +4054,7 @@ type GetExecutionOrderResponse struct {
 
 func (x *GetExecutionOrderResponse) Reset() {
 	*x = GetExecutionOrderResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +4066,7 @@ func (x *GetExecutionOrderResponse) String() string {
 func (*GetExecutionOrderResponse) ProtoMessage() {}
 
 func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +4079,7 @@ func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderResponse.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetExecutionOrderResponse) GetSections() []*Section {
@@ -3694,7 +4136,7 @@ type GetFlameGraphRequest struct {
 
 func (x *GetFlameGraphRequest) Reset() {
 	*x = GetFlameGraphRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +4148,7 @@ func (x *GetFlameGraphRequest) String() string {
 func (*GetFlameGraphRequest) ProtoMessage() {}
 
 func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +4161,7 @@ func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetFlameGraphRequest) GetTraceId() string {
@@ -3786,7 +4228,7 @@ type FlameFrame struct {
 
 func (x *FlameFrame) Reset() {
 	*x = FlameFrame{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +4240,7 @@ func (x *FlameFrame) String() string {
 func (*FlameFrame) ProtoMessage() {}
 
 func (x *FlameFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +4253,7 @@ func (x *FlameFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlameFrame.ProtoReflect.Descriptor instead.
 func (*FlameFrame) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FlameFrame) GetService() string {
@@ -3910,7 +4352,7 @@ type GetFlameGraphResponse struct {
 
 func (x *GetFlameGraphResponse) Reset() {
 	*x = GetFlameGraphResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4364,7 @@ func (x *GetFlameGraphResponse) String() string {
 func (*GetFlameGraphResponse) ProtoMessage() {}
 
 func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4377,7 @@ func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetFlameGraphResponse) GetFrames() []*FlameFrame {
@@ -3997,7 +4439,7 @@ type CompareTracesRequest struct {
 
 func (x *CompareTracesRequest) Reset() {
 	*x = CompareTracesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4009,7 +4451,7 @@ func (x *CompareTracesRequest) String() string {
 func (*CompareTracesRequest) ProtoMessage() {}
 
 func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4022,7 +4464,7 @@ func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareTracesRequest.ProtoReflect.Descriptor instead.
 func (*CompareTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CompareTracesRequest) GetSelected() *SearchTracesRequest {
@@ -4064,7 +4506,7 @@ type GetBottlenecksRequest struct {
 
 func (x *GetBottlenecksRequest) Reset() {
 	*x = GetBottlenecksRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4518,7 @@ func (x *GetBottlenecksRequest) String() string {
 func (*GetBottlenecksRequest) ProtoMessage() {}
 
 func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4531,7 @@ func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBottlenecksRequest.ProtoReflect.Descriptor instead.
 func (*GetBottlenecksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetBottlenecksRequest) GetTraces() *SearchTracesRequest {
@@ -4131,7 +4573,7 @@ type GetControlFlowRequest struct {
 
 func (x *GetControlFlowRequest) Reset() {
 	*x = GetControlFlowRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4143,7 +4585,7 @@ func (x *GetControlFlowRequest) String() string {
 func (*GetControlFlowRequest) ProtoMessage() {}
 
 func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4156,7 +4598,7 @@ func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetControlFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetControlFlowRequest) GetTraceId() string {
@@ -4180,7 +4622,7 @@ type GetControlFlowResponse struct {
 
 func (x *GetControlFlowResponse) Reset() {
 	*x = GetControlFlowResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4192,7 +4634,7 @@ func (x *GetControlFlowResponse) String() string {
 func (*GetControlFlowResponse) ProtoMessage() {}
 
 func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4205,7 +4647,7 @@ func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetControlFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetControlFlowResponse) GetState() ControlState {
@@ -4243,7 +4685,7 @@ type ControlFlow struct {
 
 func (x *ControlFlow) Reset() {
 	*x = ControlFlow{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4697,7 @@ func (x *ControlFlow) String() string {
 func (*ControlFlow) ProtoMessage() {}
 
 func (x *ControlFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4710,7 @@ func (x *ControlFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFlow.ProtoReflect.Descriptor instead.
 func (*ControlFlow) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ControlFlow) GetKind() FlowKind {
@@ -4306,7 +4748,7 @@ type ControlTransition struct {
 
 func (x *ControlTransition) Reset() {
 	*x = ControlTransition{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4318,7 +4760,7 @@ func (x *ControlTransition) String() string {
 func (*ControlTransition) ProtoMessage() {}
 
 func (x *ControlTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4331,7 +4773,7 @@ func (x *ControlTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTransition.ProtoReflect.Descriptor instead.
 func (*ControlTransition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ControlTransition) GetEvent() ControlEvent {
@@ -4375,7 +4817,7 @@ type ListControlFaultsRequest struct {
 
 func (x *ListControlFaultsRequest) Reset() {
 	*x = ListControlFaultsRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4829,7 @@ func (x *ListControlFaultsRequest) String() string {
 func (*ListControlFaultsRequest) ProtoMessage() {}
 
 func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4842,7 @@ func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListControlFaultsRequest) GetPattern() ControlPattern {
@@ -4459,7 +4901,7 @@ type ListControlFaultsResponse struct {
 
 func (x *ListControlFaultsResponse) Reset() {
 	*x = ListControlFaultsResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4471,7 +4913,7 @@ func (x *ListControlFaultsResponse) String() string {
 func (*ListControlFaultsResponse) ProtoMessage() {}
 
 func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4484,7 +4926,7 @@ func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListControlFaultsResponse) GetFaults() []*ControlFault {
@@ -4536,7 +4978,7 @@ type ControlFault struct {
 
 func (x *ControlFault) Reset() {
 	*x = ControlFault{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +4990,7 @@ func (x *ControlFault) String() string {
 func (*ControlFault) ProtoMessage() {}
 
 func (x *ControlFault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +5003,7 @@ func (x *ControlFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFault.ProtoReflect.Descriptor instead.
 func (*ControlFault) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ControlFault) GetPattern() ControlPattern {
@@ -4664,7 +5106,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +5118,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +5131,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
 }
 
 // ListQualityResponse lists up to 1000 services, ordered by name.
@@ -4702,7 +5144,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4714,7 +5156,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4727,7 +5169,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListQualityResponse) GetServices() []*TraceQuality {
@@ -4753,7 +5195,7 @@ type TraceQuality struct {
 
 func (x *TraceQuality) Reset() {
 	*x = TraceQuality{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4765,7 +5207,7 @@ func (x *TraceQuality) String() string {
 func (*TraceQuality) ProtoMessage() {}
 
 func (x *TraceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4778,7 +5220,7 @@ func (x *TraceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceQuality.ProtoReflect.Descriptor instead.
 func (*TraceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TraceQuality) GetServiceId() string {
@@ -4818,7 +5260,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +5272,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +5285,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{50}
 }
 
 // GetLedgerResponse counts spans over the lifetime of the store. Counts remain exact across
@@ -4880,7 +5322,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4892,7 +5334,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4905,7 +5347,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -4998,7 +5440,7 @@ type DroppedCount struct {
 
 func (x *DroppedCount) Reset() {
 	*x = DroppedCount{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5010,7 +5452,7 @@ func (x *DroppedCount) String() string {
 func (*DroppedCount) ProtoMessage() {}
 
 func (x *DroppedCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5465,7 @@ func (x *DroppedCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedCount.ProtoReflect.Descriptor instead.
 func (*DroppedCount) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DroppedCount) GetReason() string {
@@ -5124,7 +5566,41 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
-	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xee\a\n" +
+	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xe9\x01\n" +
+	"\x12ListChargesRequest\x121\n" +
+	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x18\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"r\n" +
+	"\x13ListChargesResponse\x12=\n" +
+	"\aentries\x18\x01 \x03(\v2#.triflow.assembly.v1.EntryOperationR\aentries\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\xde\x02\n" +
+	"\x0eEntryOperation\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1b\n" +
+	"\tspan_name\x18\x02 \x01(\tR\bspanName\x12H\n" +
+	"\tspan_kind\x18\x03 \x01(\x0e2+.opentelemetry.proto.trace.v1.Span.SpanKindR\bspanKind\x12\x1a\n" +
+	"\brequests\x18\x04 \x01(\x04R\brequests\x12%\n" +
+	"\x0etimed_requests\x18\x05 \x01(\x04R\rtimedRequests\x12\x16\n" +
+	"\x06failed\x18\x06 \x01(\x04R\x06failed\x12\x1a\n" +
+	"\brejected\x18\a \x01(\x04R\brejected\x12\x18\n" +
+	"\aseconds\x18\b \x01(\x01R\aseconds\x125\n" +
+	"\acharges\x18\t \x03(\v2\x1b.triflow.assembly.v1.ChargeR\acharges\"\xb7\x02\n" +
+	"\x06Charge\x12\x19\n" +
+	"\bowner_id\x18\x01 \x01(\tR\aownerId\x12<\n" +
+	"\n" +
+	"owner_kind\x18\x02 \x01(\x0e2\x1d.triflow.assembly.v1.NodeKindR\townerKind\x123\n" +
+	"\x04part\x18\x03 \x01(\x0e2\x1f.triflow.assembly.v1.ChargePartR\x04part\x12\x1b\n" +
+	"\tclient_id\x18\x04 \x01(\tR\bclientId\x12\x18\n" +
+	"\aseconds\x18\x05 \x01(\x01R\aseconds\x12\x14\n" +
+	"\x05calls\x18\x06 \x01(\x04R\x05calls\x12\x16\n" +
+	"\x06failed\x18\a \x01(\x04R\x06failed\x12\x1a\n" +
+	"\brejected\x18\b \x01(\x04R\brejected\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\t \x01(\x04R\n" +
+	"unfinished\"\xee\a\n" +
 	"\fTraceSummary\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12!\n" +
 	"\froot_service\x18\x02 \x01(\tR\vrootService\x12%\n" +
@@ -5428,7 +5904,15 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x11NODE_KIND_SERVICE\x10\x01\x12\x16\n" +
 	"\x12NODE_KIND_DATABASE\x10\x02\x12\x13\n" +
 	"\x0fNODE_KIND_QUEUE\x10\x03\x12\x16\n" +
-	"\x12NODE_KIND_EXTERNAL\x10\x04*u\n" +
+	"\x12NODE_KIND_EXTERNAL\x10\x04*\xa1\x01\n" +
+	"\n" +
+	"ChargePart\x12\x1b\n" +
+	"\x17CHARGE_PART_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10CHARGE_PART_SELF\x10\x01\x12\x17\n" +
+	"\x13CHARGE_PART_TRANSIT\x10\x02\x12\x14\n" +
+	"\x10CHARGE_PART_POOL\x10\x03\x12\x15\n" +
+	"\x11CHARGE_PART_QUEUE\x10\x04\x12\x1a\n" +
+	"\x16CHARGE_PART_DEPENDENCY\x10\x05*u\n" +
 	"\n" +
 	"TraceState\x12\x1b\n" +
 	"\x17TRACE_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -5506,12 +5990,13 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xa3\x12\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x9e\x13\n" +
 	"\x0fAssemblyService\x12}\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
 	"\n" +
 	"GetService\x12&.triflow.assembly.v1.GetServiceRequest\x1a'.triflow.assembly.v1.GetServiceResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/services/{service}\x12n\n" +
-	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12}\n" +
+	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12y\n" +
+	"\vListCharges\x12'.triflow.assembly.v1.ListChargesRequest\x1a(.triflow.assembly.v1.ListChargesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/charges\x12}\n" +
 	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12{\n" +
 	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12z\n" +
 	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\x9d\x01\n" +
@@ -5540,236 +6025,252 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_assembly_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
+var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
-	(TraceState)(0),                   // 1: triflow.assembly.v1.TraceState
-	(TracePhase)(0),                   // 2: triflow.assembly.v1.TracePhase
-	(StatusFilter)(0),                 // 3: triflow.assembly.v1.StatusFilter
-	(FindingKind)(0),                  // 4: triflow.assembly.v1.FindingKind
-	(SpanPlace)(0),                    // 5: triflow.assembly.v1.SpanPlace
-	(ControlPattern)(0),               // 6: triflow.assembly.v1.ControlPattern
-	(CriticalPathStatus)(0),           // 7: triflow.assembly.v1.CriticalPathStatus
-	(SpanRelation)(0),                 // 8: triflow.assembly.v1.SpanRelation
-	(SectionShape)(0),                 // 9: triflow.assembly.v1.SectionShape
-	(FlameFormat)(0),                  // 10: triflow.assembly.v1.FlameFormat
-	(ControlState)(0),                 // 11: triflow.assembly.v1.ControlState
-	(ControlEvent)(0),                 // 12: triflow.assembly.v1.ControlEvent
-	(FlowKind)(0),                     // 13: triflow.assembly.v1.FlowKind
-	(*Red)(nil),                       // 14: triflow.assembly.v1.Red
-	(*DurationStats)(nil),             // 15: triflow.assembly.v1.DurationStats
-	(*Service)(nil),                   // 16: triflow.assembly.v1.Service
-	(*ServiceInstance)(nil),           // 17: triflow.assembly.v1.ServiceInstance
-	(*ServiceVersion)(nil),            // 18: triflow.assembly.v1.ServiceVersion
-	(*Operation)(nil),                 // 19: triflow.assembly.v1.Operation
-	(*Edge)(nil),                      // 20: triflow.assembly.v1.Edge
-	(*ListServicesRequest)(nil),       // 21: triflow.assembly.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 22: triflow.assembly.v1.ListServicesResponse
-	(*GetServiceRequest)(nil),         // 23: triflow.assembly.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),        // 24: triflow.assembly.v1.GetServiceResponse
-	(*GetGraphRequest)(nil),           // 25: triflow.assembly.v1.GetGraphRequest
-	(*GetGraphResponse)(nil),          // 26: triflow.assembly.v1.GetGraphResponse
-	(*TraceSummary)(nil),              // 27: triflow.assembly.v1.TraceSummary
-	(*SearchTracesRequest)(nil),       // 28: triflow.assembly.v1.SearchTracesRequest
-	(*SearchTracesResponse)(nil),      // 29: triflow.assembly.v1.SearchTracesResponse
-	(*GetTraceRequest)(nil),           // 30: triflow.assembly.v1.GetTraceRequest
-	(*Finding)(nil),                   // 31: triflow.assembly.v1.Finding
-	(*SpanNote)(nil),                  // 32: triflow.assembly.v1.SpanNote
-	(*Cycle)(nil),                     // 33: triflow.assembly.v1.Cycle
-	(*ControlAnomaly)(nil),            // 34: triflow.assembly.v1.ControlAnomaly
-	(*GetTraceResponse)(nil),          // 35: triflow.assembly.v1.GetTraceResponse
-	(*GetCriticalPathRequest)(nil),    // 36: triflow.assembly.v1.GetCriticalPathRequest
-	(*Segment)(nil),                   // 37: triflow.assembly.v1.Segment
-	(*PathShare)(nil),                 // 38: triflow.assembly.v1.PathShare
-	(*GetCriticalPathResponse)(nil),   // 39: triflow.assembly.v1.GetCriticalPathResponse
-	(*GetExecutionOrderRequest)(nil),  // 40: triflow.assembly.v1.GetExecutionOrderRequest
-	(*Section)(nil),                   // 41: triflow.assembly.v1.Section
-	(*ServiceLoad)(nil),               // 42: triflow.assembly.v1.ServiceLoad
-	(*OperationLoad)(nil),             // 43: triflow.assembly.v1.OperationLoad
-	(*GetExecutionOrderResponse)(nil), // 44: triflow.assembly.v1.GetExecutionOrderResponse
-	(*GetFlameGraphRequest)(nil),      // 45: triflow.assembly.v1.GetFlameGraphRequest
-	(*FlameFrame)(nil),                // 46: triflow.assembly.v1.FlameFrame
-	(*GetFlameGraphResponse)(nil),     // 47: triflow.assembly.v1.GetFlameGraphResponse
-	(*CompareTracesRequest)(nil),      // 48: triflow.assembly.v1.CompareTracesRequest
-	(*GetBottlenecksRequest)(nil),     // 49: triflow.assembly.v1.GetBottlenecksRequest
-	(*GetControlFlowRequest)(nil),     // 50: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),    // 51: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),               // 52: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),         // 53: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),  // 54: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil), // 55: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),              // 56: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),        // 57: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),       // 58: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),              // 59: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),          // 60: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),         // 61: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),              // 62: triflow.assembly.v1.DroppedCount
-	nil,                               // 63: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	(*durationpb.Duration)(nil),       // 64: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 65: google.protobuf.Timestamp
-	(*ClockOffset)(nil),               // 66: triflow.assembly.v1.ClockOffset
-	(*v1.ResourceSpans)(nil),          // 67: opentelemetry.proto.trace.v1.ResourceSpans
-	(*ListEntitiesRequest)(nil),       // 68: triflow.assembly.v1.ListEntitiesRequest
-	(*CompareTwoTracesRequest)(nil),   // 69: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 70: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),      // 71: triflow.assembly.v1.ListEntitiesResponse
-	(*CompareTracesResponse)(nil),     // 72: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 73: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 74: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 75: triflow.assembly.v1.ListClockOffsetsResponse
+	(ChargePart)(0),                   // 1: triflow.assembly.v1.ChargePart
+	(TraceState)(0),                   // 2: triflow.assembly.v1.TraceState
+	(TracePhase)(0),                   // 3: triflow.assembly.v1.TracePhase
+	(StatusFilter)(0),                 // 4: triflow.assembly.v1.StatusFilter
+	(FindingKind)(0),                  // 5: triflow.assembly.v1.FindingKind
+	(SpanPlace)(0),                    // 6: triflow.assembly.v1.SpanPlace
+	(ControlPattern)(0),               // 7: triflow.assembly.v1.ControlPattern
+	(CriticalPathStatus)(0),           // 8: triflow.assembly.v1.CriticalPathStatus
+	(SpanRelation)(0),                 // 9: triflow.assembly.v1.SpanRelation
+	(SectionShape)(0),                 // 10: triflow.assembly.v1.SectionShape
+	(FlameFormat)(0),                  // 11: triflow.assembly.v1.FlameFormat
+	(ControlState)(0),                 // 12: triflow.assembly.v1.ControlState
+	(ControlEvent)(0),                 // 13: triflow.assembly.v1.ControlEvent
+	(FlowKind)(0),                     // 14: triflow.assembly.v1.FlowKind
+	(*Red)(nil),                       // 15: triflow.assembly.v1.Red
+	(*DurationStats)(nil),             // 16: triflow.assembly.v1.DurationStats
+	(*Service)(nil),                   // 17: triflow.assembly.v1.Service
+	(*ServiceInstance)(nil),           // 18: triflow.assembly.v1.ServiceInstance
+	(*ServiceVersion)(nil),            // 19: triflow.assembly.v1.ServiceVersion
+	(*Operation)(nil),                 // 20: triflow.assembly.v1.Operation
+	(*Edge)(nil),                      // 21: triflow.assembly.v1.Edge
+	(*ListServicesRequest)(nil),       // 22: triflow.assembly.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 23: triflow.assembly.v1.ListServicesResponse
+	(*GetServiceRequest)(nil),         // 24: triflow.assembly.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),        // 25: triflow.assembly.v1.GetServiceResponse
+	(*GetGraphRequest)(nil),           // 26: triflow.assembly.v1.GetGraphRequest
+	(*GetGraphResponse)(nil),          // 27: triflow.assembly.v1.GetGraphResponse
+	(*ListChargesRequest)(nil),        // 28: triflow.assembly.v1.ListChargesRequest
+	(*ListChargesResponse)(nil),       // 29: triflow.assembly.v1.ListChargesResponse
+	(*EntryOperation)(nil),            // 30: triflow.assembly.v1.EntryOperation
+	(*Charge)(nil),                    // 31: triflow.assembly.v1.Charge
+	(*TraceSummary)(nil),              // 32: triflow.assembly.v1.TraceSummary
+	(*SearchTracesRequest)(nil),       // 33: triflow.assembly.v1.SearchTracesRequest
+	(*SearchTracesResponse)(nil),      // 34: triflow.assembly.v1.SearchTracesResponse
+	(*GetTraceRequest)(nil),           // 35: triflow.assembly.v1.GetTraceRequest
+	(*Finding)(nil),                   // 36: triflow.assembly.v1.Finding
+	(*SpanNote)(nil),                  // 37: triflow.assembly.v1.SpanNote
+	(*Cycle)(nil),                     // 38: triflow.assembly.v1.Cycle
+	(*ControlAnomaly)(nil),            // 39: triflow.assembly.v1.ControlAnomaly
+	(*GetTraceResponse)(nil),          // 40: triflow.assembly.v1.GetTraceResponse
+	(*GetCriticalPathRequest)(nil),    // 41: triflow.assembly.v1.GetCriticalPathRequest
+	(*Segment)(nil),                   // 42: triflow.assembly.v1.Segment
+	(*PathShare)(nil),                 // 43: triflow.assembly.v1.PathShare
+	(*GetCriticalPathResponse)(nil),   // 44: triflow.assembly.v1.GetCriticalPathResponse
+	(*GetExecutionOrderRequest)(nil),  // 45: triflow.assembly.v1.GetExecutionOrderRequest
+	(*Section)(nil),                   // 46: triflow.assembly.v1.Section
+	(*ServiceLoad)(nil),               // 47: triflow.assembly.v1.ServiceLoad
+	(*OperationLoad)(nil),             // 48: triflow.assembly.v1.OperationLoad
+	(*GetExecutionOrderResponse)(nil), // 49: triflow.assembly.v1.GetExecutionOrderResponse
+	(*GetFlameGraphRequest)(nil),      // 50: triflow.assembly.v1.GetFlameGraphRequest
+	(*FlameFrame)(nil),                // 51: triflow.assembly.v1.FlameFrame
+	(*GetFlameGraphResponse)(nil),     // 52: triflow.assembly.v1.GetFlameGraphResponse
+	(*CompareTracesRequest)(nil),      // 53: triflow.assembly.v1.CompareTracesRequest
+	(*GetBottlenecksRequest)(nil),     // 54: triflow.assembly.v1.GetBottlenecksRequest
+	(*GetControlFlowRequest)(nil),     // 55: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),    // 56: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),               // 57: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),         // 58: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),  // 59: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil), // 60: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),              // 61: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),        // 62: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),       // 63: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),              // 64: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),          // 65: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),         // 66: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),              // 67: triflow.assembly.v1.DroppedCount
+	nil,                               // 68: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),       // 69: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 70: google.protobuf.Timestamp
+	(v1.Span_SpanKind)(0),             // 71: opentelemetry.proto.trace.v1.Span.SpanKind
+	(*ClockOffset)(nil),               // 72: triflow.assembly.v1.ClockOffset
+	(*v1.ResourceSpans)(nil),          // 73: opentelemetry.proto.trace.v1.ResourceSpans
+	(*ListEntitiesRequest)(nil),       // 74: triflow.assembly.v1.ListEntitiesRequest
+	(*CompareTwoTracesRequest)(nil),   // 75: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 76: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),      // 77: triflow.assembly.v1.ListEntitiesResponse
+	(*CompareTracesResponse)(nil),     // 78: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 79: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 80: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 81: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	64,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	64,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	64,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	64,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
-	64,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	64,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	64,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	69,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	69,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	69,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	69,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	69,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	69,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	69,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
 	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
-	14,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	65,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
-	14,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
-	65,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
-	14,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
-	65,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
-	14,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
-	14,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
-	15,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
-	15,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
-	64,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	65,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
-	16,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	64,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	65,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
-	16,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
-	19,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
-	20,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
-	20,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
-	17,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
-	18,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
-	64,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	65,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
-	16,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
-	20,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	65,  // 36: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 37: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
-	1,   // 38: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
-	2,   // 39: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	65,  // 40: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	66,  // 41: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	64,  // 42: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	64,  // 43: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
-	3,   // 44: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	65,  // 45: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 46: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
-	27,  // 47: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
-	4,   // 48: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
-	5,   // 49: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	65,  // 50: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	65,  // 51: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	64,  // 52: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	65,  // 53: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	64,  // 54: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
-	6,   // 55: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	27,  // 56: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	67,  // 57: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
-	31,  // 58: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
-	32,  // 59: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
-	33,  // 60: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
-	34,  // 61: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	65,  // 62: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 63: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	64,  // 64: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
-	37,  // 65: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
-	38,  // 66: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
-	7,   // 67: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
-	9,   // 68: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	64,  // 69: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	64,  // 70: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	64,  // 71: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	64,  // 72: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	64,  // 73: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	64,  // 74: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	64,  // 75: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	64,  // 76: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
-	41,  // 77: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
-	43,  // 78: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
-	8,   // 79: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
-	42,  // 80: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
-	28,  // 81: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	28,  // 82: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
-	10,  // 83: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	64,  // 84: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	64,  // 85: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	64,  // 86: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	64,  // 87: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	64,  // 88: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
-	64,  // 89: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
-	46,  // 90: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
-	28,  // 91: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
-	28,  // 92: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
-	28,  // 93: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	11,  // 94: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	52,  // 95: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	53,  // 96: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	13,  // 97: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	12,  // 98: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	65,  // 99: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	6,   // 100: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	65,  // 101: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 102: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	56,  // 103: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	6,   // 104: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	65,  // 105: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	65,  // 106: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	59,  // 107: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	62,  // 108: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	63,  // 109: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	21,  // 110: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	23,  // 111: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	25,  // 112: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	68,  // 113: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	28,  // 114: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	30,  // 115: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	36,  // 116: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	40,  // 117: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	45,  // 118: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	48,  // 119: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	69,  // 120: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	49,  // 121: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	50,  // 122: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	54,  // 123: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	70,  // 124: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	57,  // 125: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	60,  // 126: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	22,  // 127: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	24,  // 128: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	26,  // 129: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	71,  // 130: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	29,  // 131: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	35,  // 132: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	39,  // 133: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	44,  // 134: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	47,  // 135: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	72,  // 136: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	73,  // 137: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	74,  // 138: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	51,  // 139: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	55,  // 140: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	75,  // 141: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	58,  // 142: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	61,  // 143: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	127, // [127:144] is the sub-list for method output_type
-	110, // [110:127] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	15,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
+	70,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	15,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
+	70,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	15,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
+	70,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	15,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
+	15,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
+	16,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
+	16,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
+	69,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	70,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	17,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
+	69,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	70,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	17,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
+	20,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
+	21,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
+	21,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
+	18,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
+	19,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
+	69,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	70,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	17,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
+	21,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
+	69,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
+	70,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
+	30,  // 39: triflow.assembly.v1.ListChargesResponse.entries:type_name -> triflow.assembly.v1.EntryOperation
+	71,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	31,  // 41: triflow.assembly.v1.EntryOperation.charges:type_name -> triflow.assembly.v1.Charge
+	0,   // 42: triflow.assembly.v1.Charge.owner_kind:type_name -> triflow.assembly.v1.NodeKind
+	1,   // 43: triflow.assembly.v1.Charge.part:type_name -> triflow.assembly.v1.ChargePart
+	70,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	69,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	2,   // 46: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
+	3,   // 47: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
+	70,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	72,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	69,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	69,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	4,   // 52: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
+	70,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	32,  // 55: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
+	5,   // 56: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
+	6,   // 57: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
+	70,  // 58: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	70,  // 59: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	69,  // 60: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	70,  // 61: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	69,  // 62: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	7,   // 63: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	32,  // 64: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
+	73,  // 65: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	36,  // 66: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
+	37,  // 67: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
+	38,  // 68: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
+	39,  // 69: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
+	70,  // 70: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	69,  // 71: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	69,  // 72: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	42,  // 73: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
+	43,  // 74: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
+	8,   // 75: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
+	10,  // 76: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
+	69,  // 77: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	69,  // 78: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	69,  // 79: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	69,  // 80: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	69,  // 81: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	69,  // 82: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	69,  // 83: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	69,  // 84: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	46,  // 85: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
+	48,  // 86: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
+	9,   // 87: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
+	47,  // 88: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
+	33,  // 89: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 90: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
+	11,  // 91: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
+	69,  // 92: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	69,  // 93: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	69,  // 94: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	69,  // 95: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	69,  // 96: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
+	69,  // 97: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
+	51,  // 98: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
+	33,  // 99: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 100: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 101: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	12,  // 102: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	57,  // 103: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	58,  // 104: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	14,  // 105: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	13,  // 106: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	70,  // 107: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	7,   // 108: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	70,  // 109: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	70,  // 110: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	61,  // 111: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	7,   // 112: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	70,  // 113: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	70,  // 114: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	64,  // 115: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	67,  // 116: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	68,  // 117: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	22,  // 118: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	24,  // 119: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	26,  // 120: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	28,  // 121: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
+	74,  // 122: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	33,  // 123: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	35,  // 124: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	41,  // 125: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	45,  // 126: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	50,  // 127: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	53,  // 128: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	75,  // 129: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	54,  // 130: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	55,  // 131: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	59,  // 132: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	76,  // 133: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	62,  // 134: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	65,  // 135: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	23,  // 136: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	25,  // 137: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	27,  // 138: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 139: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	77,  // 140: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	34,  // 141: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	40,  // 142: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	44,  // 143: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	49,  // 144: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	52,  // 145: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	78,  // 146: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	79,  // 147: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	80,  // 148: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	56,  // 149: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	60,  // 150: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	81,  // 151: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	63,  // 152: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	66,  // 153: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	136, // [136:154] is the sub-list for method output_type
+	118, // [118:136] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -5780,16 +6281,16 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
 	file_triflow_assembly_v1_entity_proto_init()
-	file_triflow_assembly_v1_assembly_proto_msgTypes[18].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[26].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[35].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[22].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[30].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
-			NumEnums:      14,
-			NumMessages:   50,
+			NumEnums:      15,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	AssemblyService_ListServices_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListServices"
 	AssemblyService_GetService_FullMethodName        = "/triflow.assembly.v1.AssemblyService/GetService"
 	AssemblyService_GetGraph_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetGraph"
+	AssemblyService_ListCharges_FullMethodName       = "/triflow.assembly.v1.AssemblyService/ListCharges"
 	AssemblyService_ListEntities_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListEntities"
 	AssemblyService_SearchTraces_FullMethodName      = "/triflow.assembly.v1.AssemblyService/SearchTraces"
 	AssemblyService_GetTrace_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetTrace"
@@ -61,6 +62,10 @@ type AssemblyServiceClient interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(ctx context.Context, in *GetGraphRequest, opts ...grpc.CallOption) (*GetGraphResponse, error)
+	// ListCharges lists entry operations with the services and dependencies that are responsible for
+	// their time and their failures, computed from all spans before sampling. Errors: same as
+	// GetService.
+	ListCharges(ctx context.Context, in *ListChargesRequest, opts ...grpc.CallOption) (*ListChargesResponse, error)
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(ctx context.Context, in *ListEntitiesRequest, opts ...grpc.CallOption) (*ListEntitiesResponse, error)
@@ -143,6 +148,16 @@ func (c *assemblyServiceClient) GetGraph(ctx context.Context, in *GetGraphReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetGraphResponse)
 	err := c.cc.Invoke(ctx, AssemblyService_GetGraph_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *assemblyServiceClient) ListCharges(ctx context.Context, in *ListChargesRequest, opts ...grpc.CallOption) (*ListChargesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListChargesResponse)
+	err := c.cc.Invoke(ctx, AssemblyService_ListCharges_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -310,6 +325,10 @@ type AssemblyServiceServer interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error)
+	// ListCharges lists entry operations with the services and dependencies that are responsible for
+	// their time and their failures, computed from all spans before sampling. Errors: same as
+	// GetService.
+	ListCharges(context.Context, *ListChargesRequest) (*ListChargesResponse, error)
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error)
@@ -376,6 +395,9 @@ func (UnimplementedAssemblyServiceServer) GetService(context.Context, *GetServic
 }
 func (UnimplementedAssemblyServiceServer) GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetGraph not implemented")
+}
+func (UnimplementedAssemblyServiceServer) ListCharges(context.Context, *ListChargesRequest) (*ListChargesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListCharges not implemented")
 }
 func (UnimplementedAssemblyServiceServer) ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListEntities not implemented")
@@ -490,6 +512,24 @@ func _AssemblyService_GetGraph_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AssemblyServiceServer).GetGraph(ctx, req.(*GetGraphRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AssemblyService_ListCharges_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListChargesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AssemblyServiceServer).ListCharges(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AssemblyService_ListCharges_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AssemblyServiceServer).ListCharges(ctx, req.(*ListChargesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -764,6 +804,10 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetGraph",
 			Handler:    _AssemblyService_GetGraph_Handler,
+		},
+		{
+			MethodName: "ListCharges",
+			Handler:    _AssemblyService_ListCharges_Handler,
 		},
 		{
 			MethodName: "ListEntities",

@@ -43,6 +43,9 @@ const (
 	// AssemblyServiceGetGraphProcedure is the fully-qualified name of the AssemblyService's GetGraph
 	// RPC.
 	AssemblyServiceGetGraphProcedure = "/triflow.assembly.v1.AssemblyService/GetGraph"
+	// AssemblyServiceListChargesProcedure is the fully-qualified name of the AssemblyService's
+	// ListCharges RPC.
+	AssemblyServiceListChargesProcedure = "/triflow.assembly.v1.AssemblyService/ListCharges"
 	// AssemblyServiceListEntitiesProcedure is the fully-qualified name of the AssemblyService's
 	// ListEntities RPC.
 	AssemblyServiceListEntitiesProcedure = "/triflow.assembly.v1.AssemblyService/ListEntities"
@@ -98,6 +101,10 @@ type AssemblyServiceClient interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
+	// ListCharges lists entry operations with the services and dependencies that are responsible for
+	// their time and their failures, computed from all spans before sampling. Errors: same as
+	// GetService.
+	ListCharges(context.Context, *connect.Request[v1.ListChargesRequest]) (*connect.Response[v1.ListChargesResponse], error)
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
@@ -175,6 +182,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			httpClient,
 			baseURL+AssemblyServiceGetGraphProcedure,
 			connect.WithSchema(assemblyServiceMethods.ByName("GetGraph")),
+			connect.WithClientOptions(opts...),
+		),
+		listCharges: connect.NewClient[v1.ListChargesRequest, v1.ListChargesResponse](
+			httpClient,
+			baseURL+AssemblyServiceListChargesProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("ListCharges")),
 			connect.WithClientOptions(opts...),
 		),
 		listEntities: connect.NewClient[v1.ListEntitiesRequest, v1.ListEntitiesResponse](
@@ -269,6 +282,7 @@ type assemblyServiceClient struct {
 	listServices      *connect.Client[v1.ListServicesRequest, v1.ListServicesResponse]
 	getService        *connect.Client[v1.GetServiceRequest, v1.GetServiceResponse]
 	getGraph          *connect.Client[v1.GetGraphRequest, v1.GetGraphResponse]
+	listCharges       *connect.Client[v1.ListChargesRequest, v1.ListChargesResponse]
 	listEntities      *connect.Client[v1.ListEntitiesRequest, v1.ListEntitiesResponse]
 	searchTraces      *connect.Client[v1.SearchTracesRequest, v1.SearchTracesResponse]
 	getTrace          *connect.Client[v1.GetTraceRequest, v1.GetTraceResponse]
@@ -298,6 +312,11 @@ func (c *assemblyServiceClient) GetService(ctx context.Context, req *connect.Req
 // GetGraph calls triflow.assembly.v1.AssemblyService.GetGraph.
 func (c *assemblyServiceClient) GetGraph(ctx context.Context, req *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error) {
 	return c.getGraph.CallUnary(ctx, req)
+}
+
+// ListCharges calls triflow.assembly.v1.AssemblyService.ListCharges.
+func (c *assemblyServiceClient) ListCharges(ctx context.Context, req *connect.Request[v1.ListChargesRequest]) (*connect.Response[v1.ListChargesResponse], error) {
+	return c.listCharges.CallUnary(ctx, req)
 }
 
 // ListEntities calls triflow.assembly.v1.AssemblyService.ListEntities.
@@ -381,6 +400,10 @@ type AssemblyServiceHandler interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
+	// ListCharges lists entry operations with the services and dependencies that are responsible for
+	// their time and their failures, computed from all spans before sampling. Errors: same as
+	// GetService.
+	ListCharges(context.Context, *connect.Request[v1.ListChargesRequest]) (*connect.Response[v1.ListChargesResponse], error)
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
@@ -454,6 +477,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		AssemblyServiceGetGraphProcedure,
 		svc.GetGraph,
 		connect.WithSchema(assemblyServiceMethods.ByName("GetGraph")),
+		connect.WithHandlerOptions(opts...),
+	)
+	assemblyServiceListChargesHandler := connect.NewUnaryHandler(
+		AssemblyServiceListChargesProcedure,
+		svc.ListCharges,
+		connect.WithSchema(assemblyServiceMethods.ByName("ListCharges")),
 		connect.WithHandlerOptions(opts...),
 	)
 	assemblyServiceListEntitiesHandler := connect.NewUnaryHandler(
@@ -548,6 +577,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceGetServiceHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetGraphProcedure:
 			assemblyServiceGetGraphHandler.ServeHTTP(w, r)
+		case AssemblyServiceListChargesProcedure:
+			assemblyServiceListChargesHandler.ServeHTTP(w, r)
 		case AssemblyServiceListEntitiesProcedure:
 			assemblyServiceListEntitiesHandler.ServeHTTP(w, r)
 		case AssemblyServiceSearchTracesProcedure:
@@ -595,6 +626,10 @@ func (UnimplementedAssemblyServiceHandler) GetService(context.Context, *connect.
 
 func (UnimplementedAssemblyServiceHandler) GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.GetGraph is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) ListCharges(context.Context, *connect.Request[v1.ListChargesRequest]) (*connect.Response[v1.ListChargesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListCharges is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error) {
