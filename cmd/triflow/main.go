@@ -42,6 +42,7 @@ type commands struct {
 	Documents      samplingcmd.Documents        `cmd:"" group:"client" help:"Manage versioned documents, such as policies and agent configuration."`
 	Services       servicecmd.Services          `cmd:"" group:"client" help:"Print request statistics of all services, or the details of one."`
 	Graph          servicecmd.Graph             `cmd:"" group:"client" help:"Print the calls between services and to their dependencies."`
+	Charges        servicecmd.Charges           `cmd:"" group:"client" help:"Print the services and dependencies in which requests spend their time and fail."`
 	Entities       servicecmd.Entities          `cmd:"" group:"client" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Search         searchcmd.Search             `cmd:"" group:"client" help:"Search traces or logs, or follow logs."`
 	Anomalies      anomalycmd.Anomalies         `cmd:"" group:"client" help:"List anomalies by entity, or show and localize one."`

@@ -1,4 +1,4 @@
-// Package servicecmd implements the services, graph, entities and ledger commands.
+// Package servicecmd implements the services, graph, charges, entities and ledger commands.
 package servicecmd
 
 import (
