@@ -41,6 +41,32 @@ const edges = [
   { client: "frontend", server: "cart", clientId: "frontend", serverId: "cart", red, asynchronous: true },
 ];
 
+const entries = [
+  {
+    serviceId: "frontend",
+    spanName: "GET /checkout",
+    requests: 100n,
+    timedRequests: 100n,
+    failed: 8n,
+    seconds: 20,
+    charges: [
+      { ownerId: "cart", ownerKind: 1, part: 1, seconds: 15, calls: 100n, failed: 8n },
+      { ownerId: "frontend", ownerKind: 1, part: 1, seconds: 5, calls: 100n },
+    ],
+  },
+  {
+    serviceId: "cart",
+    spanName: "expire carts",
+    requests: 10n,
+    timedRequests: 10n,
+    seconds: 1,
+    charges: [
+      { ownerId: "cart-db", ownerKind: 2, part: 3, clientId: "cart", seconds: 0.8, calls: 30n },
+      { ownerId: "cart", ownerKind: 1, part: 1, seconds: 0.2, calls: 10n },
+    ],
+  },
+];
+
 const series = { name: "service.latency.p90", labels: { service: "cart" } };
 
 const anomaly = {
@@ -158,6 +184,10 @@ export function shopHandlers(): Handlers {
       callers: [edges[1]],
       callees: [edges[0]],
     }),
+    "AssemblyService/ListCharges": (request) => {
+      const { service } = request as unknown as { service: string };
+      return { entries: entries.filter((e) => !service || e.serviceId === service) };
+    },
     "AssemblyService/ListEntities": () => ({
       entities: [
         {

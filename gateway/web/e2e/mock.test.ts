@@ -250,6 +250,20 @@ test("shows service concurrency", async () => {
     .waitFor();
 });
 
+test("shows where requests spend time", async () => {
+  mock.handlers = shopHandlers();
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/services/cart");
+
+  const section = page.getByRole("region", { name: "Where requests spend time" });
+  await section.getByRole("img", { name: "cart-db: 80 %, cart: 20 %" }).waitFor();
+  await section.getByRole("row", { name: /cart-db\s*pool from cart\s*80 ms\s*80 %\s*3/ }).waitFor();
+  await section.getByRole("row", { name: /frontend GET \/checkout\s*100\s*150 ms\s*75 %\s*8/ }).waitFor();
+
+  await section.getByRole("link", { name: "cart-db" }).click();
+  await page.waitForURL(/\/services\/cart-db/);
+});
+
 test("labels and explains long-lived operations", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);

@@ -31,6 +31,7 @@ import { durationMillis, formatDuration, formatTimestamp, millis } from "../mode
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
+import { Charges } from "./charges";
 import { changeLabel, toMarkers, useChanges, useMetricChart } from "./metric-chart";
 
 /** RED metrics, operations, instances and edges of a service, given by ID or unique name. */
@@ -164,6 +165,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
           />
         )}
       </Section>
+      <Charges id={id} range={range} />
       <Versions versions={data.versions} own={own} />
       <Instances instances={data.instances} />
       <Edges title="Callers" edges={data.callers} peer={(e) => e.clientId} emptyTitle="No callers in this time range" />
