@@ -22,10 +22,16 @@ type Incident = incident.Diagnosed
 // adds only the incidents for whose harm the ledger does not account.
 func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
 	all := findStates(s, m)
-	incidents := incident.Find(incident.Input{
+	prepared := series.Prepare(s)
+	known = withBaseline(known)
+	charged := findInLedger(s, prepared, m, all, known)
+
+	ranked := incident.Find(incident.Input{
 		Snapshot: s,
-		Prepared: series.Prepare(s),
-		Known:    withBaseline(known),
+		Prepared: prepared,
+		Known:    known,
+		Charged:  charged,
+		InLedger: accountsFor(s, charged),
 		Stopped:  func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
 		Episodes: flow.Episodes(s),
 		Diagnose: func(w symptom.Window, focus, usual []string) Diagnosis {
@@ -35,10 +41,14 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 			return rank.Rank(s, w, append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...), focus, m)
 		},
 	})
+
+	// Where requests are counted, only the count can confirm a cause.
 	if len(s.Entries) > 0 {
-		incidents = withFallback(s, findInLedger(s, m, all, withBaseline(known)), incidents)
+		for i := range ranked {
+			ranked[i].Diagnosis = ranked[i].Diagnosis.Unconfirmed()
+		}
 	}
-	return all.addIncidents(s, incidents, m)
+	return all.addIncidents(s, append(charged, ranked...), m)
 }
 
 // withBaseline omits the incidents that consist of bad states. They may last for weeks, during which

@@ -6,9 +6,11 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -21,13 +23,15 @@ import (
 )
 
 // findInLedger returns one incident for each fault in the request ledger of s.
-func findInLedger(s *evidence.Snapshot, m Model, all states, known []incident.Known) []Incident {
+func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known) []Incident {
 	var abnormal []evidence.Range
+	var dismissed []evidence.Time
 	for _, k := range known {
-		abnormal = append(abnormal, k.Window.Fault)
+		abnormal = append(abnormal, k.Until(s.Range.Start))
+		dismissed = append(dismissed, k.Dismissed)
 	}
 
-	faults := owner.Find(s, harm.NewFinder(s, series.Prepare(s), abnormal))
+	faults := owner.Find(s, harm.NewFinder(s, prepared, abnormal), dismissed)
 	for _, f := range faults {
 		abnormal = append(abnormal, f.Range)
 	}
@@ -71,18 +75,17 @@ func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
 		out.Impact.Requests += math.Round(max(0, h.Requests-requests[h.Entry]))
 		requests[h.Entry] = max(requests[h.Entry], h.Requests)
 
-		kind := symptom.Errors
 		if h.Kind == harm.Slow {
-			kind = symptom.Latency
 			out.Impact.Slowed += math.Round(h.Harmed)
 		} else {
 			out.Impact.Failed += math.Round(h.Harmed)
 		}
 
 		out.Impact.Entities = append(out.Impact.Entities, h.Entry.Entity)
-		out.Episodes = append(out.Episodes, symptom.Episode{
-			Kind: kind, Entity: h.Entry.Entity, Range: h.Window.Fault, Ongoing: h.Ongoing, Significance: h.Significance,
-		})
+	}
+
+	for _, share := range f.Shares {
+		out.Episodes = addEpisode(out.Episodes, share)
 	}
 
 	for _, id := range f.Owners() {
@@ -92,6 +95,24 @@ func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
 	slices.Sort(out.Impact.Entities)
 	out.Impact.Entities = slices.Compact(out.Impact.Entities)
 	return out
+}
+
+// addEpisode keeps one episode for each entry, kind of harm and owner.
+func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
+	for i := range episodes {
+		e := &episodes[i]
+		if e.Entity == s.Entry.Entity && e.Operation == s.Entry.Operation && e.Harm == string(s.Kind) && e.Peer == s.Owner {
+			e.Range.Start = min(e.Range.Start, s.Window.Fault.Start)
+			e.Range.End = max(e.Range.End, s.Window.Fault.End)
+			e.Ongoing = e.Ongoing || s.Ongoing
+			return episodes
+		}
+	}
+
+	return append(episodes, symptom.Episode{
+		Kind: s.Kind.Symptom(), Entity: s.Entry.Entity, Peer: s.Owner, Harm: string(s.Kind), Operation: s.Entry.Operation,
+		Range: s.Window.Fault, Ongoing: s.Ongoing, Significance: s.Significance,
+	})
 }
 
 // summarize describes the worst harm, and counts the other harmed operations.
@@ -127,10 +148,7 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	}
 
 	worst := f.Harms()[0]
-	harmed := symptom.Observation{Kind: symptom.Errors, Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(worst.Charges())}
-	if worst.Kind == harm.Slow {
-		harmed.Kind = symptom.Latency
-	}
+	harmed := symptom.Observation{Kind: worst.Kind.Symptom(), Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(worst.Charges())}
 
 	steps := []rank.Step{
 		{Question: "Who is harmed?", Answer: "The callers of " + worst.Entry.Name() + ".", Entity: worst.Entry.Entity, Evidence: harmed},
@@ -151,29 +169,47 @@ func sharedTitle(f *owner.Fault) string {
 	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", len(f.Owners()))
 }
 
-// fallbackKinds are the harms that the ledger does not count.
-var fallbackKinds = []symptom.Kind{symptom.Silence, symptom.CodePath, symptom.LostContext, symptom.Lag, symptom.Memory}
+// accountsFor returns a function that reports whether the ledger of s decides about an episode of a series.
+// charged has the incidents that were found in the ledger.
+func accountsFor(s *evidence.Snapshot, charged []Incident) func(episode.Episode) bool {
+	// metricDelay is the time by which a metric may show a fault earlier or later than the ledger does.
+	const metricDelay = 75 * time.Second
 
-// withFallback adds the ranked incidents for whose harm the ledger does not account. They are never confirmed.
-func withFallback(s *evidence.Snapshot, charged, ranked []Incident) []Incident {
 	inLedger := map[string]bool{}
 	for _, e := range s.Entries {
-		inLedger[e.Entity] = true
 		for _, c := range e.Charges {
-			inLedger[c.Owner] = true
+			inLedger[c.Owner] = inLedger[c.Owner] || e.Sum(c.Calls, evidence.Range{End: s.Range.End}) > 0
 		}
 	}
 
-	incidents := charged
-	for _, r := range ranked {
-		isUncounted := slices.ContainsFunc(r.Episodes, func(e symptom.Episode) bool {
-			return !inLedger[e.Entity] && !inLedger[e.Peer] || slices.Contains(fallbackKinds, e.Kind)
-		})
-		isCharged := slices.ContainsFunc(charged, func(c Incident) bool { return c.Window.Fault.Overlaps(r.Window.Fault) })
-		if r.TelemetryLost || isUncounted && !isCharged {
-			r.Diagnosis = r.Diagnosis.Unconfirmed()
-			incidents = append(incidents, r)
+	return func(e episode.Episode) bool {
+		isTraced := inLedger[e.Entity]
+		if isTraced && e.InSpans || e.Kind == symptom.Silence && countsBacklog(s, e.Entity, e.Range) {
+			return true
+		}
+
+		// A fault disturbs the code paths, the traffic and the resources around it.
+		for _, c := range charged {
+			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= metricDelay
+			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+// countsBacklog reports whether the ledger shows what a silent consumer does not handle in r: messages
+// that still wait for it, or that it handled as soon as it resumed.
+func countsBacklog(s *evidence.Snapshot, consumer string, r evidence.Range) bool {
+	resumed := evidence.Range{Start: r.End, End: r.End.Add(2 * baseline.Resolution)}
+	for _, e := range s.Entries {
+		for _, c := range e.Charges {
+			isQueue := c.Owner == consumer && c.Part == evidence.PartQueue
+			if isQueue && e.Sum(c.Unfinished, r)+e.Sum(c.Calls, resumed) > 0 {
+				return true
+			}
 		}
 	}
-	return incidents
+	return false
 }

@@ -26,6 +26,8 @@ type Episode struct {
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
+	// InSpans is true if the spans of the entity count the requests that the episode describes.
+	InSpans bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
 	// Usual is true if the same happened at the same time on earlier days.

@@ -34,6 +34,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			found := f.episodes(p.Source, t, runs, q)
 			for i, r := range runs {
 				found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
+				found[i].InSpans = p.Source == evidence.Spans || describesRequests(p) && f.spansCover(p, t.Range(r))
 				// An outage is never usual.
 				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
 					found[i].Usual = false

@@ -55,7 +55,7 @@ type Snapshot struct {
 	// cycles.
 	Edges  []Edge   `json:"edges,omitempty"`
 	Series []Series `json:"series,omitempty"`
-	// Entries is the request ledger, sorted by entity and operation. It is empty unless it was requested.
+	// Entries is the request ledger, sorted by entity and operation. It is empty without spans.
 	Entries []Entry `json:"entries,omitempty"`
 	// Traces is a sample of the stored traces, spread over time and sorted by start.
 	Traces    []Trace    `json:"traces,omitempty"`
@@ -91,6 +91,7 @@ type Earlier struct {
 	Range     Range         `json:"range"`
 	Entities  []Entity      `json:"entities"`
 	Series    []Series      `json:"series"`
+	Entries   []Entry       `json:"entries,omitempty"`
 	Templates []Template    `json:"templates,omitempty"`
 }
 

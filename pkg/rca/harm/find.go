@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// warmUp is the first time of an entry, whose connections and caches are still cold.
-	warmUp = 30 * time.Second
+	// minHistory is the first time of an entry, whose connections and caches are still cold.
+	minHistory = 30 * time.Second
 	// minHarmed is the number of requests below which a share is chance.
 	minHarmed = 5
 	// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
@@ -175,47 +175,79 @@ func (f *Finder) Part(h Harm, charges []*evidence.Charge) []Harm {
 // scan returns the periods in which some charges have the kind of harm of h. They have no baseline and
 // no size yet.
 func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []Harm {
-	e, kind := h.Entry, h.Kind
-	column, counts := Column(e, kind, charges), h.counts()
-	settled := f.settled(kind, charges)
-
-	var times []evidence.Time
-	var values, weights []float64
-	for i, t := range e.Times {
-		if counts[i] > 0 && t <= settled {
-			times = append(times, t)
-			values = append(values, column[i]/counts[i])
-			weights = append(weights, counts[i])
-		}
-	}
-	if len(times) == 0 {
+	track := trackOf(h, f.Series(h, charges), minSeconds)
+	if track == nil {
 		return nil
 	}
 
-	effect := series.ErrorEffect()
-	if kind == Slow {
-		effect = series.LatencyEffect()
-		effect.Increase = max(effect.Increase, minSeconds)
-	}
-	// Nobody waits for the result of a message as for a response.
-	if kind == Slow && e.Kind == otlp.KindConsumer {
-		effect.Increase = max(effect.Increase, noticeableDelay.Seconds())
-	}
-
-	track := baseline.NewTrack(times, values, weights, effect)
-	track.Events = kind != Slow
 	track.Received = f.received
+	isWarmUp := func(run baseline.Run) bool { return h.Kind == Slow && f.isWarmUp(h.Entry, track, run) }
 
 	var found []Harm
-	for _, run := range track.Scan(f.known, func(baseline.Run) bool { return false }) {
+	for _, run := range track.Scan(f.known, isWarmUp) {
+		period := track.Range(run)
+		period.Start = f.onset(track, period.Start)
+		if f.isDaily(h, charges, track, run, period.Start) {
+			continue
+		}
+
 		// An entry without requests shows no recovery, until its last window says nothing anymore.
-		isCurrent := f.end.Sub(times[len(times)-1]) <= baseline.Staleness
+		isCurrent := f.end.Sub(track.Times[len(track.Times)-1]) <= baseline.Staleness
 		found = append(found, Harm{
-			Entry: e, Kind: kind, Via: h.Via, Window: symptom.Window{Fault: track.Range(run)},
+			Entry: h.Entry, Kind: h.Kind, Via: h.Via, Window: symptom.Window{Fault: period},
 			Ongoing: run.Open && isCurrent, Significance: run.Significance,
 		})
 	}
 	return found
+}
+
+// Series is like Harm.Series, without the windows that later spans may still revise.
+func (f *Finder) Series(h Harm, charges []*evidence.Charge) *evidence.Series {
+	s := h.Series(charges)
+	if s == nil {
+		return nil
+	}
+
+	_, n := s.Bounds(evidence.Range{End: f.settled(h.Kind, charges)})
+	s.Times = s.Times[:n]
+	s.Values = s.Values[:n]
+	s.Counts = s.Counts[:n]
+	return s
+}
+
+// trackOf returns the track of a series of h, or nil if that is empty.
+func trackOf(h Harm, s *evidence.Series, minSeconds float64) *baseline.Track {
+	if len(s.Times) == 0 {
+		return nil
+	}
+
+	effect := series.ErrorEffect()
+	if h.Kind == Slow {
+		effect = series.LatencyEffect()
+		effect.Increase = max(effect.Increase, minSeconds)
+	}
+	// Nobody waits for the result of a message as for a response.
+	if h.Kind == Slow && h.Entry.Kind == otlp.KindConsumer {
+		effect.Increase = max(effect.Increase, noticeableDelay.Seconds())
+	}
+
+	track := baseline.NewTrack(s.Times, s.Values, s.Counts, effect)
+	track.Events = h.Kind != Slow
+	return track
+}
+
+// onset returns the start of the known incident that a period continues after a gap in the snapshot, or
+// else the start of the period.
+func (f *Finder) onset(t *baseline.Track, start evidence.Time) evidence.Time {
+	times := evidence.Series{Times: t.Times}
+	for _, k := range f.known {
+		from, to := times.Bounds(evidence.Range{Start: k.Start, End: start})
+		hasGap := start.Sub(k.Start) >= time.Duration(to-from+1)*t.Step
+		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && to-from < baseline.MinPoints {
+			return k.Start
+		}
+	}
+	return start
 }
 
 // settled returns the latest window that later spans will not revise in normal operation. Until then,
@@ -224,7 +256,7 @@ func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
 	const durations = 3 // most requests take less than this multiple of their mean
 
 	if kind != Unfinished && kind != Unanswered {
-		return math.MaxInt64
+		return math.MaxInt64 - 1
 	}
 
 	var longest time.Duration
@@ -239,7 +271,7 @@ func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
 // matters reports whether a measured harm of a whole entry is more than a change in its telemetry.
 func (f *Finder) matters(h Harm) bool {
 	e, w := h.Entry, h.Window
-	isWarm := w.Fault.Start.Sub(e.Times[0]) >= warmUp || slices.ContainsFunc(f.known, w.Fault.Overlaps)
+	isWarm := w.Fault.Start.Sub(e.Times[0]) >= minHistory || slices.ContainsFunc(f.known, w.Fault.Overlaps)
 	if !isWarm || h.Harmed < minHarmed {
 		return false
 	}

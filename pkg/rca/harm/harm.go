@@ -32,6 +32,17 @@ const (
 	Missing Kind = "missing"
 )
 
+// Symptom returns the symptom of an entry that has harm of kind k.
+func (k Kind) Symptom() symptom.Kind {
+	switch k {
+	case Slow:
+		return symptom.Latency
+	case Missing:
+		return symptom.TrafficDown
+	}
+	return symptom.Errors
+}
+
 // Harm is the effect of one kind on the requests of an entry during one period.
 type Harm struct {
 	Entry *evidence.Entry

@@ -32,12 +32,15 @@ func (f *Finder) missing() []Harm {
 	var harms []Harm
 	for i := range f.snapshot.Series {
 		s := &f.snapshot.Series[i]
-		isWholeService := s.Peer == "" && s.Operation == "" && s.Instance == ""
-		if s.Signal == evidence.Requests && isWholeService && isCalledDirectly[s.Entity] {
+		if countsAllRequests(s) && isCalledDirectly[s.Entity] {
 			harms = append(harms, f.absences(s)...)
 		}
 	}
 	return harms
+}
+
+func countsAllRequests(s *evidence.Series) bool {
+	return s.Signal == evidence.Requests && s.Peer == "" && s.Operation == "" && s.Instance == ""
 }
 
 // absences returns the gaps in the requests of a service during which it sent other telemetry.
@@ -60,7 +63,7 @@ func (f *Finder) absences(requests *evidence.Series) []Harm {
 		steady := evidence.Range{Start: t.Add(-steadyTime), End: t}
 		isUnusual := gap.Duration() >= max(minAbsence, pauseFactor*longestPause) && steady.Start >= requests.Times[0]
 		longestPause = max(longestPause, gap.Duration())
-		if !isUnusual || !sendsThroughout(&alive, gap) {
+		if !isUnusual || !sendsThroughout(&alive, gap) || f.isDailyAbsence(requests.Entity, gap) {
 			continue
 		}
 

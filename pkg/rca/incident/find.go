@@ -22,6 +22,10 @@ type Input struct {
 	// Episodes has the episodes found in traces. Find adds those of series.
 	Episodes []symptom.Episode
 	Known    []Known
+	// Charged has the incidents in the request ledger, and InLedger reports whether the ledger decides
+	// about an episode. InLedger may be nil.
+	Charged  []Diagnosed
+	InLedger func(episode.Episode) bool
 	// Stopped reports whether an entity was stopped on purpose in a range.
 	Stopped func(entity string, r evidence.Range) bool
 	// Diagnose explains a window, and prefers a fault that affects the entities in focus. It ignores
@@ -70,11 +74,20 @@ func Find(in Input) []Diagnosed {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += f.threshold - flow.Threshold
 		// Traces are a sample, so their times are less precise than those of series.
-		traced := episode.Episode{Episode: e, Step: propagation}
+		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
+		traced := episode.Episode{Episode: e, Step: propagation, InSpans: !isStructural}
 		// Those of earlier days are not read, so the series of the entity decide whether a period is usual.
 		if !slices.ContainsFunc(f.usual.at(location(traced)), func(u episode.Episode) bool { return beganTogether(u, traced) }) {
 			all = append(all, traced)
 		}
+	}
+
+	if in.InLedger != nil {
+		all = slices.DeleteFunc(all, in.InLedger)
+	}
+
+	for _, c := range in.Charged {
+		f.abnormal = append(f.abnormal, c.Window.Fault)
 	}
 
 	f.significant = all.filter(f.isSignificant)
@@ -91,7 +104,7 @@ func Find(in Input) []Diagnosed {
 		}
 	}
 
-	incidents = append(incidents, f.lostTelemetry(lost, incidents)...)
+	incidents = append(incidents, f.lostTelemetry(lost, slices.Concat(incidents, in.Charged))...)
 	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
 	return incidents
 }
@@ -152,10 +165,7 @@ func (f *finder) usualEntities(r evidence.Range) (entities []string) {
 func (in Input) knownRanges() []evidence.Range {
 	ranges := make([]evidence.Range, len(in.Known))
 	for i, k := range in.Known {
-		ranges[i] = k.Window.Fault
-		if k.Ongoing {
-			ranges[i].End = max(ranges[i].End, in.Snapshot.Range.Start)
-		}
+		ranges[i] = k.Until(in.Snapshot.Range.Start)
 	}
 	return ranges
 }

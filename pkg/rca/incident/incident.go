@@ -32,6 +32,15 @@ type Known struct {
 	Dismissed evidence.Time `json:"dismissed,omitempty"`
 }
 
+// Until returns the time of k. An ongoing incident lasts at least until t.
+func (k Known) Until(t evidence.Time) evidence.Range {
+	r := k.Window.Fault
+	if k.Ongoing {
+		r.End = max(r.End, t)
+	}
+	return r
+}
+
 // Severity classifies an incident by its harm.
 type Severity string
 

@@ -61,13 +61,22 @@ func (f *finder) runsContinuously(id string) bool {
 	return !traced && slices.ContainsFunc(f.Prepared, hasRequests)
 }
 
+// explainsSilence reports whether the cause of d affects a silent entity, or is called by it.
+func (f *finder) explainsSilence(d Diagnosed, e episode.Episode) bool {
+	if len(d.Diagnosis.Causes) == 0 || !d.Window.Fault.Overlaps(e.Range) {
+		return false
+	}
+
+	cause := d.Diagnosis.Causes[0]
+	stoppedWithCallee := f.calls[call{e.Entity, cause.Entity}] && e.Range.Start.Sub(d.Window.Fault.Start).Abs() <= propagation
+	return stoppedWithCallee || slices.Contains(cause.Affected, e.Entity)
+}
+
 // lostTelemetry returns an incident without a cause for each set of silences that began together and
 // that no other incident explains.
 func (f *finder) lostTelemetry(lost episodes, others []Diagnosed) (incidents []Diagnosed) {
 	lost = lost.filter(func(e episode.Episode) bool {
-		return !slices.ContainsFunc(others, func(d Diagnosed) bool {
-			return len(d.Diagnosis.Causes) > 0 && d.Window.Fault.Overlaps(e.Range) && slices.Contains(d.Diagnosis.Causes[0].Affected, e.Entity)
-		})
+		return !slices.ContainsFunc(others, func(d Diagnosed) bool { return f.explainsSilence(d, e) })
 	})
 	for _, g := range f.groupByOnset(lost) {
 		if !g.overlaps(f.Snapshot.Range) {

@@ -117,7 +117,7 @@ func (a *analysis) resolver(charged symptom.Observation) rank.Located {
 // delayedDependency returns an owner whose calls from the main owner are part of the fault, or "".
 func (a *analysis) delayedDependency() string {
 	for _, s := range a.Fault.Shares {
-		if s.Kind == harm.Slow && s.Owner != a.main.Owner && largestCharge(s).Client == a.main.Owner && largestCharge(s).Part != evidence.PartQueue {
+		if s.Kind == harm.Slow && s.Owner != a.main.Owner && s.LargestCharge().Client == a.main.Owner && s.LargestCharge().Part != evidence.PartQueue {
 			return s.Owner
 		}
 	}
@@ -240,7 +240,7 @@ func (a *analysis) followsChangeOfOnlyClient() bool {
 	}
 
 	for _, s := range a.Fault.Shares {
-		if s.Owner == c.Owner && largestCharge(s).Client != c.Client {
+		if s.Owner == c.Owner && s.LargestCharge().Client != c.Client {
 			return false
 		}
 	}

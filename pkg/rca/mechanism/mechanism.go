@@ -7,7 +7,6 @@
 package mechanism
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -66,7 +65,7 @@ func Find(in Input) Result {
 		return a.missingTraffic()
 	}
 
-	a.charge = largestCharge(a.main)
+	a.charge = a.main.LargestCharge()
 	a.usage = a.usageOf(a.charge)
 
 	r := Result{Where: a.where(), Charged: a.observeCharge()}
@@ -83,10 +82,6 @@ func mainShare(f *owner.Fault) owner.Share {
 		}
 	}
 	return f.Shares[0]
-}
-
-func largestCharge(s owner.Share) *evidence.Charge {
-	return slices.MaxFunc(s.Charges, func(x, y *evidence.Charge) int { return cmp.Compare(s.Excess(x), s.Excess(y)) })
 }
 
 // share returns the part of the main kind of harm that the owner accounts for. The rest is the own work

@@ -47,8 +47,9 @@ type Fault struct {
 	FaultyDependency string
 }
 
-// Find returns the faults in the ledger of a snapshot, sorted by start.
-func Find(s *evidence.Snapshot, f *harm.Finder) []Fault {
+// Find returns the faults in the ledger of a snapshot, sorted by start. dismissed has the times at which
+// users resolved an incident. A recurrence after one of them is a new fault.
+func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fault {
 	byOwner := map[string][]Share{}
 	for _, h := range f.Find() {
 		for _, share := range divide(f, h) {
@@ -61,10 +62,17 @@ func Find(s *evidence.Snapshot, f *harm.Finder) []Fault {
 		faults = append(faults, faultsOf(id, byOwner[id])...)
 	}
 
+	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
+	interrupts := func(owner string, pause evidence.Range) bool {
+		onset := evidence.Range{Start: max(pause.Start, pause.End.Add(-propagation)), End: pause.End.Add(propagation)}
+		sinceLast := evidence.Range{Start: pause.Start.Add(-recurrence), End: pause.End}
+		return isEdited(s, owner, onset) || slices.ContainsFunc(dismissed, sinceLast.Contains)
+	}
+
 	var significant []Fault
 	for _, fault := range join(s, faults) {
 		if fault.significance() >= f.Threshold() {
-			significant = appendOrContinue(significant, fault)
+			significant = appendOrContinue(significant, fault, interrupts)
 		}
 	}
 
@@ -75,14 +83,38 @@ func Find(s *evidence.Snapshot, f *harm.Finder) []Fault {
 }
 
 // appendOrContinue adds a fault to the earlier ones, or to the one that it is a recurrence of.
-func appendOrContinue(earlier []Fault, f Fault) []Fault {
+func appendOrContinue(earlier []Fault, f Fault, interrupts func(owner string, pause evidence.Range) bool) []Fault {
 	for i := range earlier {
-		if e := &earlier[i]; e.Owner == f.Owner && f.Range.Start.Sub(e.Range.End) <= recurrence {
+		e := &earlier[i]
+		pause := evidence.Range{Start: e.Range.End, End: f.Range.Start}
+		if e.Owner == f.Owner && pause.Duration() <= recurrence && e.resembles(&f) && !interrupts(f.Owner, pause) {
 			e.add(f.Shares...)
 			return earlier
 		}
 	}
 	return append(earlier, f)
+}
+
+// resembles reports whether the worst harms of two faults have the same kind and arise in the same part.
+func (f *Fault) resembles(other *Fault) bool {
+	a, b := slices.MinFunc(f.Shares, bySeverity), slices.MinFunc(other.Shares, bySeverity)
+	return a.Kind == b.Kind && (a.Kind == harm.Missing || a.LargestCharge().Part == b.LargestCharge().Part)
+}
+
+// LargestCharge returns the charge with the largest part of s, whose kind must not be Missing.
+func (s Share) LargestCharge() *evidence.Charge {
+	return slices.MaxFunc(s.Charges, func(a, b *evidence.Charge) int { return cmp.Compare(s.Excess(a), s.Excess(b)) })
+}
+
+// isEdited reports whether the code or the configuration of an entity was changed in r.
+func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
+	for _, c := range s.Changes {
+		isEdit := c.Kind == evidence.Deploy || c.Kind == evidence.Config || c.Kind == evidence.Flag
+		if isEdit && c.Entity == id && r.Contains(c.Time) {
+			return true
+		}
+	}
+	return false
 }
 
 // divide returns the shares of h that matter.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -33,6 +34,9 @@ const (
 type Subject struct {
 	Kind         symptom.Kind
 	Entity, Peer string
+	// Harm, if set, is the kind of harm to the entry Operation of Entity. Peer is then its owner.
+	Harm      harm.Kind
+	Operation string
 }
 
 // Input holds the arguments of Check.
@@ -140,10 +144,40 @@ func newChecker(in Input) *checker {
 	prepared := series.Prepare(in.Snapshot)
 	for i := range prepared {
 		p := &prepared[i]
-		s := Subject{p.Kind, p.Entity, p.Peer}
+		s := Subject{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer}
 		c.prepared[s] = append(c.prepared[s], p)
 	}
+
+	finder := harm.NewFinder(in.Snapshot, prepared, nil)
+	for _, s := range in.Subjects {
+		if s.Harm != "" {
+			c.prepared[s] = sharesOf(in.Snapshot, finder, s)
+		}
+	}
 	return c
+}
+
+// sharesOf returns the series of the harm that the owner of s is charged for.
+func sharesOf(snapshot *evidence.Snapshot, f *harm.Finder, s Subject) (shares []*series.Prepared) {
+	var all []evidence.Series
+	for i := range snapshot.Entries {
+		e := &snapshot.Entries[i]
+		if e.Entity != s.Entity || e.Operation != s.Operation || s.Harm == harm.Missing {
+			continue
+		}
+
+		for _, charges := range harm.ByOwner(e) {
+			if charges[0].Owner == s.Peer {
+				all = append(all, *f.Series(harm.Harm{Entry: e, Kind: s.Harm}, charges))
+			}
+		}
+	}
+
+	prepared := series.Prepare(&evidence.Snapshot{Series: all})
+	for i := range prepared {
+		shares = append(shares, &prepared[i])
+	}
+	return shares
 }
 
 func isImpact(k symptom.Kind) bool {
@@ -172,6 +206,9 @@ func (c *checker) inSeries(selected func(symptom.Kind) bool) (signals []Signal) 
 		}
 		if all := slices.DeleteFunc(c.references(s), func(r reference) bool { return !r.showsFault }); len(all) > 0 {
 			signals = append(signals, c.judge(s, slices.MaxFunc(all, byClarity)))
+		} else if all := c.references(s); s.Harm == harm.Unfinished && len(all) > 0 {
+			// Work that was finished late no longer shows the fault.
+			signals = append(signals, c.judge(s, all[0].forRegression()))
 		}
 	}
 	return signals
@@ -186,6 +223,10 @@ func (c *checker) regressions(signals []Signal) (found []Signal) {
 	}
 
 	for _, s := range c.Subjects {
+		if s.Harm != "" {
+			s = Subject{Entity: s.Entity}
+		}
+
 		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
 			if checked[s] || slices.Contains(c.Shared, s.Entity) {
 				continue

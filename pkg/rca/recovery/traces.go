@@ -20,7 +20,7 @@ func (c *checker) inTraces(selected func(symptom.Kind) bool) (signals []Signal) 
 		}
 		var last symptom.Episode
 		for _, e := range episodes() {
-			if (Subject{e.Kind, e.Entity, e.Peer}) == s && e.Range.End > last.Range.End {
+			if (Subject{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}) == s && e.Range.End > last.Range.End {
 				last = e
 			}
 		}

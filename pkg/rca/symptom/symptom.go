@@ -111,7 +111,9 @@ type Episode struct {
 	Kind   Kind
 	Entity string
 	Peer   string
-	Range  evidence.Range
+	// Harm, if set, is the kind of harm to the entry Operation of Entity. Peer is then its owner.
+	Harm, Operation string `json:",omitempty"`
+	Range           evidence.Range
 	// Ongoing is true if no later data shows a recovery.
 	Ongoing bool
 	// Significance is -log10 of the probability of such an episode in healthy data, before any

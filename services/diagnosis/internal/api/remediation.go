@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/recovery"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -77,9 +78,11 @@ func sharedEntities(incident *diagnosisv1.Incident, view store.View) (shared []s
 func ownSubjects(record *diagnosisv1.IncidentRecord, shared []string) (subjects []recovery.Subject) {
 	cause := report.FirstCause(record.GetIncident()).GetServiceId()
 	for _, s := range record.GetSignals() {
-		involvesCause := s.GetEntity() == cause || s.GetPeer() == cause
+		involvesCause := s.GetEntity() == cause || s.GetPeer() == cause || s.GetHarm() != ""
 		if cause == "" || involvesCause || !slices.Contains(shared, s.GetEntity()) {
-			subjects = append(subjects, recovery.Subject{Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer()})
+			subjects = append(subjects, recovery.Subject{
+				Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer(), Harm: harm.Kind(s.GetHarm()), Operation: s.GetOperation(),
+			})
 		}
 	}
 	return subjects

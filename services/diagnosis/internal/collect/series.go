@@ -42,7 +42,7 @@ func (c *collection) readSeries(ctx context.Context) error {
 				req.StateMetrics = stateMetrics
 			}
 
-			req.Ledger = c.withLedger && source == evidencev1.Source_SOURCE_SPANS && !c.OnlySeries
+			req.Ledger = c.withLedger && source == evidencev1.Source_SOURCE_SPANS
 
 			set, err := c.cachedSeries(ctx, req)
 			if err != nil {

@@ -24,7 +24,9 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
 	}
 	for _, e := range f.Episodes[:min(len(f.Episodes), maxSignals)] {
-		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer})
+		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{
+			Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer, Harm: e.Harm, Operation: e.Operation,
+		})
 	}
 
 	remaining := baselineLength

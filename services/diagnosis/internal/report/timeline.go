@@ -64,7 +64,9 @@ func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 
 		seen[e.Entity] = true
 		description := "Symptom in " + entity.ServiceName(e.Entity) + ": " + words(e.Kind)
-		if e.Peer != "" {
+		if e.Harm != "" {
+			description = fmt.Sprintf("Harm to %s: %s requests", strings.TrimSpace(entity.ServiceName(e.Entity)+" "+e.Operation), e.Harm)
+		} else if e.Peer != "" {
 			description += " (calls to " + entity.ServiceName(e.Peer) + ")"
 		}
 

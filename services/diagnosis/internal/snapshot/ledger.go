@@ -57,11 +57,25 @@ func buildEntries(ledger []evidence.Series, entities *directory) []evidence.Entr
 		for _, s := range byEntry[key] {
 			addToEntry(&e, s, entities)
 		}
+		fillColumns(&e)
 
 		slices.SortFunc(e.Charges, compareCharges)
 		entries = append(entries, e)
 	}
 	return entries
+}
+
+// fillColumns sets the columns of e that have no series. Most are absent, so they share their zeros.
+func fillColumns(e *evidence.Entry) {
+	zeros := make([]float64, len(e.Times))
+	for i := range e.Charges {
+		c := &e.Charges[i]
+		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Rejected, &c.Unfinished} {
+			if *column == nil {
+				*column = zeros
+			}
+		}
+	}
 }
 
 func compareEntries(a, b entryKey) int {
@@ -75,9 +89,12 @@ func compareCharges(a, b evidence.Charge) int {
 func addToEntry(e *evidence.Entry, s *evidence.Series, entities *directory) {
 	class := spanseries.Classify(func(name string) string { return s.Attributes[name] })
 	if s.Name != spanseries.Entries {
-		if column := chargeOf(e, s.Attributes, entities).column(s, class); column != nil {
-			addColumn(column, e.Times, s)
+		column := columnOf(chargeOf(e, s.Attributes, entities), s, class)
+		if *column == nil {
+			*column = make([]float64, len(e.Times))
 		}
+
+		addColumn(*column, e.Times, s)
 		return
 	}
 
@@ -103,31 +120,27 @@ func addColumn(column []float64, times []evidence.Time, s *evidence.Series) {
 	}
 }
 
-type charge struct{ *evidence.Charge }
-
-// column returns the column of c that a series belongs to, or nil.
-func (c charge) column(s *evidence.Series, class spanseries.Class) []float64 {
+// columnOf returns the column of c that a series belongs to.
+func columnOf(c *evidence.Charge, s *evidence.Series, class spanseries.Class) *[]float64 {
 	switch outcome := s.Attributes[spanseries.Outcome]; {
 	case s.Name == spanseries.ChargedSeconds && class.Failed:
-		return c.FailedSeconds
+		return &c.FailedSeconds
 	case s.Name == spanseries.ChargedSeconds:
-		return c.Seconds
+		return &c.Seconds
 	case s.Name == spanseries.ChargedCalls && class.Failed:
-		return c.FailedCalls
+		return &c.FailedCalls
 	case s.Name == spanseries.ChargedCalls:
-		return c.Calls
+		return &c.Calls
 	case outcome == spanseries.OutcomeFailed:
-		return c.Failed
+		return &c.Failed
 	case outcome == spanseries.OutcomeRejected:
-		return c.Rejected
-	case outcome == spanseries.OutcomeUnfinished:
-		return c.Unfinished
+		return &c.Rejected
 	}
-	return nil
+	return &c.Unfinished
 }
 
 // chargeOf returns the charge of e with the given labels, which it adds if necessary.
-func chargeOf(e *evidence.Entry, labels map[string]string, entities *directory) charge {
+func chargeOf(e *evidence.Entry, labels map[string]string, entities *directory) *evidence.Charge {
 	part := evidence.Part(labels[spanseries.Part])
 	owner, kind := entities.owner(labels)
 
@@ -138,17 +151,12 @@ func chargeOf(e *evidence.Entry, labels map[string]string, entities *directory) 
 
 	for i := range e.Charges {
 		if c := &e.Charges[i]; c.Owner == owner && c.Part == part && c.Client == client {
-			return charge{c}
+			return c
 		}
 	}
 
-	column := func() []float64 { return make([]float64, len(e.Times)) }
-	e.Charges = append(e.Charges, evidence.Charge{
-		Owner: owner, OwnerKind: kind, Part: part, Client: client,
-		Seconds: column(), Calls: column(), FailedSeconds: column(), FailedCalls: column(),
-		Failed: column(), Rejected: column(), Unfinished: column(),
-	})
-	return charge{&e.Charges[len(e.Charges)-1]}
+	e.Charges = append(e.Charges, evidence.Charge{Owner: owner, OwnerKind: kind, Part: part, Client: client})
+	return &e.Charges[len(e.Charges)-1]
 }
 
 // owner returns the entity that the labels of a charge name.

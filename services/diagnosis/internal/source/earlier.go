@@ -50,7 +50,9 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 			return nil, err
 		}
 
-		days = append(days, evidence.Earlier{Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Templates: e.Templates})
+		days = append(days, evidence.Earlier{
+			Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Entries: e.Entries, Templates: e.Templates,
+		})
 	}
 	return days, nil
 }

@@ -95,6 +95,7 @@ func appendMerged(out, in *evidence.Series, from, to int) {
 // so a dropped trace keeps its records.
 func sampleTraces(s *evidence.Snapshot) *evidence.Snapshot {
 	out := mapSeries(s, sampleSeries)
+	out.Entries = mapSlice(s.Entries, sampleEntry)
 	out.Traces = mapSlice(s.Traces, func(t evidence.Trace) evidence.Trace {
 		if seeded(t.ID).Float64() >= sampledShare {
 			t.Spans = nil
@@ -141,6 +142,43 @@ func sampleSeries(in evidence.Series) evidence.Series {
 	return out
 }
 
+// sampleEntry thins the requests of each window. Like sampleSeries, it keeps the mean durations.
+func sampleEntry(in evidence.Entry) evidence.Entry {
+	keptOf := func(window int, n float64) float64 {
+		return binomial(seeded(in.Entity, in.Operation, in.Times[window]), n)
+	}
+	thin := func(column []float64) []float64 {
+		out := make([]float64, len(column))
+		for i, n := range column {
+			out[i] = keptOf(i, n)
+		}
+		return out
+	}
+	scale := func(column []float64) []float64 {
+		out := make([]float64, len(column))
+		for i, v := range column {
+			out[i] = v * keptOf(i, in.Requests[i]) / max(in.Requests[i], 1)
+		}
+		return out
+	}
+
+	out := in
+	out.Requests = thin(in.Requests)
+	out.Timed = scale(in.Timed)
+	out.Charges = slices.Clone(in.Charges)
+
+	for i := range out.Charges {
+		c := &out.Charges[i]
+		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls} {
+			*column = scale(*column)
+		}
+		for _, column := range []*[]float64{&c.Failed, &c.Rejected, &c.Unfinished} {
+			*column = thin(*column)
+		}
+	}
+	return out
+}
+
 // binomial returns how many of n spans are sampled.
 func binomial(random *rand.Rand, n float64) (kept float64) {
 	for range int(math.Round(n)) {
@@ -173,6 +211,10 @@ func BaselineFromAnotherDay(end evidence.Time) Perturbation {
 			return series
 		})
 		out.Range.Start = min(max(s.Range.Start, end), s.Range.End)
+		out.Entries = mapSlice(s.Entries, func(e evidence.Entry) evidence.Entry {
+			e.Times = mapSlice(e.Times, move)
+			return e
+		})
 		out.Earlier = nil // it may overlap the moved data
 		out.Traces = mapSlice(s.Traces, func(t evidence.Trace) evidence.Trace {
 			t.Start = move(t.Start)

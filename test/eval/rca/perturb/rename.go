@@ -80,12 +80,14 @@ func rename(s *evidence.Snapshot) *evidence.Snapshot {
 		t.Spans = mapSlice(t.Spans, r.span)
 		return t
 	})
+	out.Entries = r.entries(s.Entries)
 	out.Templates = mapSlice(s.Templates, r.template)
 	out.Changes = mapSlice(s.Changes, r.change)
 	for i := range out.Earlier {
 		e := &out.Earlier[i]
 		e.Entities = r.entities(e.Entities)
 		e.Templates = mapSlice(e.Templates, r.template)
+		e.Entries = r.entries(e.Entries)
 		sortSeries(e.Series)
 	}
 	return out
@@ -136,6 +138,25 @@ func (r *renamer) entities(in []evidence.Entity) []evidence.Entity {
 	})
 	slices.SortFunc(out, func(a, b evidence.Entity) int { return cmp.Compare(a.ID, b.ID) })
 	return out
+}
+
+func (r *renamer) entries(in []evidence.Entry) []evidence.Entry {
+	out := slices.Clone(in)
+	for i := range out {
+		e := &out[i]
+		e.Entity = r.id(e.Entity)
+		e.Charges = mapSlice(e.Charges, r.charge)
+		slices.SortStableFunc(e.Charges, func(a, b evidence.Charge) int { return cmp.Compare(a.Owner, b.Owner) })
+	}
+
+	slices.SortStableFunc(out, func(a, b evidence.Entry) int { return cmp.Compare(a.Entity, b.Entity) })
+	return out
+}
+
+func (r *renamer) charge(c evidence.Charge) evidence.Charge {
+	c.Owner = r.id(c.Owner)
+	c.Client = r.id(c.Client)
+	return c
 }
 
 func (r *renamer) series(s evidence.Series) evidence.Series {

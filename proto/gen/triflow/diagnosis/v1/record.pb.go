@@ -309,10 +309,13 @@ func (x *IncidentRecord_Support) GetLogs() bool {
 
 // Signal is a symptom of an entity, or of its calls to a peer.
 type IncidentRecord_Signal struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Entity        string                 `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
-	Peer          string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Kind   string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Entity string                 `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
+	Peer   string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
+	// If set, the kind of harm to an entry operation of the entity. The peer is then its owner.
+	Harm          string `protobuf:"bytes,4,opt,name=harm,proto3" json:"harm,omitempty"`
+	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -364,6 +367,20 @@ func (x *IncidentRecord_Signal) GetEntity() string {
 func (x *IncidentRecord_Signal) GetPeer() string {
 	if x != nil {
 		return x.Peer
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Signal) GetHarm() string {
+	if x != nil {
+		return x.Harm
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Signal) GetOperation() string {
+	if x != nil {
+		return x.Operation
 	}
 	return ""
 }
@@ -426,7 +443,8 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xe7\t\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\x99\n" +
+	"\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -451,11 +469,13 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\x05range\x12\x16\n" +
 	"\x06points\x18\x02 \x01(\x03R\x06points\x12\x14\n" +
 	"\x05spans\x18\x03 \x01(\bR\x05spans\x12\x12\n" +
-	"\x04logs\x18\x04 \x01(\bR\x04logs\x1aH\n" +
+	"\x04logs\x18\x04 \x01(\bR\x04logs\x1az\n" +
 	"\x06Signal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x12\n" +
-	"\x04peer\x18\x03 \x01(\tR\x04peer\x1ac\n" +
+	"\x04peer\x18\x03 \x01(\tR\x04peer\x12\x12\n" +
+	"\x04harm\x18\x04 \x01(\tR\x04harm\x12\x1c\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\x1ac\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aj\n" +
