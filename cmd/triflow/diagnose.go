@@ -30,7 +30,6 @@ type diagnoseCmd struct {
 	Service   string           `help:"Name or ID of an affected service. Selects the incidents that involve it or, with --start or --end, puts its fault first."`
 	Start     time.Time        `placeholder:"TIME" help:"Explain the time range that starts at this RFC 3339 time, instead of searching for incidents."`
 	End       time.Time        `placeholder:"TIME" help:"End of the time range to explain. Defaults to the end of the data."`
-	Ledger    bool             `help:"Find incidents and their owners in the request ledger, instead of ranking symptoms. Experimental."`
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
 }
 
@@ -49,7 +48,6 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	}
 	// Print after the cleanup, because a write to a closed pipe terminates the process.
 	var result bytes.Buffer
-	c.Diagnosis.Ledger = c.Ledger
 	err = runOffline(ctx, c.Diagnosis, k.Stderr, func(ctx context.Context, client *http.Client) error {
 		warnings, err := offline.Send(ctx, client, in.Requests)
 		if err != nil {

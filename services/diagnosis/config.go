@@ -14,8 +14,6 @@ const maxIncidents = 1000
 // Config configures the diagnosis service.
 type Config struct {
 	KnowledgeFiles []string `name:"knowledge-files" help:"YAML files that add or replace fault types and symptoms in the knowledge base. They are read at startup." placeholder:"FILE,…"`
-	// Ledger finds the incidents of traced systems in the request ledger. Only "triflow diagnose" sets it.
-	Ledger bool `kong:"-"`
 
 	maxIncidents int // replaces the default in tests
 }

@@ -64,11 +64,7 @@ type Service struct {
 
 // New opens the store. Call Run to start the analysis.
 func New(cfg Config, deps Deps) (*Service, error) {
-	return newService(cfg, deps, func(base *knowledge.Base) source.Collector {
-		c := collect.New(deps.Stores, base, deps.Now)
-		c.Ledger = cfg.Ledger
-		return c
-	})
+	return newService(cfg, deps, func(base *knowledge.Base) source.Collector { return collect.New(deps.Stores, base, deps.Now) })
 }
 
 func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source.Collector) (*Service, error) {

@@ -29,10 +29,8 @@ func (r *reader) readLogs(ctx context.Context) error {
 }
 
 func (r *reader) readSpans(ctx context.Context) error {
-	if r.in.GetLedger() {
-		if err := r.readLedger(ctx); err != nil {
-			return err
-		}
+	if err := r.readLedger(ctx); err != nil {
+		return err
 	}
 
 	hasKinds := map[string]bool{}

@@ -37,9 +37,6 @@ type Clients struct {
 
 // Collector builds snapshots. It is safe for concurrent use.
 type Collector struct {
-	// Ledger adds the request ledger to snapshots. It must not be changed after the first call.
-	Ledger bool
-
 	clients   Clients
 	knowledge *knowledge.Base
 	now       func() time.Time
@@ -75,8 +72,6 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
-
-	withLedger bool
 }
 
 // Collect returns a snapshot of the context's tenant. It fails if series cannot be read, and adds a
@@ -88,7 +83,6 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
-	run.withLedger = c.Ledger
 	run.Services = c.knowledge.WithAliases(req.Services)
 	if req.Fresh {
 		run.cache = newCache(0, c.now)

@@ -42,8 +42,6 @@ func (c *collection) readSeries(ctx context.Context) error {
 				req.StateMetrics = stateMetrics
 			}
 
-			req.Ledger = c.withLedger && source == evidencev1.Source_SOURCE_SPANS
-
 			set, err := c.cachedSeries(ctx, req)
 			if err != nil {
 				return err
@@ -84,9 +82,6 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 	key := cacheKey{c.tenant, req.GetSource().String(), r.Start}
 	if req.GetHistory() {
 		key.kind += " with history"
-	}
-	if req.GetLedger() {
-		key.kind += " with the ledger"
 	}
 	if req.GetExclusive() {
 		key.kind += " of " + strings.Join(req.GetServices(), ",")

@@ -150,9 +150,7 @@ type ReadSeriesRequest struct {
 	Exclusive bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
 	// Names of the OTLP metrics to read for all services if the tenant has too many series, in order of
 	// priority. The caller has the table that defines bad states.
-	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
-	// Whether to add the series of the request ledger to those of spans.
-	Ledger        bool `protobuf:"varint,8,opt,name=ledger,proto3" json:"ledger,omitempty"`
+	StateMetrics  []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,13 +232,6 @@ func (x *ReadSeriesRequest) GetStateMetrics() []string {
 		return x.StateMetrics
 	}
 	return nil
-}
-
-func (x *ReadSeriesRequest) GetLedger() bool {
-	if x != nil {
-		return x.Ledger
-	}
-	return false
 }
 
 // ReadSeriesResponse lists the series that have points, in any order.
@@ -1872,7 +1863,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xa1\x02\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x89\x02\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -1880,8 +1871,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\bservices\x18\x04 \x03(\tR\bservices\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x03R\x05after\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
-	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x12\x16\n" +
-	"\x06ledger\x18\b \x01(\bR\x06ledger\"\x83\x01\n" +
+	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
