@@ -115,6 +115,6 @@ func (a *analysis) observeCharge() symptom.Observation {
 	}
 
 	a.addExample(&o)
-	o.Instances = a.harmedInstances()
+	o.Instances = a.harmedInstances(c.Owner)
 	return o
 }

@@ -127,21 +127,21 @@ func (a *analysis) isCharged(s *evidence.Span) bool {
 	return s.Entity == c.Client && (s.Peer == c.Owner || isUnnamed || isProxy)
 }
 
-// harmedInstances returns the instances of the owner to which the harm is confined, or nil.
-func (a *analysis) harmedInstances() []string {
+// harmedInstances returns the instances of a service to which the harm is confined, or nil.
+func (a *analysis) harmedInstances(id string) []string {
 	kinds := []symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.ErrorOrigin}
 	if a.isDelay() {
 		kinds = []symptom.Kind{symptom.Latency, symptom.SelfTime, symptom.CriticalPath}
 	}
 
 	for _, o := range a.Observations {
-		if o.Entity == a.main.Owner && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) {
+		if o.Entity == id && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) {
 			return o.Instances
 		}
 	}
 
 	// The series of instances omit rejected requests.
-	if a.main.Kind == harm.Rejected {
+	if a.main.Kind == harm.Rejected && id == a.main.Owner {
 		return a.rejectingInstances()
 	}
 	return nil

@@ -48,6 +48,8 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.waitingClient(charged)
 	case a.followsChangeOfOnlyClient():
 		return a.changedClient(charged)
+	case a.harmsSomeClientInstances(charged):
+		return a.clientInstances(charged)
 	}
 
 	if text := a.connectionError(charged); text != "" {
@@ -239,12 +241,7 @@ func (a *analysis) followsChangeOfOnlyClient() bool {
 		return false
 	}
 
-	for _, s := range a.Fault.Shares {
-		if s.Owner == c.Owner && s.LargestCharge().Client != c.Client {
-			return false
-		}
-	}
-	return !a.hasBadState(c.Owner) && !a.stoppedSending(c.Owner)
+	return a.hasOneHarmedClient() && !a.hasBadState(c.Owner) && !a.stoppedSending(c.Owner)
 }
 
 func (a *analysis) changedClient(charged symptom.Observation) rank.Located {
@@ -255,6 +252,36 @@ func (a *analysis) changedClient(charged symptom.Observation) rank.Located {
 	return rank.Located{
 		Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o),
 		Doubt: "Check whether other clients can use " + entity.ServiceName(a.charge.Owner) + ", and the address and credentials in the configuration of {entity}.",
+	}
+}
+
+// harmsSomeClientInstances reports whether the owner serves the other instances of its only harmed client as usual.
+func (a *analysis) harmsSomeClientInstances(charged symptom.Observation) bool {
+	isCall := a.charge.Client != "" && a.charge.Part != evidence.PartQueue
+	return isCall && len(charged.Instances) == 0 && !a.hasBadState(a.main.Owner) && len(a.harmedInstances(a.charge.Client)) > 0 && a.hasOneHarmedClient()
+}
+
+func (a *analysis) hasOneHarmedClient() bool {
+	for _, s := range a.Fault.Shares {
+		if s.Owner == a.main.Owner && s.LargestCharge().Client != a.charge.Client {
+			return false
+		}
+	}
+	return true
+}
+
+func (a *analysis) clientInstances(charged symptom.Observation) rank.Located {
+	o := charged
+	o.Entity = a.charge.Client
+	o.Instances = a.harmedInstances(o.Entity)
+	o.Kind = symptom.ErrorOrigin
+	if a.isDelay() {
+		o.Kind = symptom.Transit
+	}
+
+	return rank.Located{
+		Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o),
+		Doubt: "Compare the version, node and zone of the harmed instances of {entity} with those that " + entity.ServiceName(a.main.Owner) + " serves as usual.",
 	}
 }
 

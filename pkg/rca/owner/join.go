@@ -2,7 +2,6 @@ package owner
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -16,9 +15,9 @@ const (
 	propagation = 20 * time.Second
 	// majority is the part of the added time from which one owner accounts for a slowdown.
 	majority = 0.6
-	// sideEffect is the part of the added time below which an owner only shares a machine with the
-	// slowest one.
-	sideEffect = 0.2
+	// An owner only shares a machine with the slowest one if it adds less than sideEffect of the time, and
+	// less than maxSchedulingDelay, the default period of a CPU quota.
+	sideEffect, maxSchedulingDelay = 0.2, 100 * time.Millisecond
 	// minShared is the number of owners that do not slow down or fail together by coincidence. Consumers
 	// do not depend on each other's speed, so fewer of them suffice.
 	minShared, minConsumers = 3, 2
@@ -122,8 +121,8 @@ func (f *Fault) hasOnly(kinds ...harm.Kind) bool {
 	return true
 }
 
-// joinSlowdowns joins the faults of a group that only add time. If one service has most of it, in its
-// own work and in its calls, the others follow from it. If many have a part, they share a cause.
+// joinSlowdowns joins the faults of a group that only add time, if many have a part of it and therefore
+// share a cause. Otherwise it omits those that are a side effect of the slowest.
 func joinSlowdowns(together []Fault) []Fault {
 	var slow, others []Fault
 	for _, f := range together {
@@ -137,7 +136,6 @@ func joinSlowdowns(together []Fault) []Fault {
 		return together
 	}
 
-	all := merge("", slow)
 	slices.SortStableFunc(slow, func(a, b Fault) int { return cmp.Compare(b.delay(), a.delay()) })
 
 	var total float64
@@ -145,21 +143,14 @@ func joinSlowdowns(together []Fault) []Fault {
 		total += f.delay()
 	}
 
-	if slow[0].delay() < majority*total {
-		if client := all.stalledClient(); client != "" {
-			return append(others, merge(client, slow))
-		}
-		if len(slow) >= minShared {
-			return append(others, all)
-		}
+	if len(slow) >= minShared && slow[0].delay() < majority*total {
+		return append(others, merge(stalledClient(slow), slow))
 	}
 
-	others = append(others, slow[0])
-	slowest := len(others) - 1
-	for _, f := range slow[1:] {
-		if f.delay() < sideEffect*total {
-			others[slowest].add(f.Shares...)
-		} else {
+	for _, f := range slow {
+		isMinor := f.delay() < min(sideEffect*total, maxSchedulingDelay.Seconds())
+		outlasts := f.Range.End.Sub(slow[0].Range.End) > propagation
+		if !isMinor || outlasts {
 			others = append(others, f)
 		}
 	}
@@ -181,26 +172,25 @@ func (f *Fault) delay() (seconds float64) {
 	return seconds
 }
 
-// stalledClient returns the service that has nearly all of the added time of f in its own requests and
-// in the calls that it makes, or "". A process that is not scheduled reads its responses late.
-func (f *Fault) stalledClient() string {
-	var total float64
-	own, calls := map[string]float64{}, map[string]float64{}
-	for _, s := range f.Shares {
-		for _, c := range s.Charges {
-			added := max(0, s.Excess(c))
-			total += added
-			own[c.Owner] += added
-			calls[c.Client] += added
+// stalledClient returns the owner of one of several faults if all others are in the calls that it makes, or
+// "". A process that is not scheduled reads all its responses late.
+func stalledClient(slow []Fault) string {
+	for _, client := range slow {
+		delayed := 0
+		for _, f := range slow {
+			if f.isInCallsFrom(client.Owner) {
+				delayed++
+			}
 		}
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(own)) {
-		if own[id] >= sideEffect*total && own[id]+calls[id] >= (1-sideEffect)*total {
-			return id
+		if delayed == len(slow)-1 {
+			return client.Owner
 		}
 	}
 	return ""
+}
+
+func (f *Fault) isInCallsFrom(client string) bool {
+	return f.isMostly(func(c *evidence.Charge) bool { return c.Client == client && c.Part != evidence.PartQueue })
 }
 
 // joinAll joins the selected faults of a group if there are at least minCount of them.
@@ -254,8 +244,7 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 // stalls reports whether a dependency only appears slow because the owner of f reads its responses late.
 // No other client finds it slow, and the owner became slow first or lost more time in its own work.
 func (f *Fault) stalls(dependency *Fault) bool {
-	isOwnCall := func(c *evidence.Charge) bool { return c.Client == f.Owner && c.Part != evidence.PartQueue }
-	if !f.hasOnly(harm.Slow) || !dependency.hasOnly(harm.Slow) || !dependency.isMostly(isOwnCall) {
+	if !f.hasOnly(harm.Slow) || !dependency.hasOnly(harm.Slow) || !dependency.isInCallsFrom(f.Owner) {
 		return false
 	}
 

@@ -1,0 +1,398 @@
+package rca_test
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/stat/distuv"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/recovery"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The simulated ledger has 5 s windows, numbered from 0.
+const (
+	ledgerStart   = evidence.Time(1_800_000_000_000)
+	ledgerWindows = 240
+	database      = "postgresql@db"
+)
+
+func windowTime(window int) evidence.Time {
+	return ledgerStart.Add(time.Duration(window+1) * 5 * time.Second)
+}
+
+// account identifies a charge.
+type account struct {
+	owner, client string
+	part          evidence.Part
+}
+
+func selfOf(service string) account { return account{owner: service, part: evidence.PartSelf} }
+
+func callTo(service string) account {
+	return account{owner: service, client: "web", part: evidence.PartTransit}
+}
+
+var (
+	query    = account{owner: database, client: "orders", part: evidence.PartDependency}
+	poolWait = account{owner: database, client: "orders", part: evidence.PartPool}
+	message  = account{owner: "mailer", client: "orders", part: evidence.PartQueue}
+)
+
+// ledgerFault changes one account in the windows [from, to).
+type ledgerFault struct {
+	account
+	from, to int
+	// These are shares of the requests.
+	failed, unfinished float64
+	// addedSeconds is per call, and calls replaces the one call per request.
+	addedSeconds, calls float64
+}
+
+// simulate returns a shop in which web has two routes. Each account usually takes 5 ms.
+func simulate(seed uint64, faults ...ledgerFault) *evidence.Snapshot {
+	routes := map[string][]account{
+		"GET /search":    {selfOf("web"), callTo("search"), selfOf("search"), callTo("ads"), selfOf("ads")},
+		"POST /checkout": {selfOf("web"), callTo("orders"), selfOf("orders"), query, poolWait, callTo("pay"), selfOf("pay"), message},
+	}
+
+	end := windowTime(ledgerWindows - 1)
+	s := &evidence.Snapshot{Range: evidence.Range{Start: ledgerStart, End: end}, Complete: end}
+	for _, id := range []string{"ads", "mailer", "orders", "pay", "search", "web"} {
+		s.Entities = append(s.Entities, evidence.Entity{ID: id, Kind: evidence.Service})
+	}
+	s.Entities = append(s.Entities, evidence.Entity{ID: database, Kind: evidence.Database})
+
+	for i, name := range []string{"GET /search", "POST /checkout"} {
+		s.Entries = append(s.Entries, simulateEntry(rand.NewPCG(seed, uint64(i)), name, routes[name], faults))
+	}
+
+	requests := evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Requests, Times: s.Entries[0].Times}
+	for w := range requests.Times {
+		count := s.Entries[0].Requests[w] + s.Entries[1].Requests[w]
+		requests.Values = append(requests.Values, count/5)
+		requests.Counts = append(requests.Counts, count)
+	}
+
+	s.Series = []evidence.Series{requests}
+	return s
+}
+
+func simulateEntry(source rand.Source, name string, accounts []account, faults []ledgerFault) evidence.Entry {
+	column := func() []float64 { return make([]float64, ledgerWindows) }
+	e := evidence.Entry{Entity: "web", Operation: name, Kind: otlp.KindServer, Requests: column(), Timed: column()}
+
+	slices.SortStableFunc(accounts, func(a, b account) int { return cmp.Compare(a.owner, b.owner) })
+	for _, a := range accounts {
+		kind := evidence.Service
+		if a.owner == database {
+			kind = evidence.Database
+		}
+
+		e.Charges = append(e.Charges, evidence.Charge{
+			Owner: a.owner, OwnerKind: kind, Part: a.part, Client: a.client, Seconds: column(), Calls: column(),
+			FailedSeconds: column(), FailedCalls: column(), Failed: column(), Rejected: column(), Unfinished: column(),
+		})
+	}
+
+	for w := range ledgerWindows {
+		e.Times = append(e.Times, windowTime(w))
+		e.Requests[w] = 1 + distuv.Poisson{Lambda: 40, Src: source}.Rand()
+		e.Timed[w] = e.Requests[w]
+
+		active := make([]ledgerFault, len(accounts))
+		for i, a := range accounts {
+			active[i] = faultAt(faults, a, w)
+			e.Charges[i].Failed[w] = float64(int(active[i].failed*e.Requests[w] + 0.5))
+			e.Timed[w] -= e.Charges[i].Failed[w]
+		}
+
+		for i, f := range active {
+			c, noise := &e.Charges[i], distuv.LogNormal{Sigma: 0.15, Src: source}.Rand()
+			c.Unfinished[w] = float64(int(f.unfinished * e.Timed[w]))
+			if c.Part != evidence.PartQueue {
+				c.Calls[w] = e.Timed[w] * cmp.Or(f.calls, 1)
+				c.Seconds[w] = c.Calls[w] * (0.005*noise + f.addedSeconds)
+				c.FailedCalls[w] = e.Requests[w] - e.Timed[w]
+				c.FailedSeconds[w] = c.FailedCalls[w] * 0.005
+			}
+		}
+	}
+	return e
+}
+
+func faultAt(faults []ledgerFault, a account, window int) ledgerFault {
+	for _, f := range faults {
+		if f.account == a && f.from <= window && window < f.to {
+			return f
+		}
+	}
+	return ledgerFault{}
+}
+
+func causeOf(i rca.Incident) string {
+	if len(i.Diagnosis.Causes) == 0 {
+		return "unknown"
+	}
+	return i.Diagnosis.Causes[0].Entity + " " + string(i.Diagnosis.Causes[0].Kind)
+}
+
+func causesOf(incidents []rca.Incident) (causes []string) {
+	for _, i := range incidents {
+		causes = append(causes, causeOf(i))
+	}
+	return causes
+}
+
+func incidentIn(t require.TestingT, incidents []rca.Incident, entity string) rca.Incident {
+	var found []rca.Incident
+	for _, i := range incidents {
+		if len(i.Diagnosis.Causes) > 0 && i.Diagnosis.Causes[0].Entity == entity {
+			found = append(found, i)
+		}
+	}
+
+	require.Len(t, found, 1, "%s in %v", entity, causesOf(incidents))
+	return found[0]
+}
+
+func TestLedgerShowsOwnerAndMechanism(t *testing.T) {
+	const from, to = 120, ledgerWindows
+	for name, c := range map[string]struct {
+		faults []ledgerFault
+		want   []string
+	}{
+		"healthy":         {},
+		"own errors":      {[]ledgerFault{{account: selfOf("pay"), failed: 0.5}}, []string{"pay errors"}},
+		"refused queries": {[]ledgerFault{{account: query, failed: 0.5}}, []string{database + " unavailable_dependency"}},
+		"slower queries":  {[]ledgerFault{{account: query, addedSeconds: 0.3}}, []string{database + " slow_dependency"}},
+		"more queries":    {[]ledgerFault{{account: query, calls: 18}}, []string{"orders changed_code_path"}},
+		"network delay":   {[]ledgerFault{{account: callTo("pay"), addedSeconds: 0.2}}, []string{"pay queueing"}},
+		"dead consumer":   {[]ledgerFault{{account: message, unfinished: 1}}, []string{"mailer consumer_lag"}},
+		"exhausted pool":  {[]ledgerFault{{account: poolWait, addedSeconds: 1}}, []string{"orders pool_exhaustion"}},
+		"slow queries fill the pool and the accept queue": {
+			[]ledgerFault{{account: query, addedSeconds: 0.5}, {account: poolWait, addedSeconds: 2}, {account: callTo("orders"), addedSeconds: 4}},
+			[]string{database + " slow_dependency"},
+		},
+		"error page takes longer": {
+			[]ledgerFault{{account: query, failed: 0.5}, {account: selfOf("web"), addedSeconds: 0.03}},
+			[]string{database + " unavailable_dependency"},
+		},
+		"slow host": {
+			[]ledgerFault{
+				{account: selfOf("web"), addedSeconds: 0.05},
+				{account: selfOf("orders"), addedSeconds: 0.05},
+				{account: selfOf("pay"), addedSeconds: 0.05},
+				{account: selfOf("search"), addedSeconds: 0.05},
+			},
+			[]string{"unknown"},
+		},
+		"two faults at once": {
+			[]ledgerFault{{account: selfOf("ads"), addedSeconds: 0.2}, {account: selfOf("pay"), failed: 0.5}},
+			[]string{"ads slow_code", "pay errors"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for i := range c.faults {
+				c.faults[i].from = from
+				c.faults[i].to = to
+			}
+
+			assert.ElementsMatch(t, c.want, causesOf(rca.Analyze(simulate(1, c.faults...), rca.Model{})))
+		})
+	}
+}
+
+func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
+	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
+}
+
+func TestDependencyThatRejectsItsChangedCallerIsNotTheCause(t *testing.T) {
+	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
+	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "orders", Version: "2"}}
+
+	assert.Equal(t, []string{"orders " + string(knowledge.BadDeploy)}, causesOf(rca.Analyze(s, rca.Model{})))
+}
+
+func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
+	checkout := func(id, failure string, window int) evidence.Trace {
+		return evidence.Trace{ID: id, Start: windowTime(window), Spans: []evidence.Span{
+			{Parent: -1, Entity: "web", Name: "POST /checkout", Failed: failure != ""},
+			{Parent: 0, Entity: "orders", Name: "create", Failed: failure != ""},
+			{Parent: 1, Entity: "orders", Name: "INSERT", Peer: database, Failed: failure != "", Error: failure},
+		}}
+	}
+
+	for failure, title := range map[string]string{
+		"cannot execute INSERT in a read-only transaction": database + " is read-only",
+		"sorry, too many clients already":                  database + " refuses connections because it has reached a limit",
+		"connection refused":                               database + " is unavailable",
+	} {
+		s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 0.5})
+		s.Traces = []evidence.Trace{checkout("before", "deadlock detected", 10), checkout("harmed", failure, 130), checkout("unharmed", "", 131)}
+
+		found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
+		cause := found.Diagnosis.Causes[0]
+		assert.Equal(t, title, cause.Title)
+		assert.Equal(t, failure, cause.ErrorText)
+		assert.Equal(t, []string{"harmed"}, cause.Evidence[0].TraceIDs)
+		assert.Equal(t, []string{database, "orders", "web"}, cause.Path)
+		assert.Contains(t, found.Impact.String(), "requests to web (POST /checkout) failed")
+	}
+}
+
+func TestRecurrenceContinuesItsIncident(t *testing.T) {
+	var crashes []ledgerFault
+	for from := 100; from < ledgerWindows; from += 20 {
+		crashes = append(crashes, ledgerFault{account: selfOf("pay"), from: from, to: from + 8, failed: 1})
+	}
+
+	assert.Equal(t, []string{"pay errors"}, causesOf(rca.Analyze(simulate(1, crashes...), rca.Model{})))
+}
+
+func TestRecurrenceAfterAManualResolutionIsANewIncident(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 100, to: 110, failed: 1}, ledgerFault{account: selfOf("pay"), from: 130, to: 140, failed: 1})
+	first := symptom.Window{
+		Fault:    evidence.Range{Start: windowTime(99), End: windowTime(109)},
+		Baseline: []evidence.Range{{Start: ledgerStart, End: windowTime(98)}},
+	}
+
+	assert.Len(t, rca.Analyze(s, rca.Model{}, incident.Known{Window: first, Dismissed: windowTime(112)}), 2)
+}
+
+func TestWarmUpOfARolloutIsNotHarm(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("search"), from: 120, to: 130, addedSeconds: 0.03})
+	require.Len(t, rca.Analyze(s, rca.Model{}), 1)
+
+	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "search", Version: "2"}}
+	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+}
+
+func TestDailySlowdownIsNotHarm(t *testing.T) {
+	nightly := ledgerFault{account: query, from: 200, to: 230, addedSeconds: 0.3}
+	s := simulate(1, nightly)
+
+	for day := range 2 {
+		require.Len(t, rca.Analyze(s, rca.Model{}), 1)
+
+		lag := time.Duration(day+1) * 24 * time.Hour
+		earlier := simulate(uint64(day+2), nightly)
+		for _, e := range earlier.Entries {
+			for i := range e.Times {
+				e.Times[i] = e.Times[i].Add(-lag)
+			}
+		}
+
+		r := evidence.Range{Start: s.Range.Start.Add(-lag), End: s.Range.End.Add(-lag)}
+		s.Earlier = append(s.Earlier, evidence.Earlier{Lag: lag, Range: r, Entries: earlier.Entries})
+	}
+
+	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+}
+
+func TestMessagesInProgressAreNotHarm(t *testing.T) {
+	s := simulate(1, ledgerFault{account: message, from: ledgerWindows - 3, to: ledgerWindows, unfinished: 1})
+	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+}
+
+// drawFault returns failures or a delay of one of the services, which lasts for at least a minute.
+func drawFault(t *rapid.T, services ...string) ledgerFault {
+	f := ledgerFault{account: selfOf(rapid.SampledFrom(services).Draw(t, "service")), from: rapid.IntRange(60, 200).Draw(t, "from")}
+	f.to = min(ledgerWindows, f.from+rapid.IntRange(12, 150).Draw(t, "windows"))
+
+	if rapid.Bool().Draw(t, "fails") {
+		f.failed = rapid.Float64Range(0.1, 0.45).Draw(t, "failed")
+	} else {
+		f.addedSeconds = rapid.Float64Range(0.11, 3).Draw(t, "seconds")
+	}
+	return f
+}
+
+func TestIncidentIsOngoingWhileItsHarmContinues(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		lasting := drawFault(t, "pay")
+		lasting.to = ledgerWindows
+		other := drawFault(t, "orders", "search")
+
+		found := incidentIn(t, rca.Analyze(simulate(rapid.Uint64().Draw(t, "seed"), lasting, other), rca.Model{}), "pay")
+		require.True(t, found.Ongoing)
+		require.Equal(t, windowTime(ledgerWindows-1), found.Window.Fault.End)
+	})
+}
+
+func TestUnrelatedFaultChangesNeitherCauseNorImpact(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		seed, fault := rapid.Uint64().Draw(t, "seed"), drawFault(t, "pay", "orders")
+		want := incidentIn(t, rca.Analyze(simulate(seed, fault), rca.Model{}), fault.owner)
+		got := incidentIn(t, rca.Analyze(simulate(seed, fault, drawFault(t, "search", "ads")), rca.Model{}), fault.owner)
+
+		require.Equal(t, causeOf(want), causeOf(got))
+		require.Equal(t, want.Window.Fault, got.Window.Fault)
+		require.Equal(t, want.Severity, got.Severity)
+		require.Equal(t, want.Impact, got.Impact)
+	})
+}
+
+func TestSeverityDependsOnlyOnHarm(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		seed, fault := rapid.Uint64().Draw(t, "seed"), drawFault(t, "pay")
+		fault.failed = rapid.SampledFrom([]float64{0.1, 0.4}).Draw(t, "share")
+		fault.addedSeconds = 0
+		want := rca.Analyze(simulate(seed, fault), rca.Model{})
+
+		fault.account = rapid.SampledFrom([]account{selfOf("orders"), callTo("pay"), query}).Draw(t, "account")
+		s := simulate(seed, fault)
+		if rapid.Bool().Draw(t, "deployed") {
+			s.Changes = []evidence.Change{{Time: windowTime(fault.from - 1), Kind: evidence.Deploy, Entity: "orders", Version: "2"}}
+		}
+
+		got := rca.Analyze(s, rca.Model{})
+		require.Len(t, got, 1)
+		require.Equal(t, want[0].Severity, got[0].Severity)
+	})
+}
+
+func TestRecoveryIsVerifiedByTheShareOfTheOwner(t *testing.T) {
+	const fixed = 180
+	for name, c := range map[string]struct {
+		fault, later ledgerFault
+		want         recovery.State
+	}{
+		"failures end":      {fault: ledgerFault{account: selfOf("pay"), to: fixed, failed: 0.3}, want: recovery.Recovered},
+		"failures continue": {fault: ledgerFault{account: selfOf("pay"), to: ledgerWindows, failed: 0.3}, want: recovery.NotRecovered},
+		"messages wait":     {fault: ledgerFault{account: message, to: ledgerWindows, unfinished: 1}, want: recovery.NotRecovered},
+		"messages flow":     {fault: ledgerFault{account: message, to: fixed, unfinished: 1}, want: recovery.Recovered},
+		"another owner fails": {
+			fault: ledgerFault{account: selfOf("pay"), to: fixed, failed: 0.3},
+			later: ledgerFault{account: query, from: fixed - 10, to: ledgerWindows, failed: 0.3},
+			want:  recovery.Recovered,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.fault.from = 120
+			s := simulate(1, c.fault, c.later)
+			found := incidentIn(t, rca.Analyze(s, rca.Model{}), c.fault.owner)
+
+			in := recovery.Input{Snapshot: s, Window: found.Window, Cause: c.fault.owner, Since: windowTime(fixed), StableFor: time.Minute}
+			for _, e := range found.Episodes {
+				in.Subjects = append(in.Subjects, recovery.Subject{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer, Harm: harm.Kind(e.Harm), Operation: e.Operation})
+			}
+
+			assert.Equal(t, c.want, recovery.Check(in).State)
+		})
+	}
+}
