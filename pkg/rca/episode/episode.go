@@ -32,6 +32,8 @@ type Episode struct {
 	Usual bool
 	// Stalled is true for the silence of a worker that should have continued its regular work.
 	Stalled bool
+	// Benign is true for a silence that normal operation can explain. It does not show lost telemetry.
+	Benign bool
 }
 
 // Threshold returns the significance that opens an incident in a system with n series. It grows with

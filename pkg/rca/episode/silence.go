@@ -106,8 +106,14 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		silent, length := f.activeDuring(source, gap, step)
 		established := i+1 >= minActive && last.Sub(times[0]) >= absent
 		isLong := length >= pauseFactor*pause && length >= f.shortestSilence(entity)
-		stalled := established && isLong && source == evidence.Spans && f.isStalledWorker(entity, times[:i+1], silent)
-		if !established || !isLong || !stalled && f.isIdle(entity, silent) {
+		if !established || !isLong {
+			pause = max(pause, length)
+			continue
+		}
+
+		benign := f.isBenign(entity, source, silent)
+		stalled := !benign && source == evidence.Spans && f.isStalledWorker(entity, times[:i+1], silent)
+		if !stalled && f.isIdle(entity, silent) {
 			pause = max(pause, length)
 			continue
 		}
@@ -120,7 +126,7 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		}
 		// A pause longer than all i earlier ones has a probability of 1/(i+1).
 		significance := min(maxPauses, float64(length)/float64(pause)) * math.Log10(float64(i+1))
-		episodes = append(episodes, Episode{Step: step, Stalled: stalled, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
+		episodes = append(episodes, Episode{Step: step, Stalled: stalled, Benign: benign, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
 			Kind: symptom.Silence, Entity: entity, Range: silent, Ongoing: i+1 == len(times), Significance: significance,
 		}})
 	}
@@ -169,16 +175,65 @@ func (f *finder) isIdle(entity string, silent evidence.Range) bool {
 	return false
 }
 
-// isStalledWorker reports whether a workload without requests or messages stopped working at regular
-// intervals, although its metrics show that it still exists. active has its earlier windows with spans.
-// Work that arrives irregularly may simply have run out.
-func (f *finder) isStalledWorker(entity string, active []evidence.Time, silent evidence.Range) bool {
-	isWorkload := func(e evidence.Entity) bool { return e.ID == entity && e.RunsContinuously() }
-	isCalled := func(e evidence.Edge) bool { return e.Callee == entity }
-	if silent.Duration() < minWorkerSilence || !slices.ContainsFunc(f.snapshot.Entities, isWorkload) {
+// isBenign reports whether normal operation can explain a silence. A span is exported only when it
+// ends, so a worker in a long run or a long poll sends nothing. Metrics are exported regardless.
+func (f *finder) isBenign(entity string, source evidence.Source, silent evidence.Range) bool {
+	if source == evidence.Metrics {
 		return false
 	}
-	if slices.ContainsFunc(f.snapshot.Edges, isCalled) || f.hasRequestSpans(entity) {
+	if f.hasSpanInProgress(entity, silent) {
+		return true
+	}
+	return f.isWorker(entity) && silent.Duration() < minWorkerSilence
+}
+
+// hasSpanInProgress reports whether a sampled span of an entity covers most of r.
+func (f *finder) hasSpanInProgress(entity string, r evidence.Range) bool {
+	for _, t := range f.snapshot.Traces {
+		for _, s := range t.Spans {
+			start := t.Start.Add(s.Offset)
+			end := start.Add(s.Duration)
+			overlap := min(end, r.End).Sub(max(start, r.Start))
+			if s.Entity == entity && 2*overlap > r.Duration() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isWorker reports whether an entity is a workload whose sampled spans show no requests or messages.
+func (f *finder) isWorker(entity string) bool {
+	const server, consumer = 2, 5 // OTLP span kinds
+
+	isWorkload := func(e evidence.Entity) bool { return e.ID == entity && e.RunsContinuously() }
+	isCalled := func(e evidence.Edge) bool { return e.Callee == entity }
+	if !slices.ContainsFunc(f.snapshot.Entities, isWorkload) || slices.ContainsFunc(f.snapshot.Edges, isCalled) {
+		return false
+	}
+
+	isTraced := false
+
+	for _, t := range f.snapshot.Traces {
+		for _, s := range t.Spans {
+			if s.Entity != entity {
+				continue
+			}
+			if s.Kind == server || s.Kind == consumer {
+				return false
+			}
+
+			isTraced = true
+		}
+	}
+	return isTraced
+}
+
+// isStalledWorker reports whether a worker stopped working at regular intervals, although its metrics
+// show that it still exists. active has its earlier windows with spans. Work that arrives irregularly
+// may simply have run out.
+func (f *finder) isStalledWorker(entity string, active []evidence.Time, silent evidence.Range) bool {
+	if !f.isWorker(entity) {
 		return false
 	}
 	if f.changedNear([]string{entity}, silent.Start, evidence.Scale) {
@@ -191,20 +246,6 @@ func (f *finder) isStalledWorker(entity string, active []evidence.Time, silent e
 		return s.Entity == entity && s.Source == evidence.Metrics && len(within(s.Times, late)) > 0
 	}
 	return isRegular(active) && slices.ContainsFunc(f.snapshot.Series, showsExistence)
-}
-
-// hasRequestSpans reports whether the sampled traces have a server or consumer span of an entity.
-func (f *finder) hasRequestSpans(entity string) bool {
-	const server, consumer = 2, 5 // OTLP span kinds
-
-	for _, t := range f.snapshot.Traces {
-		for _, s := range t.Spans {
-			if s.Entity == entity && (s.Kind == server || s.Kind == consumer) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // isRegular reports whether nearly all distances between sorted times are within a window of their median.

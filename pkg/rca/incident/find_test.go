@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -192,6 +193,35 @@ func TestWorkerWithoutRequestsStops(t *testing.T) {
 
 			s.Entities[1].WorkloadKind = test.kind
 			s.Traces = []evidence.Trace{{Start: at(10), Spans: []evidence.Span{{Parent: -1, Entity: "worker", Kind: 1}}}}
+			checkCauses(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestSpanInProgressIsNotSilence(t *testing.T) {
+	const start, internal, server = 900, 1, 2
+
+	for name, test := range map[string]struct {
+		kind, end int
+		duration  time.Duration // of the span that begins with the gap
+		want      []string
+	}{
+		"long request":      {kind: server, end: start + 60, duration: time.Minute},
+		"short request":     {kind: server, end: start + 60, duration: time.Second, want: []string{""}},
+		"long run":          {kind: internal, end: start + 400, duration: 400 * time.Second},
+		"poll has no span":  {kind: internal, end: start + 60},
+		"worker is stalled": {kind: internal, end: start + 400, duration: time.Second, want: []string{"worker"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			spans := constant(1).with(0, start, test.end)
+			s := newSystem(1500)
+			s.chain(constant(10), healthy("web"))
+			s.add(evidence.Series{Entity: "worker", Source: evidence.Spans, Signal: evidence.Items}, window, spans, spans)
+			s.add(evidence.Series{Entity: "worker", Source: evidence.Metrics, Name: "kube_deployment_spec_replicas"}, 30, constant(1), constant(1))
+			s.Entities[1].WorkloadKind = "Deployment"
+
+			span := evidence.Span{Parent: -1, Entity: "worker", Kind: test.kind, Duration: test.duration}
+			s.Traces = []evidence.Trace{{Start: at(start), Spans: []evidence.Span{span}}}
 			checkCauses(t, s.analyze(), test.want...)
 		})
 	}

@@ -24,7 +24,9 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 		if e.Stalled && !f.Stopped(e.Entity, e.Range) {
 			demand = series.UnmetDemand // the demand for a worker is its own schedule
 		}
-		if demand == series.MetDemand || demand == series.UnknownDemand && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range) {
+
+		shouldSend := demand == series.UnknownDemand && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range)
+		if demand == series.MetDemand || shouldSend && !e.Benign {
 			lost = append(lost, e)
 		}
 		if demand != series.UnmetDemand {
