@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -21,6 +22,9 @@ const (
 	minCalleeSilence = 90 * time.Second
 	// minWorkerSilence exceeds a restart of a worker and a run that takes unusually long.
 	minWorkerSilence = 5 * time.Minute
+	// minWorkerActivity is the time for which a worker must have worked to be expected to continue.
+	// Shorter activity may be a batch.
+	minWorkerActivity = 2 * minWorkerSilence
 	// maxPauses limits the multiples of the longest pause that count as evidence.
 	maxPauses = 12
 	// minActive is the number of windows with data that shows that an entity sends continuously.
@@ -111,7 +115,7 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 			continue
 		}
 
-		benign := f.isBenign(entity, source, silent)
+		benign := f.isBenign(entity, source, times[:i+1], silent)
 		stalled := !benign && source == evidence.Spans && f.isStalledWorker(entity, times[:i+1], silent)
 		if !stalled && f.isIdle(entity, silent) {
 			pause = max(pause, length)
@@ -177,14 +181,57 @@ func (f *finder) isIdle(entity string, silent evidence.Range) bool {
 
 // isBenign reports whether normal operation can explain a silence. A span is exported only when it
 // ends, so a worker in a long run or a long poll sends nothing. Metrics are exported regardless.
-func (f *finder) isBenign(entity string, source evidence.Source, silent evidence.Range) bool {
+// active has the earlier windows with telemetry of the source.
+func (f *finder) isBenign(entity string, source evidence.Source, active []evidence.Time, silent evidence.Range) bool {
 	if source == evidence.Metrics {
 		return false
 	}
 	if f.hasSpanInProgress(entity, silent) {
 		return true
 	}
-	return f.isWorker(entity) && silent.Duration() < minWorkerSilence
+	if !f.isWorker(entity) {
+		return false
+	}
+
+	isShort := silent.Duration() < minWorkerSilence
+	mayBeBatch := lastActivity(active) < minWorkerActivity
+	return isShort || mayBeBatch || f.hasEmptyBacklog(entity, silent)
+}
+
+// lastActivity returns the length of the last period of the sorted times that has no long pause.
+func lastActivity(times []evidence.Time) time.Duration {
+	longPause := max(minWorkerSilence, pauseFactor*baseline.Interval(times))
+
+	first := len(times) - 1
+	for first > 0 && times[first].Sub(times[first-1]) < longPause {
+		first--
+	}
+	return times[len(times)-1].Sub(times[first])
+}
+
+// hasEmptyBacklog reports whether an entity has backlog metrics in r, and all of them end at zero.
+func (f *finder) hasEmptyBacklog(entity string, r evidence.Range) bool {
+	isMeasured := false
+
+	for i := range f.snapshot.Series {
+		s := &f.snapshot.Series[i]
+		isOwnMetric := s.Entity == entity && s.Signal == ""
+		if !isOwnMetric || s.MetricMeaning().Class != semantics.Lag {
+			continue
+		}
+
+		// A worker that hangs may stop exporting after a last empty backlog.
+		from, to := s.Bounds(evidence.Range{Start: r.Start.Add(r.Duration() / 2), End: r.End})
+		if from == to {
+			continue
+		}
+		if s.Values[to-1] > 0 {
+			return false
+		}
+
+		isMeasured = true
+	}
+	return isMeasured
 }
 
 // hasSpanInProgress reports whether a sampled span of an entity covers most of r.

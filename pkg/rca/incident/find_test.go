@@ -175,8 +175,12 @@ func TestWorkerWithoutRequestsStops(t *testing.T) {
 		kind     string
 		spans    curve
 		replicas curve
+		backlog  curve
 		want     []string // the cause of each incident, or "" for lost telemetry
 	}{
+		"empty queue":        {kind: "Deployment", spans: regular, replicas: constant(1), backlog: constant(0)},
+		"waiting jobs":       {kind: "Deployment", spans: regular, replicas: constant(1), backlog: constant(0).with(5, stop, ongoing), want: []string{"worker"}},
+		"short batches":      {kind: "Deployment", spans: constant(1).with(0, 300, 700).with(0, 1000, ongoing), replicas: constant(1)},
 		"still deployed":     {kind: "Deployment", spans: regular, replicas: constant(1), want: []string{"worker"}},
 		"no other telemetry": {kind: "Deployment", spans: regular, want: []string{""}},
 		"irregular work":     {kind: "Deployment", spans: irregular, replicas: constant(1), want: []string{""}},
@@ -189,6 +193,10 @@ func TestWorkerWithoutRequestsStops(t *testing.T) {
 			s.add(evidence.Series{Entity: "worker", Source: evidence.Spans, Signal: evidence.Items}, window, test.spans, test.spans)
 			if test.replicas != nil {
 				s.add(evidence.Series{Entity: "worker", Source: evidence.Metrics, Name: "kube_deployment_spec_replicas"}, 30, test.replicas, constant(1))
+			}
+
+			if test.backlog != nil {
+				s.add(evidence.Series{Entity: "worker", Source: evidence.Metrics, Name: "bullmq.queue.jobs"}, 30, test.backlog, constant(1))
 			}
 
 			s.Entities[1].WorkloadKind = test.kind
