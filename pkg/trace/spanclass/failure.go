@@ -15,7 +15,6 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 
 	parent := &nodes[t.Parent[i]]
 	n.handled = n.handled || parent.handled
-	n.hasFallback = parent.hasFallback
 	if n.Outcome == OK {
 		return
 	}
@@ -26,7 +25,6 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 		}
 
 		isSibling := t.Parent[j] == t.Parent[i]
-		n.hasFallback = n.hasFallback || isSibling
 		if nodes[j].Name == n.Name && (isSibling || isCousin(t, j, i)) {
 			n.repaired = true
 			n.handled = true
@@ -62,17 +60,14 @@ func propagateError(t *tree.Tree, nodes []Node, i int32) {
 	parent := &nodes[t.Parent[i]]
 	isInternal := n != request && t.Spans[i].Kind <= tree.Internal && !t.Spans[i].Connect
 	isExpected := !n.Failed() || n.Handling == Handled || n.repeatsExpectedError
-	isCallError := !isInternal || n.repeatsCallError
 	parent.repeatsExpectedError = parent.repeatsExpectedError || isExpected
-	parent.repeatsCallError = parent.repeatsCallError || isCallError
 
 	if !isInternal || isExpected || n.handled {
 		return
 	}
 
-	// The error of a call counts on its edge. A request that succeeds without the call did not need it.
-	isOptional := n.hasFallback || isCallError
-	if isOptional && n.Handling != InResult {
+	// Other code has caught the error if the request reports success.
+	if n.Handling != InResult {
 		return
 	}
 

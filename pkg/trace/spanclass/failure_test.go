@@ -57,7 +57,7 @@ func markSpans(t *testing.T, spans []testSpan, history History) []Node {
 	return nodes
 }
 
-func TestErrorOfInternalSpanFailsRequestUnlessHandled(t *testing.T) {
+func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 	const resolver, tool = "graphql.field.name=invoice ", "gen_ai.tool.name=search"
 	const get = "http.request.method=GET server.address=api http.response.status_code="
 
@@ -66,11 +66,10 @@ func TestErrorOfInternalSpanFailsRequestUnlessHandled(t *testing.T) {
 		spans []testSpan
 		cause int32 // a span number, or 0 if the request succeeds
 	}{
-		"error at the end": {[]testSpan{request, {1, "total", internalKind, 5, 90, statusError, ""}}, 2},
 		"deepest error": {[]testSpan{
-			request, {1, "a", internalKind, 5, 90, statusError, ""}, {2, "b", internalKind, 9, 80, statusError, ""},
+			request, {1, "a", internalKind, 5, 90, statusError, tool}, {2, "b", internalKind, 9, 80, statusError, tool},
 		}, 3},
-		"job": {[]testSpan{{0, "sync", internalKind, 0, 100, unset, ""}, {1, "step", internalKind, 5, 90, statusError, ""}}, 2},
+		"job": {[]testSpan{{0, "agent", internalKind, 0, 100, unset, ""}, {1, "search", internalKind, 5, 90, statusError, tool}}, 2},
 		"resolver before another": {[]testSpan{
 			request, {1, "Query.invoice", internalKind, 5, 20, statusError, resolver}, {1, "Query.user", internalKind, 25, 90, unset, ""},
 		}, 2},
@@ -84,12 +83,16 @@ func TestErrorOfInternalSpanFailsRequestUnlessHandled(t *testing.T) {
 			request, {1, "search", internalKind, 5, 20, statusError, tool}, {1, "chat", clientKind, 25, 90, unset, ""},
 		}, 2},
 		"all attempts fail": {[]testSpan{
-			request, {1, "charge", internalKind, 5, 20, statusError, ""}, {1, "charge", internalKind, 25, 90, statusError, ""},
+			request, {1, "charge", internalKind, 5, 20, statusError, tool}, {1, "charge", internalKind, 25, 90, statusError, tool},
 		}, 3},
 		"concurrent success": {[]testSpan{
-			request, {1, "load", internalKind, 5, 50, statusError, ""}, {1, "load", internalKind, 9, 90, unset, ""},
+			request, {1, "load", internalKind, 5, 50, statusError, tool}, {1, "load", internalKind, 9, 90, unset, ""},
 		}, 2},
 
+		"only step": {[]testSpan{request, {1, "total", internalKind, 5, 90, statusError, ""}}, 0},
+		"best-effort last step": {[]testSpan{
+			request, {1, "load", internalKind, 5, 80, unset, ""}, {1, "cache.store", internalKind, 85, 90, statusError, ""},
+		}, 0},
 		"retry": {[]testSpan{
 			request, {1, "search", internalKind, 5, 20, statusError, tool}, {1, "search", internalKind, 25, 90, unset, tool},
 		}, 0},
@@ -118,16 +121,16 @@ func TestErrorOfInternalSpanFailsRequestUnlessHandled(t *testing.T) {
 		"invalid query": {[]testSpan{
 			request, {1, "query", internalKind, 5, 90, statusError, resolver}, {2, "graphql.validate", internalKind, 9, 80, statusError, ""},
 		}, 0},
-		"cache miss":           {[]testSpan{request, {1, "get", internalKind, 5, 90, statusError, "message=redis:~nil"}}, 0},
+		"cache miss":           {[]testSpan{request, {1, "get", internalKind, 5, 90, statusError, resolver + "message=redis:~nil"}}, 0},
 		"not logged in":        {[]testSpan{request, {1, "me", internalKind, 5, 90, statusError, resolver + "error.type=UNAUTHENTICATED"}}, 0},
 		"redirect":             {[]testSpan{request, {1, "render route", internalKind, 5, 90, statusError, "message=NEXT_REDIRECT"}}, 0},
-		"cancellation":         {[]testSpan{request, {1, "load", internalKind, 5, 90, statusError, "message=context~canceled"}}, 0},
+		"cancellation":         {[]testSpan{request, {1, "load", internalKind, 5, 90, statusError, resolver + "message=context~canceled"}}, 0},
 		"exception event":      {[]testSpan{request, {1, "flag", internalKind, 5, 90, unset, "exception"}}, 0},
-		"after the response":   {[]testSpan{request, {1, "audit", internalKind, 90, 900, statusError, ""}}, 0},
-		"request with OK":      {[]testSpan{{0, "POST /", serverKind, 0, 100, statusOK, ""}, {1, "a", internalKind, 5, 90, statusError, ""}}, 0},
-		"rejected request":     {[]testSpan{{0, "GET", serverKind, 0, 100, unset, get + "400"}, {1, "a", internalKind, 5, 90, statusError, ""}}, 0},
+		"after the response":   {[]testSpan{request, {1, "audit", internalKind, 90, 900, statusError, tool}}, 0},
+		"request with OK":      {[]testSpan{{0, "POST /", serverKind, 0, 100, statusOK, ""}, {1, "a", internalKind, 5, 90, statusError, tool}}, 0},
+		"rejected request":     {[]testSpan{{0, "GET", serverKind, 0, 100, unset, get + "400"}, {1, "a", internalKind, 5, 90, statusError, tool}}, 0},
 		"another request":      {[]testSpan{request, {1, "job", otlp.KindConsumer, 5, 90, statusError, ""}}, 0},
-		"enclosing span is OK": {[]testSpan{request, {1, "a", internalKind, 5, 90, statusOK, ""}, {2, "b", internalKind, 9, 80, statusError, ""}}, 0},
+		"enclosing span is OK": {[]testSpan{request, {1, "a", internalKind, 5, 90, statusOK, ""}, {2, "b", internalKind, 9, 80, statusError, tool}}, 0},
 	} {
 		root := markSpans(t, c.spans, fixedHistory{})[0]
 		require.Equal(t, c.cause != 0, root.Failed(), name)

@@ -11,13 +11,13 @@ import (
 type Handling uint8
 
 const (
-	// MaybeHandled means that only the other spans of the request can show it.
+	// MaybeHandled means that the status of the request decides.
 	MaybeHandled Handling = iota
 	// Handled means that errors in and below the span do not fail the request. The span has the
 	// status OK, or an expected error such as a cache miss or invalid input.
 	Handled
 	// InResult means that a framework puts the error into the result and continues, as GraphQL does.
-	// Later work is therefore not a fallback.
+	// The request then fails although it reports success.
 	InResult
 )
 

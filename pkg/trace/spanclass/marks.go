@@ -48,10 +48,10 @@ type Node struct {
 
 	request         int32 // the local root
 	excludesSubtree bool
-	// repaired means that a later attempt succeeded. The other two also apply to descendants.
-	repaired, handled, hasFallback bool
-	// These describe the errors of the children.
-	repeatsExpectedError, repeatsCallError bool
+	// repaired means that a later attempt succeeded. handled also applies to descendants.
+	repaired, handled bool
+	// repeatsExpectedError is set if a child has an expected error.
+	repeatsExpectedError bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
 }
@@ -76,8 +76,8 @@ func NewNode(name string, c *Class) Node {
 func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Abandoned) == 0 }
 
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
-// A request fails if it did not handle the error of one of its internal spans. A job without an error
-// status succeeds if a later attempt does.
+// A request fails if a framework put the error of an internal span into its result. A job without an
+// error status succeeds if a later attempt does.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
