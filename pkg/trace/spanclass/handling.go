@@ -1,6 +1,9 @@
 package spanclass
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -28,16 +31,16 @@ const maxCleanup = uint64(50 * time.Millisecond)
 // errorHandling returns the handling of an internal span with an error.
 func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	name := t.BytesOf(s.Name)
-	isInvalidQuery := hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate")
-	if isInvalidQuery || isExpectedError(t.StatusMessageBytes(s)) {
+	if hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate") {
 		return Handled
 	}
 
+	// texts has the types and messages of the error.
+	texts := [][]byte{t.StatusMessageBytes(s)}
+
 	for event := range t.Events(s) {
 		kind, message := exception(t, event)
-		if isExpectedError(kind) || isExpectedError(message) {
-			return Handled
-		}
+		texts = append(texts, kind, message)
 	}
 
 	handling := MaybeHandled
@@ -46,18 +49,32 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	}
 
 	for key, value := range t.SpanAttrs(s) {
-		attribute, _ := semconv.Lookup(key)
-		text, _ := value.StringBytes()
-		if attribute == semconv.ErrorType && isExpectedError(text) {
-			return Handled
+		if attribute, _ := semconv.Lookup(key); attribute == semconv.ErrorType {
+			text, _ := value.StringBytes()
+			texts = append(texts, text)
 		}
-
 		if hasResultPrefix(key) {
 			handling = InResult
 		}
 	}
+
+	isExpected := slices.ContainsFunc(texts, isExpectedError)
+	if isExpected && !slices.ContainsFunc(texts, missingDependency.Match) {
+		return Handled
+	}
 	return handling
 }
+
+// missingDependency matches an error that reports one of known.DependencyWords as not found, with or
+// without a quoted name. ENOTFOUND is a failed DNS lookup.
+var missingDependency = func() *regexp.Regexp {
+	const quotedName = "(?: ['\"`][^ ]+['\"`])?"
+
+	dependency := "(?:" + strings.Join(known.DependencyWords, "|") + ")"
+	return regexp.MustCompile(`(?i)\benotfound\b` +
+		`|(?:\b|_)` + dependency + quotedName + `[ _]?not[ _]?found` +
+		`|not found: ` + dependency + `\b`)
+}()
 
 // isExpectedError reports whether the type or message of an error describes missing data, a mistake
 // of the caller or a cancellation.

@@ -16,6 +16,7 @@ type tables struct {
 	ConstraintCodes                                   nameSet
 	JobFailureEvents, HandledEvents                   []string
 	ExpectedPhrases, HandledExceptionPhrases          []string
+	DependencyWords                                   []string
 	HandshakeCommands                                 nameSet
 	UnsupportedPhrases                                []string
 	ExportPaths, ExportServices                       []string

@@ -68,6 +68,10 @@ expectedPhrases: [
   cannot query field, 'syntax error:',
   # Control flow of Next.js.
   next_redirect, next_http_error_fallback, bail out to client-side rendering, dynamic server usage]
+# Code, hosts, configuration and schema objects. An error that reports one as not found is a server fault.
+dependencyWords: [
+  module, class, method, function, symbol, library, assembly, dll, entrypoint, command, executable, driver, bean,
+  host, hostname, config, configuration, credentials, database, schema, table, relation, column, keyspace, index]
 # Prefixes of the span names and attribute keys of GraphQL resolvers, the tools of agents, and Next.js.
 # These frameworks put an error into the result and continue.
 resultPrefixes: [graphql, gql., execute_tool, gen_ai.tool., ai.toolcall, tool.name, render route, next.span_type]
