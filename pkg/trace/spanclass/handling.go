@@ -37,10 +37,12 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 
 	// texts has the types and messages of the error.
 	texts := [][]byte{t.StatusMessageBytes(s)}
+	isDeliberate := false
 
 	for event := range t.Events(s) {
 		kind, message := exception(t, event)
 		texts = append(texts, kind, message)
+		isDeliberate = isDeliberate || isDeliberateError(t, event, kind)
 	}
 
 	handling := MaybeHandled
@@ -58,11 +60,30 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 		}
 	}
 
-	isExpected := slices.ContainsFunc(texts, isExpectedError)
+	isRejection := isDeliberate && !slices.ContainsFunc(texts, isServerFault)
+	isExpected := isRejection || slices.ContainsFunc(texts, isExpectedError)
 	if isExpected && !slices.ContainsFunc(texts, missingDependency.Match) {
 		return Handled
 	}
 	return handling
+}
+
+// isDeliberateError reports whether an event records an exception with which a resolver rejects a
+// request. graphql-js also wraps other exceptions in that type, but keeps their stack trace.
+func isDeliberateError(t *otlp.Traces, event otlp.EventOrLink, kind []byte) bool {
+	if !containsAny(kind, known.RejectionTypes...) {
+		return false
+	}
+
+	value, _ := t.EventOrLinkAttr(event, "exception.stacktrace")
+	stack, _ := value.StringBytes()
+	thrown := before(stack, ':')
+	isWrapped := hasSuffix(thrown, "Error") && !containsAny(thrown, known.RejectionTypes...)
+	return !isWrapped
+}
+
+func isServerFault(text []byte) bool {
+	return containsAny(text, known.ServerFaultPhrases...) || containsAny(text, known.TimeoutPhrases...)
 }
 
 // missingDependency matches an error that reports one of known.DependencyWords as not found, with or

@@ -58,3 +58,20 @@ func TestMissingDependencyIsNotMissingData(t *testing.T) {
 		e.check(t)
 	}
 }
+
+func TestGraphQLErrorIsCallersMistakeUnlessItReportsFault(t *testing.T) {
+	for _, e := range []resolverError{
+		{kind: "GraphQLError", message: "You must be logged in", stack: "GraphQLError: You must be logged in", want: Handled},
+		{kind: "graphql.error.graphql_error.GraphQLError", message: "Invalid argument value", want: Handled},
+		{kind: "GraphQL::ExecutionError", message: "The coupon has expired", want: Handled},
+
+		{kind: "GraphQLError", message: "Internal server error", want: InResult},
+		{kind: "GraphQLError", message: "billing timed out", want: InResult},
+		{kind: "GraphQLError", message: "getaddrinfo ENOTFOUND billing", want: InResult},
+		{kind: "GraphQLError", message: "Int cannot represent non-integer value: 1.5", want: InResult},
+		{kind: "GraphQLError", message: "x is undefined", stack: "TypeError: x is undefined", want: InResult},
+		{kind: "TypeError", message: "x is undefined", want: InResult},
+	} {
+		e.check(t)
+	}
+}

@@ -17,6 +17,7 @@ type tables struct {
 	JobFailureEvents, HandledEvents                   []string
 	ExpectedPhrases, HandledExceptionPhrases          []string
 	DependencyWords                                   []string
+	RejectionTypes, ServerFaultPhrases                []string
 	HandshakeCommands                                 nameSet
 	UnsupportedPhrases                                []string
 	ExportPaths, ExportServices                       []string

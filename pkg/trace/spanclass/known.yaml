@@ -72,6 +72,14 @@ expectedPhrases: [
 dependencyWords: [
   module, class, method, function, symbol, library, assembly, dll, entrypoint, command, executable, driver, bean,
   host, hostname, config, configuration, credentials, database, schema, table, relation, column, keyspace, index]
+# The exceptions that resolvers throw to reject a request. Spans lack their extensions.code, so they are the
+# caller's mistake unless they have one of serverFaultPhrases or timeoutPhrases.
+rejectionTypes: [graphqlerror, graphqlexception, 'graphql::executionerror']
+serverFaultPhrases: [
+  internal server, internal_server, internal error, unexpected error, service unavailable, service_unavailable,
+  bad gateway, downstream_service_error, econnrefused, econnreset, connection refused, connection reset, fetch failed,
+  # A resolver returned a value that violates the schema.
+  cannot return null, cannot represent, expected iterable, abstract type]
 # Prefixes of the span names and attribute keys of GraphQL resolvers, the tools of agents, and Next.js.
 # These frameworks put an error into the result and continue.
 resultPrefixes: [graphql, gql., execute_tool, gen_ai.tool., ai.toolcall, tool.name, render route, next.span_type]
