@@ -2,6 +2,7 @@ package rca
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -60,12 +61,14 @@ func TestCronJobs(t *testing.T) {
 	const (
 		first, second, third = "backup-29452000", "backup-29452060", "backup-29452120"
 
-		failed    = "backup kube_job_failed condition=true"
-		succeeded = "backup kube_job_status_succeeded"
-		next      = "backup kube_cronjob_next_schedule_time"
-		fails     = "warning: CronJob backup fails"
-		missed    = "warning: CronJob backup missed its schedule"
+		failed      = "backup kube_job_failed condition=true"
+		succeeded   = "backup kube_job_status_succeeded"
+		next        = "backup kube_cronjob_next_schedule_time"
+		lastSuccess = "backup kube_cronjob_status_last_successful_time"
+		fails       = "warning: CronJob backup fails"
+		missed      = "warning: CronJob backup missed its schedule"
 	)
+	scheduledAt := func(m float64) string { return "backup-" + strconv.Itoa(int(unixTime(m)/60)) }
 	receiver := func(h *hour, job string, failures, active, successes func(float64) float64) {
 		h.instanceMetric(job, "backup k8s.job.failed_pods", failures)
 		h.instanceMetric(job, "backup k8s.job.active_pods", active)
@@ -85,6 +88,14 @@ func TestCronJobs(t *testing.T) {
 		"a later run succeeds": {fails + " (ended)", func(h *hour) {
 			h.instanceMetric(first, failed, since(10, 1))
 			h.instanceMetric(second, succeeded, since(40, 1))
+		}},
+		"successful Jobs are deleted": {fails + " (ended)", func(h *hour) {
+			h.instanceMetric(scheduledAt(8), failed, since(10, 1))
+			h.metric(lastSuccess, between(40, 61, unixTime(-20), unixTime(40)))
+		}},
+		"a deleted Job succeeded after an old failure": {"", func(h *hour) {
+			h.instanceMetric(scheduledAt(-50), failed, always(1))
+			h.metric(lastSuccess, always(unixTime(-20)))
 		}},
 		"an old failure stays listed": {"", func(h *hour) {
 			h.instanceMetric(first, failed, always(1))

@@ -188,7 +188,7 @@ type State struct {
 	// Unless lists metrics with the same subject and labels. The state begins only while all are 0.
 	Unless Names `yaml:"unless"`
 	// Until restricts the state to the Jobs of a CronJob. It ends when one of these metrics is above 0
-	// for a later Job.
+	// for a later Job. A metric of the CronJob itself is the Unix time of its last success.
 	Until Names `yaml:"until"`
 	// Unchanged lists metrics of the same subject. For starts again when one of them changes.
 	Unchanged []string `yaml:"unchanged"`

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -28,11 +31,9 @@ func untilLaterJob(periods []Period, successes []*evidence.Series, end evidence.
 		}
 
 		for _, s := range successes {
-			// The names of the Jobs of a CronJob end with their scheduled time.
-			isLater := isScheduled(s.Instance) && s.Instance > job
-			first := slices.IndexFunc(s.Values, func(v float64) bool { return v > 0 })
-			if isLater && first >= 0 && s.Times[first] <= p.Range.End {
-				p.Range.End = s.Times[first] - 1
+			success, found := firstSuccessAfter(job, s)
+			if found && success <= p.Range.End {
+				p.Range.End = success - 1
 				p.Ongoing = false
 			}
 		}
@@ -42,6 +43,34 @@ func untilLaterJob(periods []Period, successes []*evidence.Series, end evidence.
 		}
 	}
 	return kept
+}
+
+// firstSuccessAfter returns the first time at which s shows a success after the given Job. s either
+// counts the successes of one Job, or is the Unix time of the last success of the CronJob. Only the
+// latter remains if successful Jobs are deleted.
+func firstSuccessAfter(job string, s *evidence.Series) (evidence.Time, bool) {
+	threshold := 0.0
+	if !isScheduled(s.Instance) {
+		threshold = scheduledSeconds(job)
+	} else if s.Instance <= job {
+		return 0, false
+	}
+
+	first := slices.IndexFunc(s.Values, func(v float64) bool { return v > threshold })
+	if first < 0 {
+		return 0, false
+	}
+	return s.Times[first], true
+}
+
+// scheduledSeconds returns the Unix time for which a CronJob scheduled a Job. The name of the Job ends
+// with that time in minutes. The result is +Inf for any other name.
+func scheduledSeconds(job string) float64 {
+	minutes, err := strconv.Atoi(job[strings.LastIndexByte(job, '-')+1:])
+	if err != nil {
+		return math.Inf(1)
+	}
+	return 60 * float64(minutes)
 }
 
 // isScheduled reports whether a CronJob created the Job with the given name.

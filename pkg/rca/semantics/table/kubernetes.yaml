@@ -263,14 +263,14 @@ metrics:
     exporter: cluster
     subject: &job {namespace: *namespace, pod: [job_name]}
     ignore: &notTrue {condition: 'false|unknown'}
-    states: [{symptom: failed_job, above: 0, until: &succeeded [kube_job_status_succeeded, kube_job_complete]}]
+    states: [{symptom: failed_job, above: 0, until: &succeeded [kube_job_status_succeeded, kube_job_complete, kube_cronjob_status_last_successful_time]}]
   - source: *ksm
     names: [kube_job_status_failed] # without a reason, it counts pods that may be retried
     class: status
     exporter: cluster
     subject: *job
     states: [{symptom: failed_job, where: {reason: '(?i)BackoffLimitExceeded|DeadlineExceeded'}, above: 0, until: *succeeded}]
-  - {source: *ksm, names: *succeeded, class: status, exporter: cluster, subject: *job, ignore: *notTrue}
+  - {source: *ksm, names: [kube_job_status_succeeded, kube_job_complete], class: status, exporter: cluster, subject: *job, ignore: *notTrue}
   - source: *ksm
     names: [kube_cronjob_status_last_schedule_time] # remains when failed Jobs are deleted
     class: status
