@@ -79,6 +79,30 @@ func TestPollTimeoutIsLearnedFromEqualDurations(t *testing.T) {
 	require.False(t, p.Covers(30*second, 2*3600*second), "expired")
 }
 
+func TestPollTimeoutIsLearnedFromCeiling(t *testing.T) {
+	const timeout = uint64(30 * time.Second)
+
+	random := rand.New(rand.NewPCG(1, 2))
+
+	var p PollTimeout
+	p.Observe(2*timeout, 0) // an outlier is forgotten
+
+	end := uint64(time.Hour)
+	for i := range 50 {
+		duration := random.Uint64N(timeout)
+		if i%7 == 0 {
+			duration = timeout + random.Uint64N(5e6)
+		}
+
+		end += duration
+		if duration >= MinPollTimeout {
+			p.Observe(duration, end)
+		}
+	}
+
+	require.InEpsilon(t, timeout, p.Timeout, 0.005)
+}
+
 func TestSlowdownHasNoPollTimeout(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 

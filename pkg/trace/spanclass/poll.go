@@ -19,11 +19,18 @@ const (
 	timerPrecision = 200
 	// A candidate is confirmed by a lead of minVotes calls. maxVotes bounds the calls needed to replace it.
 	minVotes, maxVotes = 3, 16
+	// A ceiling needs a larger lead, because most calls do not vote against it.
+	minCeilingVotes = 4
+	// Calls that are shorter than a ceiling by at most one part in ceilingMargin vote against it.
+	ceilingMargin = 20
+	// A ceiling is forgotten if no call reaches it for ceilingLifetime times its duration.
+	ceilingLifetime = 20
 )
 
 // PollTimeout learns the timeout of a long poll from the successful calls of one operation. An idle
 // long poll always ends after the same duration, whereas the durations of slow calls vary. The
-// duration of most calls is found by a majority vote (Boyer and Moore 1991).
+// duration of most calls is found by a majority vote (Boyer and Moore 1991). If data usually arrives
+// sooner, the timeout is the ceiling: a duration that calls reach repeatedly and never exceed.
 //
 // Times are in Unix nanoseconds. The zero value knows no timeout. Observe requires exclusive access.
 type PollTimeout struct {
@@ -32,6 +39,31 @@ type PollTimeout struct {
 	// Candidate is the duration that leads by Votes calls, since the call that ended at Since.
 	Candidate, Since uint64
 	Votes            int
+	Ceiling          ceiling `json:",omitzero"`
+}
+
+// ceiling is the longest recent duration. Votes is the lead of the calls that reached it over those that
+// were slightly shorter. Since and Last are the ends of the first and last call that reached it.
+type ceiling struct {
+	Duration, Since, Last uint64
+	Votes                 int
+}
+
+// observe adds a call, and reports whether it confirms the ceiling as a timeout.
+func (c *ceiling) observe(duration, end uint64) bool {
+	isExpired := end > c.Last+ceilingLifetime*c.Duration
+
+	switch {
+	case equalDurations(duration, c.Duration):
+		c.Votes = min(c.Votes+1, maxVotes)
+		c.Last = max(c.Last, end)
+		return c.Votes >= minCeilingVotes && end >= c.Since+MinPollTimeout
+	case duration > c.Duration, isExpired:
+		*c = ceiling{Duration: duration, Since: end, Last: end, Votes: 1}
+	case duration >= c.Duration-c.Duration/ceilingMargin:
+		c.Votes = max(c.Votes-1, -maxVotes)
+	}
+	return false
 }
 
 // Observe adds a successful call that took at least MinPollTimeout.
@@ -52,6 +84,11 @@ func (p *PollTimeout) Observe(duration, end uint64) {
 	isStable := p.Votes >= minVotes && end >= p.Since+MinPollTimeout
 	if isStable && equalDurations(duration, p.Candidate) {
 		p.Timeout = p.Candidate
+		p.Confirmed = max(p.Confirmed, end)
+	}
+
+	if p.Ceiling.observe(duration, end) {
+		p.Timeout = p.Ceiling.Duration
 		p.Confirmed = max(p.Confirmed, end)
 	}
 }

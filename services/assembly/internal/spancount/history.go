@@ -41,7 +41,7 @@ func (t *factTable) observeSlowCall(s *span) {
 		next.ID = strconv.FormatUint(s.end, 10)
 		next.node = newNode(next.ID, spanclass.NoPeer)
 	}
-	t.replace(key, next, next.Poll.Since)
+	t.replace(key, next, min(next.Poll.Since, next.Poll.Ceiling.Since))
 }
 
 // ReceivesTelemetry implements spanclass.History.
