@@ -91,7 +91,7 @@ func TestLongPollIsLearnedAndAppliedToEarlierCalls(t *testing.T) {
 
 	poll := func(trace uint64, start, duration int) {
 		h.push(trace,
-			ServiceSpans("worker", httpCall(NewSpan(trace, 1, 0, "GET", KindClient, start, start+duration), "tasks", "204")),
+			ServiceSpans("worker", httpCall(NewSpan(trace, 1, 0, "GET", KindClient, start, start+duration), "tasks", "200")),
 			ServiceSpans("tasks", NewSpan(trace, 2, 1, "GET /next", KindServer, start, start+duration)))
 		h.publish()
 	}

@@ -30,10 +30,13 @@ const (
 )
 
 // fixedHistory gives the same answers for all spans.
-type fixedHistory struct{ receivesTelemetry, isLongPoll bool }
+type fixedHistory struct {
+	receivesTelemetry bool
+	timeout           PollTimeout
+}
 
-func (h fixedHistory) ReceivesTelemetry(int32) bool { return h.receivesTelemetry }
-func (h fixedHistory) IsLongPoll(int32) bool        { return h.isLongPoll }
+func (h fixedHistory) ReceivesTelemetry(int32) bool  { return h.receivesTelemetry }
+func (h fixedHistory) PollTimeout(int32) PollTimeout { return h.timeout }
 
 // markSpans classifies and marks a trace.
 func markSpans(t *testing.T, spans []testSpan, history History) []Node {

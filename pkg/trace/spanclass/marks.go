@@ -54,14 +54,16 @@ type Node struct {
 	repeatsExpectedError bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
+	// lastCall is the call or message of a request that starts last, or tree.None.
+	lastCall int32
 }
 
 // History answers questions about a client span that its trace cannot answer.
 type History interface {
 	// ReceivesTelemetry reports whether the service of span i has server spans with the purpose Export.
 	ReceivesTelemetry(i int32) bool
-	// IsLongPoll reports whether the PollTimeout of the operation of span i covers that span.
-	IsLongPoll(i int32) bool
+	// PollTimeout returns the timeout that the calls of the operation of span i have shown, if any.
+	PollTimeout(i int32) PollTimeout
 }
 
 // NewNode returns the node of a span.
@@ -86,6 +88,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n := &nodes[i]
 		n.request = i
 		n.Cause = tree.None
+		n.lastCall = tree.None
 		if parent := t.Parent[i]; parent != tree.None {
 			n.excludesSubtree = nodes[parent].excludesSubtree
 			if !t.LocalRoot(i) {
@@ -110,6 +113,8 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		case t.Spans[i].Kind == tree.Server && t.Parent[i] != tree.None:
 			n.Marks = nodes[t.Parent[i]].Marks & Abandoned // many servers report a cancellation as 500 or 200
 		}
+
+		recordCall(t, nodes, i)
 	}
 
 	for at, i := range slices.Backward(topDown) {

@@ -22,7 +22,14 @@ func TestExportsHandshakesAndLongPollsAreMarked(t *testing.T) {
 		return testSpan{parent, "Next", clientKind, 1, 30_000, status, ""}
 	}
 	serve := func(parent byte) testSpan { return testSpan{parent, "Next", serverKind, 2, 29_999, unset, ""} }
-	polls := fixedHistory{isLongPoll: true}
+	job := testSpan{0, "sync", internalKind, 0, 30_010, unset, ""}
+	slow := func(name, attrs string) testSpan {
+		return testSpan{1, name, clientKind, 1, 30_000, unset, attrs + " ms=30000"}
+	}
+	store := testSpan{1, "UPDATE", clientKind, 30_001, 30_009, unset, "db.system=postgresql"}
+
+	polls := fixedHistory{timeout: PollTimeout{Timeout: 30e9, Reissues: minReissues}}
+	periodic := fixedHistory{timeout: PollTimeout{Timeout: 30e9}}
 
 	for name, c := range map[string]struct {
 		spans   []testSpan
@@ -47,13 +54,20 @@ func TestExportsHandshakesAndLongPollsAreMarked(t *testing.T) {
 		"handshake times out": {spans: []testSpan{call(0, "client", redis+"message=i/o~timeout")}, want: []Marks{0}},
 		"missing module":      {spans: []testSpan{call(0, "json.get", redis+"message=ERR~unknown~command")}, want: []Marks{0}},
 
-		"long poll":         {[]testSpan{poll(0, unset), serve(1)}, polls, []Marks{LongRunning, LongRunning}},
-		"polling loop":      {[]testSpan{{0, "loop", internalKind, 0, 30_001, unset, ""}, poll(1, unset)}, polls, []Marks{LongRunning, LongRunning}},
-		"endless loop":      {[]testSpan{poll(9, unset)}, polls, []Marks{LongRunning}},
-		"unknown operation": {[]testSpan{poll(0, unset), serve(1)}, fixedHistory{}, []Marks{0, 0}},
-		"timeout":           {[]testSpan{poll(0, statusError), serve(1)}, polls, []Marks{0, 0}},
-		"a user waits":      {[]testSpan{serve(0), poll(1, unset)}, polls, []Marks{0, 0}},
-		"slow dependency":   {[]testSpan{poll(0, unset), serve(1), poll(2, unset)}, polls, []Marks{0, 0, 0}},
+		"long poll":                      {[]testSpan{poll(0, unset), serve(1)}, polls, []Marks{LongRunning, LongRunning}},
+		"polling loop":                   {[]testSpan{{0, "loop", internalKind, 0, 30_001, unset, ""}, poll(1, unset)}, polls, []Marks{LongRunning, LongRunning}},
+		"periodic job":                   {[]testSpan{job, poll(1, unset)}, periodic, []Marks{0, 0}},
+		"work after timeout":             {[]testSpan{job, poll(1, unset), store}, polls, []Marks{0, 0, 0}},
+		"work after a task":              {[]testSpan{job, {1, "Next", clientKind, 1, 9000, unset, ""}, store}, polls, []Marks{0, LongRunning, 0}},
+		"database statement":             {[]testSpan{job, slow("UPDATE", "db.system=postgresql")}, polls, []Marks{0, 0}},
+		"empty read":                     {[]testSpan{job, slow("GET", "http.method=GET http.status_code=204")}, fixedHistory{}, []Marks{LongRunning, LongRunning}},
+		"empty write":                    {[]testSpan{job, slow("PUT", "http.method=PUT http.status_code=204")}, periodic, []Marks{0, 0}},
+		"a user waits for an empty read": {[]testSpan{serve(0), slow("GET", "http.method=GET http.status_code=204")}, polls, []Marks{0, 0}},
+		"endless loop":                   {[]testSpan{poll(9, unset)}, polls, []Marks{LongRunning}},
+		"unknown operation":              {[]testSpan{poll(0, unset), serve(1)}, fixedHistory{}, []Marks{0, 0}},
+		"timeout":                        {[]testSpan{poll(0, statusError), serve(1)}, polls, []Marks{0, 0}},
+		"a user waits":                   {[]testSpan{serve(0), poll(1, unset)}, polls, []Marks{0, 0}},
+		"slow dependency":                {[]testSpan{poll(0, unset), serve(1), poll(2, unset)}, polls, []Marks{0, 0, 0}},
 	} {
 		var got []Marks
 		for _, n := range markSpans(t, c.spans, c.history) {
@@ -101,6 +115,30 @@ func TestPollTimeoutIsLearnedFromCeiling(t *testing.T) {
 	}
 
 	require.InEpsilon(t, timeout, p.Timeout, 0.005)
+}
+
+func TestLongPollIsReissuedAtOnce(t *testing.T) {
+	const duration = 10 * time.Second
+
+	for name, c := range map[string]struct {
+		callers int
+		pause   time.Duration
+		want    bool
+	}{
+		"one loop":      {callers: 1, pause: 20 * time.Millisecond, want: true},
+		"several loops": {callers: 8, pause: 2 * time.Millisecond, want: true},
+		"periodic job":  {callers: 1, pause: 50 * time.Second},
+		"several jobs":  {callers: 8, pause: 700 * time.Millisecond},
+	} {
+		interval := (duration + c.pause) / time.Duration(c.callers)
+
+		var p PollTimeout
+		for i := range 3 * c.callers {
+			p.Observe(uint64(duration), uint64(time.Hour+time.Duration(i)*interval))
+		}
+
+		require.Equal(t, c.want, p.IsReissued(), name)
+	}
 }
 
 func TestSlowdownHasNoPollTimeout(t *testing.T) {

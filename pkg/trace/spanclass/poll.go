@@ -1,6 +1,7 @@
 package spanclass
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -25,6 +26,10 @@ const (
 	ceilingMargin = 20
 	// A ceiling is forgotten if no call reaches it for ceilingLifetime times its duration.
 	ceilingLifetime = 20
+
+	// A call is reissued at once if the pause is at most one part in reissuePrecision of the mean interval
+	// between calls. That is also the probability of a coincidence. minReissues is the required lead.
+	reissuePrecision, minReissues = 100, 2
 )
 
 // PollTimeout learns the timeout of a long poll from the successful calls of one operation. An idle
@@ -40,6 +45,10 @@ type PollTimeout struct {
 	Candidate, Since uint64
 	Votes            int
 	Ceiling          ceiling `json:",omitzero"`
+	// Reissues is the lead of the timeouts that the next call followed at once over the others.
+	Reissues int `json:",omitzero"`
+	// Pending is the end of a call whose successor is unknown. Concurrent counts the calls since then.
+	Pending, Concurrent uint64 `json:",omitzero"`
 }
 
 // ceiling is the longest recent duration. Votes is the lead of the calls that reached it over those that
@@ -91,6 +100,41 @@ func (p *PollTimeout) Observe(duration, end uint64) {
 		p.Timeout = p.Ceiling.Duration
 		p.Confirmed = max(p.Confirmed, end)
 	}
+
+	p.observeReissue(duration, end)
+}
+
+// observeReissue measures the pause between a call that may have timed out and the next one to start.
+func (p *PollTimeout) observeReissue(duration, end uint64) {
+	if p.Pending != 0 {
+		p.Concurrent++
+
+		start := end - min(duration, end)
+		if start < p.Pending {
+			return
+		}
+
+		if start-p.Pending <= duration/p.Concurrent/reissuePrecision {
+			p.Reissues = min(p.Reissues+1, maxVotes)
+		} else {
+			p.Reissues = max(p.Reissues-1, 0)
+		}
+	}
+
+	p.Pending = 0
+	p.Concurrent = 0
+	if equalDurations(duration, cmp.Or(p.Timeout, p.Ceiling.Duration)) {
+		p.Pending = end
+	}
+}
+
+// IsReissued reports whether a call that times out is usually repeated at once.
+func (p *PollTimeout) IsReissued() bool { return p.Reissues >= minReissues }
+
+// MayBeLongPoll reports whether a client span with the given purpose and peer can be an unknown long
+// poll. The commands with which a database blocks are all known.
+func MayBeLongPoll(purpose Purpose, peer PeerKind) bool {
+	return (purpose == Work || purpose == EmptyRead) && peer != Database
 }
 
 // Covers reports whether a call took no longer than the timeout. A long poll returns earlier if data
@@ -106,7 +150,8 @@ func equalDurations(a, b uint64) bool { return max(a, b)-min(a, b) <= b/timerPre
 // waits. The children of i must have been visited.
 func findLongPoll(t *tree.Tree, nodes []Node, i int32, history History) {
 	n := &nodes[i]
-	if t.Spans[i].Kind != tree.Client || n.Purpose != Work || t.Duration(i) < minPollWait {
+	isWork := n.Purpose == Work || n.Purpose == EmptyRead
+	if t.Spans[i].Kind != tree.Client || !isWork || t.Duration(i) < minPollWait {
 		return
 	}
 
@@ -122,12 +167,50 @@ func findLongPoll(t *tree.Tree, nodes []Node, i int32, history History) {
 	if server != tree.None && (nodes[server].waitsForCall || nodes[server].Outcome != OK) {
 		return
 	}
-	if n.Outcome != OK || !history.IsLongPoll(i) {
+	if n.Outcome != OK || !behavesAsLongPoll(t, nodes, i, history) {
 		return
 	}
 
 	n.Purpose = Wait
 	if server != tree.None {
 		nodes[server].Marks |= LongRunning
+	}
+}
+
+// behavesAsLongPoll reports whether the successful call i waited for data.
+func behavesAsLongPoll(t *tree.Tree, nodes []Node, i int32, history History) bool {
+	n := &nodes[i]
+	if !MayBeLongPoll(n.Purpose, n.PeerKind) {
+		return false
+	}
+	if n.Purpose == EmptyRead {
+		return true
+	}
+
+	p := history.PollTimeout(i)
+	if !p.Covers(t.Duration(i), t.Spans[i].End) {
+		return false
+	}
+
+	receivedData := t.Duration(i) < p.Timeout-p.Timeout/20
+	if n.request == i || receivedData {
+		return true
+	}
+
+	// A job can also have a constant delay. Unlike a polling loop, it uses the result or pauses.
+	last := nodes[n.request].lastCall
+	isFollowedByWork := last != tree.None && nodes[last].Name != n.Name && follows(t, last, i)
+	return p.IsReissued() && !isFollowedByWork
+}
+
+// recordCall updates the last call of the request of span i.
+func recordCall(t *tree.Tree, nodes []Node, i int32) {
+	if !t.Spans[i].Kind.Sends() || nodes[i].Marks&Excluded != 0 {
+		return
+	}
+
+	request := &nodes[nodes[i].request]
+	if request.lastCall == tree.None || t.Spans[i].Start > t.Spans[request.lastCall].Start {
+		request.lastCall = i
 	}
 }

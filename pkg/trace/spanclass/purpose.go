@@ -22,6 +22,9 @@ const (
 	Export
 	// Handshake is a command for an optional feature that the server does not have.
 	Handshake
+	// EmptyRead is an HTTP GET call that returned no content after MinPollTimeout or more. It is a long
+	// poll unless a request waits for it.
+	EmptyRead
 )
 
 func (p Purpose) waits() bool { return p == Wait || p == Stream }
@@ -62,6 +65,10 @@ func (a *attributes) purpose(c *Class, name []byte, duration uint64) Purpose {
 		}
 	}
 
+	isEmptyRead := string(a.httpMethod) == "GET" && a.httpStatus == 204
+	if isEmptyRead && c.Role == Call && duration >= MinPollTimeout {
+		return EmptyRead
+	}
 	return Work
 }
 

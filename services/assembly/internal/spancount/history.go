@@ -15,12 +15,13 @@ func pollFact(service uint64, name, peer string) uint64 { return hash(service, n
 // observe learns from a span that has just arrived.
 func (t *factTable) observe(s *span) {
 	op := s.op
-	isSuccessfulCall := op.Kind == otlp.KindClient && op.Purpose == spanclass.Work && op.Outcome == spanclass.OK
+	isSuccessfulCall := op.Kind == otlp.KindClient && op.Outcome == spanclass.OK
+	mayBeLongPoll := isSuccessfulCall && spanclass.MayBeLongPoll(op.Purpose, op.PeerKind)
 
 	switch {
 	case op.Kind == otlp.KindServer && op.Purpose == spanclass.Export:
 		t.learn(receiverFact(op.ServiceKey), s, &op.service)
-	case isSuccessfulCall && s.duration() >= spanclass.MinPollTimeout && !op.Overflow:
+	case mayBeLongPoll && s.duration() >= spanclass.MinPollTimeout && !op.Overflow:
 		t.observeSlowCall(s)
 	}
 }
@@ -33,11 +34,13 @@ func (t *factTable) observeSlowCall(s *span) {
 	}
 
 	wasCovered := next.Poll.Covers(s.duration(), s.end)
+	wasReissued := next.Poll.IsReissued()
 	next.Poll.Observe(s.duration(), s.end)
 	next.Seen = max(next.Seen, s.end)
 
 	// A new value causes the earlier calls to be counted again.
-	if !wasCovered && next.Poll.Covers(s.duration(), s.end) {
+	hasChanged := !wasCovered || !wasReissued && next.Poll.IsReissued()
+	if hasChanged && next.Poll.Covers(s.duration(), s.end) {
 		next.ID = strconv.FormatUint(s.end, 10)
 		next.node = newNode(next.ID, spanclass.NoPeer)
 	}
@@ -49,11 +52,14 @@ func (g *graphBuilder) ReceivesTelemetry(i int32) bool {
 	return g.lookup(receiverFact(g.spans[i].op.ServiceKey)) != nil
 }
 
-// IsLongPoll implements spanclass.History.
-func (g *graphBuilder) IsLongPoll(i int32) bool {
+// PollTimeout implements spanclass.History.
+func (g *graphBuilder) PollTimeout(i int32) spanclass.PollTimeout {
 	s := &g.spans[i]
 	key := pollFact(s.op.ServiceKey, s.op.Name, s.op.Peer)
-	return g.lookup(key) != nil && g.facts.all[key].Poll.Covers(s.duration(), s.end)
+	if g.lookup(key) == nil {
+		return spanclass.PollTimeout{}
+	}
+	return g.facts.all[key].Poll
 }
 
 // ReceivesTelemetry reports whether the service with the given ID has received an export request. It

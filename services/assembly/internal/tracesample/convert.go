@@ -35,10 +35,9 @@ func (h *history) ReceivesTelemetry(i int32) bool {
 	return h.facts.ReceivesTelemetry(h.view.Tenant(), h.view.ServiceID(i))
 }
 
-func (h *history) IsLongPoll(i int32) bool {
+func (h *history) PollTimeout(i int32) spanclass.PollTimeout {
 	tv := h.view
-	timeout := h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
-	return timeout.Covers(tv.Tree.Duration(i), tv.Tree.Spans[i].End)
+	return h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
 }
 
 // Convert returns the evidence of a trace, with its spans in breadth-first order.
