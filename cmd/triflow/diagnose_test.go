@@ -55,6 +55,21 @@ func sparseRecording(t *testing.T) string {
 	return writeRecording(t, lines)
 }
 
+// metricsRecording has five minutes of the request metric of payment, with five failures per second.
+func metricsRecording(t *testing.T) string {
+	const request = `{"resourceMetrics":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"payment"}}]},"scopeMetrics":[{"metrics":[` +
+		`{"name":"http.server.request.duration","unit":"s","histogram":{"aggregationTemporality":2,"dataPoints":[` +
+		`{"attributes":[{"key":"http.response.status_code","value":{"intValue":"500"}}],"timeUnixNano":%d,"count":%d,"sum":%d}]}}]}]}]}`
+
+	var lines []string
+
+	for i := range 31 {
+		end := recordingStart.Add(time.Duration(i) * 10 * time.Second)
+		lines = append(lines, fmt.Sprintf(request, end.UnixNano(), 50*(i+1), i+1))
+	}
+	return writeRecording(t, lines)
+}
+
 func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	testenv.SkipIfShort(t)
 
@@ -77,6 +92,11 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		out, warnings := diagnose(t, "--output", "json", "--service", "payment", checkoutRecording(t, 300, true))
 		require.True(t, json.Valid([]byte(out)), out)
 		require.Equal(t, "triflow: warning: payment: calls from web: 600 of 600 failed, with no baseline to compare with\n", warnings)
+	})
+	t.Run("only metrics", func(t *testing.T) {
+		out, _ := diagnose(t, metricsRecording(t))
+		require.NotContains(t, out, "No incidents")
+		require.Regexp(t, `payment +all requests +1\d{3} of 1\d{3}`, out)
 	})
 	t.Run("few points", func(t *testing.T) {
 		out, _ := diagnose(t, sparseRecording(t))

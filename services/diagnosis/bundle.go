@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
@@ -28,6 +29,13 @@ func DiagnoseBundle(cfg Config, bundle []byte, req *diagnosisv1.DiagnoseRequest)
 		return nil, err
 	}
 	return in.Diagnose(r, req.GetService())
+}
+
+// ReadSnapshot returns the snapshot in a bundle. Its metrics have the meanings that the bundle's
+// knowledge base gives them.
+func ReadSnapshot(bundle []byte) (*evidence.Snapshot, error) {
+	in, err := openBundle(Config{}, bundle)
+	return in.Snapshot, err
 }
 
 func openBundle(cfg Config, bundle []byte) (analysis.Input, error) {

@@ -46,7 +46,7 @@ type Caveats struct {
 // Failure counts the requests of an operation, or the calls to a service, in the whole recording.
 type Failure struct {
 	ServiceID string
-	// Operation is a span name, or names the caller.
+	// Operation is a span name or a route, or names the caller.
 	Operation        string
 	Failed, Requests uint64
 }
@@ -80,7 +80,23 @@ func FindCaveats(ctx context.Context, client *http.Client, service string, incid
 
 	include := func(id string) bool { return entity.MatchService(service, id) && !explained[id] }
 	c.Failures, err = outrightFailures(ctx, assembly, start, end, include)
-	return c, err
+	if err != nil {
+		return Caveats{}, err
+	}
+
+	// The metrics of a service would repeat the failures of its spans.
+	for _, f := range c.Failures {
+		explained[f.ServiceID] = true
+	}
+
+	measured, err := metricFailures(ctx, diagnosisv1connect.NewEvidenceServiceClient(client, GatewayURL), start, end, include)
+	if err != nil {
+		return Caveats{}, err
+	}
+
+	c.Failures = append(c.Failures, measured...)
+	slices.SortStableFunc(c.Failures, func(a, b Failure) int { return cmp.Compare(b.Failed, a.Failed) })
+	return c, nil
 }
 
 // recordedRange returns the time that the telemetry covers. It prefers that of the spans, because a
@@ -161,8 +177,6 @@ func outrightFailures(ctx context.Context, client assemblyv1connect.AssemblyServ
 
 		failures = append(failures, failuresOf(details.Msg)...)
 	}
-
-	slices.SortStableFunc(failures, func(a, b Failure) int { return cmp.Compare(b.Failed, a.Failed) })
 	return failures, nil
 }
 

@@ -1,0 +1,109 @@
+package offline
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/semantics"
+	"github.com/triflow/triflow/pkg/rca/series"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	"github.com/triflow/triflow/services/diagnosis"
+)
+
+const (
+	// maxMetricRange limits the evidence that is exported to find failures in request metrics.
+	maxMetricRange = time.Hour
+	// allRequests is the operation of a metric that is not divided by route or method.
+	allRequests = "all requests"
+)
+
+// metricOperation identifies the requests that one metric counts, over all instances.
+type metricOperation struct{ service, operation, metric string }
+
+type requestCounts struct{ failed, total float64 }
+
+// metricFailures returns the operations of the included services that fail outright according to their
+// request metrics. It examines the end of a long range, and returns nothing if that has too much data.
+func metricFailures(ctx context.Context, client diagnosisv1connect.EvidenceServiceClient, start, end time.Time, include func(id string) bool) ([]Failure, error) {
+	if end.Sub(start) > maxMetricRange {
+		start = end.Add(-maxMetricRange)
+	}
+
+	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{
+		StartTime: timestamppb.New(start),
+		EndTime:   timestamppb.New(end),
+	}))
+	if code := connect.CodeOf(err); code == connect.CodeResourceExhausted || code == connect.CodeNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("export evidence: %w", err)
+	}
+
+	snapshot, err := diagnosis.ReadSnapshot(resp.Msg.GetBundle())
+	if err != nil {
+		return nil, fmt.Errorf("read evidence: %w", err)
+	}
+	return failingOperations(countRequests(snapshot), include), nil
+}
+
+// countRequests sums the well-known request metrics of a snapshot.
+func countRequests(snapshot *evidence.Snapshot) map[metricOperation]requestCounts {
+	counts := map[metricOperation]requestCounts{}
+
+	for _, p := range series.Prepare(snapshot) {
+		isErrorRatio := p.Source == evidence.Metrics && p.Class == semantics.Errors && p.Ratio
+		if !isErrorRatio || p.Guessed() {
+			continue
+		}
+
+		key := metricOperation{service: p.Entity, operation: cmp.Or(p.Operation, allRequests), metric: p.Name}
+		if p.Client {
+			if p.Peer == "" || p.Operation != "" {
+				continue
+			}
+
+			key.service = p.Peer
+			key.operation = "calls from " + cli.ServiceLabel(p.Entity)
+		}
+
+		sum := counts[key]
+		for i, requests := range p.Counts {
+			sum.failed += p.Values[i] * requests
+			sum.total += requests
+		}
+
+		counts[key] = sum
+	}
+	return counts
+}
+
+// failingOperations returns each operation that fails outright once, even if several metrics count it.
+func failingOperations(counts map[metricOperation]requestCounts, include func(id string) bool) []Failure {
+	var failures []Failure
+
+	for key, sum := range counts {
+		failsOutright := sum.failed >= 1 && sum.failed >= outrightRatio*sum.total
+		if failsOutright && include(key.service) {
+			failures = append(failures, Failure{
+				ServiceID: key.service, Operation: key.operation,
+				Failed: uint64(math.Round(sum.failed)), Requests: uint64(math.Round(sum.total)),
+			})
+		}
+	}
+
+	slices.SortFunc(failures, func(a, b Failure) int {
+		return cmp.Or(cmp.Compare(a.ServiceID, b.ServiceID), cmp.Compare(a.Operation, b.Operation), cmp.Compare(b.Requests, a.Requests))
+	})
+	return slices.CompactFunc(failures, func(a, b Failure) bool { return a.ServiceID == b.ServiceID && a.Operation == b.Operation })
+}
