@@ -1,6 +1,9 @@
 package spanclass
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -11,13 +14,13 @@ import (
 type Handling uint8
 
 const (
-	// MaybeHandled means that only the other spans of the request can show it.
+	// MaybeHandled means that the status of the request decides.
 	MaybeHandled Handling = iota
 	// Handled means that errors in and below the span do not fail the request. The span has the
 	// status OK, or an expected error such as a cache miss or invalid input.
 	Handled
 	// InResult means that a framework puts the error into the result and continues, as GraphQL does.
-	// Later work is therefore not a fallback.
+	// The request then fails although it reports success.
 	InResult
 )
 
@@ -28,16 +31,18 @@ const maxCleanup = uint64(50 * time.Millisecond)
 // errorHandling returns the handling of an internal span with an error.
 func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	name := t.BytesOf(s.Name)
-	isInvalidQuery := hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate")
-	if isInvalidQuery || isExpectedError(t.StatusMessageBytes(s)) {
+	if hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate") {
 		return Handled
 	}
 
+	// texts has the types and messages of the error.
+	texts := [][]byte{t.StatusMessageBytes(s)}
+	isDeliberate := false
+
 	for event := range t.Events(s) {
 		kind, message := exception(t, event)
-		if isExpectedError(kind) || isExpectedError(message) {
-			return Handled
-		}
+		texts = append(texts, kind, message)
+		isDeliberate = isDeliberate || isDeliberateError(t, event, kind)
 	}
 
 	handling := MaybeHandled
@@ -46,18 +51,51 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	}
 
 	for key, value := range t.SpanAttrs(s) {
-		attribute, _ := semconv.Lookup(key)
-		text, _ := value.StringBytes()
-		if attribute == semconv.ErrorType && isExpectedError(text) {
-			return Handled
+		if attribute, _ := semconv.Lookup(key); attribute == semconv.ErrorType {
+			text, _ := value.StringBytes()
+			texts = append(texts, text)
 		}
-
 		if hasResultPrefix(key) {
 			handling = InResult
 		}
 	}
+
+	isRejection := isDeliberate && !slices.ContainsFunc(texts, isServerFault)
+	isExpected := isRejection || slices.ContainsFunc(texts, isExpectedError)
+	if isExpected && !slices.ContainsFunc(texts, missingDependency.Match) {
+		return Handled
+	}
 	return handling
 }
+
+// isDeliberateError reports whether an event records an exception with which a resolver rejects a
+// request. graphql-js also wraps other exceptions in that type, but keeps their stack trace.
+func isDeliberateError(t *otlp.Traces, event otlp.EventOrLink, kind []byte) bool {
+	if !containsAny(kind, known.RejectionTypes...) {
+		return false
+	}
+
+	value, _ := t.EventOrLinkAttr(event, "exception.stacktrace")
+	stack, _ := value.StringBytes()
+	thrown := before(stack, ':')
+	isWrapped := hasSuffix(thrown, "Error") && !containsAny(thrown, known.RejectionTypes...)
+	return !isWrapped
+}
+
+func isServerFault(text []byte) bool {
+	return containsAny(text, known.ServerFaultPhrases...) || containsAny(text, known.TimeoutPhrases...)
+}
+
+// missingDependency matches an error that reports one of known.DependencyWords as not found, with or
+// without a quoted name. ENOTFOUND is a failed DNS lookup.
+var missingDependency = func() *regexp.Regexp {
+	const quotedName = "(?: ['\"`][^ ]+['\"`])?"
+
+	dependency := "(?:" + strings.Join(known.DependencyWords, "|") + ")"
+	return regexp.MustCompile(`(?i)\benotfound\b` +
+		`|(?:\b|_)` + dependency + quotedName + `[ _]?not[ _]?found` +
+		`|not found: ` + dependency + `\b`)
+}()
 
 // isExpectedError reports whether the type or message of an error describes missing data, a mistake
 // of the caller or a cancellation.

@@ -16,6 +16,8 @@ type tables struct {
 	ConstraintCodes                                   nameSet
 	JobFailureEvents, HandledEvents                   []string
 	ExpectedPhrases, HandledExceptionPhrases          []string
+	DependencyWords                                   []string
+	RejectionTypes, ServerFaultPhrases                []string
 	HandshakeCommands                                 nameSet
 	UnsupportedPhrases                                []string
 	ExportPaths, ExportServices                       []string

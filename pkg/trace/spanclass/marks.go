@@ -48,20 +48,22 @@ type Node struct {
 
 	request         int32 // the local root
 	excludesSubtree bool
-	// repaired means that a later attempt succeeded. The other two also apply to descendants.
-	repaired, handled, hasFallback bool
-	// These describe the errors of the children.
-	repeatsExpectedError, repeatsCallError bool
+	// repaired means that a later attempt succeeded. handled also applies to descendants.
+	repaired, handled bool
+	// repeatsExpectedError is set if a child has an expected error.
+	repeatsExpectedError bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
+	// lastCall is the call or message of a request that starts last, or tree.None.
+	lastCall int32
 }
 
 // History answers questions about a client span that its trace cannot answer.
 type History interface {
 	// ReceivesTelemetry reports whether the service of span i has server spans with the purpose Export.
 	ReceivesTelemetry(i int32) bool
-	// IsLongPoll reports whether the PollTimeout of the operation of span i covers that span.
-	IsLongPoll(i int32) bool
+	// PollTimeout returns the timeout that the calls of the operation of span i have shown, if any.
+	PollTimeout(i int32) PollTimeout
 }
 
 // NewNode returns the node of a span.
@@ -79,8 +81,8 @@ func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Ab
 func (n *Node) Repaired() bool { return n.repaired }
 
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
-// A request fails if it did not handle the error of one of its internal spans. A job without an error
-// status succeeds if a later attempt does.
+// A request fails if a framework put the error of an internal span into its result. A job without an
+// error status succeeds if a later attempt does.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
@@ -89,6 +91,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n := &nodes[i]
 		n.request = i
 		n.Cause = tree.None
+		n.lastCall = tree.None
 		if parent := t.Parent[i]; parent != tree.None {
 			n.excludesSubtree = nodes[parent].excludesSubtree
 			if !t.LocalRoot(i) {
@@ -113,6 +116,8 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		case t.Spans[i].Kind == tree.Server && t.Parent[i] != tree.None:
 			n.Marks = nodes[t.Parent[i]].Marks & Abandoned // many servers report a cancellation as 500 or 200
 		}
+
+		recordCall(t, nodes, i)
 	}
 
 	for at, i := range slices.Backward(topDown) {
