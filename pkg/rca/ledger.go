@@ -31,7 +31,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		dismissed = append(dismissed, k.Dismissed)
 	}
 
-	faults := owner.Find(s, harm.NewFinder(s, prepared, abnormal), dismissed)
+	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, prepared, abnormal), dismissed))
 	for _, f := range faults {
 		abnormal = append(abnormal, f.Range)
 	}
@@ -48,7 +48,12 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
 			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),
 		})
-		incidents = append(incidents, Incident{Incident: incidentOf(f, w), Diagnosis: tell(s, w, f, answer, m)})
+		found := Incident{Incident: incidentOf(f, w, answer.Path), Diagnosis: tell(s, w, f, answer, m)}
+		for i := range found.Diagnosis.Causes {
+			found.Diagnosis.Causes[i].Affected = found.Impact.Entities
+		}
+
+		incidents = append(incidents, found)
 	}
 	return incidents
 }
@@ -64,8 +69,8 @@ func firstTime(s *evidence.Snapshot) evidence.Time {
 	return first
 }
 
-// incidentOf returns the answer to the first question.
-func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
+// incidentOf returns the answer to the first question. path has the entities between the cause and the entry.
+func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incident {
 	harms := f.Harms()
 	out := incident.Incident{Window: w, Ongoing: f.Ongoing, Severity: incident.Severity(f.Severity().String())}
 	out.Impact = incident.Impact{Summary: summarize(harms), Series: harms[0].Series(harms[0].Charges())}
@@ -75,9 +80,11 @@ func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
 		out.Impact.Requests += math.Round(max(0, h.Requests-requests[h.Entry]))
 		requests[h.Entry] = max(requests[h.Entry], h.Requests)
 
-		if h.Kind == harm.Slow {
+		switch h.Kind {
+		case harm.Slow:
 			out.Impact.Slowed += math.Round(h.Harmed)
-		} else {
+		case harm.Degraded:
+		default:
 			out.Impact.Failed += math.Round(h.Harmed)
 		}
 
@@ -88,7 +95,7 @@ func incidentOf(f *owner.Fault, w symptom.Window) incident.Incident {
 		out.Episodes = addEpisode(out.Episodes, share)
 	}
 
-	for _, id := range f.Owners() {
+	for _, id := range append(f.Owners(), path...) {
 		out.Impact.Entities = append(out.Impact.Entities, entity.Identified(id))
 	}
 
@@ -142,9 +149,13 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	d := rank.Explain(s, w, answer.Cause, m)
 	c := &d.Causes[0]
 	c.Path = answer.Path
-	c.Affected = slices.Compact(slices.Sorted(slices.Values(slices.Concat(answer.Path, incidentOf(f, w).Impact.Entities))))
 	if !strings.Contains(c.Explanation, answer.Charged.Statement) {
 		c.Explanation += " " + answer.Charged.Statement
+	}
+
+	// The charge has the example request, so no other observation of the same symptom may replace it.
+	if !slices.ContainsFunc(c.Evidence, func(o symptom.Observation) bool { return o.Statement == answer.Charged.Statement }) {
+		c.Evidence = append(c.Evidence, answer.Charged)
 	}
 
 	worst := f.Harms()[0]
@@ -163,7 +174,7 @@ func sharedTitle(f *owner.Fault) string {
 	switch f.Shares[0].Kind {
 	case harm.Unfinished:
 		return fmt.Sprintf("%d consumers stopped together; send the metrics of their broker", len(f.Owners()))
-	case harm.Failed:
+	case harm.Failed, harm.Degraded:
 		return fmt.Sprintf("%d dependencies became unreachable together; send the metrics of their hosts and network", len(f.Owners()))
 	}
 	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", len(f.Owners()))

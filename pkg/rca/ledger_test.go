@@ -57,7 +57,7 @@ type ledgerFault struct {
 	account
 	from, to int
 	// These are shares of the requests.
-	failed, unfinished float64
+	failed, degraded, unfinished float64
 	// addedSeconds is per call, and calls replaces the one call per request.
 	addedSeconds, calls float64
 }
@@ -104,7 +104,7 @@ func simulateEntry(source rand.Source, name string, accounts []account, faults [
 
 		e.Charges = append(e.Charges, evidence.Charge{
 			Owner: a.owner, OwnerKind: kind, Part: a.part, Client: a.client, Seconds: column(), Calls: column(),
-			FailedSeconds: column(), FailedCalls: column(), Failed: column(), Rejected: column(), Unfinished: column(),
+			FailedSeconds: column(), FailedCalls: column(), Failed: column(), Degraded: column(), Rejected: column(), Unfinished: column(),
 		})
 	}
 
@@ -122,6 +122,7 @@ func simulateEntry(source rand.Source, name string, accounts []account, faults [
 
 		for i, f := range active {
 			c, noise := &e.Charges[i], distuv.LogNormal{Sigma: 0.15, Src: source}.Rand()
+			c.Degraded[w] = float64(int(f.degraded * e.Timed[w]))
 			c.Unfinished[w] = float64(int(f.unfinished * e.Timed[w]))
 			if c.Part != evidence.PartQueue {
 				c.Calls[w] = e.Timed[w] * cmp.Or(f.calls, 1)
@@ -219,6 +220,16 @@ func TestLedgerShowsOwnerAndMechanism(t *testing.T) {
 func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
 	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
 	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
+}
+
+func TestErrorBehindASuccessfulResponseIsAWarningOnlyIfWorkIsSkipped(t *testing.T) {
+	fault := ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1}
+	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(simulate(1, fault), rca.Model{}), database).Severity)
+
+	skipped := ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, calls: 0.01}
+	found := incidentIn(t, rca.Analyze(simulate(1, fault, skipped), rca.Model{}), database)
+	assert.Equal(t, incident.Warning, found.Severity)
+	assert.Equal(t, rank.Likely, found.Diagnosis.Verdict)
 }
 
 func TestDependencyThatRejectsItsChangedCallerIsNotTheCause(t *testing.T) {

@@ -74,10 +74,11 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"front postgresql@db dependency 0.01"},
 		outcomes: []string{"front failed postgresql@db dependency 1"},
 	}, {
-		name: "error that the entry does not see",
+		name: "failed call in a successful request",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
 			NewSpan(1, 1, 0, "GET", KindServer, 0, 10), WithError(dbCall(NewSpan(1, 2, 1, "SELECT", KindClient, 0, 10), "db"), ""))},
-		seconds: []string{"front postgresql@db dependency 0.01"},
+		seconds:  []string{"front postgresql@db dependency 0.01"},
+		outcomes: []string{"front degraded postgresql@db dependency 1"},
 	}, {
 		name: "timeout is charged where the time went",
 		spans: []*tracev1.ResourceSpans{

@@ -50,6 +50,7 @@ type Charge struct {
 	FailedCalls   []float64 `json:"failedCalls"`
 	// These count the requests for whose outcome the owner is responsible.
 	Failed     []float64 `json:"failed"`
+	Degraded   []float64 `json:"degraded"`
 	Rejected   []float64 `json:"rejected"`
 	Unfinished []float64 `json:"unfinished"`
 }
@@ -81,7 +82,7 @@ func (e *Entry) validate() error {
 
 	columns := [][]float64{e.Timed}
 	for _, c := range e.Charges {
-		columns = append(columns, c.Seconds, c.Calls, c.FailedSeconds, c.FailedCalls, c.Failed, c.Rejected, c.Unfinished)
+		columns = append(columns, c.Seconds, c.Calls, c.FailedSeconds, c.FailedCalls, c.Failed, c.Degraded, c.Rejected, c.Unfinished)
 	}
 
 	for _, column := range columns {

@@ -1,7 +1,7 @@
 // Package harm answers the first question of a diagnosis: who is harmed?
 //
 // Harm is the failed, slow, unfinished or missing requests of an entry operation beyond its baseline.
-// It is read from the request ledger, so an error that no entry sees is not harm. All functions are
+// It is read from the request ledger, so an error that no entry waits for is not harm. All functions are
 // deterministic and safe for concurrent use.
 package harm
 
@@ -20,6 +20,8 @@ type Kind string
 // The kinds of harm.
 const (
 	Failed Kind = "failed"
+	// Degraded requests report success although one of their calls failed.
+	Degraded Kind = "degraded"
 	// Unanswered requests passed a proxy and did not reach its usual backend. Some proxies report
 	// them as successful.
 	Unanswered Kind = "unanswered"
@@ -62,6 +64,8 @@ type Harm struct {
 	// UsualSeconds is the mean duration of a successful request in the baseline. AddedSeconds is the
 	// total time that the requests took beyond it. It is set for Slow.
 	UsualSeconds, AddedSeconds float64
+	// SkipsWork is true if the requests also omit calls that they usually make. It is set for Degraded.
+	SkipsWork bool
 }
 
 // Size returns the amount of h in the unit in which harms of its kind add up: seconds for Slow, and
@@ -112,6 +116,9 @@ func (h Harm) Severity() Severity {
 		doubled := h.AddedSeconds >= (warningSlowdown-1)*h.UsualSeconds*h.Requests
 		isNoticeable := h.AddedSeconds/h.Harmed >= noticeableDelay.Seconds()
 		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= criticalShare)
+	case Degraded:
+		// A fallback hides the error from users. A request that stops early shows them an error page.
+		return delaySeverity(duration, h.SkipsWork && share >= warningShare, false)
 	case Unfinished, Missing:
 		return delaySeverity(duration, share >= warningShare, share >= criticalShare)
 	}
@@ -153,6 +160,8 @@ func (h Harm) String() string {
 		return fmt.Sprintf("%s received no requests, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case Unanswered:
 		return share + " did not reach their usual backend."
+	case Degraded:
+		return share + " reported success although a call failed."
 	case Rejected:
 		return share + " were rejected."
 	case Unfinished:

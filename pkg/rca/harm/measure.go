@@ -34,6 +34,8 @@ func amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float6
 	switch {
 	case kind == Failed:
 		return c.Failed[window]
+	case kind == Degraded:
+		return c.Degraded[window]
 	case kind == Rejected:
 		return c.Rejected[window]
 	case kind == Slow:
@@ -126,6 +128,7 @@ func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
 	h.UsualSeconds = whole.usual(Column(e, Slow, AllCharges(e)), e.Timed)
 	if h.Kind != Slow {
 		h.Harmed = min(excess, h.Requests)
+		h.SkipsWork = h.Kind == Degraded && h.lacksCalls(h.Harmed/2)
 		return f.withUnsampledCounts(h)
 	}
 

@@ -27,9 +27,10 @@ func (t totals) secondsPerCall() float64  { return t.seconds / max(t.calls, 1) }
 // usage compares a charge in the baseline and in the fault.
 type usage struct{ before, during totals }
 
-// hasMoreCalls reports whether requests make several times their usual calls.
+// hasMoreCalls reports whether requests make several times their usual calls, and at least half a call more.
 func (u usage) hasMoreCalls() bool {
-	return u.before.calls > 0 && u.during.callsPerRequest() >= minCallFactor*u.before.callsPerRequest()
+	before, during := u.before.callsPerRequest(), u.during.callsPerRequest()
+	return during >= max(minCallFactor*before, before+0.5)
 }
 
 // hasSlowerCalls reports whether calls take several times as long as they did, and long enough to time out.
@@ -50,9 +51,14 @@ func (a *analysis) usageOf(c *evidence.Charge) usage {
 	return usage{before: sum(w.Baseline...), during: sum(w.Fault)}
 }
 
+// isFailure reports whether the harm consists of failed calls or requests.
+func (a *analysis) isFailure() bool {
+	return a.main.Kind == harm.Failed || a.main.Kind == harm.Degraded
+}
+
 // isDelay reports whether the harm consists of time, which includes timeouts.
 func (a *analysis) isDelay() bool {
-	return a.main.Kind == harm.Slow || a.main.Kind == harm.Failed && a.usage.hasSlowerCalls()
+	return a.main.Kind == harm.Slow || a.isFailure() && a.usage.hasSlowerCalls()
 }
 
 // isUnanswered reports whether the calls of the main charge lack the spans that their callee usually sends.
@@ -61,8 +67,25 @@ func (a *analysis) isUnanswered() bool {
 		return false
 	}
 
+	// Some instrumentation always loses the context of a part of the calls.
+	added := a.usage.during.callsPerRequest() - a.usage.before.callsPerRequest()
 	for _, c := range a.main.Charges {
-		if c.Part == evidence.PartTransit && a.usageOf(c).before.calls > a.usage.before.calls {
+		if c.Part == evidence.PartSelf && a.usageOf(c).hasMoreCalls() {
+			return false
+		}
+	}
+	return added >= a.main.Harmed/a.usage.during.requests/2
+}
+
+// isTimeInTransit reports whether the time of the main charge passes outside the spans of its owner. That
+// includes calls whose span has the wrong parent, if the spans of the owner are as short as before.
+func (a *analysis) isTimeInTransit() bool {
+	if a.charge.Part != evidence.PartDependency {
+		return a.charge.Part == evidence.PartTransit
+	}
+
+	for _, c := range a.main.Charges {
+		if own := a.usageOf(c); c.Part == evidence.PartSelf && own.during.calls > 0 && !own.hasSlowerCalls() {
 			return true
 		}
 	}
@@ -88,12 +111,12 @@ func (a *analysis) observeCharge() symptom.Observation {
 	case a.isUnanswered():
 		kind, statement = symptom.Unanswered, fmt.Sprintf("For %s, %s did not answer the call from %s.", harmed, name, client)
 	case !a.isDelay() && c.Part == evidence.PartSelf:
-		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s failed in %s, although none of its calls did.", harmed, name)
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("For %s, %s failed although none of its calls did.", harmed, name)
 	case !a.isDelay():
-		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s failed in a call from %s to %s.", harmed, client, name)
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("For %s, a call from %s to %s failed.", harmed, client, name)
 	case c.Part == evidence.PartSelf:
 		kind, statement = symptom.SelfTime, fmt.Sprintf("A request spends %s in %s, outside its traced calls.", change, name)
-	case c.Part == evidence.PartTransit:
+	case a.isTimeInTransit():
 		kind, statement = symptom.Transit, fmt.Sprintf("A call from %s spends %s before %s starts it or after it responds.", client, change, name)
 	case c.Part == evidence.PartQueue:
 		kind, statement = symptom.Lag, fmt.Sprintf("A message waits %s for %s.", change, name)

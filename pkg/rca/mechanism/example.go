@@ -59,7 +59,7 @@ func (a *analysis) harmedEntry(t *evidence.Trace) int {
 	for i := range t.Spans {
 		s := &t.Spans[i]
 		isEntry := s.Entity == a.main.Entry.Entity && s.Name == a.main.Entry.Operation
-		if isEntry && a.main.Window.Fault.Contains(t.Start.Add(s.Offset+s.Duration)) && a.showsHarm(s) {
+		if isEntry && a.main.Window.Fault.Contains(t.Start.Add(s.Offset+s.Duration)) && (a.main.Kind == harm.Degraded || a.showsHarm(s)) {
 			return i
 		}
 	}
@@ -69,7 +69,7 @@ func (a *analysis) harmedEntry(t *evidence.Trace) int {
 // showsHarm reports whether a span has the outcome of the main harm.
 func (a *analysis) showsHarm(s *evidence.Span) bool {
 	switch a.main.Kind {
-	case harm.Failed:
+	case harm.Failed, harm.Degraded:
 		return s.Failed
 	case harm.Rejected:
 		return !s.Failed && s.Error != ""
@@ -96,7 +96,7 @@ func (a *analysis) chargedSpan(t *evidence.Trace, entry int) *evidence.Span {
 		hasOwner = hasOwner || s.Entity == c.Owner
 		switch {
 		case !a.isCharged(s):
-		case a.isDelay():
+		case a.isDelay() && (a.main.Kind != harm.Degraded || s.Failed):
 			if found == nil || s.Critical > found.Critical {
 				found = s
 			}

@@ -38,12 +38,12 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 	switch {
 	case a.Fault.Owner == "" && a.Knowledge.Symptom(dnsErrors).Text.MatchString(charged.ErrorText):
 		return a.resolver(charged)
-	case a.Fault.Owner == "":
-		return a.untracedCause(a.Fault.Owners(), charged)
 	case a.retriesOverloadOwner():
 		return a.retryingClient(charged)
 	case a.repeatsCalls():
 		return a.repeatingClient(charged)
+	case a.Fault.Owner == "":
+		return a.untracedCause(a.Fault.Owners(), charged)
 	case a.exhaustsPool():
 		return a.waitingClient(charged)
 	case a.followsChangeOfOnlyClient():
@@ -81,13 +81,15 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "Check whether this follows from the fault of " + entity.ServiceName(a.Fault.FaultyDependency) + ", on which {entity} depends."
 	case charged.Kind == symptom.Lag && a.main.Kind == harm.Unfinished:
 		cause.Doubt = "Check whether {entity} has stopped consuming, or only its spans are missing."
+	case a.main.Kind == harm.Degraded:
+		cause.Doubt = "The requests report success. Check whether users see the errors of {entity}, or a fallback hides them."
 	case a.main.Kind == harm.Rejected:
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
 	case charged.Kind == symptom.CallLatency && c.Part == evidence.PartPool:
 		cause.Observations = append(cause.Observations, a.observation(heldConnections, c.Owner, "Its calls hold their connections for longer."))
 	}
 
-	if a.main.Kind == harm.Failed && c.Client != "" {
+	if a.isFailure() && c.Client != "" {
 		edge := charged
 		edge.Kind = symptom.CallErrors
 		edge.Entity = c.Client
@@ -138,7 +140,7 @@ func (a *analysis) measures(id string, kind symptom.Kind) bool {
 
 // repeatsCalls reports whether successful requests became slow while they make more calls to the owner.
 func (a *analysis) repeatsCalls() bool {
-	isCall := a.charge.Part == evidence.PartDependency && a.charge.OwnerKind != evidence.Service || a.charge.Part == evidence.PartSelf
+	isCall := a.charge.Part != evidence.PartQueue && !a.isUnanswered()
 	return a.main.Kind == harm.Slow && isCall && a.usage.hasMoreCalls() && a.client() != "" && !a.has(a.client(), symptom.Retries)
 }
 
@@ -187,8 +189,22 @@ func (a *analysis) client() string {
 	return ""
 }
 
+// firstRepeater returns the service nearest to the owner that makes more calls without receiving more.
+func (a *analysis) firstRepeater() string {
+	path := a.path(a.main.Owner)
+	for _, id := range path[1:] {
+		receivesMore := slices.ContainsFunc(harm.AllCharges(a.main.Entry), func(c *evidence.Charge) bool {
+			return c.Owner == id && c.Part == evidence.PartSelf && a.usageOf(c).hasMoreCalls()
+		})
+		if !receivesMore {
+			return id
+		}
+	}
+	return path[len(path)-1]
+}
+
 func (a *analysis) repeatingClient(charged symptom.Observation) rank.Located {
-	client := a.client()
+	client := a.firstRepeater()
 	o := charged
 	o.Kind = symptom.CodePath
 	o.Entity = client
@@ -203,7 +219,7 @@ func (a *analysis) repeatingClient(charged symptom.Observation) rank.Located {
 		}
 	}
 
-	cause := rank.Located{Entity: client, Kind: evidence.Service, Share: a.share(), Observations: append(observations, o)}
+	cause := rank.Located{Entity: client, Kind: evidence.Service, Share: 1, Observations: append(observations, o)}
 	if a.changeAtOnset(client) == nil {
 		cause.Doubt = "Check the hit ratio of the caches of {entity}, and whether its requests have become larger."
 	}
@@ -236,7 +252,7 @@ func (a *analysis) waitingClient(charged symptom.Observation) rank.Located {
 // while nothing else shows a fault of the owner.
 func (a *analysis) followsChangeOfOnlyClient() bool {
 	c := a.charge
-	isRefused := a.main.Kind == harm.Failed && c.Client != "" && c.Part != evidence.PartTransit
+	isRefused := a.isFailure() && c.Client != "" && c.Part != evidence.PartTransit
 	if !isRefused || a.changeAtOnset(c.Client) == nil || a.changeAtOnset(c.Owner) != nil {
 		return false
 	}
@@ -289,7 +305,7 @@ func (a *analysis) clientInstances(charged symptom.Observation) rank.Located {
 // to a dependency, or "". If the service was changed, its address may be wrong instead.
 func (a *analysis) connectionError(charged symptom.Observation) string {
 	c := a.charge
-	isOwnFailure := a.main.Kind == harm.Failed && c.OwnerKind == evidence.Service && !a.isDelay()
+	isOwnFailure := a.isFailure() && c.OwnerKind == evidence.Service && !a.isDelay()
 	if !isOwnFailure || a.changeAtOnset(c.Owner) != nil {
 		return ""
 	}

@@ -74,14 +74,17 @@ func Find(in Input) Result {
 	return r
 }
 
-// mainShare returns the worst share of the owner of f, or of any owner if f has none.
+// mainShare returns the worst share of the owner of f, or of any owner if f has none. Calls that fail
+// in most of the slow requests show more than their delay does.
 func mainShare(f *owner.Fault) owner.Share {
+	worst := f.Shares[max(0, slices.IndexFunc(f.Shares, func(s owner.Share) bool { return s.Owner == f.Owner }))]
 	for _, s := range f.Shares {
-		if s.Owner == f.Owner {
+		isSameRequests := s.Owner == worst.Owner && s.Entry == worst.Entry && 2*s.Harmed >= worst.Harmed
+		if worst.Kind == harm.Slow && s.Kind == harm.Degraded && isSameRequests {
 			return s
 		}
 	}
-	return f.Shares[0]
+	return worst
 }
 
 // share returns the part of the main kind of harm that the owner accounts for. The rest is the own work

@@ -212,7 +212,9 @@ func joinAll(together []Fault, minCount int, selected func(*Fault) bool) []Fault
 func (f *Fault) isStoppedConsumer() bool { return f.hasOnly(harm.Unfinished) }
 
 // isUnreachable reports whether the calls to the owner of f fail before it handles them.
-func (f *Fault) isUnreachable() bool { return f.Size(harm.Failed, "") > 0 && f.isBacklog() }
+func (f *Fault) isUnreachable() bool {
+	return f.Size(harm.Failed, "")+f.Size(harm.Degraded, "") > 0 && f.isBacklog()
+}
 
 func merge(owner string, faults []Fault) Fault {
 	merged := Fault{Owner: owner, Range: faults[0].Range}
@@ -225,7 +227,7 @@ func merge(owner string, faults []Fault) Fault {
 // explains reports whether the effect follows from the cause.
 func (g callGraph) explains(cause, effect *Fault) bool {
 	switch {
-	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range):
+	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range), cause.significance() == 0:
 		return false
 	case cause.stalls(effect):
 		return true

@@ -156,6 +156,18 @@ func faultsOf(owner string, shares []Share) []Fault {
 	return faults
 }
 
+// Absorb adds the shares of another fault, which follows from f, if the two began together. It reports
+// whether they did.
+func (f *Fault) Absorb(effect *Fault) bool {
+	if !beganTogether(f, effect) {
+		return false
+	}
+
+	f.add(effect.Shares...)
+	slices.SortStableFunc(f.Shares, bySeverity)
+	return true
+}
+
 func (f *Fault) add(shares ...Share) {
 	for _, s := range shares {
 		f.Shares = append(f.Shares, s)
@@ -229,6 +241,7 @@ func (f *Fault) Harms() []harm.Harm {
 		h.Window.Fault.Start = min(h.Window.Fault.Start, s.Window.Fault.Start)
 		h.Window.Fault.End = max(h.Window.Fault.End, s.Window.Fault.End)
 		h.AddedSeconds += s.AddedSeconds
+		h.SkipsWork = h.SkipsWork || s.SkipsWork
 		h.Ongoing = h.Ongoing || s.Ongoing
 
 		if len(s.Via) == 0 {

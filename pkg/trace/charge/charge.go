@@ -42,6 +42,9 @@ const (
 	Rejected
 	// Failed is any other error.
 	Failed
+	// Degraded is the outcome of an entry that reports success although one of its calls failed. Many
+	// applications send an error page with the status 200, and others have a fallback.
+	Degraded
 )
 
 // Span describes a span of a tree.
@@ -171,7 +174,7 @@ func (d *Divider) divideEntry(entry int32) {
 	l.start = d.tree.Spans[entry].Start
 	l.end = d.tree.Spans[entry].End
 
-	hidden := tree.None
+	hidden, ignored := tree.None, tree.None
 	d.stack = append(d.stack[:0], entry)
 	for len(d.stack) > 0 {
 		i := d.pop()
@@ -180,6 +183,9 @@ func (d *Divider) divideEntry(entry int32) {
 
 		if hidden == tree.None && d.spans[i].Hidden && d.links[i].awaited {
 			hidden = i
+		}
+		if ignored == tree.None && d.isIgnoredFailure(i) {
+			ignored = i
 		}
 	}
 
@@ -191,7 +197,19 @@ func (d *Divider) divideEntry(entry int32) {
 	case hidden != tree.None:
 		share.Outcome = Failed
 		share.Origin = d.origin(hidden)
+	case ignored != tree.None:
+		share.Outcome = Degraded
+		share.Origin = d.origin(ignored)
 	}
+}
+
+// isIgnoredFailure reports whether span i is an awaited call that failed, in a request that succeeded.
+func (d *Divider) isIgnoredFailure(i int32) bool {
+	l := &d.links[i]
+	if !l.awaited || l.waiter == tree.None || d.spans[i].Outcome != Failed {
+		return false
+	}
+	return d.spans[l.waiter].Role == Request && d.spans[l.waiter].Outcome == OK
 }
 
 // pop removes the last span from the stack and adds the spans that it may have waited for.

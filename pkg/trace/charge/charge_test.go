@@ -98,6 +98,19 @@ func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	assert.Equal(t, entry, e.origin())
 }
 
+func TestFailedCallDegradesASuccessfulEntry(t *testing.T) {
+	for outcome, want := range map[Outcome]Outcome{OK: Degraded, Rejected: OK} {
+		var e example
+		entry := e.add(tree.None, 1, 0, 100, Span{Role: Request})
+		call := e.add(entry, 1, 10, 90, Span{Role: Wait, Outcome: outcome})
+		callee := e.add(call, 2, 20, 80, Span{Role: Request, Outcome: outcome})
+		e.add(callee, 2, 30, 70, Span{Role: Wait, Outcome: Failed})
+
+		_, shares := e.divide()
+		assert.Equal(t, want, shares[entry].Outcome)
+	}
+}
+
 func TestCancellationIsChargedToTheSlowestSpan(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 1000, Span{Role: Request, Outcome: Failed, Canceled: true})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,12 +75,17 @@ func entryHeading(entry *assemblyv1.EntryOperation) string {
 	return heading
 }
 
-// chargeTable has a column for rejections only if there are any.
+// chargeTable has columns for rejected and degraded requests only if there are any.
 func chargeTable(entry *assemblyv1.EntryOperation) cli.Table {
 	hasRejections := entry.GetRejected() > 0
 	header := []string{"OWNER", "PART", "TIME/REQUEST", "SHARE", "CALLS/REQUEST", "FAILED", "UNFINISHED"}
 	if hasRejections {
 		header = append(header, "REJECTED")
+	}
+
+	hasDegraded := slices.ContainsFunc(entry.GetCharges(), func(c *assemblyv1.Charge) bool { return c.GetDegraded() > 0 })
+	if hasDegraded {
+		header = append(header, "DEGRADED")
 	}
 
 	t := cli.Table{header}
@@ -95,6 +101,9 @@ func chargeTable(entry *assemblyv1.EntryOperation) cli.Table {
 		}
 		if hasRejections {
 			cells = append(cells, fmt.Sprint(c.GetRejected()))
+		}
+		if hasDegraded {
+			cells = append(cells, fmt.Sprint(c.GetDegraded()))
 		}
 		t.Row(cells...)
 	}

@@ -113,6 +113,15 @@ function Entry({ entry, hues }: { entry: EntryOperation; hues: Hues }) {
       cell: (c) => count(c.rejected),
     });
 
+  if (entry.charges.some((c) => c.degraded > 0n))
+    columns.push({
+      title: "Degraded",
+      alignRight: true,
+      width: "84px",
+      hideSmall: true,
+      cell: (c) => count(c.degraded),
+    });
+
   return (
     <div class="charges">
       <div class="charges-head">

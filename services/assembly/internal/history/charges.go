@@ -198,6 +198,7 @@ func (g *graph) charge(key chargeKey, sums *chargeSums) *assemblyv1.Charge {
 		Calls:      round(sums.calls),
 		Failed:     round(sums.outcomes[spanseries.OutcomeFailed]),
 		Rejected:   round(sums.outcomes[spanseries.OutcomeRejected]),
+		Degraded:   round(sums.outcomes[spanseries.OutcomeDegraded]),
 		Unfinished: round(sums.outcomes[spanseries.OutcomeUnfinished]),
 	}
 }
@@ -231,7 +232,7 @@ func isEmptyCharge(c *assemblyv1.Charge) bool {
 }
 
 func outcomeCount(c *assemblyv1.Charge) uint64 {
-	return c.GetFailed() + c.GetRejected() + c.GetUnfinished()
+	return c.GetFailed() + c.GetDegraded() + c.GetRejected() + c.GetUnfinished()
 }
 
 // isChargedTo reports whether an operation has a charge to an owner, given by ID or name. An empty

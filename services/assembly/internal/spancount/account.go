@@ -33,6 +33,7 @@ const (
 	causedFailure
 	causedRejection
 	leftUnfinished
+	causedDegradation
 )
 
 var (
@@ -41,7 +42,8 @@ var (
 		partQueue: spanseries.PartQueue, partDependency: spanseries.PartDependency,
 	}
 	outcomeLabels = [...]string{
-		causedFailure: spanseries.OutcomeFailed, causedRejection: spanseries.OutcomeRejected, leftUnfinished: spanseries.OutcomeUnfinished,
+		causedFailure: spanseries.OutcomeFailed, causedRejection: spanseries.OutcomeRejected,
+		leftUnfinished: spanseries.OutcomeUnfinished, causedDegradation: spanseries.OutcomeDegraded,
 	}
 )
 

@@ -148,6 +148,8 @@ func (g *graphBuilder) postEntry(entry int32) {
 		l.addOnce(g.originOf(share.Origin), causedFailure)
 	case share.Outcome == charge.Rejected:
 		l.addOnce(g.originOf(share.Origin), causedRejection)
+	case share.Outcome == charge.Degraded && marks&spanclass.Excluded == 0:
+		l.addOnce(g.originOf(share.Origin), causedDegradation)
 	}
 	if marks&(spanclass.Excluded|spanclass.LongRunning) != 0 {
 		return

@@ -70,7 +70,7 @@ func fillColumns(e *evidence.Entry) {
 	zeros := make([]float64, len(e.Times))
 	for i := range e.Charges {
 		c := &e.Charges[i]
-		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Rejected, &c.Unfinished} {
+		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished} {
 			if *column == nil {
 				*column = zeros
 			}
@@ -133,6 +133,8 @@ func columnOf(c *evidence.Charge, s *evidence.Series, class spanseries.Class) *[
 		return &c.Calls
 	case outcome == spanseries.OutcomeFailed:
 		return &c.Failed
+	case outcome == spanseries.OutcomeDegraded:
+		return &c.Degraded
 	case outcome == spanseries.OutcomeRejected:
 		return &c.Rejected
 	}

@@ -2220,7 +2220,9 @@ type Charge struct {
 	Rejected uint64 `protobuf:"varint,8,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	// Number of entries for which the owner has not sent a span, although it is a usual consumer of
 	// their messages or the usual backend of their proxy. It decreases when such a span arrives.
-	Unfinished    uint64 `protobuf:"varint,9,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	Unfinished uint64 `protobuf:"varint,9,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	// Number of entries that reported success although a call failed in the owner.
+	Degraded      uint64 `protobuf:"varint,10,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2314,6 +2316,13 @@ func (x *Charge) GetRejected() uint64 {
 func (x *Charge) GetUnfinished() uint64 {
 	if x != nil {
 		return x.Unfinished
+	}
+	return 0
+}
+
+func (x *Charge) GetDegraded() uint64 {
+	if x != nil {
+		return x.Degraded
 	}
 	return 0
 }
@@ -5587,7 +5596,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x06failed\x18\x06 \x01(\x04R\x06failed\x12\x1a\n" +
 	"\brejected\x18\a \x01(\x04R\brejected\x12\x18\n" +
 	"\aseconds\x18\b \x01(\x01R\aseconds\x125\n" +
-	"\acharges\x18\t \x03(\v2\x1b.triflow.assembly.v1.ChargeR\acharges\"\xb7\x02\n" +
+	"\acharges\x18\t \x03(\v2\x1b.triflow.assembly.v1.ChargeR\acharges\"\xd3\x02\n" +
 	"\x06Charge\x12\x19\n" +
 	"\bowner_id\x18\x01 \x01(\tR\aownerId\x12<\n" +
 	"\n" +
@@ -5600,7 +5609,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\brejected\x18\b \x01(\x04R\brejected\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\t \x01(\x04R\n" +
-	"unfinished\"\xee\a\n" +
+	"unfinished\x12\x1a\n" +
+	"\bdegraded\x18\n" +
+	" \x01(\x04R\bdegraded\"\xee\a\n" +
 	"\fTraceSummary\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12!\n" +
 	"\froot_service\x18\x02 \x01(\tR\vrootService\x12%\n" +
