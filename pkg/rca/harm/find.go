@@ -17,8 +17,6 @@ const (
 	minHistory = 30 * time.Second
 	// minHarmed is the number of requests below which a share is chance.
 	minHarmed = 5
-	// nearlyAll is the share of rejected requests that the mistakes of users do not explain.
-	nearlyAll = 0.9
 	// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
 	// the SDKs, and those of a Collector and of assembly.
 	exportDelay = 15 * time.Second
@@ -287,12 +285,7 @@ func (f *Finder) matters(h Harm) bool {
 		// If the requests take as long as they did, only the spans of the backend are missing.
 		return h.changesDuration()
 	case Rejected:
-		// A scan or a broken client adds requests, and leaves the others as they were.
-		expected := e.Sum(e.Requests, w.Baseline...) * w.Fault.Duration().Seconds() / length(w.Baseline).Seconds()
-		replacesSuccesses := expected-e.Sum(e.Requests, w.Fault) >= h.Harmed/2
-
-		// Users can also make more mistakes, but not all of them at once.
-		return replacesSuccesses && (h.Harmed >= nearlyAll*h.Requests || f.followsChange(h))
+		return f.rejectsValidRequests(h)
 	}
 	return true
 }
@@ -303,22 +296,6 @@ func (h Harm) lacksCalls(n float64) bool {
 	for _, c := range e.Charges {
 		expected := ratio(e.Sum(c.Calls, w.Baseline...), e.Sum(e.Timed, w.Baseline...)) * e.Sum(e.Timed, w.Fault)
 		if expected-e.Sum(c.Calls, w.Fault) >= n {
-			return true
-		}
-	}
-	return false
-}
-
-// followsChange reports whether h began with a change of an owner that is charged for it.
-func (f *Finder) followsChange(h Harm) bool {
-	start := h.Window.Fault.Start
-	onset := evidence.Range{Start: start.Add(-series.WarmUp / 2), End: start.Add(series.WarmUp / 2)}
-
-	for _, c := range AllCharges(h.Entry) {
-		isChanged := slices.ContainsFunc(f.snapshot.Changes, func(change evidence.Change) bool {
-			return change.Entity == c.Owner && change.Kind != evidence.Scale && onset.Contains(change.Time)
-		})
-		if isChanged && h.Excess(c) >= h.Harmed/2 {
 			return true
 		}
 	}

@@ -2,7 +2,6 @@ package mechanism
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -142,35 +141,7 @@ func (a *analysis) harmedInstances(id string) []string {
 
 	// The series of instances omit rejected requests.
 	if a.main.Kind == harm.Rejected && id == a.main.Owner {
-		return a.rejectingInstances()
+		return harm.RejectingInstances(a.Snapshot, id, a.main.Window.Fault)
 	}
 	return nil
-}
-
-// rejectingInstances returns the instances that have all sampled rejections, if others have requests too.
-func (a *analysis) rejectingInstances() []string {
-	// minRequests makes it unlikely that an instance has no rejection by chance.
-	const minRequests = 10
-
-	rejecting := map[string]bool{}
-	examples := a.examples()
-	for _, e := range examples {
-		rejecting[e.span.Instance] = true
-	}
-
-	others := 0
-	for i := range a.Snapshot.Traces {
-		t := &a.Snapshot.Traces[i]
-		for _, s := range t.Spans {
-			isSameOperation := len(examples) > 0 && s.Entity == a.main.Owner && s.Name == examples[0].span.Name
-			if isSameOperation && a.main.Window.Fault.Contains(t.Start) && !rejecting[s.Instance] {
-				others++
-			}
-		}
-	}
-
-	if min(len(examples), others) < minRequests || rejecting[""] {
-		return nil
-	}
-	return slices.Sorted(maps.Keys(rejecting))
 }
