@@ -49,6 +49,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),
 		})
 		found := Incident{Incident: incidentOf(f, w, answer.Path), Diagnosis: tell(s, w, f, answer, m)}
+
 		for i := range found.Diagnosis.Causes {
 			found.Diagnosis.Causes[i].Affected = found.Impact.Entities
 		}

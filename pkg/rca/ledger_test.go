@@ -71,9 +71,11 @@ func simulate(seed uint64, faults ...ledgerFault) *evidence.Snapshot {
 
 	end := windowTime(ledgerWindows - 1)
 	s := &evidence.Snapshot{Range: evidence.Range{Start: ledgerStart, End: end}, Complete: end}
+
 	for _, id := range []string{"ads", "mailer", "orders", "pay", "search", "web"} {
 		s.Entities = append(s.Entities, evidence.Entity{ID: id, Kind: evidence.Service})
 	}
+
 	s.Entities = append(s.Entities, evidence.Entity{ID: database, Kind: evidence.Database})
 
 	for i, name := range []string{"GET /search", "POST /checkout"} {
@@ -96,6 +98,7 @@ func simulateEntry(source rand.Source, name string, accounts []account, faults [
 	e := evidence.Entry{Entity: "web", Operation: name, Kind: otlp.KindServer, Requests: column(), Timed: column()}
 
 	slices.SortStableFunc(accounts, func(a, b account) int { return cmp.Compare(a.owner, b.owner) })
+
 	for _, a := range accounts {
 		kind := evidence.Service
 		if a.owner == database {

@@ -221,6 +221,7 @@ func TestChargesAddUpToTheirEntries(t *testing.T) {
 		for key := range seconds {
 			require.Less(t, math.Abs(seconds[key]), time.Microsecond.Seconds(), key)
 		}
+
 		for key := range failures {
 			require.InDelta(t, 0, failures[key], 1e-6, key)
 		}

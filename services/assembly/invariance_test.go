@@ -49,6 +49,7 @@ func typicalSpans() (all [][]*tracev1.ResourceSpans) {
 	for _, c := range slices.Concat(callCases(), messagingCases()) {
 		all = append(all, c.spans)
 	}
+
 	for _, c := range chargeCases() {
 		all = append(all, c.spans)
 	}

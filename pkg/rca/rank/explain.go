@@ -29,6 +29,7 @@ func Explain(s *evidence.Snapshot, w symptom.Window, cause Located, m Model) Dia
 
 	observations := sanitize(cause.Observations)
 	a.addEntities(observations)
+
 	n.Kind = cause.Kind
 	a.matchTexts(observations)
 	n.discountResources()

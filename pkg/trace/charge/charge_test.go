@@ -203,6 +203,7 @@ func TestSharesOfAnyTraceAddUpToTheirEntries(t *testing.T) {
 		}
 
 		require.Zero(t, totals[tree.None])
+
 		for i, s := range e.spans {
 			if !s.Entry {
 				continue

@@ -41,6 +41,7 @@ func (t *factTable) learnChild(s *span, n *node) {
 	if s.end == 0 || n.id == "" || s.op.Overflow || s.op.learned == observation {
 		return
 	}
+
 	s.op.learned = observation
 
 	key := s.op.childFact
@@ -116,6 +117,7 @@ func (t *factTable) learnParent(s *span) {
 	if s.end == 0 || s.op.hadParent == period {
 		return
 	}
+
 	s.op.hadParent = period
 
 	if !t.expectsParent(s) {

@@ -172,6 +172,7 @@ func sampleEntry(in evidence.Entry) evidence.Entry {
 		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls} {
 			*column = scale(*column)
 		}
+
 		for _, column := range []*[]float64{&c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished} {
 			*column = thin(*column)
 		}
