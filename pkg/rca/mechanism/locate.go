@@ -36,7 +36,7 @@ var resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 // locate returns the entity whose fault gives the owner its charge, which is usually the owner.
 func (a *analysis) locate(charged symptom.Observation) rank.Located {
 	switch {
-	case a.Fault.Owner == "" && a.Knowledge.Symptom(dnsErrors).Text.MatchString(charged.ErrorText):
+	case a.Fault.Owner == "" && a.isLookupError(charged.ErrorText):
 		return a.resolver(charged)
 	case a.retriesOverloadOwner():
 		return a.retryingClient(charged)
@@ -104,6 +104,11 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Observations = append(cause.Observations, a.observation(stalls, c.Owner, statement))
 	}
 	return cause
+}
+
+func (a *analysis) isLookupError(text string) bool {
+	pattern := a.Knowledge.Symptom(dnsErrors).Text
+	return pattern != nil && pattern.MatchString(text)
 }
 
 // resolver returns the DNS resolver as the cause of failed calls to several names.

@@ -98,11 +98,14 @@ func appendOrContinue(earlier []Fault, f Fault, interrupts func(owner string, pa
 // resembles reports whether the worst harms of two faults have the same kind and arise in the same part.
 func (f *Fault) resembles(other *Fault) bool {
 	a, b := slices.MinFunc(f.Shares, bySeverity), slices.MinFunc(other.Shares, bySeverity)
-	return a.Kind == b.Kind && (a.Kind == harm.Missing || a.LargestCharge().Part == b.LargestCharge().Part)
+	return a.Kind == b.Kind && a.LargestCharge().Part == b.LargestCharge().Part
 }
 
-// LargestCharge returns the charge with the largest part of s, whose kind must not be Missing.
+// LargestCharge returns the charge with the largest part of s. For missing requests, it has only an owner.
 func (s Share) LargestCharge() *evidence.Charge {
+	if len(s.Charges) == 0 {
+		return &evidence.Charge{Owner: s.Owner}
+	}
 	return slices.MaxFunc(s.Charges, func(a, b *evidence.Charge) int { return cmp.Compare(s.Excess(a), s.Excess(b)) })
 }
 
