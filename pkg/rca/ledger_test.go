@@ -269,6 +269,26 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 	}
 }
 
+func TestRequestsThatFailBeforeRoutingAreHarm(t *testing.T) {
+	const from = 120
+	s := simulate(1)
+
+	unrouted := simulate(2, ledgerFault{account: selfOf("web"), to: ledgerWindows, failed: 1}).Entries[0]
+	unrouted.Operation = "GET"
+	unrouted.Times = unrouted.Times[from:]
+	unrouted.Requests = unrouted.Requests[from:]
+	unrouted.Timed = unrouted.Timed[from:]
+
+	for i := range unrouted.Charges {
+		for _, column := range unrouted.Charges[i].Columns() {
+			*column = (*column)[from:]
+		}
+	}
+
+	s.Entries = append(s.Entries, unrouted)
+	assert.Equal(t, incident.Critical, incidentIn(t, rca.Analyze(s, rca.Model{}), "web").Severity)
+}
+
 func TestRecurrenceContinuesItsIncident(t *testing.T) {
 	var crashes []ledgerFault
 	for from := 100; from < ledgerWindows; from += 20 {

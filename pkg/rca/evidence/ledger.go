@@ -55,6 +55,11 @@ type Charge struct {
 	Unfinished []float64 `json:"unfinished"`
 }
 
+// Columns returns pointers to all columns of c.
+func (c *Charge) Columns() []*[]float64 {
+	return []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished}
+}
+
 // Name returns the service and the operation of e for display.
 func (e *Entry) Name() string {
 	if e.Operation == "" {
@@ -80,14 +85,14 @@ func (e *Entry) validate() error {
 		return err
 	}
 
-	columns := [][]float64{e.Timed}
-	for _, c := range e.Charges {
-		columns = append(columns, c.Seconds, c.Calls, c.FailedSeconds, c.FailedCalls, c.Failed, c.Degraded, c.Rejected, c.Unfinished)
+	columns := []*[]float64{&e.Timed}
+	for i := range e.Charges {
+		columns = append(columns, e.Charges[i].Columns()...)
 	}
 
 	for _, column := range columns {
-		if len(column) != len(e.Times) {
-			return fmt.Errorf("charges: each column must have %d elements, got %d", len(e.Times), len(column))
+		if len(*column) != len(e.Times) {
+			return fmt.Errorf("charges: each column must have %d elements, got %d", len(e.Times), len(*column))
 		}
 	}
 	return nil

@@ -94,11 +94,14 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 		return nil
 	}
 
-	charges := AllCharges(e)
-
 	var found []Harm
 	for _, kind := range scannedKinds {
-		found = append(found, f.scan(Harm{Entry: e, Kind: kind}, charges, 0)...)
+		scanned := e
+		if kind == Failed {
+			scanned = f.withSiblingHistory(e)
+		}
+
+		found = append(found, f.scan(Harm{Entry: scanned, Kind: kind}, AllCharges(scanned), 0)...)
 	}
 
 	found = append(found, f.slowRoutes(e, found)...)
@@ -110,7 +113,7 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 
 	var harms []Harm
 	for _, h := range found {
-		h.Window = WindowOf(h.Window.Fault, e.Times[0].Add(-baseline.Resolution), abnormal)
+		h.Window = WindowOf(h.Window.Fault, h.Entry.Times[0].Add(-baseline.Resolution), abnormal)
 		h = f.measure(h, h.Charges())
 		if f.matters(h) {
 			harms = append(harms, h)

@@ -69,8 +69,7 @@ func buildEntries(ledger []evidence.Series, entities *directory) []evidence.Entr
 func fillColumns(e *evidence.Entry) {
 	zeros := make([]float64, len(e.Times))
 	for i := range e.Charges {
-		c := &e.Charges[i]
-		for _, column := range []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished} {
+		for _, column := range e.Charges[i].Columns() {
 			if *column == nil {
 				*column = zeros
 			}
