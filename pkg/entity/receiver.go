@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
-	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/truncate"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
-	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
 // Resource holds the entities that one OTLP resource belongs to. Unknown fields are empty, except

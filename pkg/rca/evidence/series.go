@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/semantics"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 )
 
 // Source is the OpenTelemetry signal from which a series is derived.

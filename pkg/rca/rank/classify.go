@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/bayesnet"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
 const (

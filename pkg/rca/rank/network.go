@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/bayesnet"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
 const (

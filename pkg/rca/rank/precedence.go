@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/granger"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/stats/granger"
 )
 
 // Parameters of the Granger tests. The bounds keep their cost constant.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
 // metricKey identifies the attribute sets of one metric.

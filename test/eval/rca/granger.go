@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/granger"
+	"github.com/triflow/triflow/pkg/stats/granger"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 )
 

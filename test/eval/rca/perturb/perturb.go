@@ -6,8 +6,8 @@ package perturb
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
 // Perturbation is a named transformation. Its functions are deterministic and safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/bayesnet"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
 // state is an index, or "yes" for 0 and "no" for 1.
