@@ -31,7 +31,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		dismissed = append(dismissed, k.Dismissed)
 	}
 
-	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, prepared, abnormal), dismissed))
+	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
 	for _, f := range faults {
 		abnormal = append(abnormal, f.Range)
 	}
@@ -43,7 +43,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 			continue
 		}
 
-		w := harm.WindowOf(f.Range, firstTime(s), abnormal)
+		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), abnormal)}
 		answer := mechanism.Find(mechanism.Input{
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
 			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),

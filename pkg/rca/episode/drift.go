@@ -32,7 +32,7 @@ func (f *finder) withDrift(p *series.Prepared, t *baseline.Track, runs []baselin
 
 	drift := drifts[0]
 	overlaps := func(r baseline.Run) bool { return r.From < drift.To && drift.From < r.To }
-	reported := func(r baseline.Run) bool { return overlaps(r) && r.Significance >= Threshold(len(f.snapshot.Series)) }
+	reported := func(r baseline.Run) bool { return overlaps(r) && r.Significance >= baseline.Threshold(len(f.snapshot.Series)) }
 	if slices.ContainsFunc(runs, reported) || hasFewRequests(p, t, drift) ||
 		p.Class == semantics.Memory && followsLoad(f.traffic[p.Entity], t, drift) {
 		return runs
@@ -51,7 +51,7 @@ func driftsOf(t *baseline.Track) []baseline.Run {
 
 	initial := baseline.Median(t.Values[:reference])
 	elevated := t.Effect.Limit(initial)
-	gross := baseline.GrossFactor * max(elevated/series.LatencyFactor, t.Effect.Increase)
+	gross := baseline.GrossFactor * max(elevated/baseline.LatencyFactor, t.Effect.Increase)
 	if initial <= 0 || slices.Max(t.Values) < gross {
 		return nil
 	}

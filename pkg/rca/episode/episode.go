@@ -6,7 +6,6 @@
 package episode
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -38,16 +37,6 @@ type Episode struct {
 	Benign bool
 }
 
-// Threshold returns the significance that opens an incident in a system with n series. It grows with
-// n (Bonferroni), so that the rate of false incidents does not.
-func Threshold(n int) float64 {
-	const (
-		perSeries = 5.5 // once in about 18 days of 5 s windows
-		minSeries = 30
-	)
-	return perSeries + math.Log10(float64(max(n, minSeries)))
-}
-
 // finder holds the state of one call to Find.
 type finder struct {
 	snapshot *evidence.Snapshot
@@ -60,7 +49,7 @@ type finder struct {
 }
 
 // Find returns the episodes in the prepared series, error logs and activity of s, including those
-// below Threshold, which can corroborate each other. known has the ranges of earlier incidents.
+// below baseline.Threshold, which can corroborate each other. known has the ranges of earlier incidents.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
 	for _, e := range s.Earlier {
@@ -87,14 +76,11 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 // onset returns the start of r, or that of the known incident that r continues after a gap in the
 // snapshot.
 func (f *finder) onset(t *baseline.Track, r baseline.Run) evidence.Time {
-	start := t.Range(r).Start
-	for _, k := range f.known {
-		normal := within(t.Times, evidence.Range{Start: k.Start, End: start})
-		hasGap := start.Sub(k.Start) >= time.Duration(len(normal)+1)*t.Step
-		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && len(normal) < baseline.MinPoints {
-			return k.Start
-		}
+	if onset, ok := t.Continues(r, f.known, f.snapshot.Range); ok {
+		return onset
 	}
+
+	start := t.Range(r).Start
 	if t.Step >= baseline.MinDuration {
 		return (start + t.Times[r.From]) / 2 // the expected onset between two distant samples
 	}

@@ -51,7 +51,7 @@ func isUnsmoothed(t *baseline.Track, end int) bool {
 // hasFewErrors reports whether a run of an error count is negligible compared with the traffic.
 func hasFewErrors(p *series.Prepared, t *baseline.Track, r baseline.Run) bool {
 	ratio, known := p.ErrorRatio(r.During, t.Range(r))
-	return known && !p.Ratio && ratio < series.ErrorIncrease
+	return known && !p.Ratio && ratio < baseline.ErrorIncrease
 }
 
 // hasFewRequests reports whether a run of a gauge rests on too few requests.

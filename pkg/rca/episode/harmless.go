@@ -26,9 +26,9 @@ const (
 // isHarmless reports whether measurement noise, warm-up or a higher load explains a run of p.
 func (f *finder) isHarmless(p *series.Prepared, t *baseline.Track, r baseline.Run) bool {
 	during, gross := t.Range(r), r.During >= baseline.GrossFactor*max(r.Before, t.Effect.Increase)
-	warming := !gross && f.isWarmUp(p, during)
+	warming := !gross && baseline.IsWarmUp(during, f.snapshot.Changes, f.withDependencies(p.Entity), p.WarmUp())
 	switch {
-	case p.Started != 0 && during.Start < p.Started.Add(series.WarmUp/2) && during.End < p.Started.Add(heapWarmUp):
+	case p.Started != 0 && during.Start < p.Started.Add(baseline.WarmUp/2) && during.End < p.Started.Add(heapWarmUp):
 		// The first minutes of one instance can be far from normal. Harm shows in its entity or callers.
 		return true
 	case t.Effect.Saturated > 0 && r.During >= t.Effect.Saturated:
@@ -43,24 +43,6 @@ func (f *finder) isHarmless(p *series.Prepared, t *baseline.Track, r baseline.Ru
 		return true
 	}
 	return warming && p.Class != semantics.Errors || followsLoad(f.traffic[p.Entity], t, r)
-}
-
-// isWarmUp reports whether processes of the entity of p or of its dependencies were warming up
-// throughout r. A rolling update starts one after the other.
-func (f *finder) isWarmUp(p *series.Prepared, r evidence.Range) bool {
-	entities := f.withDependencies(p.Entity)
-	starts := []evidence.ChangeKind{evidence.Deploy, evidence.Restart, evidence.Scale}
-	if !f.changedNear(entities, r.Start, starts...) {
-		return false
-	}
-
-	end := r.Start.Add(p.WarmUp())
-	for _, c := range f.snapshot.Changes {
-		if c.Kind == evidence.Deploy && c.Time <= end.Add(2*Resolution) && slices.Contains(entities, c.Entity) {
-			end = max(end, c.Time.Add(p.WarmUp()))
-		}
-	}
-	return r.End <= min(end, r.Start.Add(series.MaxRollout))
 }
 
 // withDependencies returns an entity and all that it calls, directly or not.
@@ -78,7 +60,7 @@ func (f *finder) withDependencies(entity string) []string {
 
 // changedNear reports whether one of the entities had a change of the given kinds shortly before t.
 func (f *finder) changedNear(entities []string, t evidence.Time, kinds ...evidence.ChangeKind) bool {
-	near := evidence.Range{Start: t.Add(-series.WarmUp / 2), End: t.Add(2 * Resolution)}
+	near := evidence.Range{Start: t.Add(-baseline.WarmUp / 2), End: t.Add(2 * Resolution)}
 	return slices.ContainsFunc(f.snapshot.Changes, func(c evidence.Change) bool {
 		return near.Contains(c.Time) && slices.Contains(entities, c.Entity) && slices.Contains(kinds, c.Kind)
 	})

@@ -47,7 +47,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			}
 		}
 	}
-	discountNoise(gauged, Threshold(len(f.snapshot.Series)))
+	discountNoise(gauged, baseline.Threshold(len(f.snapshot.Series)))
 	return append(counted, gauged...)
 }
 

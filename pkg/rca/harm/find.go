@@ -8,13 +8,10 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
-	// minHistory is the first time of an entry, whose connections and caches are still cold.
-	minHistory = 30 * time.Second
 	// minHarmed is the number of requests below which a share is chance.
 	minHarmed = 5
 	// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
@@ -28,7 +25,7 @@ var scannedKinds = []Kind{Failed, Degraded, Unanswered, Rejected, Unfinished, Sl
 // Finder finds and measures the harm in one snapshot.
 type Finder struct {
 	snapshot *evidence.Snapshot
-	prepared []series.Prepared
+	ratios   []*evidence.Series
 	known    []evidence.Range
 	// tests is about the number of series that Find scans.
 	tests int
@@ -40,10 +37,10 @@ type Finder struct {
 	delays map[string]time.Duration
 }
 
-// NewFinder returns a finder for s. prepared is the result of series.Prepare, and known has the times
-// of earlier incidents, which are no baseline.
-func NewFinder(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) *Finder {
-	f := &Finder{snapshot: s, prepared: prepared, known: known, delays: map[string]time.Duration{}}
+// NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
+// counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
+func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
+	f := &Finder{snapshot: s, ratios: ratios, known: known, delays: map[string]time.Duration{}}
 	f.received = s.Windows("", evidence.Spans)
 
 	for i := range s.Entries {
@@ -70,15 +67,8 @@ func usualDuration(e *evidence.Entry) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// Threshold returns the significance from which a harm justifies an incident. It grows with the number
-// of tests (Bonferroni), so that the rate of false incidents does not.
-func (f *Finder) Threshold() float64 {
-	const (
-		perTest  = 5.5 // once in about 18 days of 5 s windows
-		minTests = 30
-	)
-	return perTest + math.Log10(float64(max(f.tests, minTests)))
-}
+// Threshold returns the significance from which a harm justifies an incident.
+func (f *Finder) Threshold() float64 { return baseline.Threshold(f.tests) }
 
 // Find returns the harms of all entries, including those below Threshold.
 func (f *Finder) Find() []Harm {
@@ -113,7 +103,7 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 
 	var harms []Harm
 	for _, h := range found {
-		h.Window = WindowOf(h.Window.Fault, h.Entry.Times[0].Add(-baseline.Resolution), abnormal)
+		h.Window.Baseline = baseline.Before(h.Window.Fault, h.Entry.Times[0].Add(-baseline.Resolution), abnormal)
 		h = f.measure(h, h.Charges())
 		if f.matters(h) {
 			harms = append(harms, h)
@@ -125,7 +115,7 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 // slowRoutes returns the periods in which only the requests of e that reach one owner were slow. A proxy
 // has one operation for all routes, whose mean hides that. found has the harms of the whole entry.
 func (f *Finder) slowRoutes(e *evidence.Entry, found []Harm) (routes []Harm) {
-	minSeconds := (series.LatencyFactor - 1) * usualDuration(e).Seconds()
+	minSeconds := (baseline.LatencyFactor - 1) * usualDuration(e).Seconds()
 	for _, charges := range ByOwner(e) {
 		for _, route := range f.scan(Harm{Entry: e, Kind: Slow, Via: charges}, charges, minSeconds) {
 			if rest, ok := f.after(route, found); ok {
@@ -152,7 +142,7 @@ func (f *Finder) after(route Harm, found []Harm) (rest Harm, ok bool) {
 // and no significance.
 func (f *Finder) Part(h Harm, charges []*evidence.Charge) []Harm {
 	// A quarter of the usual duration is half of the smallest slowdown that is harm.
-	const minSlowShare = (series.LatencyFactor - 1) / 2
+	const minSlowShare = (baseline.LatencyFactor - 1) / 2
 
 	var parts []Harm
 	for _, own := range f.scan(h, charges, minSlowShare*h.UsualSeconds) {
@@ -189,7 +179,9 @@ func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []
 	var found []Harm
 	for _, run := range track.Scan(f.known, isWarmUp) {
 		period := track.Range(run)
-		period.Start = f.onset(track, period.Start)
+		if onset, ok := track.Continues(run, f.known, f.snapshot.Range); ok {
+			period.Start = onset
+		}
 		if f.isDaily(h, charges, track, run, period.Start) {
 			continue
 		}
@@ -224,9 +216,9 @@ func trackOf(h Harm, s *evidence.Series, minSeconds float64) *baseline.Track {
 		return nil
 	}
 
-	effect := series.ErrorEffect()
+	effect := baseline.ErrorEffect()
 	if h.Kind == Slow {
-		effect = series.LatencyEffect()
+		effect = baseline.LatencyEffect()
 		effect.Increase = max(effect.Increase, minSeconds)
 	}
 	// Nobody waits for the result of a message as for a response.
@@ -237,20 +229,6 @@ func trackOf(h Harm, s *evidence.Series, minSeconds float64) *baseline.Track {
 	track := baseline.NewTrack(s.Times, s.Values, s.Counts, effect)
 	track.Events = h.Kind != Slow
 	return track
-}
-
-// onset returns the start of the known incident that a period continues after a gap in the snapshot, or
-// else the start of the period.
-func (f *Finder) onset(t *baseline.Track, start evidence.Time) evidence.Time {
-	times := evidence.Series{Times: t.Times}
-	for _, k := range f.known {
-		from, to := times.Bounds(evidence.Range{Start: k.Start, End: start})
-		hasGap := start.Sub(k.Start) >= time.Duration(to-from+1)*t.Step
-		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && to-from < baseline.MinPoints {
-			return k.Start
-		}
-	}
-	return start
 }
 
 // settled returns the latest window that later spans will not revise in normal operation. Until then,
@@ -274,7 +252,7 @@ func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
 // matters reports whether a measured harm of a whole entry is more than a change in its telemetry.
 func (f *Finder) matters(h Harm) bool {
 	e, w := h.Entry, h.Window
-	isWarm := w.Fault.Start.Sub(e.Times[0]) >= minHistory || slices.ContainsFunc(f.known, w.Fault.Overlaps)
+	isWarm := w.Fault.Start.Sub(e.Times[0]) >= baseline.MinHistory || slices.ContainsFunc(f.known, w.Fault.Overlaps)
 	if !isWarm || h.Harmed < minHarmed {
 		return false
 	}
@@ -317,33 +295,6 @@ func (h Harm) changesDuration() bool {
 
 	usual := calls * h.UsualSeconds
 	return seconds > 2*usual || 2*seconds < usual
-}
-
-// WindowOf returns fault with its baseline: the time since first that is outside the abnormal ranges.
-// It leaves a margin for a partly affected window before a range and for the backlog after it. A range
-// that would leave no baseline is ignored.
-func WindowOf(fault evidence.Range, first evidence.Time, abnormal []evidence.Range) symptom.Window {
-	normal := []evidence.Range{{Start: min(first, fault.Start), End: fault.Start}}
-	for _, r := range abnormal {
-		excluded := evidence.Range{Start: r.Start.Add(-baseline.Resolution), End: r.End.Add(2 * baseline.Resolution)}
-		if rest := subtract(normal, excluded); len(rest) > 0 {
-			normal = rest
-		}
-	}
-	return symptom.Window{Fault: fault, Baseline: normal}
-}
-
-func subtract(ranges []evidence.Range, excluded evidence.Range) []evidence.Range {
-	var rest []evidence.Range
-	for _, r := range ranges {
-		if r.Start < excluded.Start {
-			rest = append(rest, evidence.Range{Start: r.Start, End: min(r.End, excluded.Start)})
-		}
-		if r.End > excluded.End {
-			rest = append(rest, evidence.Range{Start: max(r.Start, excluded.End), End: r.End})
-		}
-	}
-	return rest
 }
 
 func length(ranges []evidence.Range) (total time.Duration) {

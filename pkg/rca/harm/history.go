@@ -20,7 +20,7 @@ func (f *Finder) withSiblingHistory(e *evidence.Entry) *evidence.Entry {
 	var sibling *evidence.Entry
 	for i := range f.snapshot.Entries {
 		other := &f.snapshot.Entries[i]
-		hasHistory := len(other.Times) > 0 && e.Times[0].Sub(other.Times[0]) >= minHistory
+		hasHistory := len(other.Times) > 0 && e.Times[0].Sub(other.Times[0]) >= baseline.MinHistory
 		if other.Entity != e.Entity || other.Kind != e.Kind || !hasHistory {
 			continue
 		}

@@ -5,8 +5,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // AllCharges returns pointers to the charges of e.
@@ -149,7 +147,7 @@ func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
 // tally is a number of requests and of their failures.
 type tally struct{ requests, failures float64 }
 
-func (t *tally) add(ratios *series.Prepared, r evidence.Range) {
+func (t *tally) add(ratios *evidence.Series, r evidence.Range) {
 	from, to := ratios.Bounds(r)
 	for i := from; i < to; i++ {
 		t.requests += ratios.Counts[i]
@@ -164,13 +162,12 @@ func (f *Finder) withUnsampledCounts(h Harm) Harm {
 
 	var spans, measured tally
 	byMetric := map[string]tally{}
-	for i := range f.prepared {
-		p := &f.prepared[i]
+	for _, p := range f.ratios {
 		switch {
-		case p.Entity != h.Entry.Entity, p.Kind != symptom.Errors, len(p.Counts) == 0, p.Operation != "":
+		case p.Entity != h.Entry.Entity:
 		case p.Source == evidence.Spans && p.Instance == "":
 			spans.add(p, h.Window.Fault)
-		case p.Source == evidence.Metrics && !p.Guessed():
+		case p.Source == evidence.Metrics:
 			all := byMetric[p.Name]
 			all.add(p, h.Window.Fault)
 			byMetric[p.Name] = all

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -40,7 +40,7 @@ func (f *Finder) rejectsValidRequests(h Harm) bool {
 
 func (f *Finder) changedAround(id string, t evidence.Time) bool {
 	for _, c := range f.snapshot.Changes {
-		if c.Entity == id && c.Kind != evidence.Scale && c.Time.Sub(t).Abs() <= series.WarmUp/2 {
+		if c.Entity == id && c.Kind != evidence.Scale && c.Time.Sub(t).Abs() <= baseline.WarmUp/2 {
 			return true
 		}
 	}

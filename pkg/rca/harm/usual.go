@@ -5,37 +5,23 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 // minDays is the number of earlier days on which a deviation must have occurred at the same time to be
 // usual. One may be a fault that was not fixed.
 const minDays = 2
 
-// isWarmUp reports whether a moderate slowdown began with the start of a process that the entry depends
-// on, and lasts no longer than the rollout and the warm-up of its last instance.
+// isWarmUp reports whether a moderate slowdown is the warm-up of a process that the entry depends on.
 func (f *Finder) isWarmUp(e *evidence.Entry, t *baseline.Track, run baseline.Run) bool {
 	if run.During >= baseline.GrossFactor*max(run.Before, t.Effect.Increase) {
 		return false
 	}
 
-	period := t.Range(run)
-	beginning := evidence.Range{Start: period.Start.Add(-series.WarmUp / 2), End: period.Start.Add(2 * baseline.Resolution)}
-
-	var end evidence.Time
-	for _, c := range f.snapshot.Changes {
-		isStart := c.Kind == evidence.Deploy || c.Kind == evidence.Restart || c.Kind == evidence.Scale
-		isOwner := slices.ContainsFunc(e.Charges, func(charge evidence.Charge) bool { return charge.Owner == c.Entity })
-
-		switch {
-		case !isStart || !isOwner:
-		case end == 0 && beginning.Contains(c.Time):
-			end = max(period.Start, c.Time).Add(series.WarmUp)
-		case end != 0 && c.Kind == evidence.Deploy && c.Time <= end.Add(2*baseline.Resolution):
-			end = max(end, c.Time.Add(series.WarmUp))
-		}
+	var owners []string
+	for _, c := range e.Charges {
+		owners = append(owners, c.Owner)
 	}
-	return period.End <= min(end, period.Start.Add(series.MaxRollout))
+	return baseline.IsWarmUp(t.Range(run), f.snapshot.Changes, owners, baseline.WarmUp)
 }
 
 // isDaily reports whether a run repeats what the same charges did at the same time on earlier days. An

@@ -112,9 +112,8 @@ func Find(in Input) []Diagnosed {
 // isHarmless reports whether g has no significant harm. The first seconds of an entity are no baseline,
 // because its connections and caches are still cold.
 func (f *finder) isHarmless(g *group) bool {
-	const minHistory = 30 * time.Second
 	harms := g.episodes.filter(func(e episode.Episode) bool {
-		return f.isHarm(e) && (e.Range.Start.Sub(f.since[e.Entity]) >= minHistory || f.continuesKnown(e))
+		return f.isHarm(e) && (e.Range.Start.Sub(f.since[e.Entity]) >= baseline.MinHistory || f.continuesKnown(e))
 	})
 	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, bySignificance), g.episodes) < f.threshold
 }
@@ -173,7 +172,7 @@ func (in Input) knownRanges() []evidence.Range {
 func newFinder(in Input) *finder {
 	s := in.Snapshot
 	f := &finder{
-		Input: in, threshold: episode.Threshold(len(s.Series)), first: s.Range.End,
+		Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End,
 		calls: map[call]bool{}, diagnoses: map[evidence.Range]rank.Diagnosis{},
 		serves: map[string]bool{}, measured: map[string]bool{}, since: map[string]evidence.Time{},
 	}
@@ -253,31 +252,11 @@ func (g *group) symptoms() []symptom.Episode {
 // for a partly affected window before an incident and for the backlog after it. The baseline of a
 // fault during a scheduled job is the earlier part of that job, whose symptoms are no evidence.
 func (f *finder) window(fault evidence.Range) symptom.Window {
-	normal := []evidence.Range{{Start: min(f.first, fault.Start), End: fault.Start}}
+	first := f.first
 	for _, e := range f.usual {
 		if e.Range.Contains(fault.Start) && fault.Start.Sub(e.Range.Start) >= max(time.Minute, baseline.MinCompared*e.Step) {
-			normal[0].Start = max(normal[0].Start, e.Range.Start)
+			first = max(first, e.Range.Start)
 		}
 	}
-
-	for _, r := range f.abnormal {
-		rest := subtract(normal, evidence.Range{Start: r.Start.Add(-episode.Resolution), End: r.End.Add(2 * episode.Resolution)})
-		if len(rest) > 0 {
-			normal = rest
-		}
-	}
-	return symptom.Window{Fault: fault, Baseline: normal}
-}
-
-func subtract(ranges []evidence.Range, excluded evidence.Range) []evidence.Range {
-	var rest []evidence.Range
-	for _, r := range ranges {
-		if r.Start < excluded.Start {
-			rest = append(rest, evidence.Range{Start: r.Start, End: min(r.End, excluded.Start)})
-		}
-		if r.End > excluded.End {
-			rest = append(rest, evidence.Range{Start: max(r.Start, excluded.End), End: r.End})
-		}
-	}
-	return rest
+	return symptom.Window{Fault: fault, Baseline: baseline.Before(fault, first, f.abnormal)}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -27,7 +26,7 @@ type rollout struct {
 func (a *analysis) newRollout(n *node, c evidence.Change) *rollout {
 	r := &rollout{Change{Change: c}, series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}}
 	// The instances of a reported version that telemetry does not show are those that started with it.
-	started := evidence.Range{Start: c.Time.Add(-changeDelay), End: c.Time.Add(series.MaxRollout)}
+	started := evidence.Range{Start: c.Time.Add(-changeDelay), End: c.Time.Add(baseline.MaxRollout)}
 	unlabeled := len(n.instancesOf(c.Version)) == 0 && c.Instance == ""
 	for _, i := range n.Instances {
 		if c.Version != "" && i.Version == c.Version || unlabeled && started.Contains(i.Seen.Start) {
@@ -53,7 +52,7 @@ func (r *rollout) includes(c evidence.Change) bool {
 	}
 
 	_, started := r.Suspects[c.Instance]
-	return c.Version == r.Version && c.Version != "" || started && r.Instance == "" && c.Time.Sub(r.Time) < series.MaxRollout
+	return c.Version == r.Version && c.Version != "" || started && r.Instance == "" && c.Time.Sub(r.Time) < baseline.MaxRollout
 }
 
 // assessRollout assesses r and adds its finding. first is the earlier rollout with which the fault of n
@@ -135,7 +134,7 @@ func (a *analysis) compareCohorts(n *node, c series.Cohorts) (best series.Differ
 		return best
 	}
 
-	own, traced := series.CompareCohorts(a.snapshot, n.ID, c, a.window.Fault), flow.CompareCohorts(a.snapshot, n.ID, c, a.window.Fault)
+	own, traced := series.CompareCohorts(a.snapshot, n.ID, c, a.window.Fault), compareTraces(a.snapshot, n.ID, c, a.window.Fault)
 	for _, d := range slices.Concat(own, traced) {
 		harmsCaller := d.Outcome == baseline.Worse && slices.Contains(traced, d) && callerHas(family(d.Kind)...)
 		if d.Outcome > best.Outcome && (harmsCaller || n.has(family(d.Kind)...)) {

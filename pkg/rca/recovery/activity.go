@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 // silences returns, for each source, the time by which the telemetry of an entity is overdue. It has
@@ -19,7 +18,7 @@ func (c *checker) silences(entity string) (all []*measure) {
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
 		own, grid := c.Snapshot.Windows(entity, source), c.Snapshot.Windows("", source)
 		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid})}
-		m.Effect = baseline.Effect{Factor: series.LatencyFactor, Increase: eventtime.Step.Seconds()}
+		m.Effect = baseline.Effect{Factor: baseline.LatencyFactor, Increase: eventtime.Step.Seconds()}
 		m.Series = evidence.Series{Entity: entity, Source: source, Name: "time without " + string(source), Unit: "s"}
 		usual := baseline.Interval(own)
 		for _, t := range grid {

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -177,7 +176,7 @@ func (r reference) hasWorsened(before, after points, change evidence.Time) bool 
 	}
 
 	last := after[len(after)-pausePoints:]
-	if r.counted && last.weight() < minRequests || r.Class != semantics.Errors && last[0].time.Sub(change) <= series.WarmUp {
+	if r.counted && last.weight() < minRequests || r.Class != semantics.Errors && last[0].time.Sub(change) <= baseline.WarmUp {
 		return false
 	}
 

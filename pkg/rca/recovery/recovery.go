@@ -148,7 +148,7 @@ func newChecker(in Input) *checker {
 		c.prepared[s] = append(c.prepared[s], p)
 	}
 
-	finder := harm.NewFinder(in.Snapshot, prepared, nil)
+	finder := harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
 	for _, s := range in.Subjects {
 		if s.Harm != "" {
 			c.prepared[s] = sharesOf(in.Snapshot, finder, s)

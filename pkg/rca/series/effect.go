@@ -13,16 +13,9 @@ import (
 
 // The smallest deviations that matter.
 const (
-	LatencyFactor = 1.5
-	// ErrorIncrease is five times the error budget of a 99.9% objective.
-	ErrorIncrease = 0.005
-
-	errorFactor   = 2
 	memoryFactor  = 1.5
 	cpuFactor     = 2
 	trafficFactor = 2
-	// latencyIncrease, in seconds, is a few time slices: the delay that a busy scheduler adds.
-	latencyIncrease = 0.015
 	// cpuIncrease is a tenth of a core or of the limit.
 	cpuIncrease = 0.1
 	// cpuSaturation is the utilization from which queueing delay grows steeply.
@@ -36,16 +29,6 @@ const (
 	// resourceDuration exceeds the usual bursts of compilation, collection and flushing.
 	resourceDuration = 40 * time.Second
 )
-
-// ErrorEffect returns the smallest relevant deviation of an error ratio.
-func ErrorEffect() baseline.Effect {
-	return baseline.Effect{Factor: errorFactor, Increase: ErrorIncrease, Duration: baseline.MinDuration}
-}
-
-// LatencyEffect returns the smallest relevant deviation of a mean duration in seconds.
-func LatencyEffect() baseline.Effect {
-	return baseline.Effect{Factor: LatencyFactor, Increase: latencyIncrease, Duration: baseline.MinDuration}
-}
 
 // Track returns the track of a column of p, oriented so that a change in the given direction is an
 // increase. The values of a decreasing track are reciprocals.
@@ -109,17 +92,17 @@ func (p *Prepared) effect(peers []float64) baseline.Effect {
 	switch {
 	case isDuration && p.Quantile > 0.5:
 		// Upper quantiles collect the longest scheduling delays, however long the interval is.
-		return effect(p.slowdown(), latencyIncrease*p.slowdown(), baseline.MinDuration)
+		return effect(p.slowdown(), baseline.LatencyIncrease*p.slowdown(), baseline.MinDuration)
 	case isDuration && (p.Class == semantics.Latency || p.Class == semantics.Pool):
 		// Scheduling delays average out in samples that cover several minutes.
 		minutes := max(1, baseline.Interval(p.Times).Minutes())
-		return effect(p.slowdown(), latencyIncrease/math.Sqrt(minutes), baseline.MinDuration)
+		return effect(p.slowdown(), baseline.LatencyIncrease/math.Sqrt(minutes), baseline.MinDuration)
 	case p.Class == semantics.Latency:
-		return effect(p.slowdown(), median*(LatencyFactor-1), baseline.MinDuration)
+		return effect(p.slowdown(), median*(baseline.LatencyFactor-1), baseline.MinDuration)
 	case p.Ratio:
-		return ErrorEffect()
+		return baseline.ErrorEffect()
 	case p.Class == semantics.Errors:
-		return effect(errorFactor, 0, baseline.MinDuration)
+		return effect(baseline.ErrorFactor, 0, baseline.MinDuration)
 	case p.Class == semantics.Traffic:
 		return effect(trafficFactor, 0, baseline.MinDuration)
 	case p.Harmful == semantics.Down:
@@ -153,7 +136,7 @@ func (p *Prepared) slowdown() float64 {
 	case p.Quantile > 0.5:
 		return bucketFactor
 	}
-	return LatencyFactor
+	return baseline.LatencyFactor
 }
 
 // fullCPU returns the value of p for one busy core or a fully used limit, or 0 if it is unknown.

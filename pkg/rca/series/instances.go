@@ -12,20 +12,13 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-const (
-	// WarmUp is the time in which a new process compiles its code and fills its caches.
-	WarmUp = time.Minute
-	// MaxRollout is how long a rollout may take. It is the default progress deadline of Kubernetes.
-	MaxRollout = 10 * time.Minute
-)
-
 // WarmUp returns the time for which p can show the warm-up of a process. Metrics are commonly averaged
 // or exported over another minute.
 func (p *Prepared) WarmUp() time.Duration {
 	if p.Source == evidence.Metrics {
-		return WarmUp + time.Minute
+		return baseline.WarmUp + time.Minute
 	}
-	return WarmUp
+	return baseline.WarmUp
 }
 
 // warmsUp reports whether a process that started at the given time may still be warming up at t.

@@ -65,7 +65,7 @@ func withoutBackgroundCalls(observations []symptom.Observation) []symptom.Observ
 // Deviation tests one series for a change in either direction, regardless of its meaning. It returns
 // false if the fault or the baseline has too few points.
 func Deviation(s *evidence.Series, window symptom.Window) (symptom.Observation, bool) {
-	p := &Prepared{Series: *s, Kind: symptom.Metric, Effect: baseline.Effect{Factor: LatencyFactor}}
+	p := &Prepared{Series: *s, Kind: symptom.Metric, Effect: baseline.Effect{Factor: baseline.LatencyFactor}}
 	o := observer{window: window}
 	r, ok := o.test(p, p, semantics.Either)
 	if !ok {

@@ -125,3 +125,15 @@ func (p *Prepared) failuresIn(r evidence.Range) (failed float64) {
 	}
 	return failed
 }
+
+// ErrorRatios returns the error ratios that cover all operations of a service and have request counts.
+// It omits metrics whose meaning is guessed.
+func ErrorRatios(prepared []Prepared) (ratios []*evidence.Series) {
+	for _, p := range pointers(prepared) {
+		isWholeService := p.Kind == symptom.Errors && p.Operation == ""
+		if isWholeService && len(p.Counts) > 0 && !p.Guessed() {
+			ratios = append(ratios, &p.Series)
+		}
+	}
+	return ratios
+}

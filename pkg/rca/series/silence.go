@@ -119,7 +119,7 @@ func endedInRollout(snapshot *evidence.Snapshot, s *evidence.Series, end evidenc
 
 		old := e.Instances[at]
 		return slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool {
-			return i.Version != old.Version && i.Seen.Start > old.Seen.Start && i.Seen.End > end && end.Sub(i.Seen.Start).Abs() <= MaxRollout
+			return i.Version != old.Version && i.Seen.Start > old.Seen.Start && i.Seen.End > end && end.Sub(i.Seen.Start).Abs() <= baseline.MaxRollout
 		})
 	}
 	return false

@@ -1,4 +1,4 @@
-package flow
+package rank
 
 import (
 	"fmt"
@@ -7,15 +7,16 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// CompareCohorts compares the traces in r that passed through suspected instances of an entity with
+// compareTraces compares the traces in r that passed through suspected instances of an entity with
 // those that passed only through their peers. It judges the requests of the callers, so it also shows
 // wrong results that the entity returns without an error. It returns one result for errors and one for
 // latency.
-func CompareCohorts(s *evidence.Snapshot, entity string, c series.Cohorts, r evidence.Range) []series.Difference {
+func compareTraces(s *evidence.Snapshot, entity string, c series.Cohorts, r evidence.Range) []series.Difference {
 	var failures, durations []baseline.Sample
 	for i := range s.Traces {
 		t := &s.Traces[i]
@@ -45,8 +46,8 @@ func CompareCohorts(s *evidence.Snapshot, entity string, c series.Cohorts, r evi
 		}
 	}
 
-	errors := baseline.PeerTest{Effect: series.ErrorEffect(), Events: true}.ComparePeers(failures)
-	latency := baseline.PeerTest{Effect: series.LatencyEffect()}.ComparePeers(durations)
+	errors := baseline.PeerTest{Effect: baseline.ErrorEffect(), Events: true}.ComparePeers(failures)
+	latency := baseline.PeerTest{Effect: baseline.LatencyEffect()}.ComparePeers(durations)
 	duration := func(seconds float64) time.Duration {
 		return time.Duration(seconds * float64(time.Second)).Round(time.Millisecond)
 	}
@@ -82,7 +83,7 @@ func passageOf(t *evidence.Trace, entity string, c series.Cohorts) (p passage, o
 		}
 		p.calls++
 		p.suspect = p.suspect || suspect
-		p.warming = p.warming || t.Start.Sub(since) < series.WarmUp
+		p.warming = p.warming || t.Start.Sub(since) < baseline.WarmUp
 	}
 	return p, p.calls > 0
 }
@@ -108,6 +109,6 @@ func failedAbove(t *evidence.Trace, span int) bool {
 func logsFailure(s *evidence.Snapshot, t *evidence.Trace, entities ...string) bool {
 	return slices.ContainsFunc(t.Logs, func(l evidence.Log) bool {
 		template := &s.Templates[l.Template]
-		return slices.Contains(entities, template.Entity) && IsFailure(template)
+		return slices.Contains(entities, template.Entity) && flow.IsFailure(template)
 	})
 }
