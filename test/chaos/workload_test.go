@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,8 +41,8 @@ const policies = `{"policies": [
 	{"name": "rest", "probabilistic": {"ratio": 0.1}}]}`
 
 // workload is the traffic of one tenant. In each trace, frontend calls payment, and the two services
-// export to different ingestion instances. From failFrom on, a third of the calls fail. Only the span
-// of payment shows the error, so a decision without it drops the trace.
+// export to different ingestion instances. From failFrom on, a third of the calls fail. The frontend
+// responds with 502, but only the span of payment has an error status, so a decision without it drops the trace.
 type workload struct {
 	client   *client
 	tenant   string
@@ -122,12 +123,16 @@ func (w *workload) newTraces(from, to time.Time) (callers, callees []*tracepb.Sp
 			}
 			return s
 		}
+		request := span(0, tracepb.Span_SPAN_KIND_SERVER, "POST /checkout")
+		call := span(1, tracepb.Span_SPAN_KIND_CLIENT, "POST")
 		callee := span(2, tracepb.Span_SPAN_KIND_SERVER, "POST /charge")
 		if failed {
 			callee.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: "card processor is unavailable"}
+			request.Attributes = responseStatus(http.StatusBadGateway)
+			call.Attributes = responseStatus(http.StatusServiceUnavailable)
 		}
 
-		callers = append(callers, span(0, tracepb.Span_SPAN_KIND_SERVER, "POST /checkout"), span(1, tracepb.Span_SPAN_KIND_CLIENT, "POST"))
+		callers = append(callers, request, call)
 		callees = append(callees, callee)
 		if w.traces++; failed || sampled {
 			w.mustKeep[hex.EncodeToString(id)] = at
@@ -167,6 +172,10 @@ func spansOf(service string, spans ...*tracepb.Span) *tracepb.TracesData {
 
 func resourceOf(service string) *resourcepb.Resource {
 	return &resourcepb.Resource{Attributes: []*commonpb.KeyValue{{Key: "service.name", Value: stringValue(service)}}}
+}
+
+func responseStatus(code int64) []*commonpb.KeyValue {
+	return []*commonpb.KeyValue{{Key: "http.response.status_code", Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: code}}}}
 }
 
 func stringValue(s string) *commonpb.AnyValue {
