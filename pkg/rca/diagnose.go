@@ -1,5 +1,14 @@
 // Package rca finds incidents and their root causes in a snapshot of telemetry. Its functions are
 // deterministic, do not modify their arguments and are safe for concurrent use.
+//
+// Its packages form layers, each of which imports only those above it:
+//
+//	evidence                                  the snapshot
+//	baseline, symptom                         what is normal, and what a deviation is
+//	harm, series, flow, knowledge, incident   who is harmed; what series and traces show
+//	owner, rank, episode, state               where; the fault type; abnormal periods and bad states
+//	mechanism, fallback, recovery             how; incidents without a ledger; whether the harm has ended
+//	rca                                       incidents and their story
 package rca
 
 import (
@@ -7,6 +16,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -25,8 +35,11 @@ type (
 	Cause = rank.Cause
 )
 
-// Diagnose explains the symptoms in r, with the earlier data outside known incidents as the baseline.
-// If service is the name or ID of an entity, it prefers the fault that affects that entity.
+// Diagnose explains the harm in r. If there are several faults, the result is the one that affects the
+// entity whose name or ID is service, or else the most severe. The others are in its Concurrent field.
+//
+// If the request ledger shows no such fault, Diagnose ranks the symptoms in r, with the earlier data outside
+// known incidents as the baseline. Only a bad state can then confirm a cause.
 func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, known ...incident.Known) Diagnosis {
 	var focus []string
 	for _, e := range s.Entities {
@@ -35,8 +48,92 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 	}
 
-	m.MayBeHealthy = true
-	return DiagnoseWindow(s, window(r, withBaseline(known)), focus, m)
+	all := findStates(s, m)
+	known = withBaseline(known)
+	w := window(r, known)
+	observations := append(observe(s, w, m), all.in(r).observations()...)
+
+	var faults []Diagnosis
+	if charged := during(r, findInLedger(s, series.Prepare(s), m, all, known)); len(charged) > 0 {
+		faults = byRelevance(during(r, all.addIncidents(s, charged, m)), r, focus)
+	}
+
+	if len(faults) == 0 || len(focus) > 0 && !affects(faults[0], focus) {
+		m.MayBeHealthy = true
+		ranked := all.in(r).limitVerdicts(rank.Rank(s, w, observations, focus, m))
+		if len(faults) == 0 {
+			return ranked
+		}
+
+		ranked.Concurrent = nil
+		if affects(ranked, focus) {
+			faults = slices.Insert(faults, 0, ranked)
+		}
+	}
+
+	d := faults[0]
+	d.Concurrent = faults[1:]
+	d.Health = rank.AssessHealth(s, w, observations, m)
+	return d
+}
+
+// Health returns the state of every entity in r, sorted by ID. The baseline is the earlier data outside
+// known incidents.
+func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []rank.Health {
+	w := window(r, withBaseline(known))
+	return rank.AssessHealth(s, w, append(observe(s, w, m), findStates(s, m).in(r).observations()...), m)
+}
+
+// during returns the incidents that overlap r by more than the uncertainty of their ends, or lie within it.
+func during(r evidence.Range, incidents []Incident) (overlapping []Incident) {
+	for _, i := range incidents {
+		fault := i.Window.Fault
+		if i.Ongoing {
+			fault.End = max(fault.End, r.End)
+		}
+
+		overlap := min(fault.End, r.End).Sub(max(fault.Start, r.Start))
+		if overlap >= min(baseline.MinDuration, fault.Duration()/2, r.Duration()/2) {
+			overlapping = append(overlapping, i)
+		}
+	}
+	return overlapping
+}
+
+// byRelevance returns the diagnoses of some incidents. Those that affect an entity in focus come first, then
+// the more severe, and then those that began nearer to the start of r.
+func byRelevance(incidents []Incident, r evidence.Range, focus []string) (faults []Diagnosis) {
+	slices.SortStableFunc(incidents, func(a, b Incident) int {
+		isFirst := affects(a.Diagnosis, focus)
+		if isFirst == affects(b.Diagnosis, focus) {
+			if a.Severity == b.Severity {
+				return cmp.Compare(a.Window.Fault.Start.Sub(r.Start).Abs(), b.Window.Fault.Start.Sub(r.Start).Abs())
+			}
+
+			isFirst = incident.MaxSeverity(a.Severity, b.Severity) == a.Severity
+		}
+
+		if isFirst {
+			return -1
+		}
+		return 1
+	})
+
+	for _, i := range incidents {
+		i.Diagnosis.Concurrent = nil
+		faults = append(faults, i.Diagnosis)
+	}
+	return faults
+}
+
+// affects reports whether the first cause of d affects one of the entities.
+func affects(d Diagnosis, entities []string) bool {
+	for _, id := range entities {
+		if len(d.Causes) > 0 && (d.Causes[0].Entity == id || slices.Contains(d.Causes[0].Affected, id)) {
+			return true
+		}
+	}
+	return false
 }
 
 // window returns r with all earlier time outside the given incidents as its baseline.
@@ -54,12 +151,6 @@ func window(r evidence.Range, known []incident.Known) symptom.Window {
 		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
 	}
 	return w
-}
-
-// DiagnoseWindow explains the symptoms in w. If there are several independent faults, the result is
-// the one that affects most of the entities in focus, and the others are in its Concurrent field.
-func DiagnoseWindow(s *evidence.Snapshot, w symptom.Window, focus []string, m Model) Diagnosis {
-	return rank.Rank(s, w, append(observe(s, w, m), findStates(s, m).in(w.Fault).observations()...), focus, m)
 }
 
 // observe returns the deviations from the baseline.

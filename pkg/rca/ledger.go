@@ -6,11 +6,9 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -36,20 +34,24 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		abnormal = append(abnormal, f.Range)
 	}
 
-	var incidents []Incident
-	for i := range faults {
-		f := &faults[i]
-		if !f.Ongoing && !f.Range.Overlaps(s.Range) {
-			continue
-		}
-
+	answer := func(f *owner.Fault) answered {
 		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), abnormal)}
-		answer := mechanism.Find(mechanism.Input{
+		return answered{f, w, mechanism.Find(mechanism.Input{
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
 			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),
-		})
-		found := Incident{Incident: incidentOf(f, w, answer.Path), Diagnosis: tell(s, w, f, answer, m)}
+		})}
+	}
 
+	var answers []answered
+	for i := range faults {
+		if f := &faults[i]; f.Ongoing || f.Range.Overlaps(s.Range) {
+			answers = append(answers, answer(f))
+		}
+	}
+
+	var incidents []Incident
+	for _, a := range joinByCause(answers, answer) {
+		found := Incident{Incident: incidentOf(a.fault, a.window, a.Path), Diagnosis: tell(s, a.window, a.fault, a.Result, m)}
 		for i := range found.Diagnosis.Causes {
 			found.Diagnosis.Causes[i].Affected = found.Impact.Entities
 		}
@@ -57,6 +59,40 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		incidents = append(incidents, found)
 	}
 	return incidents
+}
+
+// answered is a fault with its mechanism.
+type answered struct {
+	fault  *owner.Fault
+	window symptom.Window
+	mechanism.Result
+}
+
+// joinByCause joins the faults that began together and have one cause behind their owners, such as a client
+// or a host. It calls answer again for each fault that has grown.
+func joinByCause(answers []answered, answer func(*owner.Fault) answered) (joined []answered) {
+	hasGrown := map[*owner.Fault]bool{}
+	for _, a := range answers {
+		isAbsorbed := false
+		for _, earlier := range joined {
+			if earlier.SharesCause(a.Result) && earlier.fault.Absorb(a.fault) {
+				hasGrown[earlier.fault] = true
+				isAbsorbed = true
+				break
+			}
+		}
+
+		if !isAbsorbed {
+			joined = append(joined, a)
+		}
+	}
+
+	for i, a := range joined {
+		if hasGrown[a.fault] {
+			joined[i] = answer(a.fault)
+		}
+	}
+	return joined
 }
 
 // firstTime returns a time before all series of s.
@@ -162,9 +198,16 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	worst := f.Harms()[0]
 	harmed := symptom.Observation{Kind: worst.Kind.Symptom(), Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(worst.Charges())}
 
+	share := answer.Charged
+	share.Statement = answer.Share
+
+	if len(c.Why) > 0 {
+		c.Why[0].Question = "How does it arise?"
+	}
+
 	steps := []rank.Step{
 		{Question: "Who is harmed?", Answer: "The callers of " + worst.Entry.Name() + ".", Entity: worst.Entry.Entity, Evidence: harmed},
-		{Question: "Where does the harm arise?", Answer: answer.Where, Entity: answer.Charged.Entity, Evidence: answer.Charged},
+		{Question: "Where does the harm arise?", Answer: answer.Where, Entity: share.Entity, Evidence: share},
 	}
 	c.Why = append(steps, c.Why...)
 	return d
@@ -179,49 +222,4 @@ func sharedTitle(f *owner.Fault) string {
 		return fmt.Sprintf("%d dependencies became unreachable together; send the metrics of their hosts and network", len(f.Owners()))
 	}
 	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", len(f.Owners()))
-}
-
-// accountsFor returns a function that reports whether the ledger of s decides about an episode of a series.
-// charged has the incidents that were found in the ledger.
-func accountsFor(s *evidence.Snapshot, charged []Incident) func(episode.Episode) bool {
-	// metricDelay is the time by which a metric may show a fault earlier or later than the ledger does.
-	const metricDelay = 75 * time.Second
-
-	inLedger := map[string]bool{}
-	for _, e := range s.Entries {
-		for _, c := range e.Charges {
-			inLedger[c.Owner] = inLedger[c.Owner] || e.Sum(c.Calls, evidence.Range{End: s.Range.End}) > 0
-		}
-	}
-
-	return func(e episode.Episode) bool {
-		isTraced := inLedger[e.Entity]
-		if isTraced && e.InSpans || e.Kind == symptom.Silence && countsBacklog(s, e.Entity, e.Range) {
-			return true
-		}
-
-		// A fault disturbs the code paths, the traffic and the resources around it.
-		for _, c := range charged {
-			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= metricDelay
-			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) {
-				return true
-			}
-		}
-		return false
-	}
-}
-
-// countsBacklog reports whether the ledger shows what a silent consumer does not handle in r: messages
-// that still wait for it, or that it handled as soon as it resumed.
-func countsBacklog(s *evidence.Snapshot, consumer string, r evidence.Range) bool {
-	resumed := evidence.Range{Start: r.End, End: r.End.Add(2 * baseline.Resolution)}
-	for _, e := range s.Entries {
-		for _, c := range e.Charges {
-			isQueue := c.Owner == consumer && c.Part == evidence.PartQueue
-			if isQueue && e.Sum(c.Unfinished, r)+e.Sum(c.Calls, resumed) > 0 {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -2,6 +2,7 @@ package rca_test
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -220,6 +221,112 @@ func TestLedgerShowsOwnerAndMechanism(t *testing.T) {
 	}
 }
 
+func TestOverlappingFaultsKeepTheirOwnTimes(t *testing.T) {
+	slowQueries := ledgerFault{account: query, from: 100, to: 160, addedSeconds: 0.4}
+	for name, second := range map[string]ledgerFault{
+		"consecutive":  {account: selfOf("orders"), from: 160, to: 200, failed: 0.5},
+		"same symptom": {account: selfOf("orders"), from: 160, to: 200, addedSeconds: 0.4},
+		"overlapping":  {account: selfOf("orders"), from: 130, to: 200, failed: 0.5},
+		"nested":       {account: selfOf("orders"), from: 120, to: 140, failed: 0.5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			incidents := rca.Analyze(simulate(1, slowQueries, second), rca.Model{})
+			require.Len(t, incidents, 2)
+
+			for _, f := range []ledgerFault{slowQueries, second} {
+				want := evidence.Range{Start: windowTime(f.from - 1), End: windowTime(f.to - 1)}
+				assert.Equal(t, want, incidentIn(t, incidents, f.owner).Window.Fault)
+			}
+		})
+	}
+}
+
+// addStep adds a series that changes from one level to another in window 120.
+func addStep(s *evidence.Snapshot, series evidence.Series, before, after float64) {
+	noise := distuv.LogNormal{Sigma: 0.02, Src: rand.NewPCG(1, uint64(len(s.Series)))}
+	for w := range ledgerWindows {
+		level := before
+		if w >= 120 {
+			level = after
+		}
+
+		series.Times = append(series.Times, windowTime(w))
+		series.Values = append(series.Values, level*noise.Rand())
+		if series.Source == evidence.Spans {
+			series.Counts = append(series.Counts, 20)
+		}
+	}
+
+	s.Series = append(s.Series, series)
+}
+
+func TestClientWithoutCPUTimeIsTheCauseOfItsDelayedCalls(t *testing.T) {
+	s := simulate(1,
+		ledgerFault{account: callTo("search"), from: 120, to: ledgerWindows, addedSeconds: 0.2},
+		ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.2})
+	assert.ElementsMatch(t, []string{"search queueing", "pay queueing"}, causesOf(rca.Analyze(s, rca.Model{})))
+
+	addStep(s, evidence.Series{Entity: "web", Source: evidence.Metrics, Name: "k8s.pod.cpu_limit_utilization", Unit: "1"}, 0.2, 0.95)
+	incidents := rca.Analyze(s, rca.Model{})
+	require.Equal(t, []string{"web cpu"}, causesOf(incidents))
+	assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
+}
+
+func TestFaultsThatAreConfinedToOneHostAreOneIncident(t *testing.T) {
+	// analyze lets one of the two instances of ads and of pay fail. Each runs on the host of its index.
+	analyze := func(failing map[string]int) []rca.Incident {
+		s := simulate(1,
+			ledgerFault{account: selfOf("ads"), from: 120, to: ledgerWindows, failed: 0.4},
+			ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.4})
+
+		for i := range s.Entities {
+			e := &s.Entities[i]
+			bad, ok := failing[e.ID]
+			if !ok {
+				continue
+			}
+
+			for host := range 2 {
+				id := fmt.Sprint(e.ID, "-", host)
+				e.Instances = append(e.Instances, evidence.Instance{ID: id, Host: fmt.Sprint("node-", host), Seen: s.Range})
+
+				var ratio float64
+				if host == bad {
+					ratio = 0.8
+				}
+
+				addStep(s, evidence.Series{Entity: e.ID, Instance: id, Source: evidence.Spans, Signal: evidence.Errors}, 0, ratio)
+			}
+		}
+		return rca.Analyze(s, rca.Model{})
+	}
+
+	assert.ElementsMatch(t, []string{"ads bad_instance", "pay bad_instance"}, causesOf(analyze(map[string]int{"ads": 0, "pay": 1})))
+
+	incidents := analyze(map[string]int{"ads": 1, "pay": 1})
+	require.Len(t, incidents, 1)
+	assert.Equal(t, "Node node-1 is faulty", incidents[0].Diagnosis.Causes[0].Title)
+	assert.Equal(t, knowledge.BadNode, incidents[0].Diagnosis.Causes[0].Kind)
+}
+
+func TestDiagnosisOfARangeGivesTheAnswersOfItsIncidents(t *testing.T) {
+	s := simulate(1,
+		ledgerFault{account: selfOf("search"), from: 60, to: 100, addedSeconds: 0.3},
+		ledgerFault{account: selfOf("ads"), from: 150, to: ledgerWindows, addedSeconds: 0.3},
+		ledgerFault{account: query, from: 160, to: ledgerWindows, failed: 0.5})
+	incidents := rca.Analyze(s, rca.Model{})
+	late := evidence.Range{Start: windowTime(149), End: s.Range.End}
+
+	d := rca.Diagnose(s, late, "", rca.Model{})
+	assert.Equal(t, incidentIn(t, incidents, database).Diagnosis.Causes, d.Causes, "the most severe fault")
+	assert.NotEmpty(t, d.Health)
+	require.Len(t, d.Concurrent, 1)
+	assert.Equal(t, "ads", d.Concurrent[0].Causes[0].Entity)
+
+	assert.Equal(t, "ads", rca.Diagnose(s, late, "ads", rca.Model{}).Causes[0].Entity)
+	assert.Empty(t, rca.Diagnose(s, evidence.Range{Start: windowTime(110), End: windowTime(140)}, "", rca.Model{}).Causes)
+}
+
 func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
 	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
 	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
@@ -266,6 +373,10 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 		assert.Equal(t, []string{"harmed"}, cause.Evidence[0].TraceIDs)
 		assert.Equal(t, []string{database, "orders", "web"}, cause.Path)
 		assert.Contains(t, found.Impact.String(), "requests to web (POST /checkout) failed")
+
+		require.Len(t, cause.Why, 3)
+		assert.Equal(t, "In the calls to "+database+".", cause.Why[1].Answer)
+		assert.NotEqual(t, cause.Why[1].Evidence.Statement, cause.Why[2].Evidence.Statement)
 	}
 }
 
@@ -336,6 +447,21 @@ func TestDailySlowdownIsNotHarm(t *testing.T) {
 	}
 
 	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+}
+
+func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
+	s := simulate(1, ledgerFault{account: message, from: 120, to: 160, unfinished: 1})
+	checkout := &s.Entries[1]
+	queue := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Part == evidence.PartQueue })]
+
+	for w := 160; w < 172; w++ {
+		queue.Calls[w] = checkout.Timed[w]
+		queue.Seconds[w] = 90 * queue.Calls[w]
+	}
+
+	incidents := rca.Analyze(s, rca.Model{})
+	require.Equal(t, []string{"mailer consumer_lag"}, causesOf(incidents))
+	assert.Equal(t, windowTime(171), incidents[0].Window.Fault.End)
 }
 
 func TestMessagesInProgressAreNotHarm(t *testing.T) {

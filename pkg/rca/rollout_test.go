@@ -10,7 +10,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
 )
 
 // fleetWithRollouts returns a fleet with harmless rollouts of three services.
@@ -90,13 +89,13 @@ func TestRolloutsAreJudgedByTheirInstances(t *testing.T) {
 	}
 }
 
-func TestOnlyAComparisonConfirmsADeploy(t *testing.T) {
-	for interval, want := range map[float64]rank.Verdict{0: rank.Likely, 150: rank.Confirmed} {
+func TestOnlyAComparisonIsDirectEvidenceOfADeploy(t *testing.T) {
+	for interval, isDoubted := range map[float64]bool{0: true, 150: false} {
 		f := fleetWithRollouts()
 		f.roll("pay", interval, defect{errors: 0.4})
 		d := rca.Analyze(f.snapshot(5), rca.Model{})[0].Diagnosis
 		require.Equal(t, "2", d.Causes[0].Version)
-		require.Equal(t, want, d.Verdict)
+		require.Equal(t, isDoubted, strings.Contains(strings.Join(d.Causes[0].NextSteps, " "), "Only timing connects"))
 	}
 }
 

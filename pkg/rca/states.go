@@ -73,6 +73,20 @@ func (all states) explaining(s *evidence.Snapshot, fault evidence.Range, symptom
 	})
 }
 
+// limitVerdicts returns a ranking in which only the causes with a bad state can be confirmed.
+func (all states) limitVerdicts(d Diagnosis) Diagnosis {
+	for i := range d.Concurrent {
+		d.Concurrent[i] = all.limitVerdicts(d.Concurrent[i])
+	}
+
+	for _, p := range all {
+		if len(d.Causes) > 0 && d.Causes[0].Entity == p.Entity {
+			return d
+		}
+	}
+	return d.Unconfirmed()
+}
+
 // addIncidents adds the bad states to the incidents that explain them, and returns these with one
 // further incident for the other states of each entity, sorted by start.
 func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Model) []Incident {

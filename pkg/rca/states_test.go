@@ -252,8 +252,8 @@ metrics:
 	require.Equal(t, incident.Critical, Analyze(&h.Snapshot, Model{Knowledge: base})[0].Severity)
 }
 
-func TestGuessedMeaningConfirmsNothing(t *testing.T) {
-	for name, want := range map[string]rank.Verdict{"mem": rank.Likely, "container_memory_working_set_bytes": rank.Confirmed} {
+func TestRankingConfirmsNothingAndDoubtsGuessedMeanings(t *testing.T) {
+	for name, isGuessed := range map[string]bool{"mem": true, "container_memory_working_set_bytes": false} {
 		s := gaugeSystem(map[string]float64{"stock mem": 2000, "stock latency": 200, "api latency": 200, "web latency": 200}, 300)
 		for i := range s.Series {
 			if g := &s.Series[i]; g.Name == "mem" {
@@ -264,6 +264,9 @@ func TestGuessedMeaningConfirmsNothing(t *testing.T) {
 				}
 			}
 		}
-		require.Equal(t, want, Analyze(s, Model{})[0].Diagnosis.Verdict, name)
+
+		d := Analyze(s, Model{})[0].Diagnosis
+		require.Equal(t, rank.Likely, d.Verdict, name)
+		require.Equal(t, isGuessed, strings.Contains(strings.Join(d.Causes[0].NextSteps, " "), "is a guess"), name)
 	}
 }

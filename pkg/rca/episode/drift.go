@@ -32,7 +32,9 @@ func (f *finder) withDrift(p *series.Prepared, t *baseline.Track, runs []baselin
 
 	drift := drifts[0]
 	overlaps := func(r baseline.Run) bool { return r.From < drift.To && drift.From < r.To }
-	reported := func(r baseline.Run) bool { return overlaps(r) && r.Significance >= baseline.Threshold(len(f.snapshot.Series)) }
+	reported := func(r baseline.Run) bool {
+		return overlaps(r) && r.Significance >= baseline.Threshold(len(f.snapshot.Series))
+	}
 	if slices.ContainsFunc(runs, reported) || hasFewRequests(p, t, drift) ||
 		p.Class == semantics.Memory && followsLoad(f.traffic[p.Entity], t, drift) {
 		return runs

@@ -11,13 +11,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-const (
-	// minHarmed is the number of requests below which a share is chance.
-	minHarmed = 5
-	// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
-	// the SDKs, and those of a Collector and of assembly.
-	exportDelay = 15 * time.Second
-)
+// MinHarmed is the number of requests below which a share is chance.
+const MinHarmed = 5
+
+// exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
+// the SDKs, and those of a Collector and of assembly.
+const exportDelay = 15 * time.Second
 
 // scannedKinds are the kinds that have a column in the ledger.
 var scannedKinds = []Kind{Failed, Degraded, Unanswered, Rejected, Unfinished, Slow}
@@ -253,7 +252,7 @@ func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
 func (f *Finder) matters(h Harm) bool {
 	e, w := h.Entry, h.Window
 	isWarm := w.Fault.Start.Sub(e.Times[0]) >= baseline.MinHistory || slices.ContainsFunc(f.known, w.Fault.Overlaps)
-	if !isWarm || h.Harmed < minHarmed {
+	if !isWarm || h.Harmed < MinHarmed {
 		return false
 	}
 

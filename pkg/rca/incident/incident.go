@@ -1,8 +1,9 @@
-// Package incident groups the episodes of a snapshot into incidents, one per fault, and determines
-// their time range, baseline, severity and impact.
+// Package incident defines an incident: the time range, baseline, severity and impact of one fault.
 package incident
 
 import (
+	"fmt"
+
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -59,8 +60,8 @@ func MaxSeverity(a, b Severity) Severity {
 	return a
 }
 
-// Impact describes the effect of an incident. Requests are counted in the affected queues, and in the
-// affected operations of the entities that have no affected caller, so that each is counted once.
+// Impact describes the effect of an incident. Requests are counted in the harmed entry operations or,
+// without traces, in the entities that have no affected caller, so that each is counted once.
 // Counts are 0 if the telemetry has none.
 type Impact struct {
 	// Entities has the sorted IDs of the entities with symptoms.
@@ -69,11 +70,33 @@ type Impact struct {
 	Requests float64 `json:"requests"`
 	// Failed is the number of failed requests in excess of the baseline error ratio.
 	Failed float64 `json:"failed"`
-	// Slowed is the number of slow requests or, without sampled traces, of those in slow intervals.
+	// Slowed is the number of requests in slow intervals.
 	Slowed float64 `json:"slowed"`
 	// Summary, if set, describes the harm to the entry operations.
 	Summary string `json:"summary,omitempty"`
 	// Series is the error ratio or the latency of the worst affected entry operation or queue or, if none
 	// is harmed, of another operation. It may be nil, and must not be modified.
 	Series *evidence.Series `json:"-"`
+}
+
+// String describes the impact in one sentence.
+func (i Impact) String() string {
+	if i.Summary != "" {
+		return i.Summary
+	}
+
+	affected := fmt.Sprintf("%d services are affected", len(i.Entities))
+	if len(i.Entities) == 1 {
+		affected = "1 service is affected"
+	}
+
+	switch {
+	case i.Failed > 0 && i.Slowed > 0:
+		return fmt.Sprintf("%s; about %.0f of %.0f requests failed and up to %.0f were slow.", affected, i.Failed, i.Requests, i.Slowed)
+	case i.Failed > 0:
+		return fmt.Sprintf("%s; about %.0f of %.0f requests failed.", affected, i.Failed, i.Requests)
+	case i.Slowed > 0:
+		return fmt.Sprintf("%s; up to %.0f of %.0f requests were slow.", affected, i.Slowed, i.Requests)
+	}
+	return affected + "."
 }

@@ -26,6 +26,7 @@ const (
 	heldConnections symptom.Kind = "held_connections"
 	amplification   symptom.Kind = "amplification"
 	dnsErrors       symptom.Kind = "dns_errors"
+	oneNode         symptom.Kind = "one_node"
 )
 
 // failedConnection matches the errors of a client whose server is gone.
@@ -42,6 +43,10 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.retryingClient(charged)
 	case a.repeatsCalls():
 		return a.repeatingClient(charged)
+	case len(a.confinedWithOwner()) > 1:
+		return a.faultyHost(charged)
+	case a.starvesClient():
+		return a.starvedClient(charged)
 	case a.Fault.Owner == "":
 		return a.untracedCause(a.Fault.Owners(), charged)
 	case a.exhaustsPool():

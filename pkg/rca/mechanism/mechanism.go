@@ -38,14 +38,17 @@ type Input struct {
 
 // Result is the answer to the second and the third question.
 type Result struct {
-	// Where states the part of the harm that the owner is charged for.
-	Where string
+	// Where names the place of the harm, and Share states the part that the owner is charged for.
+	Where, Share string
 	// Charged is the observation in the ledger that shows how the harm arises.
 	Charged symptom.Observation
 	// Cause has no entity if several owners share a cause that sends no telemetry.
 	Cause rank.Located
 	// Path leads from the cause to the worst harmed entry.
 	Path []string
+
+	// host is the host to which the harm of the owner is confined, if any.
+	host string
 }
 
 // analysis holds the state of one call to Find.
@@ -68,7 +71,7 @@ func Find(in Input) Result {
 	a.charge = a.main.LargestCharge()
 	a.usage = a.usageOf(a.charge)
 
-	r := Result{Where: a.where(), Charged: a.observeCharge()}
+	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge(), host: a.hostOf(a.main.Owner)}
 	r.Cause = a.locate(r.Charged)
 	r.Path = a.path(r.Cause.Entity)
 	return r
@@ -111,6 +114,18 @@ func (a *analysis) share() float64 {
 }
 
 func (a *analysis) where() string {
+	switch {
+	case a.Fault.Owner == "":
+		return "In several places at once."
+	case a.charge.Part == evidence.PartSelf:
+		return "In " + entity.ServiceName(a.main.Owner) + "."
+	case a.charge.Part == evidence.PartQueue:
+		return "In the messages for " + entity.ServiceName(a.main.Owner) + "."
+	}
+	return "In the calls to " + entity.ServiceName(a.main.Owner) + "."
+}
+
+func (a *analysis) describeShare() string {
 	unit := "harmed requests"
 	if a.main.Kind == harm.Slow {
 		unit = "added time"
@@ -127,7 +142,8 @@ func (a *analysis) where() string {
 func (a *analysis) missingTraffic() Result {
 	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
 	return Result{
-		Where:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
+		Where:   "In front of " + entity.ServiceName(a.main.Owner) + ".",
+		Share:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
 		Charged: o,
 		Path:    []string{a.main.Owner},
 		Cause: rank.Located{

@@ -181,13 +181,6 @@ func (a *analysis) reportChanges(cause *node) []Change {
 	return changes
 }
 
-// changedAtOnset reports whether n was changed or restarted when the fault began.
-func (a *analysis) changedAtOnset(n *node) bool {
-	return slices.ContainsFunc(a.snapshot.Changes, func(c evidence.Change) bool {
-		return c.Entity == n.ID && c.Kind != evidence.Scale && c.Time.Sub(a.window.Fault.Start).Abs() <= changeDelay
-	})
-}
-
 // settingName matches identifiers such as pool.size, new-checkout and maxRetries.
 var settingName = regexp.MustCompile(`[A-Za-z]\w+([._-][A-Za-z]\w*)+|[A-Za-z][a-z]+[A-Z]\w+`)
 

@@ -55,10 +55,6 @@ func TestCommonCauseDuringDeploysIsOneFault(t *testing.T) {
 	d := s.with(symptom.ErrorOrigin, "db").rank()
 	require.Equal(t, "db/unavailable_dependency", label(d))
 	require.Empty(t, d.Concurrent)
-
-	d = fleet(6, func(s *scenario, id string) { s.with(symptom.OwnErrors, id, id+"-1") }).rank()
-	require.Equal(t, "node-1", d.Causes[0].Node)
-	require.Empty(t, d.Concurrent)
 }
 
 func TestFaultsWithoutChangesAreLimited(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 type Located struct {
 	Entity string
 	Kind   evidence.EntityKind
+	// Node, if set, is the host to which the fault is confined.
+	Node string
 	// Share is the part of the harm that the entity accounts for, 0 to 1.
 	Share float64
 	// Observations has the evidence for the fault type. It is not empty.
@@ -26,6 +28,7 @@ func Explain(s *evidence.Snapshot, w symptom.Window, cause Located, m Model) Dia
 	a := &analysis{Model: m.withDefaults(), snapshot: s, window: w, byID: map[string]*node{}}
 	n := a.node(cause.Entity)
 	n.doubt = cause.Doubt
+	n.host = cause.Node
 
 	observations := sanitize(cause.Observations)
 	a.addEntities(observations)

@@ -67,14 +67,6 @@ func (a *analysis) connect() {
 		for _, c := range a.graph.Causes(n.ID) {
 			n.upstreamOf[a.byID[c.Name]] = max(n.upstreamOf[a.byID[c.Name]], c.Strength)
 		}
-
-		for _, cause := range a.candidates {
-			for _, member := range a.candidates {
-				if member.host != "" && member.host == cause.host {
-					n.upstreamOf[cause] = max(n.upstreamOf[cause], n.upstreamOf[member])
-				}
-			}
-		}
 	}
 }
 
@@ -169,15 +161,22 @@ func (n *node) inducedCallees() []*node {
 	case knowledge.EffectLoad:
 		return n.descendants()
 	case knowledge.EffectStall:
-		if n.has(stalls) {
-			return n.callees
-		}
 		if n.has(symptom.SelfTime, symptom.Transit, symptom.CriticalPath) {
 			// A callee that other callers also find slow has a fault of its own.
 			return slices.DeleteFunc(slices.Clone(n.callees), func(callee *node) bool { return callee.affectsCallerOtherThan(n) })
 		}
 	}
 	return nil
+}
+
+// affectsCallerOtherThan reports whether another caller of n sees errors or a comparable delay.
+func (n *node) affectsCallerOtherThan(excluded *node) bool {
+	affected := func(f *finding) bool {
+		return f.present() && (slices.Contains(failureKinds, f.Kind) || share(f.addedSeconds(), n.addedSeconds(symptom.CallLatency)) == 1)
+	}
+	return slices.ContainsFunc(n.callers, func(caller *node) bool {
+		return caller != excluded && slices.ContainsFunc(caller.calls[n], affected)
+	})
 }
 
 // descendants returns the direct and indirect callees of n.

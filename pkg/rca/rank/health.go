@@ -3,6 +3,7 @@ package rank
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,6 +26,11 @@ var (
 
 // warningKinds indicate a fault without measuring its effect on requests.
 var warningKinds = slices.Concat(resourceKinds, []symptom.Kind{symptom.ErrorLogs, symptom.CodePath, symptom.LostContext})
+
+// AssessHealth returns the state of every entity, sorted by ID, given the observations of a window.
+func AssessHealth(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, m Model) []Health {
+	return newAnalysis(s, w, observations, m).health()
+}
 
 func (a *analysis) health() []Health {
 	all := make([]Health, len(a.nodes))

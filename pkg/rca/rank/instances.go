@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -43,23 +42,4 @@ func (a *analysis) deriveInstances(n *node) {
 			return
 		}
 	}
-}
-
-// affectedInstances returns the instances that have the symptoms of n.
-func (a *analysis) affectedInstances(n *node) []evidence.Instance {
-	confined := n.find(someInstances)
-	return slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool {
-		if confined != nil {
-			return !slices.Contains(confined.Instances, i.ID)
-		}
-		return !i.Seen.Overlaps(a.window.Fault) && !n.has(symptom.Silence)
-	})
-}
-
-// common returns the value of a field that all instances share, or "".
-func common(instances []evidence.Instance, field func(evidence.Instance) string) string {
-	if len(instances) == 0 || slices.ContainsFunc(instances, func(i evidence.Instance) bool { return field(i) != field(instances[0]) }) {
-		return ""
-	}
-	return field(instances[0])
 }

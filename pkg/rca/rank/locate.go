@@ -163,7 +163,12 @@ func (a *analysis) locate(explained findingSet) ranking {
 	network := a.newCauseNetwork(explained)
 	features := a.features(explained)
 	probabilities := network.posterior(features, a.Weights)
-	order := a.mergeByHost(probabilities)
+
+	order := make([]int, len(a.candidates))
+	for i := range order {
+		order[i] = i
+	}
+
 	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(probabilities[j], probabilities[i]) })
 	var r ranking
 	for _, i := range order {
@@ -177,20 +182,6 @@ func (a *analysis) locate(explained findingSet) ranking {
 		r = append(r, h)
 	}
 	return r
-}
-
-// mergeByHost adds up the probabilities of candidates that stand for the same faulty node, and
-// returns the indexes of the remaining candidates.
-func (a *analysis) mergeByHost(probabilities []float64) []int {
-	var remaining []int
-	for i, n := range a.candidates {
-		if first := slices.IndexFunc(a.candidates[:i], func(m *node) bool { return n.host != "" && m.host == n.host }); first >= 0 {
-			probabilities[first] += probabilities[i]
-		} else {
-			remaining = append(remaining, i)
-		}
-	}
-	return remaining
 }
 
 func (h *hypothesis) explain(n *node, r role) {

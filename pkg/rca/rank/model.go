@@ -38,17 +38,16 @@ const (
 
 // Features that stand for groups of symptoms, from 0 to the weight of the symptom in the knowledge base.
 const (
-	CriticalPath  Feature = "critical_path"
-	OwnTime       Feature = "own_time"
-	ErrorOrigin   Feature = "error_origin"
-	OwnErrors     Feature = "own_errors"
-	Resources     Feature = "resources"
-	Silence       Feature = "silence"
-	CodePath      Feature = "code_path"
-	ErrorLogs     Feature = "error_logs"
-	Amplification Feature = "amplification"
-	Changes       Feature = "changes"
-	Precedence    Feature = "precedence"
+	CriticalPath Feature = "critical_path"
+	OwnTime      Feature = "own_time"
+	ErrorOrigin  Feature = "error_origin"
+	OwnErrors    Feature = "own_errors"
+	Resources    Feature = "resources"
+	Silence      Feature = "silence"
+	CodePath     Feature = "code_path"
+	ErrorLogs    Feature = "error_logs"
+	Changes      Feature = "changes"
+	Precedence   Feature = "precedence"
 	// BadState and Pattern stand for the states, texts and metrics that the knowledge base defines.
 	BadState Feature = "bad_state"
 	Pattern  Feature = "pattern"
@@ -111,8 +110,6 @@ func featureOf(s *knowledge.Symptom) Feature {
 		return CodePath
 	case symptom.ErrorLogs:
 		return ErrorLogs
-	case amplification:
-		return Amplification
 	case newVersion, newConfig:
 		return Changes
 	case precedence:

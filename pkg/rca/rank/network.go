@@ -44,7 +44,7 @@ func (r role) explains(f *finding) bool {
 // roleOf returns the role that n has with probability p, given a cause. Otherwise it is unrelated.
 func roleOf(n, cause *node) (r role, p float64) {
 	switch {
-	case n == cause || n.host != "" && n.host == cause.host:
+	case n == cause:
 		return origin, 1
 	case !slices.Contains(cause.induced, n):
 		return dependent, maxPropagation * n.upstreamOf[cause]

@@ -1,8 +1,9 @@
-// Package rank infers the causes of observed symptoms.
+// Package rank infers fault types and causes from observed symptoms.
 //
-// It attributes symptoms to entities, determines the fault type that each would have, and connects
-// them in a causal graph. A few fitted weights combine the share of the harm that an entity explains
-// with its own symptoms. docs/root-cause-analysis.md explains the method.
+// Explain determines the fault type of a cause that the request ledger has located. Rank is the fallback
+// without a ledger: it determines the fault type that each entity would have, and connects the entities
+// in a causal graph. A few fitted weights combine the share of the harm that an entity explains with
+// its own symptoms. docs/root-cause-analysis.md explains the method.
 package rank
 
 import (
@@ -45,6 +46,8 @@ type analysis struct {
 // Rank is deterministic and does not modify its arguments.
 func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, focus []string, m Model) Diagnosis {
 	a := newAnalysis(s, w, observations, m)
+	a.classifyCandidates()
+
 	faults := a.independentFaults()
 	symptoms := a.symptoms()
 	if len(focus) > 0 && !slices.ContainsFunc(faults, func(r ranking) bool { return r.coverage(focus) > 0 }) {
@@ -74,6 +77,7 @@ func (m Model) withDefaults() Model {
 	return m
 }
 
+// newAnalysis assigns each observation to its entity.
 func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, m Model) *analysis {
 	m = m.withDefaults()
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
@@ -81,47 +85,27 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a.addEntities(observations)
 	a.addLoggedEdges(observations)
 	a.matchTexts(observations)
-	a.attributeSymptoms()
+
+	for _, n := range a.nodes {
+		n.discountSideEffects()
+		a.deriveInstances(n)
+	}
+
+	a.assessChanges()
+	return a
+}
+
+// classifyCandidates selects the candidates, determines their fault types and connects them.
+func (a *analysis) classifyCandidates() {
 	a.selectCandidates()
 	a.derivePrecedence()
 
-	types := newTypeModel(m)
+	types := newTypeModel(a.Model)
 	for _, n := range a.candidates {
 		slices.SortFunc(n.findings, compareFindings)
 		types.classify(n)
 	}
 	a.connect()
-	return a
-}
-
-// attributeSymptoms compares each entity with itself, with its dependencies and with its instances,
-// and then looks for causes that several entities share.
-func (a *analysis) attributeSymptoms() {
-	for _, n := range a.nodes {
-		n.discountSideEffects()
-	}
-
-	for _, n := range a.nodes {
-		a.deriveStalls(n)
-		a.attribute(n)
-	}
-
-	for _, n := range a.nodes {
-		a.deriveRetries(n)
-		a.deriveAmplification(n)
-		a.deriveInstances(n)
-	}
-	a.addResolver()
-	a.findFaultyHosts()
-	a.assessChanges()
-
-	for _, n := range a.nodes {
-		a.followConnectionError(n)
-	}
-
-	for _, n := range a.nodes {
-		a.compareCallers(n)
-	}
 }
 
 // selectCandidates chooses the entities with the most evidence of a fault of their own.

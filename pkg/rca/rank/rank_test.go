@@ -17,7 +17,6 @@ import (
 
 func TestFirstCause(t *testing.T) {
 	tripled := symptom.Observation{Strength: 1, Score: 20, Before: 10, During: 30}
-	blocked := symptom.Observation{Strength: 1, Score: 1000, During: 10}
 	tiny := symptom.Observation{Strength: 1, Score: 500, Before: 0.001, During: 0.004}
 	for _, test := range []struct {
 		name, want string
@@ -26,12 +25,7 @@ func TestFirstCause(t *testing.T) {
 		{"slow code", "pay/slow_code", shop().slowPay()},
 		{"errors", "pay/errors", shop().failingPay("declined")},
 		{"timeouts without retries", "pay/slow_code", shop().slowPay().failingPay("canceled").with(symptom.TrafficDown, "db")},
-		{"retry storm", "api/retry_storm", shop().slowPay().with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
 		{"retries of a failing callee", "pay/errors", shop().failingPay("declined").with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
-		{"ordinary retries of a slow callee", "pay/slow_code", shop().slowPay().with(symptom.Retries, "api>pay").add(symptom.TrafficUp, "pay", tripled)},
-		{"stalls without runtime metrics", "a/cpu", new(scenario).with(symptom.SelfTime, "a").with(symptom.CallLatency, "a>b a>c")},
-		{"retry storm without traces", "a/retry_storm", new(scenario).with(symptom.Latency, "a").with(symptom.TrafficUp, "b").
-			add(symptom.TrafficUp, "a", symptom.Observation{}).add(symptom.CallErrors, "a>b", symptom.Observation{Strength: 1, Score: 100, During: 0.9})},
 		{"queueing at a callee", "pay/queueing", shop().slowAPI().with(symptom.CallLatency, "api>pay").with(symptom.Transit, "api>pay")},
 		{"unanswered calls", "pay/down", shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay")},
 		{"silence", "pay/down", shop().with(symptom.Silence, "pay")},
@@ -40,8 +34,6 @@ func TestFirstCause(t *testing.T) {
 		{"memory with garbage collection", "pay/memory", shop().slowPay().with(symptom.CPU, "pay").with(symptom.Memory, "pay")},
 		{"connection leak", "api/pool_exhaustion", shop().slowAPI().with(symptom.PoolWait, "api>db")},
 		{"slow database fills the pool", "db/slow_dependency", shop().slowDatabase().with(symptom.PoolWait, "api>db")},
-		{"untraced wait for a connection", "db/slow_dependency", shop().slowDatabase().add(symptom.CallLatency, "api>db", blocked).
-			add(symptom.SelfTime, "api", blocked).with(symptom.CriticalPath, "api").add(symptom.TrafficUp, "api", symptom.Observation{Before: 5})},
 		{"full disk of a callee", "pay/disk", shop().failingPay("disk full").
 			add(symptom.ErrorLogs, "api web", symptom.Observation{Strength: 1, Score: 100, ErrorText: "disk full"})},
 		{"full disk", "pay/disk", shop().failingPay("write: no space left on device")},
@@ -84,7 +76,7 @@ func TestFirstCause(t *testing.T) {
 	}
 }
 
-func TestCauseNamesInstanceVersionOrNode(t *testing.T) {
+func TestCauseNamesInstanceOrVersion(t *testing.T) {
 	c := shop().slowPay("pay-0").rank().Causes[0]
 	require.Equal(t, "Instance pay-0 of pay is slow", c.Title)
 	require.Equal(t, []string{"pay-0"}, c.Instances)
@@ -93,10 +85,6 @@ func TestCauseNamesInstanceVersionOrNode(t *testing.T) {
 	c = shop().slowPay("pay-0").change(evidence.Deploy, "pay", 10*time.Minute, 1).rank().Causes[0]
 	require.Equal(t, knowledge.BadDeploy, c.Kind)
 	require.Equal(t, "2", c.Version)
-
-	d := shop().slowPay("pay-1").with(symptom.SelfTime, "api", "api-1").rank()
-	require.Equal(t, "Node node-1 is faulty", d.Causes[0].Title)
-	require.Equal(t, Confirmed, d.Verdict)
 }
 
 func TestChangeAloneIsNoCause(t *testing.T) {
@@ -249,53 +237,11 @@ func TestInvariantsOnRandomSystems(t *testing.T) {
 	}
 }
 
-func TestLockIsDistinguishedFromLeak(t *testing.T) {
-	request := evidence.Span{Parent: -1, Entity: "api", Duration: 3 * time.Second}
-	connect := evidence.Span{Entity: "api", Peer: "db", Connect: true, Duration: time.Millisecond}
-	query := evidence.Span{Entity: "api", Peer: "db", Offset: time.Millisecond, Duration: time.Millisecond}
-	for want, spans := range map[string][]evidence.Span{
-		"api/pool_exhaustion": {request, connect, query},
-		"db/slow_dependency":  {request, connect}, // the query has not ended
-	} {
-		s := shop().slowAPI().failingAPI().with(symptom.CallLatency, "api>db").with(symptom.CallErrors, "api>db").
-			add(symptom.PoolWait, "api>db", symptom.Observation{Strength: 1, Score: 100, During: 0.5, Unit: "s"})
-		s.snapshot.Traces = []evidence.Trace{
-			{Start: faultStart.Add(-time.Minute), Spans: []evidence.Span{request, connect, query}},
-			{Start: faultStart + 1, Spans: spans},
-			{Start: faultStart + 2, Spans: spans},
-		}
-		require.Equal(t, want, label(s.rank()))
-	}
-}
-
-func TestHangIsAttributedToDependencyWithoutCompletedCalls(t *testing.T) {
-	for want, spansDuringFault := range map[string]int{"db/unavailable_dependency": 1, "api/slow_code": 2} {
-		s := shop().slowAPI().add(symptom.SelfTime, "api", symptom.Observation{Strength: 1, Score: 100, During: 3})
-		for second := -60; second < 60; second++ {
-			spans := []evidence.Span{{Parent: -1, Entity: "api"}, {Entity: "api", Peer: "db"}}
-			if second > 0 {
-				spans = spans[:spansDuringFault]
-			}
-
-			s.snapshot.Traces = append(s.snapshot.Traces, evidence.Trace{Start: faultStart.Add(time.Duration(second) * time.Second), Spans: spans})
-		}
-		require.Equal(t, want, label(s.rank()))
-	}
-}
-
 func TestTimingAloneDoesNotConfirmAChange(t *testing.T) {
 	require.Equal(t, Likely, shop().slowPay().change(evidence.Deploy, "pay", time.Second, 0).rank().Verdict)
 
 	replaced := shop().slowPay().change(evidence.Deploy, "pay", time.Second, 2)
 	require.Equal(t, Likely, replaced.rank().Verdict, "no old instance ran at the same time")
-}
-
-func TestNewAddressAfterRestartIsBadConfiguration(t *testing.T) {
-	s := shop().failingAPI().with(symptom.ErrorOrigin, "db").change(evidence.Restart, "api", time.Second, 0)
-	s.snapshot.Traces = []evidence.Trace{{Start: faultStart - 1}, {Start: faultStart.Add(30 * time.Second)}}
-	require.Equal(t, "api/bad_config", label(s.rank()))
-	s.snapshot.Traces[0].Spans = []evidence.Span{{Parent: -1, Entity: "api", Peer: "db"}}
-	require.Equal(t, "db/unavailable_dependency", label(s.rank()))
 }
 
 func TestExtremeValues(t *testing.T) {
@@ -353,23 +299,6 @@ func TestOneCorrectionDecidesOnlyNearTies(t *testing.T) {
 	s := shop().slowPay().with(symptom.CPU, "pay").with(symptom.Transit, "api>pay").with(symptom.Metric, "pay").with(symptom.TrafficDown, "pay")
 	s.model.Examples = []Example{{"api", knowledge.Queueing, s.rank().Symptoms["pay"]}}
 	require.Equal(t, "pay/cpu", label(s.rank()))
-}
-
-func TestRejectedCalls(t *testing.T) {
-	rejected := func(before, during string) *scenario {
-		s := shop().failingAPI().with(symptom.OwnErrors, "api").with(symptom.ErrorOrigin, "api")
-		s.snapshot.Traces = []evidence.Trace{
-			{Start: faultStart - 1, Spans: []evidence.Span{{Parent: -1, Entity: "api"}, {Entity: "api", Peer: "pay", Error: before}}},
-			{Start: faultStart + 1, Spans: []evidence.Span{{Parent: -1, Entity: "api", Failed: true}, {Entity: "api", Peer: "pay", Error: during}}},
-		}
-		return s
-	}
-	d := rejected("", "HTTP 403").rank()
-	require.Equal(t, "pay/errors", label(d))
-	require.Equal(t, Likely, d.Verdict)
-	require.Equal(t, "api/errors", label(rejected("HTTP 404", "HTTP 404").rank()))
-	require.Equal(t, "api/errors", label(rejected("", "HTTP 400").rank()))
-	require.Equal(t, "api/bad_deploy", label(rejected("", "HTTP 403").change(evidence.Deploy, "api", time.Second, 2).rank()))
 }
 
 func TestLaterFaultDoesNotDisplaceCause(t *testing.T) {

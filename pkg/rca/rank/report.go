@@ -27,7 +27,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 	limit := 1.0
 
 	for _, h := range r {
-		d.Candidates = append(d.Candidates, Candidate{Entity: h.ID, Node: h.host, Features: h.features})
+		d.Candidates = append(d.Candidates, Candidate{Entity: h.ID, Features: h.features})
 	}
 
 	for i, h := range r[:min(len(r), maxCauses)] {

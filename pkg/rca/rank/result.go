@@ -55,10 +55,10 @@ func (d Diagnosis) Unconfirmed() Diagnosis {
 	return d
 }
 
-// Candidate is an entity with the evidence that it is the cause. Node is as in Cause.
+// Candidate is an entity with the evidence that it is the cause.
 type Candidate struct {
-	Entity, Node string
-	Features     Features
+	Entity   string
+	Features Features
 }
 
 // Cause is an entity and its fault type.

@@ -11,8 +11,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// maxBurst exceeds the usual bursts of compilation, garbage collection and flushing.
-const maxBurst = 40 * time.Second
+const (
+	// maxBurst exceeds the usual bursts of compilation, garbage collection and flushing.
+	maxBurst = 40 * time.Second
+	// mostCalls is the error ratio from which failures are the rule.
+	mostCalls = 0.5
+)
 
 // circumstantialKinds fit several mechanisms or places, so they confirm none.
 var circumstantialKinds = []symptom.Kind{

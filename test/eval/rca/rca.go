@@ -143,7 +143,7 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 	r.told = make(map[string][]grade.Outcome)
 	for _, f := range truth.Faults {
 		during := evidence.Range{Start: evidence.TimeOf(f.Start), End: evidence.TimeOf(f.End)}
-		answers := ablate(snapshot, during)
+		answers := ablate(fit.WithoutLedger(snapshot), during)
 		answers[nSigma] = largestIncrease(snapshot, during, meanAndDeviation)
 		answers[robust] = largestIncrease(snapshot, during, medianAndIQR)
 		if answers[onDemand], err = tenant.Diagnose(ctx, f.Start, f.End); err != nil {

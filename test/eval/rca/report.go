@@ -106,7 +106,7 @@ func ablationTable(sets []setResult) string {
 		header = append(header, s.Name)
 	}
 
-	t := newTable("Ablation", "Faults with the right entity and type, computed on the exported evidence with the fault time given.", header...)
+	t := newTable("Ablation", "Faults with the right entity and type in the fallback ranking, computed without charges and with the fault time given.", header...)
 	add := func(label any, weight float64, method string) {
 		all := toldTotals(method, sets...)
 		cells := []any{label, weight, fmt.Sprintf("%.3f", all.Brier()), all.Exact}

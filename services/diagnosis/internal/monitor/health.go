@@ -57,7 +57,7 @@ func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known,
 		s = withoutDetail(s)
 	}
 
-	health := rca.Diagnose(s, r, "", model, known...).Health
+	health := rca.Health(s, r, model, known...)
 	services := slices.DeleteFunc(health, func(h rank.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
 		Services: services,

@@ -22,7 +22,7 @@ const priorSpread = 0.6
 func priorWeights() rank.Weights {
 	return rank.Weights{
 		rank.ExplainedHarm: 4, rank.CriticalPath: 4, rank.ErrorOrigin: 4, rank.Resources: 4, rank.Silence: 4,
-		rank.CodePath: 4, rank.Amplification: 4, rank.Changes: 4, rank.BadState: 4, rank.Unlisted: 4,
+		rank.CodePath: 4, rank.Changes: 4, rank.BadState: 4, rank.Unlisted: 4,
 		rank.OwnHarm: 2, rank.Slowdown: 2, rank.AddedTime: 2, rank.FailureRatio: 2, rank.Failures: 2, rank.Depth: 2,
 		rank.OwnTime: 2, rank.OwnErrors: 2, rank.ErrorLogs: 2, rank.Pattern: 2, rank.Unharmed: 2, rank.Unlocated: 2, rank.Late: 2,
 		rank.Precedence: 0.5, rank.Other: 0.5,

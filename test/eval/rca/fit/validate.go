@@ -83,12 +83,19 @@ func Validate(cases []Case, examples [][]Example) (r Result, err error) {
 	return r, nil
 }
 
+// WithoutLedger returns a copy of s in which all causes are ranked.
+func WithoutLedger(s *evidence.Snapshot) *evidence.Snapshot {
+	ranked := *s
+	ranked.Entries = nil
+	return &ranked
+}
+
 // Examples returns the rankings of the incidents that answer the faults of c. It finds them with the
 // prior weights, so that the examples do not depend on an earlier fit.
 func (c *Case) Examples() (examples []Example) {
 	w := priorWeights()
 	w[rank.Scale] = 1
-	incidents := analyze(c.Snapshot, w)
+	incidents := analyze(WithoutLedger(c.Snapshot), w)
 
 	for _, o := range c.Truth.Match(convert(incidents)).Outcomes {
 		if o.Incident < 0 {
@@ -97,7 +104,7 @@ func (c *Case) Examples() (examples []Example) {
 		var e Example
 		for _, candidate := range incidents[o.Incident].Diagnosis.Candidates {
 			e.Candidates = append(e.Candidates, candidate.Features)
-			cause := grade.Cause{Service: serviceName(candidate.Entity), Node: candidate.Node}
+			cause := grade.Cause{Service: serviceName(candidate.Entity)}
 			e.Right = append(e.Right, grade.Outcome{Fault: o.Fault, Causes: []grade.Cause{cause}}.Rank() == 1)
 		}
 

@@ -1,4 +1,4 @@
-package incident_test
+package fallback_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package incident_test
+package fallback_test
 
 import (
 	"fmt"
@@ -30,10 +30,7 @@ func TestOneIncidentPerFault(t *testing.T) {
 		"repeated":          {api, db.slow(100, 150).slow(200, 250).slow(300, 350), []outcome{{"db", 100, 150}, {"db", 200, 250}, {"db", 300, 350}}},
 		"escalating":        {api, db.slow(100, 240).failing(0.5, 160, 240), []outcome{{"db", 100, 240}}},
 		"consecutive":       {api.failing(0.5, 160, ongoing), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, ongoing}}},
-		"same symptom":      {api.slow(160, 220), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, 220}}},
 		"same service":      {api, db.slow(100, 160).failing(0.5, 160, 220), []outcome{{"db", 100, 160}, {"db", 160, 220}}},
-		"overlapping":       {api.failing(0.5, 160, 300), db.slow(100, 220), []outcome{{"db", 100, 220}, {"api", 160, 300}}},
-		"nested":            {api.failing(0.5, 160, 220), db.slow(100, ongoing), []outcome{{"db", 100, ongoing}, {"api", 160, 220}}},
 		"simultaneous":      {api.failing(0.5, 100, 200), db.slow(100, 200), []outcome{{"db", 100, 200}, {"api", 100, 200}}},
 		"errors at startup": {api.failing(1, 0, 15).failing(0.1, 100, 160), db, []outcome{{"api", 100, 160}}},
 		"brief pauses":      {api.slow(100, 115).failing(1, 200, 210), db.slow(300, 310), nil},

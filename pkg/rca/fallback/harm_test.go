@@ -1,8 +1,7 @@
-package incident_test
+package fallback_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -51,38 +50,6 @@ func TestFailuresHiddenFromUsersAreNotCritical(t *testing.T) {
 	require.Equal(t, incident.Warning, s.onlyIncident(t).Severity)
 }
 
-func TestLateMessagesBecomeCritical(t *testing.T) {
-	for end, want := range map[int]incident.Severity{330: incident.Info, 400: incident.Warning, 620: incident.Critical} {
-		s := newSystem(end)
-		s.chain(constant(10), healthy("worker"))
-		s.Edges = append(s.Edges, evidence.Edge{Caller: "jobs", Callee: "worker", Async: true})
-		delay := s.noisy(constant(0.01).with(30, 300, ongoing))
-		s.add(evidence.Series{Entity: "jobs", Peer: "worker", Source: evidence.Spans, Signal: evidence.Transit}, window, delay, constant(50))
-		found := s.onlyIncident(t)
-		require.Equal(t, want, found.Severity)
-		require.InDelta(t, 10*(end-300), found.Impact.Slowed, 0)
-	}
-}
-
-func TestSlowRequestsAreCountedInTraces(t *testing.T) {
-	s := newSystem(200)
-	s.chain(constant(10), healthy("web").slow(100, ongoing))
-
-	latency := evidence.Series{Entity: "web", Operation: "GET /", Source: evidence.Spans, Signal: evidence.Latency}
-	s.add(latency, window, constant(0.02).with(0.4, 100, ongoing), constant(50))
-
-	for second := 1; second <= 200; second++ {
-		seconds := s.noisy(constant(0.02))(second)
-		if second > 100 && second%5 == 0 {
-			seconds = 1.92
-		}
-
-		span := evidence.Span{Parent: -1, Entity: "web", Name: "GET /", Kind: 2, Duration: time.Duration(seconds * float64(time.Second))}
-		s.Traces = append(s.Traces, evidence.Trace{Start: at(second), Weight: 10, Spans: []evidence.Span{span}})
-	}
-	require.InDelta(t, 200, s.onlyIncident(t).Impact.Slowed, 50)
-}
-
 func TestResourceUsageDoesNotExtendOrReopenAnIncident(t *testing.T) {
 	for _, from := range []int{100, 170, 400} {
 		s := newSystem(600)
@@ -113,19 +80,6 @@ func TestColdStartIsNoBaseline(t *testing.T) {
 	s := newSystem(300)
 	s.chain(constant(100), healthy("api").failing(0.5, 25, ongoing))
 	check(t, s.analyze())
-}
-
-func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
-	s := newSystem(800)
-	consumed := constant(2).with(0, 420, 600).with(8, 600, 660)
-	s.chain(constant(2), healthy("web"))
-	s.chain(consumed, healthy("worker"), healthy("db").slow(600, 660))
-	s.Entities = append(s.Entities, evidence.Entity{ID: "z@jobs", Kind: evidence.Queue})
-	s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: "z@jobs", Async: true}, evidence.Edge{Caller: "z@jobs", Callee: "worker", Async: true})
-	s.add(evidence.Series{Entity: "web", Peer: "z@jobs", Source: evidence.Spans, Signal: evidence.Errors}, window, constant(0), constant(10))
-	delay := s.noisy(constant(0.01).with(90, 600, 660))
-	s.add(evidence.Series{Entity: "z@jobs", Peer: "worker", Source: evidence.Spans, Signal: evidence.Transit}, window, delay, consumed)
-	check(t, s.analyze(), outcome{"worker", 420, 660})
 }
 
 func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {

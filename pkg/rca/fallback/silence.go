@@ -1,4 +1,4 @@
-package incident
+package fallback
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -85,7 +86,7 @@ func (f *finder) lostTelemetry(lost episodes, others []Diagnosed) (incidents []D
 			continue
 		}
 
-		i := Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: Info, Episodes: g.symptoms(), TelemetryLost: true}
+		i := incident.Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: incident.Info, Episodes: g.symptoms(), TelemetryLost: true}
 		for _, e := range i.Episodes {
 			i.Impact.Entities = append(i.Impact.Entities, e.Entity)
 		}

@@ -1,4 +1,4 @@
-package incident
+package fallback
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -13,7 +14,7 @@ import (
 
 const (
 	// propagation is the time within which the symptoms of a fault usually begin.
-	propagation = 3 * episode.Resolution
+	propagation = 3 * baseline.Resolution
 	// coarseFactor is the ratio of sampling intervals from which the finer episodes set the times.
 	coarseFactor = 2
 	// corroboration is the weight of a second symptom, which is not independent of the first.
@@ -45,11 +46,6 @@ func (es episodes) at(entity string) episodes {
 }
 
 func location(e episode.Episode) string { return cmp.Or(e.Peer, e.Entity) }
-
-// isLocal reports whether a symptom arises at its location instead of propagating there.
-func isLocal(e episode.Episode) bool {
-	return slices.Contains([]symptom.Kind{symptom.SelfTime, symptom.OwnErrors, symptom.Transit, symptom.PoolWait}, e.Kind)
-}
 
 // isFailure reports whether a symptom shows failed, as opposed to slow, requests.
 func isFailure(e episode.Episode) bool {
@@ -89,13 +85,12 @@ func (es episodes) quantile(q float64, timeOf func(episode.Episode) evidence.Tim
 // few requests takes long to show a recovery, so it is enough if most of those that ended last do.
 func (es episodes) ongoing() bool {
 	end := es.quantile(1, endOf)
-	last := es.filter(func(e episode.Episode) bool { return end.Sub(e.Range.End) < 2*episode.Resolution })
+	last := es.filter(func(e episode.Episode) bool { return end.Sub(e.Range.End) < 2*baseline.Resolution })
 	return 3*len(last.filter(isOngoing)) >= len(last)
 }
 
 func startOf(e episode.Episode) evidence.Time { return e.Range.Start }
 func endOf(e episode.Episode) evidence.Time   { return e.Range.End }
-func isGauge(e episode.Episode) bool          { return e.Gauge }
 func isOngoing(e episode.Episode) bool        { return e.Ongoing }
 
 // group is a candidate incident.
@@ -103,12 +98,8 @@ type group struct {
 	episodes episodes
 	fault    evidence.Range
 	ongoing  bool
-	// opening is the part of fault before the next group began.
-	opening evidence.Range
 	// step is the uncertainty of the ends of fault.
 	step time.Duration
-	// cause is the entity that identifies the fault of the group among simultaneous ones, if known.
-	cause string
 	// background, if set, is the time of an earlier fault that hides this one unless it is the baseline.
 	background evidence.Range
 }
@@ -125,7 +116,7 @@ func (f *finder) newGroup(es episodes) *group {
 	g := &group{episodes: es, step: fine.step(), fault: evidence.Range{Start: fine.quantile(0.25, startOf)}}
 	// Series count a request when it ends, which is late if it timed out. Traces show when it began.
 	for _, e := range es {
-		if e.Kind == symptom.ErrorOrigin && f.isDecisive(e) && g.fault.Start.Sub(e.Range.Start) > 2*episode.Resolution {
+		if e.Kind == symptom.ErrorOrigin && f.isDecisive(e) && g.fault.Start.Sub(e.Range.Start) > 2*baseline.Resolution {
 			g.fault.Start = e.Range.Start
 		}
 	}
@@ -216,4 +207,23 @@ func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
 		}
 	}
 	return first.Significance + corroboration*second
+}
+
+// symptoms returns one episode per symptom and entity, limited to the time of the group.
+func (g *group) symptoms() []symptom.Episode {
+	var symptoms []symptom.Episode
+	index := map[symptom.Episode]int{}
+	for _, e := range slices.SortedStableFunc(slices.Values(g.episodes), bySignificance) {
+		key := symptom.Episode{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}
+		if _, ok := index[key]; !ok {
+			index[key] = len(symptoms)
+			symptoms = append(symptoms, e.Episode)
+		}
+
+		s := &symptoms[index[key]]
+		s.Range.End = max(g.fault.Start, min(g.fault.End, max(s.Range.End, e.Range.End)))
+		s.Range.Start = max(g.fault.Start, min(s.Range.Start, e.Range.Start, s.Range.End))
+		s.Ongoing = g.ongoing && (s.Ongoing || e.Ongoing)
+	}
+	return symptoms
 }

@@ -1,0 +1,255 @@
+// Package fallback finds the incidents for whose harm the request ledger does not account, such as those
+// of systems without traces.
+//
+// It groups the episodes of series by time, and ranks the causes of each group once. The ranking does not
+// change the groups, and confirms no cause. All functions are deterministic and safe for concurrent use.
+package fallback
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Input holds the arguments of Find.
+type Input struct {
+	Snapshot *evidence.Snapshot
+	// Prepared is the result of series.Prepare for Snapshot.
+	Prepared []series.Prepared
+	Model    rank.Model
+	Known    []incident.Known
+	// Charged has the incidents in the request ledger.
+	Charged []Diagnosed
+	// Stopped reports whether an entity was stopped on purpose in a range.
+	Stopped func(entity string, r evidence.Range) bool
+	// Observe returns the deviations and bad states in a window, without those of the entities in usual.
+	Observe func(w symptom.Window, usual []string) []symptom.Observation
+}
+
+// Diagnosed is an incident with its diagnosis.
+type Diagnosed struct {
+	incident.Incident
+	Diagnosis rank.Diagnosis `json:"diagnosis"`
+}
+
+type call struct{ caller, callee string }
+
+// finder holds the state of one call to Find.
+type finder struct {
+	Input
+	threshold float64
+	calls     map[call]bool
+	// serves has the entities that report their requests. measured also has those whose callers do.
+	serves, measured map[string]bool
+	// usual has the significant episodes that earlier days had too.
+	usual episodes
+	// first precedes all data of the snapshot.
+	first evidence.Time
+	// since precedes all points of each entity.
+	since map[string]evidence.Time
+	// abnormal has the ranges that are excluded from baselines.
+	abnormal []evidence.Range
+}
+
+// Find returns the incidents that overlap the range of the snapshot, sorted by start.
+func Find(in Input) []Diagnosed {
+	f := newFinder(in)
+	all, lost := f.findEpisodes()
+	all = slices.DeleteFunc(all, f.inLedger())
+
+	groups := f.groupByOnset(f.withoutPauses(all))
+	for _, g := range groups {
+		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - baseline.Resolution) / 2), End: g.fault.End})
+	}
+
+	var incidents []Diagnosed
+	for _, g := range f.join(slices.DeleteFunc(groups, f.isHarmless)) {
+		if g.overlaps(in.Snapshot.Range) {
+			incidents = append(incidents, f.diagnose(g)...)
+		}
+	}
+
+	incidents = append(incidents, f.lostTelemetry(lost, slices.Concat(incidents, in.Charged))...)
+	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
+	return incidents
+}
+
+func newFinder(in Input) *finder {
+	s := in.Snapshot
+	f := &finder{
+		Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End,
+		calls: map[call]bool{}, serves: map[string]bool{}, measured: map[string]bool{}, since: map[string]evidence.Time{},
+	}
+	for i := range in.Prepared {
+		switch p := &in.Prepared[i]; p.Kind {
+		case symptom.Latency, symptom.Errors:
+			f.serves[p.Entity] = true
+			f.measured[p.Entity] = true
+		case symptom.CallLatency, symptom.CallErrors:
+			f.measured[cmp.Or(p.Peer, p.Entity)] = true
+		}
+	}
+
+	for _, e := range s.Edges {
+		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
+	}
+
+	for i := range s.Series {
+		if times := s.Series[i].Times; len(times) > 0 {
+			start, entity := times[0].Add(-baseline.Resolution), s.Series[i].Entity
+			f.first = min(f.first, start)
+			f.since[entity] = min(cmp.Or(f.since[entity], start), start)
+		}
+	}
+	if len(s.Traces) > 0 {
+		f.first = min(f.first, s.Traces[0].Start-1)
+	}
+
+	for _, k := range in.Known {
+		f.abnormal = append(f.abnormal, k.Window.Fault)
+	}
+
+	for _, c := range in.Charged {
+		f.abnormal = append(f.abnormal, c.Window.Fault)
+	}
+	return f
+}
+
+// findEpisodes returns the unusual episodes in series and traces, and the silences that mean lost telemetry.
+func (f *finder) findEpisodes() (all, lost episodes) {
+	found := episodes(episode.Find(f.Snapshot, f.Prepared, f.knownRanges()))
+	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
+	all, lost = f.judgeSilences(found.filter(func(e episode.Episode) bool { return !e.Usual }))
+
+	for _, e := range flow.Episodes(f.Snapshot) {
+		// The number of tests on traces does not depend on the number of series.
+		e.Significance += f.threshold - flow.Threshold
+
+		// Traces are a sample, so their times are less precise than those of series.
+		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
+		traced := episode.Episode{Episode: e, Step: propagation, InSpans: !isStructural}
+
+		// Those of earlier days are not read, so the series of the entity decide whether a period is usual.
+		if !slices.ContainsFunc(f.usual.at(location(traced)), func(u episode.Episode) bool { return beganTogether(u, traced) }) {
+			all = append(all, traced)
+		}
+	}
+	return all, lost
+}
+
+// isHarmless reports whether g has no significant harm.
+func (f *finder) isHarmless(g *group) bool {
+	harms := g.episodes.filter(func(e episode.Episode) bool {
+		hasBaseline := e.Range.Start.Sub(f.since[e.Entity]) >= baseline.MinHistory || slices.ContainsFunc(f.knownRanges(), e.Range.Overlaps)
+		return f.isHarm(e) && hasBaseline
+	})
+	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, bySignificance), g.episodes) < f.threshold
+}
+
+// withoutPauses omits brief delays next to a much longer episode. As a side effect or a coincidence, they
+// must not determine the time of an incident.
+func (f *finder) withoutPauses(all episodes) episodes {
+	const maxPause, minRatio = 5 * baseline.Resolution, 4
+
+	var lasting []evidence.Range
+	for _, e := range all {
+		if f.isSignificant(e) && e.Kind != symptom.Memory && e.Range.Duration() >= minRatio*maxPause {
+			lasting = append(lasting, evidence.Range{Start: e.Range.Start.Add(-e.Step), End: e.Range.End})
+		}
+	}
+
+	return all.filter(func(e episode.Episode) bool {
+		isBrief := !e.Ongoing && !isFailure(e) && e.Range.Duration() <= maxPause
+		return !isBrief || !slices.ContainsFunc(lasting, e.Range.Overlaps)
+	})
+}
+
+// knownRanges returns the times of the known incidents. An ongoing one lasts at least until the
+// range of the snapshot begins.
+func (in Input) knownRanges() []evidence.Range {
+	ranges := make([]evidence.Range, len(in.Known))
+	for i, k := range in.Known {
+		ranges[i] = k.Until(in.Snapshot.Range.Start)
+	}
+	return ranges
+}
+
+// diagnose ranks the causes of g. It returns one incident for each independent cause that has decisive
+// symptoms of its own, and otherwise one for the first cause.
+func (f *finder) diagnose(g *group) []Diagnosed {
+	w := f.window(g.fault)
+	if g.background.Duration() > 0 {
+		w.Baseline = []evidence.Range{g.background}
+	}
+
+	first := rank.Rank(f.Snapshot, w, f.Observe(w, f.usualEntities(g)), f.focus(g), f.Model)
+	others := first.Concurrent
+	first.Concurrent = nil
+
+	var incidents []Diagnosed
+	rest := g.episodes
+	for _, d := range others {
+		own := rest.at(d.Causes[0].Entity)
+		remaining := rest.filter(func(e episode.Episode) bool { return !slices.Contains(own, e) })
+		if slices.ContainsFunc(own, f.isDecisive) && len(remaining.at(first.Causes[0].Entity)) > 0 {
+			incidents = append(incidents, f.incident(f.newGroup(own), d))
+			rest = remaining
+		}
+	}
+
+	if len(incidents) > 0 {
+		g = f.newGroup(rest)
+	}
+	return append(incidents, f.incident(g, first))
+}
+
+// focus returns the entity of the significant episodes of g if they all have the same one. A cause
+// that does not affect that entity does not explain the incident.
+func (f *finder) focus(g *group) []string {
+	significant := g.episodes.filter(f.isSignificant)
+	if len(significant) == 0 || len(significant.at(location(significant[0]))) < len(significant) {
+		return nil
+	}
+
+	if e := significant[0]; e.Kind == symptom.PoolWait {
+		return []string{e.Entity} // the pool belongs to the caller
+	}
+	return []string{location(significant[0])}
+}
+
+// usualEntities returns the entities that deviate during g only as they did on earlier days.
+func (f *finder) usualEntities(g *group) (entities []string) {
+	for _, e := range f.usual {
+		if e.Range.Overlaps(g.fault) && !slices.ContainsFunc(g.episodes.at(location(e)), f.isSignificant) {
+			entities = append(entities, location(e))
+		}
+	}
+	return entities
+}
+
+func (f *finder) incident(g *group, d rank.Diagnosis) Diagnosed {
+	found := incident.Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Episodes: g.symptoms()}
+	found.Impact, found.Severity = f.assess(g, found.Window)
+	return Diagnosed{found, d.Unconfirmed()}
+}
+
+// window returns fault with its baseline. That of a fault during a scheduled job is the earlier part of
+// that job, whose symptoms are no evidence.
+func (f *finder) window(fault evidence.Range) symptom.Window {
+	first := f.first
+	for _, e := range f.usual {
+		if e.Range.Contains(fault.Start) && fault.Start.Sub(e.Range.Start) >= max(time.Minute, baseline.MinCompared*e.Step) {
+			first = max(first, e.Range.Start)
+		}
+	}
+	return symptom.Window{Fault: fault, Baseline: baseline.Before(fault, first, f.abnormal)}
+}

@@ -1,0 +1,114 @@
+package fallback
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+const (
+	// maxRelapse is the longest pause between the symptoms of one fault.
+	maxRelapse = 5 * baseline.Resolution
+	// maxSpread is the time in which a fault fills the queues and pools of its callers.
+	maxSpread = 3 * time.Minute
+)
+
+// reach returns the time in which new symptoms may belong to g.
+func (g *group) reach() evidence.Range {
+	return evidence.Range{Start: g.fault.Start, End: g.fault.End.Add(max(maxRelapse, g.step))}
+}
+
+// overlaps reports whether g overlaps r or may still do so when its next point arrives.
+func (g *group) overlaps(r evidence.Range) bool {
+	return g.fault.Overlaps(r) || g.ongoing && g.reach().Overlaps(r)
+}
+
+// join adds each group to the latest earlier one that it continues. groups is sorted by start.
+func (f *finder) join(groups []*group) []*group {
+	var joined []*group
+	for _, g := range groups {
+		earlier := latestReaching(joined, g.fault.Start)
+		if earlier != nil && f.continues(g, earlier) {
+			merged := f.newGroup(slices.Concat(earlier.episodes, g.episodes))
+			earlier.episodes = merged.episodes
+			earlier.ongoing = merged.ongoing
+			earlier.fault.End = max(earlier.fault.End, merged.fault.End)
+			continue
+		}
+
+		if earlier != nil && earlier.lastsInto(g) {
+			g.background = evidence.Range{Start: earlier.fault.Start, End: g.fault.Start}
+		}
+
+		joined = append(joined, g)
+	}
+	return joined
+}
+
+// latestReaching returns the last of the groups that new symptoms at t may belong to, or nil.
+func latestReaching(groups []*group, t evidence.Time) *group {
+	for _, g := range slices.Backward(groups) {
+		if t <= g.reach().End {
+			return g
+		}
+	}
+	return nil
+}
+
+// lastsInto reports whether the symptoms of g continued after a later group began.
+func (g *group) lastsInto(later *group) bool {
+	return g.fault.End.Sub(later.fault.Start) >= g.tolerance()
+}
+
+// continues reports whether the symptoms of g belong to the fault of an earlier group. A fault spreads for
+// a few minutes. Afterward, decisive symptoms in a new place are another fault. So are new ones after its end.
+func (f *finder) continues(g, earlier *group) bool {
+	if f.followsDeploy(g, earlier) {
+		return false
+	}
+
+	decisive := g.episodes.filter(f.isDecisive).filter(f.isHarm)
+	if f.wasDismissed(earlier, g.fault.Start) {
+		return decisive.all(earlier.hasSymptom)
+	}
+
+	age := g.fault.Start.Sub(earlier.fault.Start)
+	if !earlier.lastsInto(g) {
+		return age <= max(g.tolerance(), earlier.tolerance()) || decisive.all(earlier.hasSymptom)
+	}
+	return age <= max(maxSpread, 4*g.step) || decisive.all(earlier.affects)
+}
+
+// affects reports whether g has an episode in the same place as e.
+func (g *group) affects(e episode.Episode) bool { return len(g.episodes.at(location(e))) > 0 }
+
+// hasSymptom reports whether g has an episode of the same kind in the same entity as e.
+func (g *group) hasSymptom(e episode.Episode) bool {
+	return slices.ContainsFunc(g.episodes, func(own episode.Episode) bool { return own.Kind == e.Kind && own.Entity == e.Entity })
+}
+
+// followsDeploy reports whether g began with a deploy of an affected entity after an earlier group had
+// ended. This is not a relapse, however short the pause. A deploy closer to that end is its fix.
+func (f *finder) followsDeploy(g, earlier *group) bool {
+	for _, c := range f.Snapshot.Changes {
+		isAtOnset := g.fault.Start.Sub(c.Time).Abs() < min(g.tolerance(), c.Time.Sub(earlier.fault.End))
+		if c.Kind == evidence.Deploy && isAtOnset && len(g.episodes.at(c.Entity)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// wasDismissed reports whether a user resolved the incident of g before t.
+func (f *finder) wasDismissed(g *group, t evidence.Time) bool {
+	for _, k := range f.Known {
+		isSame := k.Window.Fault.Start.Sub(g.fault.Start).Abs() <= g.tolerance()
+		if isSame && g.fault.Start < k.Dismissed && k.Dismissed <= t {
+			return true
+		}
+	}
+	return false
+}
