@@ -400,6 +400,23 @@ func TestRequestsThatFailBeforeRoutingAreHarm(t *testing.T) {
 	assert.Equal(t, incident.Critical, incidentIn(t, rca.Analyze(s, rca.Model{}), "web").Severity)
 }
 
+func TestUnsampledMetricsDecideTheShareOfFailures(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.5})
+	assert.Equal(t, incident.Critical, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Severity)
+
+	// The spans have all 5 failures of each window, but only 20 of its 2,000 requests.
+	addStep(s, evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Errors}, 0, 0.25)
+
+	for status, rates := range map[string][2]float64{"200": {400, 399}, "500": {0, 1}} {
+		addStep(s, evidence.Series{
+			Entity: "web", Source: evidence.Metrics, Name: "caddy_http_request_duration_seconds_count", Rate: true,
+			Attributes: map[string]string{"code": status},
+		}, rates[0], rates[1])
+	}
+
+	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Severity)
+}
+
 func TestRecurrenceContinuesItsIncident(t *testing.T) {
 	var crashes []ledgerFault
 	for from := 100; from < ledgerWindows; from += 20 {

@@ -131,7 +131,8 @@ func (p *Prepared) failuresIn(r evidence.Range) (failed float64) {
 func ErrorRatios(prepared []Prepared) (ratios []*evidence.Series) {
 	for _, p := range pointers(prepared) {
 		isWholeService := p.Kind == symptom.Errors && p.Operation == ""
-		if isWholeService && len(p.Counts) > 0 && !p.Guessed() {
+		isKnown := p.Source == evidence.Spans || !p.Guessed()
+		if isWholeService && isKnown && len(p.Counts) > 0 {
 			ratios = append(ratios, &p.Series)
 		}
 	}
