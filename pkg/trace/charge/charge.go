@@ -92,6 +92,9 @@ type link struct {
 	first, next int32
 	// awaited is set if the entry waited for the span, at least concurrently with others.
 	awaited bool
+	// abandoned is set for a request whose call failed. Some servers end its span, without an error, when
+	// the caller disconnects.
+	abandoned bool
 	// The entry waited for the span from start to end, on the clock of the span.
 	start, end uint64
 }
@@ -234,6 +237,7 @@ func (d *Divider) divideSpan(i int32) {
 	for c := l.first; c != tree.None; c = d.links[c].next {
 		if d.waitsFor(i, c) {
 			d.links[c].awaited = true
+			d.links[c].abandoned = d.spans[i].Role == Wait && d.gaveUp(i)
 			d.waits = append(d.waits, d.align(i, c))
 		}
 	}
@@ -277,24 +281,25 @@ func (d *Divider) waitsFor(i, c int32) bool {
 		return true
 	case s.Start >= waiter.End+d.tree.RoundingError(i):
 		return false
-	case isRemote, d.spans[i].Outcome == Failed, d.spans[i].Canceled:
+	case isRemote, d.gaveUp(i), d.links[i].abandoned:
 		return true
 	}
 	return d.tree.EndsWithin(c, i)
 }
+
+func (d *Divider) gaveUp(i int32) bool { return d.spans[i].Outcome == Failed || d.spans[i].Canceled }
 
 // align returns the time of span c on the clock of its waiter i. The request of a call is moved into
 // that call, unless the call failed while the request was running.
 func (d *Divider) align(i, c int32) interval {
 	waiter, s := &d.tree.Spans[i], &d.tree.Spans[c]
 	startsWithin := waiter.Start <= s.Start && s.Start < waiter.End
-	gaveUp := d.spans[i].Outcome == Failed || d.spans[i].Canceled
 	duration := d.tree.Duration(c)
 
 	start := s.Start
 	switch {
 	case d.spans[c].Role != Request:
-	case startsWithin && (gaveUp || d.spans[i].Role != Wait):
+	case startsWithin && (d.gaveUp(i) || d.spans[i].Role != Wait):
 	case s.Start < waiter.Start, duration >= d.tree.Duration(i):
 		start = waiter.Start
 	case s.End > waiter.End:

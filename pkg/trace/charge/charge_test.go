@@ -88,6 +88,17 @@ func TestBackgroundCallIsNotCharged(t *testing.T) {
 	assert.Equal(t, tree.None, e.origin())
 }
 
+func TestRequestThatEndsWhenItsCallerGivesUpWaitedForItsCall(t *testing.T) {
+	var e example
+	entry := e.add(tree.None, 1, 0, 2010, Span{Role: Request, Outcome: Failed})
+	call := e.add(entry, 1, 0, 2000, Span{Role: Wait, Outcome: Failed, Canceled: true})
+	callee := e.add(call, 2, 0, 2000, Span{Role: Request})
+	query := e.add(callee, 2, 10, 40000, Span{Role: Wait})
+
+	assert.Equal(t, []uint64{10, 0, 10, 1990}, e.milliseconds())
+	assert.Equal(t, query, e.origin())
+}
+
 func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})
