@@ -26,6 +26,10 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 			demand = series.UnmetDemand // the demand for a worker is its own schedule
 		}
 
+		if demand == series.UnknownDemand && f.leavesCalleeIdle(e) && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range) {
+			demand = series.UnmetDemand
+		}
+
 		shouldSend := demand == series.UnknownDemand && f.runsContinuously(e.Entity) && !f.Stopped(e.Entity, e.Range)
 		if demand == series.MetDemand || shouldSend && !e.Benign {
 			lost = append(lost, e)
@@ -38,6 +42,29 @@ func (f *finder) judgeSilences(all episodes) (symptoms, lost episodes) {
 		}
 	}
 	return symptoms, lost
+}
+
+// leavesCalleeIdle reports whether the metrics of a silent entity have ended, and a service that it called
+// keeps running but has received no requests since. If only telemetry were lost, the calls would continue.
+func (f *finder) leavesCalleeIdle(silence episode.Episode) bool {
+	s := f.Snapshot
+	before := evidence.Range{Start: silence.Range.Start.Add(-propagation), End: silence.Range.Start}
+	during := evidence.Range{Start: silence.Range.Start.Add(propagation), End: silence.Range.End.Add(-propagation)}
+	if len(s.Windows(silence.Entity, evidence.Metrics)) == 0 {
+		return false
+	}
+
+	sends := func(id string, source evidence.Source, r evidence.Range) bool {
+		return slices.ContainsFunc(s.Windows(id, source), r.Contains)
+	}
+
+	for _, e := range s.Edges {
+		stoppedTogether := e.Caller == silence.Entity && sends(e.Callee, evidence.Spans, before) && !sends(e.Callee, evidence.Spans, during)
+		if stoppedTogether && sends(e.Callee, evidence.Metrics, during) {
+			return true
+		}
+	}
+	return false
 }
 
 // runsContinuously reports whether an entity is kept running or serves requests or messages, unlike a job.
