@@ -172,7 +172,16 @@ func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []
 		return nil
 	}
 
+	// A masked window is like an outage of all telemetry: it neither ends a harm nor makes its last window stale.
+	masked := maskedWindows(h.Entry, charges)
+	last := track.Times[len(track.Times)-1]
 	track.Received = f.received
+
+	if len(masked) > 0 {
+		track.Received = without(f.received, masked)
+		last = max(last, masked[len(masked)-1])
+	}
+
 	isWarmUp := func(run baseline.Run) bool { return h.Kind == Slow && f.isWarmUp(h.Entry, track, run) }
 
 	var found []Harm
@@ -186,13 +195,32 @@ func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []
 		}
 
 		// An entry without requests shows no recovery, until its last window says nothing anymore.
-		isCurrent := f.end.Sub(track.Times[len(track.Times)-1]) <= baseline.Staleness
+		isCurrent := f.end.Sub(last) <= baseline.Staleness
 		found = append(found, Harm{
 			Entry: h.Entry, Kind: h.Kind, Via: h.Via, Window: symptom.Window{Fault: period},
 			Ongoing: run.Open && isCurrent, Significance: run.Significance,
 		})
 	}
 	return found
+}
+
+func maskedWindows(e *evidence.Entry, charges []*evidence.Charge) (times []evidence.Time) {
+	for i, t := range e.Times {
+		if e.Requests[i] > 0 && isMasked(e, charges, i) {
+			times = append(times, t)
+		}
+	}
+	return times
+}
+
+// without returns the times that are not in a sorted list.
+func without(times, excluded []evidence.Time) (rest []evidence.Time) {
+	for _, t := range times {
+		if _, found := slices.BinarySearch(excluded, t); !found {
+			rest = append(rest, t)
+		}
+	}
+	return rest
 }
 
 // Series is like Harm.Series, without the windows that later spans may still revise.

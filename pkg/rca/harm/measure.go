@@ -211,13 +211,29 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 
 	column := Column(e, h.Kind, charges)
 	for i, count := range h.counts() {
-		if count > 0 {
+		if count > 0 && !isMasked(e, charges, i) {
 			out.Times = append(out.Times, e.Times[i])
 			out.Values = append(out.Values, min(column[i]/count, limit))
 			out.Counts = append(out.Counts, count)
 		}
 	}
 	return out
+}
+
+// isMasked reports whether all requests of a window failed before they reached some charges. Such a window
+// shows neither harm nor recovery in them.
+func isMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {
+	for _, c := range charges {
+		if c.Calls[window]+c.FailedCalls[window]+c.Failed[window]+c.Rejected[window]+c.Unfinished[window] > 0 {
+			return false
+		}
+	}
+
+	var failed float64
+	for i := range e.Charges {
+		failed += e.Charges[i].Failed[window]
+	}
+	return e.Timed[window] == 0 && failed > 0
 }
 
 // Charges returns the charges that h concerns.
