@@ -23,7 +23,7 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 	all := findStates(s, m)
 	prepared := series.Prepare(s)
 	known = withBaseline(known)
-	charged := findInLedger(s, prepared, m, all, known)
+	charged := findInLedger(s, prepared, m, all, known, evidence.Range{})
 
 	ranked := fallback.Find(fallback.Input{
 		Snapshot: s, Prepared: prepared, Model: m, Known: known, Charged: charged,

@@ -54,7 +54,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	observations := append(observe(s, w, m), all.in(r).observations()...)
 
 	var faults []Diagnosis
-	if charged := during(r, findInLedger(s, series.Prepare(s), m, all, known)); len(charged) > 0 {
+	if charged := during(r, findInLedger(s, series.Prepare(s), m, all, known, r)); len(charged) > 0 {
 		faults = byRelevance(during(r, all.addIncidents(s, charged, m)), r, focus)
 	}
 

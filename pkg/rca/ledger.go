@@ -20,8 +20,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// findInLedger returns one incident for each fault in the request ledger of s.
-func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known) []Incident {
+// findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
+// ignores the harms of a fault that lie outside that range.
+func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
 	var abnormal []evidence.Range
 	var dismissed []evidence.Time
 	for _, k := range known {
@@ -30,8 +31,11 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 	}
 
 	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
-	for _, f := range faults {
-		abnormal = append(abnormal, f.Range)
+	for i := range faults {
+		abnormal = append(abnormal, faults[i].Range)
+		if only.Duration() > 0 {
+			faults[i] = faults[i].During(only)
+		}
 	}
 
 	answer := func(f *owner.Fault) answered {

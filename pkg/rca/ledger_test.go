@@ -327,6 +327,98 @@ func TestDiagnosisOfARangeGivesTheAnswersOfItsIncidents(t *testing.T) {
 	assert.Empty(t, rca.Diagnose(s, evidence.Range{Start: windowTime(110), End: windowTime(140)}, "", rca.Model{}).Causes)
 }
 
+func TestErrorsOfAClientDoNotFollowFromABriefOrLaterSlowdown(t *testing.T) {
+	bug := ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 0.4}
+	for name, slowdown := range map[string]ledgerFault{
+		"brief": {account: query, from: 119, to: 150, addedSeconds: 1},
+		"later": {account: query, from: 122, to: ledgerWindows, addedSeconds: 1},
+	} {
+		incidents := rca.Analyze(simulate(1, bug, slowdown), rca.Model{})
+		assert.ElementsMatch(t, []string{"orders errors", database + " slow_dependency"}, causesOf(incidents), name)
+	}
+}
+
+func TestFaultThatAnotherOneMasksDoesNotEnd(t *testing.T) {
+	// No request reaches pay while all queries fail.
+	for _, end := range []int{180, ledgerWindows} {
+		s := simulate(1,
+			ledgerFault{account: selfOf("pay"), from: 60, to: 100, failed: 0.5},
+			ledgerFault{account: query, from: 100, to: end, failed: 1},
+			ledgerFault{account: selfOf("pay"), from: end, to: ledgerWindows, failed: 0.5})
+
+		for _, c := range s.Entries[1].Charges {
+			if c.Owner == "pay" {
+				clear(c.FailedCalls[100:end])
+			}
+		}
+
+		found := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")
+		assert.True(t, found.Ongoing, "masked until window %d", end)
+		assert.Equal(t, windowTime(59), found.Window.Fault.Start)
+	}
+}
+
+func TestRequestsHangInACallThatDoesNotEnd(t *testing.T) {
+	s := simulate(1,
+		ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, addedSeconds: 2},
+		ledgerFault{account: query, from: 120, to: ledgerWindows, calls: 0.01})
+
+	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
+	assert.Equal(t, rank.Likely, found.Diagnosis.Verdict)
+}
+
+func TestDeployOfTheCallerLeavesErrorsOfItsCalleeUnconfirmed(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 1})
+	assert.Equal(t, rank.Confirmed, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
+
+	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "web", Version: "2"}}
+	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
+}
+
+func TestEndOfAHarmlessRolloutDoesNotExplainFailedCalls(t *testing.T) {
+	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
+	for _, window := range []int{110, 114, 118} {
+		s.Changes = append(s.Changes, evidence.Change{Time: windowTime(window), Kind: evidence.Deploy, Entity: "orders", Version: "2"})
+	}
+
+	assert.Equal(t, []string{database + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
+}
+
+func TestCallsThatAreSlowFromOneInstanceAreItsFault(t *testing.T) {
+	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, addedSeconds: 0.25})
+	for w := 120; w < 160; w++ {
+		call := evidence.Span{Parent: -1, Entity: "orders", Instance: fmt.Sprint("orders-", w%2), Peer: database}
+		call.Duration = time.Duration(5+500*(w%2)) * time.Millisecond
+		s.Traces = append(s.Traces, evidence.Trace{Start: windowTime(w), Spans: []evidence.Span{call}})
+	}
+
+	cause := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Causes[0]
+	assert.Equal(t, []string{"orders-1"}, cause.Instances)
+}
+
+func TestGapInTheSpansOfAFailingServiceIsNoOutage(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.5})
+	addStep(s, evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
+	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
+
+	items := &s.Series[len(s.Series)-1]
+	items.Times = items.Times[:150]
+	items.Values = items.Values[:150]
+	items.Counts = items.Counts[:150]
+
+	assert.Equal(t, "pay errors", causeOf(incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")))
+}
+
+func TestDiagnosisOfARangeIgnoresHarmThatHasEnded(t *testing.T) {
+	s := simulate(1,
+		ledgerFault{account: selfOf("pay"), from: 100, to: 140, failed: 0.5},
+		ledgerFault{account: selfOf("pay"), from: 140, to: ledgerWindows, addedSeconds: 1})
+	require.Equal(t, []string{"pay errors"}, causesOf(rca.Analyze(s, rca.Model{})))
+
+	d := rca.Diagnose(s, evidence.Range{Start: windowTime(180), End: s.Range.End}, "", rca.Model{})
+	assert.Equal(t, knowledge.SlowCode, d.Causes[0].Kind)
+}
+
 func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
 	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
 	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
@@ -361,6 +453,8 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 	for failure, title := range map[string]string{
 		"cannot execute INSERT in a read-only transaction": database + " is read-only",
 		"sorry, too many clients already":                  database + " refuses connections because it has reached a limit",
+		"OOM command not allowed when used memory":         database + " refuses writes because it has reached its memory limit",
+		`column "qty" does not exist`:                      database + " answers calls with an error",
 		"connection refused":                               database + " is unavailable",
 	} {
 		s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 0.5})

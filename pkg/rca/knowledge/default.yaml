@@ -32,6 +32,7 @@ symptoms:
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
+  - {name: failed_calls, description: calls that are answered with an error, title: '{entity} answers calls with an error'}
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}
@@ -60,6 +61,11 @@ symptoms:
     title: '{entity} refuses connections because it has reached a limit'
     next_steps: ['Compare the connection limit of {entity} with the pool sizes and the replicas of its clients.']
     text: '(?i)too many (clients|connections)|max(imum)? number of clients|remaining connection slots|max_user_connections|max_client_conn'
+  - name: memory_limit
+    description: writes that are refused because of a memory limit
+    title: '{entity} refuses writes because it has reached its memory limit'
+    next_steps: ['Free memory in {entity}, raise its limit, or set an eviction policy.']
+    text: 'OOM command not allowed|out of memory storing object'
   - name: read_only
     description: writes that are refused by a read-only server
     title: '{entity} is read-only'
@@ -258,7 +264,7 @@ faults:
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
     entities: [database, queue, external]
-    required: [[connection_limit, read_only, unreachable, call_errors, errors, unanswered, error_origin, silence]]
+    required: [[connection_limit, memory_limit, read_only, failed_calls, unreachable, call_errors, errors, unanswered, error_origin, silence]]
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: '{entity} rejects calls or does not respond to them.'
     next_steps:

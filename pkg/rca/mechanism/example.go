@@ -2,6 +2,7 @@ package mechanism
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -132,6 +133,9 @@ func (a *analysis) harmedInstances(id string) []string {
 	if a.isDelay() {
 		kinds = []symptom.Kind{symptom.Latency, symptom.SelfTime, symptom.CriticalPath}
 	}
+	if a.isUnanswered() {
+		kinds = append(kinds, symptom.Silence)
+	}
 
 	for _, o := range a.Observations {
 		if o.Entity == id && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) {
@@ -143,5 +147,49 @@ func (a *analysis) harmedInstances(id string) []string {
 	if a.main.Kind == harm.Rejected && id == a.main.Owner {
 		return harm.RejectingInstances(a.Snapshot, id, a.main.Window.Fault)
 	}
+
+	// Those of a client include its other calls.
+	if id == a.charge.Client && a.charge.Part == evidence.PartDependency {
+		return a.harmedCallers()
+	}
 	return nil
+}
+
+// harmedCallers returns the sorted instances of the client in which most sampled calls of the main charge
+// are harmed. It returns nil unless the other instances have enough calls, and almost none that is harmed.
+func (a *analysis) harmedCallers() []string {
+	const minSampled, almostNone = 10, 0.1
+
+	limit := (a.usage.before.secondsPerCall() + a.usage.during.secondsPerCall()) / 2
+	calls, harmed := map[string]float64{}, map[string]float64{}
+	for _, t := range a.Snapshot.Traces {
+		for i := range t.Spans {
+			s := &t.Spans[i]
+			if !a.isCharged(s) || !a.main.Window.Fault.Contains(t.Start) {
+				continue
+			}
+
+			calls[s.Instance]++
+			if a.isDelay() && s.Duration.Seconds() > limit || a.isFailure() && s.Failed {
+				harmed[s.Instance]++
+			}
+		}
+	}
+
+	var instances []string
+	var harmedCalls, otherCalls, otherHarmed float64
+	for _, id := range slices.Sorted(maps.Keys(calls)) {
+		if 2*harmed[id] > calls[id] {
+			instances = append(instances, id)
+			harmedCalls += harmed[id]
+		} else {
+			otherCalls += calls[id]
+			otherHarmed += harmed[id]
+		}
+	}
+
+	if min(harmedCalls, otherCalls) < minSampled || otherHarmed > almostNone*otherCalls || calls[""] > 0 {
+		return nil
+	}
+	return instances
 }

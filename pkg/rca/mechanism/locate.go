@@ -27,10 +27,15 @@ const (
 	amplification   symptom.Kind = "amplification"
 	dnsErrors       symptom.Kind = "dns_errors"
 	oneNode         symptom.Kind = "one_node"
+	failedCalls     symptom.Kind = "failed_calls"
 )
 
 // failedConnection matches the errors of a client whose server is gone.
 var failedConnection = regexp.MustCompile(`(?i)connection (to \S+ )?refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
+
+// unavailable matches the errors of a call that its server did not process.
+var unavailable = regexp.MustCompile(`(?i)connect|reset|closed|\bEOF\b|EPIPE|broken pipe|unreachable|unavailable|shut(ting )?down|` +
+	`starting up|terminat|time(d )?out|deadline|no (servers|responders)|\b50[234]\b`)
 
 var resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 
@@ -43,7 +48,7 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.retryingClient(charged)
 	case a.repeatsCalls():
 		return a.repeatingClient(charged)
-	case len(a.confinedWithOwner()) > 1:
+	case len(a.confinedToOneHost()) > 1:
 		return a.faultyHost(charged)
 	case a.starvesClient():
 		return a.starvedClient(charged)
@@ -64,6 +69,10 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 	cause := a.owner(charged)
 	if charged.Kind != symptom.SelfTime || a.isWorking() {
 		return cause
+	}
+
+	if missing := a.unfinishedCallees(); len(missing) == 1 {
+		return a.hangingDependency(charged, missing[0])
 	}
 
 	if untraced := a.untracedCause([]string{a.main.Owner}, charged); untraced.Entity != "" {
@@ -90,6 +99,14 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "The requests report success. Check whether users see the errors of {entity}, or a fallback hides them."
 	case a.main.Kind == harm.Rejected:
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
+	case a.isFailure() && c.Part == evidence.PartSelf && a.changeAtOnset(a.client()) != nil && a.changeAtOnset(c.Owner) == nil:
+		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
+	case a.answersWithError(charged):
+		answered := charged
+		answered.Kind = failedCalls
+		answered.Statement = entity.ServiceName(c.Owner) + " is running, and answers the calls with an error."
+		cause.Observations = append(cause.Observations, answered)
+		cause.Doubt = "{entity} answers with an error. Check whether its schema, data or permissions, or the requests of its client, have changed."
 	case charged.Kind == symptom.CallLatency && c.Part == evidence.PartPool:
 		cause.Observations = append(cause.Observations, a.observation(heldConnections, c.Owner, "Its calls hold their connections for longer."))
 	}
@@ -109,6 +126,54 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Observations = append(cause.Observations, a.observation(stalls, c.Owner, statement))
 	}
 	return cause
+}
+
+// answersWithError reports whether a dependency without spans fails calls with an error that neither shows
+// an outage nor is in the knowledge base.
+func (a *analysis) answersWithError(charged symptom.Observation) bool {
+	isFailedCall := charged.Kind == symptom.ErrorOrigin && a.charge.OwnerKind != evidence.Service && a.isFailure()
+	if !isFailedCall || charged.ErrorText == "" || unavailable.MatchString(charged.ErrorText) || a.hasBadState(a.charge.Owner) {
+		return false
+	}
+
+	for _, s := range a.Knowledge.Symptoms {
+		if s.Text != nil && s.Text.MatchString(charged.ErrorText) {
+			return false
+		}
+	}
+	return true
+}
+
+// unfinishedCallees returns a charge of each dependency without spans whose usual calls from the owner are
+// missing while requests hang in the owner. A call has no span until it ends.
+func (a *analysis) unfinishedCallees() (missing []*evidence.Charge) {
+	// minHangSeconds is the time from which a call may outlast the analysis of its request.
+	const minHangSeconds = 1
+
+	if a.usage.during.secondsPerCall() < minHangSeconds {
+		return nil
+	}
+
+	for _, c := range harm.AllCharges(a.main.Entry) {
+		u := a.usageOf(c)
+		isCall := c.Client == a.main.Owner && c.Part == evidence.PartDependency && c.OwnerKind != evidence.Service
+		if isCall && minCallFactor*u.during.calls/a.usage.during.calls < u.before.calls/a.usage.before.calls {
+			missing = append(missing, c)
+		}
+	}
+	return missing
+}
+
+func (a *analysis) hangingDependency(charged symptom.Observation, c *evidence.Charge) rank.Located {
+	o := charged
+	o.Kind = symptom.Unanswered
+	o.Entity = c.Owner
+	o.Instances = nil
+	o.Statement = fmt.Sprintf("Requests hang in %s, and their usual calls to %s do not end.", entity.ServiceName(c.Client), entity.ServiceName(c.Owner))
+	return rank.Located{
+		Entity: c.Owner, Kind: c.OwnerKind, Share: a.share(), Observations: append(a.evidenceOf(c.Owner), o),
+		Doubt: "Check whether {entity} answers. " + entity.ServiceName(c.Client) + " may also be blocked before it makes the call.",
+	}
 }
 
 func (a *analysis) isLookupError(text string) bool {
@@ -141,7 +206,12 @@ func (a *analysis) delayedDependency() string {
 // isWorking reports whether the owner has run short of a resource, or has a new version or state that
 // may explain its time.
 func (a *analysis) isWorking() bool {
-	return a.has(a.main.Owner, symptom.CPU, symptom.Memory, symptom.Disk, symptom.PoolWait) || a.changeAtOnset(a.main.Owner) != nil
+	for _, o := range a.evidenceOf(a.main.Owner) {
+		if o.Strength >= present && slices.Contains([]symptom.Kind{symptom.CPU, symptom.Memory, symptom.Disk, symptom.PoolWait}, o.Kind) {
+			return true
+		}
+	}
+	return a.changeAtOnset(a.main.Owner) != nil
 }
 
 func (a *analysis) measures(id string, kind symptom.Kind) bool {
@@ -302,7 +372,7 @@ func (a *analysis) clientInstances(charged symptom.Observation) rank.Located {
 	o.Instances = a.harmedInstances(o.Entity)
 	o.Kind = symptom.ErrorOrigin
 	if a.isDelay() {
-		o.Kind = symptom.Transit
+		o.Kind = symptom.Latency
 	}
 
 	return rank.Located{
@@ -344,13 +414,22 @@ func (a *analysis) unreachableDependency(charged symptom.Observation, text strin
 	}
 }
 
-// changeAtOnset returns a deploy, configuration change or restart of an entity with which the fault began, or nil.
+// changeAtOnset returns a deploy, configuration change or restart of an entity with which the fault began, or
+// nil. The later instances of a rollout are no such change, because the first ones ran without harm.
 func (a *analysis) changeAtOnset(id string) *evidence.Change {
+	var running string
 	for i := range a.Snapshot.Changes {
 		c := &a.Snapshot.Changes[i]
-		isEdit := c.Kind != evidence.Scale && c.Kind != evidence.Event
-		if c.Entity == id && isEdit && c.Time.Sub(a.Fault.Range.Start).Abs() <= changeDelay {
+		if c.Entity != id || c.Kind == evidence.Scale || c.Kind == evidence.Event {
+			continue
+		}
+
+		isRunning := c.Kind == evidence.Deploy && c.Version != "" && c.Version == running
+		if !isRunning && c.Time.Sub(a.Fault.Range.Start).Abs() <= changeDelay {
 			return c
+		}
+		if c.Kind == evidence.Deploy {
+			running = c.Version
 		}
 	}
 	return nil

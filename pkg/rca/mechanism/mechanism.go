@@ -47,7 +47,7 @@ type Result struct {
 	// Path leads from the cause to the worst harmed entry.
 	Path []string
 
-	// host is the host to which the harm of the owner is confined, if any.
+	// host is the host to which the harm of the cause is confined, if any.
 	host string
 }
 
@@ -61,18 +61,24 @@ type analysis struct {
 	usage usage
 }
 
+func analyze(in Input, main owner.Share) *analysis {
+	a := &analysis{Input: in, main: main, charge: main.LargestCharge()}
+	if main.Kind != harm.Missing {
+		a.usage = a.usageOf(a.charge)
+	}
+	return a
+}
+
 // Find returns the mechanism of a fault.
 func Find(in Input) Result {
-	a := analysis{Input: in, main: mainShare(in.Fault)}
+	a := analyze(in, mainShare(in.Fault))
 	if a.main.Kind == harm.Missing {
 		return a.missingTraffic()
 	}
 
-	a.charge = a.main.LargestCharge()
-	a.usage = a.usageOf(a.charge)
-
-	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge(), host: a.hostOf(a.main.Owner)}
+	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge()}
 	r.Cause = a.locate(r.Charged)
+	r.host = a.hostOf(r.Cause.Entity)
 	r.Path = a.path(r.Cause.Entity)
 	return r
 }
@@ -173,7 +179,10 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 	for _, o := range a.Observations {
 		isFromSpans := o.Series == nil || o.Series.Source == evidence.Spans
 		isInLedger := slices.Contains(ledgerKinds, o.Kind) || o.Kind == symptom.PoolWait && isFromSpans
-		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay()
+
+		// An owner that is charged for its own work is running, whatever gaps its telemetry has.
+		isRunning := a.charge.Part == evidence.PartSelf && id == a.charge.Owner
+		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay() || o.Kind == symptom.Silence && isRunning
 		if o.Entity == id && !isInLedger && !isIrrelevant {
 			own = append(own, o)
 		}
@@ -219,8 +228,8 @@ func (a *analysis) path(cause string) []string {
 	if !slices.Contains(path, a.main.Entry.Entity) {
 		path = append(path, a.main.Entry.Entity)
 	}
-	if i := slices.Index(path, cause); i >= 0 {
-		return path[i:]
+	if i := slices.Index(path, cause); i >= 0 || cause == "" {
+		return path[max(i, 0):]
 	}
 	return append([]string{cause}, path...)
 }

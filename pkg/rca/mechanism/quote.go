@@ -18,13 +18,10 @@ func JoinQuoted(s *evidence.Snapshot, faults []owner.Fault) []owner.Fault {
 	texts := make([]string, len(faults))
 	isOwn := make([]bool, len(faults))
 	for i := range faults {
-		a := analysis{Input: Input{Snapshot: s, Fault: &faults[i]}, main: mainShare(&faults[i])}
+		a := analyze(Input{Snapshot: s, Fault: &faults[i]}, mainShare(&faults[i]))
 		if !a.isFailure() {
 			continue
 		}
-
-		a.charge = a.main.LargestCharge()
-		a.usage = a.usageOf(a.charge)
 
 		var o symptom.Observation
 		a.addExample(&o)

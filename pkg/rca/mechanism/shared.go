@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -40,26 +43,56 @@ func (a *analysis) hostOf(service string) string {
 	return harmedHosts[0]
 }
 
-// confinedWithOwner returns the owners whose own harm is confined to the same host as that of the main owner.
-func (a *analysis) confinedWithOwner() (services []string) {
-	host := a.hostOf(a.main.Owner)
-	for _, s := range a.Fault.Shares {
-		isOwnHarm := s.LargestCharge().Part == evidence.PartSelf
-		if host != "" && isOwnHarm && a.hostOf(s.Owner) == host && !slices.Contains(services, s.Owner) {
-			services = append(services, s.Owner)
+// confinedToOneHost returns the owners and clients in the fault whose harm is confined to the same host as
+// that of the main owner or its client. That service is the first.
+func (a *analysis) confinedToOneHost() (services []string) {
+	var host string
+	for _, s := range append([]owner.Share{a.main}, a.Fault.Shares...) {
+		if s.Kind == harm.Missing {
+			continue
+		}
+
+		part := analyze(a.Input, s)
+		service := s.Owner
+		if part.hostOf(service) == "" {
+			service = part.charge.Client
+		}
+
+		own := part.hostOf(service)
+		if len(services) == 0 {
+			host = own
+		}
+		if host == "" {
+			return nil
+		}
+		if own == host && !slices.Contains(services, service) {
+			services = append(services, service)
 		}
 	}
 	return services
 }
 
-// faultyHost returns the host of the main owner as the cause.
+// faultyHost returns the host to which the harm of several services is confined as the cause.
 func (a *analysis) faultyHost(charged symptom.Observation) rank.Located {
+	services := a.confinedToOneHost()
 	cause := a.owner(charged)
-	cause.Node = a.hostOf(a.main.Owner)
+	if services[0] != a.main.Owner {
+		cause = a.clientInstances(charged)
+	}
+
+	cause.Node = a.hostOf(services[0])
 	cause.Share = 1
 
-	statement := fmt.Sprintf("%d services are harmed only in their instances on %s.", len(a.confinedWithOwner()), cause.Node)
+	statement := fmt.Sprintf("%d services are harmed only in their instances on %s.", len(services), cause.Node)
 	cause.Observations = append(cause.Observations, a.observation(oneNode, cause.Entity, statement))
+
+	for _, o := range a.Observations {
+		isShortage := o.Kind == symptom.CPU || o.Kind == symptom.Memory || o.Kind == symptom.Disk
+		if isShortage && o.Strength >= present && a.kindOf(o.Entity) == evidence.Host && entity.ServiceName(o.Entity) == cause.Node {
+			o.Entity = cause.Entity
+			cause.Observations = append(cause.Observations, o)
+		}
+	}
 	return cause
 }
 

@@ -237,10 +237,36 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 		return true
 	}
 
+	if !effect.isBacklog() && effect.isIndependentOf(cause) {
+		return false
+	}
+
 	// A service that waits for a faulty dependency retries, holds its workers and lets requests queue. That
 	// either begins with the fault of the dependency, or appears later as time in front of the service.
 	isLater := cause.Range.Start < effect.Range.Start
 	return g.dependsOn(effect.Owner, cause.Owner) && (beganTogether(cause, effect) || isLater && effect.isBacklog())
+}
+
+// isIndependentOf reports whether the timing of f rules out that it follows from the fault of a dependency:
+// it continues long after that has ended, or it had failed at its usual speed before a mere slowdown began.
+func (f *Fault) isIndependentOf(dependency *Fault) bool {
+	// maxRecovery is the time in which a client reconnects and closes its circuit breakers.
+	const maxRecovery = time.Minute
+
+	outlasts := !dependency.Ongoing && f.Range.End.Sub(dependency.Range.End) > maxRecovery
+	failedFirst := f.Range.Start < dependency.Range.Start && f.failsFast()
+	return outlasts || failedFirst && dependency.hasOnly(harm.Slow)
+}
+
+// failsFast reports whether f has failures, and the failed requests spend no unusual time in their owner.
+func (f *Fault) failsFast() bool {
+	for _, s := range f.Shares {
+		c, e := s.LargestCharge(), s.Entry
+		if s.Kind == harm.Failed && e.Sum(c.FailedSeconds, s.Window.Fault) <= baseline.GrossFactor*s.UsualSeconds*s.Harmed {
+			return true
+		}
+	}
+	return false
 }
 
 // stalls reports whether a dependency only appears slow because the owner of f reads its responses late.

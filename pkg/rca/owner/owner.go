@@ -171,6 +171,25 @@ func (f *Fault) Absorb(effect *Fault) bool {
 	return true
 }
 
+// During returns the part of f whose shares overlap r, or f if there is none.
+func (f *Fault) During(r evidence.Range) Fault {
+	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency}
+	for _, s := range f.Shares {
+		if !s.Window.Fault.Overlaps(r) {
+			continue
+		}
+		if len(part.Shares) == 0 {
+			part.Range = s.Window.Fault
+		}
+
+		part.add(s)
+	}
+	if len(part.Shares) == 0 {
+		return *f
+	}
+	return part
+}
+
 func (f *Fault) add(shares ...Share) {
 	for _, s := range shares {
 		f.Shares = append(f.Shares, s)

@@ -87,6 +87,9 @@ func (n *node) coincidence(kind symptom.Kind, c Change) symptom.Observation {
 
 // assessTiming reports whether the symptoms of n began with a change.
 func (a *analysis) assessTiming(n *node, c evidence.Change) (assessment string, coincides bool) {
+	if len(n.present()) == 0 && a.isLocated {
+		return "The harm does not arise in " + n.name() + ".", false
+	}
 	if len(n.present()) == 0 {
 		return n.name() + " has no symptoms.", false
 	}

@@ -25,7 +25,7 @@ type Located struct {
 // Explain determines the fault type of a located cause, and assesses the changes. It ranks nothing, and
 // does not move symptoms between entities. The result has one cause.
 func Explain(s *evidence.Snapshot, w symptom.Window, cause Located, m Model) Diagnosis {
-	a := &analysis{Model: m.withDefaults(), snapshot: s, window: w, byID: map[string]*node{}}
+	a := &analysis{Model: m.withDefaults(), snapshot: s, window: w, byID: map[string]*node{}, isLocated: true}
 	n := a.node(cause.Entity)
 	n.doubt = cause.Doubt
 	n.host = cause.Node

@@ -38,6 +38,8 @@ type analysis struct {
 	changes    []Change
 	// traced is true if spans or logs show a symptom.
 	traced bool
+	// isLocated is true if the cause is given. The symptoms of other entities are then omitted.
+	isLocated bool
 }
 
 // Rank explains the observations of a window. If there are several independent faults, the result is

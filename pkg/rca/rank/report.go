@@ -123,7 +123,9 @@ func (n *node) refining(fault *knowledge.Fault) *finding {
 func (n *node) explanation() string {
 	main := append(n.defining(n.mechanism.fault), n.findings...)[0]
 	text := n.expand(n.mechanism.fault.Why) + " " + main.Statement
-	if trigger := n.defining(n.trigger.fault); len(trigger) > 0 {
+	if trigger := n.defining(n.trigger.fault); len(trigger) > 0 && n.trigger.fault.Kind == knowledge.BadNode {
+		text = trigger[0].Statement + " " + main.Statement // the mechanism is not that of one service
+	} else if len(trigger) > 0 {
 		text += " " + trigger[0].Statement
 	}
 	if f := n.find(symptom.CriticalPath); f.present() && f.Query != "" {
