@@ -409,14 +409,16 @@ func TestGapInTheSpansOfAFailingServiceIsNoOutage(t *testing.T) {
 	assert.Equal(t, "pay errors", causeOf(incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")))
 }
 
-func TestDiagnosisOfARangeIgnoresHarmThatHasEnded(t *testing.T) {
+func TestStoryDescribesTheHarmOfItsTime(t *testing.T) {
 	s := simulate(1,
 		ledgerFault{account: selfOf("pay"), from: 100, to: 140, failed: 0.5},
 		ledgerFault{account: selfOf("pay"), from: 140, to: ledgerWindows, addedSeconds: 1})
-	require.Equal(t, []string{"pay errors"}, causesOf(rca.Analyze(s, rca.Model{})))
+	incidents := rca.Analyze(s, rca.Model{})
+	require.Equal(t, []string{"pay slow_code"}, causesOf(incidents))
+	assert.Equal(t, incident.Critical, incidents[0].Severity)
 
-	d := rca.Diagnose(s, evidence.Range{Start: windowTime(180), End: s.Range.End}, "", rca.Model{})
-	assert.Equal(t, knowledge.SlowCode, d.Causes[0].Kind)
+	d := rca.Diagnose(s, evidence.Range{Start: windowTime(100), End: windowTime(130)}, "", rca.Model{})
+	assert.Equal(t, knowledge.Errors, d.Causes[0].Kind)
 }
 
 func TestSelfTimeAloneConfirmsNothing(t *testing.T) {

@@ -32,7 +32,10 @@ symptoms:
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
-  - {name: failed_calls, description: calls that are answered with an error, title: '{entity} answers calls with an error'}
+  - name: failed_calls
+    description: calls that are answered with an error
+    title: '{entity} answers calls with an error'
+    next_steps: ['Read the error message, and compare the schema, data and permissions of {entity} with what its client expects.']
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}

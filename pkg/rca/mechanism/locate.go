@@ -1,6 +1,7 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -99,19 +100,23 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "The requests report success. Check whether users see the errors of {entity}, or a fallback hides them."
 	case a.main.Kind == harm.Rejected:
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
-	case a.isFailure() && c.Part == evidence.PartSelf && a.changeAtOnset(a.client()) != nil && a.changeAtOnset(c.Owner) == nil:
+	case a.isFailure() && c.Part == evidence.PartSelf && a.wasChangingAtOnset(a.client()) && a.changeAtOnset(c.Owner) == nil:
 		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
 	case a.answersWithError(charged):
 		answered := charged
 		answered.Kind = failedCalls
 		answered.Statement = entity.ServiceName(c.Owner) + " is running, and answers the calls with an error."
 		cause.Observations = append(cause.Observations, answered)
-		cause.Doubt = "{entity} answers with an error. Check whether its schema, data or permissions, or the requests of its client, have changed."
+		cause.Doubt = "The error can be a fault of {entity} or of its client. Check which of them was changed."
 	case charged.Kind == symptom.CallLatency && c.Part == evidence.PartPool:
 		cause.Observations = append(cause.Observations, a.observation(heldConnections, c.Owner, "Its calls hold their connections for longer."))
 	}
 
-	if a.isFailure() && c.Client != "" {
+	// A call that succeeds after its request has timed out is slow, and not failed.
+	succeedsLate := a.isDelay() && c.OwnerKind != evidence.Service && len(charged.TraceIDs) > 0 && charged.ErrorText == ""
+	if a.isFailure() && succeedsLate {
+		cause.Doubt = cmp.Or(cause.Doubt, "Requests time out before {entity} answers. Check whether it is paused, locked or overloaded.")
+	} else if a.isFailure() && c.Client != "" {
 		edge := charged
 		edge.Kind = symptom.CallErrors
 		edge.Entity = c.Client
@@ -433,6 +438,16 @@ func (a *analysis) changeAtOnset(id string) *evidence.Change {
 		}
 	}
 	return nil
+}
+
+// wasChangingAtOnset is like changeAtOnset, but includes the later instances of a rollout.
+func (a *analysis) wasChangingAtOnset(id string) bool {
+	for _, c := range a.Snapshot.Changes {
+		if c.Entity == id && c.Kind == evidence.Deploy && c.Time.Sub(a.Fault.Range.Start).Abs() <= changeDelay {
+			return true
+		}
+	}
+	return a.changeAtOnset(id) != nil
 }
 
 func (a *analysis) isState(kind symptom.Kind) bool {

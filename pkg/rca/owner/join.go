@@ -13,6 +13,8 @@ import (
 const (
 	// propagation is the time within which the effects of one fault usually begin.
 	propagation = 20 * time.Second
+	// maxRecovery is the time in which a client reconnects and closes its circuit breakers.
+	maxRecovery = time.Minute
 	// majority is the part of the added time from which one owner accounts for a slowdown.
 	majority = 0.6
 	// An owner only shares a machine with the slowest one if it adds less than sideEffect of the time, and
@@ -250,9 +252,6 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 // isIndependentOf reports whether the timing of f rules out that it follows from the fault of a dependency:
 // it continues long after that has ended, or it had failed at its usual speed before a mere slowdown began.
 func (f *Fault) isIndependentOf(dependency *Fault) bool {
-	// maxRecovery is the time in which a client reconnects and closes its circuit breakers.
-	const maxRecovery = time.Minute
-
 	outlasts := !dependency.Ongoing && f.Range.End.Sub(dependency.Range.End) > maxRecovery
 	failedFirst := f.Range.Start < dependency.Range.Start && f.failsFast()
 	return outlasts || failedFirst && dependency.hasOnly(harm.Slow)

@@ -38,8 +38,8 @@ type Share struct {
 type Fault struct {
 	// Owner is empty if several owners rose together and none of them explains the others.
 	Owner string
-	// Shares is not empty, and sorted by descending severity. It includes the shares of other owners
-	// that follow from the fault.
+	// Shares is not empty, and sorted by descending severity. In an ongoing fault, the kinds of harm that
+	// have ended come last. It includes the shares of other owners that follow from the fault.
 	Shares  []Share
 	Range   evidence.Range
 	Ongoing bool
@@ -76,8 +76,8 @@ func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fau
 		}
 	}
 
-	for _, fault := range significant {
-		slices.SortStableFunc(fault.Shares, bySeverity)
+	for i := range significant {
+		significant[i].sortShares()
 	}
 	return significant
 }
@@ -167,7 +167,7 @@ func (f *Fault) Absorb(effect *Fault) bool {
 	}
 
 	f.add(effect.Shares...)
-	slices.SortStableFunc(f.Shares, bySeverity)
+	f.sortShares()
 	return true
 }
 
@@ -223,6 +223,26 @@ func (f *Fault) significance() float64 {
 		return all[0]
 	}
 	return all[len(all)-1] + corroboration*all[len(all)-2]
+}
+
+// sortShares puts first the share that the fault is described by.
+func (f *Fault) sortShares() {
+	isCurrent := map[harm.Kind]bool{}
+	for _, s := range f.Shares {
+		if !f.Ongoing || s.Ongoing || f.Range.End.Sub(s.Window.Fault.End) <= maxRecovery {
+			isCurrent[s.Kind] = true
+		}
+	}
+
+	slices.SortStableFunc(f.Shares, func(a, b Share) int {
+		switch {
+		case isCurrent[a.Kind] == isCurrent[b.Kind]:
+			return bySeverity(a, b)
+		case isCurrent[a.Kind]:
+			return -1
+		}
+		return 1
+	})
 }
 
 // bySeverity orders shares by descending severity, and then by the part of their requests that is harmed.

@@ -91,7 +91,7 @@ func (a *analysis) cause(h hypothesis) Cause {
 	}
 
 	c.NextSteps = append(c.NextSteps, fault.NextSteps...)
-	if fault != h.mechanism.fault && fault.Kind != knowledge.BadNode {
+	if fault != h.mechanism.fault && fault.Kind != knowledge.BadNode && h.mechanism.fault.Kind != knowledge.Unknown {
 		c.NextSteps = append(c.NextSteps, h.mechanism.fault.NextSteps...)
 	}
 	if h.coincident {
@@ -123,11 +123,19 @@ func (n *node) refining(fault *knowledge.Fault) *finding {
 func (n *node) explanation() string {
 	main := append(n.defining(n.mechanism.fault), n.findings...)[0]
 	text := n.expand(n.mechanism.fault.Why) + " " + main.Statement
-	if trigger := n.defining(n.trigger.fault); len(trigger) > 0 && n.trigger.fault.Kind == knowledge.BadNode {
-		text = trigger[0].Statement + " " + main.Statement // the mechanism is not that of one service
-	} else if len(trigger) > 0 {
-		text += " " + trigger[0].Statement
+
+	if trigger := n.defining(n.trigger.fault); len(trigger) > 0 {
+		// The mechanism of a faulty node is not that of one service.
+		hasOwnMechanism := n.trigger.fault.Kind != knowledge.BadNode && n.mechanism.fault.Kind != knowledge.Unknown
+		if !hasOwnMechanism {
+			text = main.Statement
+		}
+
+		if trigger[0] != main {
+			text += " " + trigger[0].Statement
+		}
 	}
+
 	if f := n.find(symptom.CriticalPath); f.present() && f.Query != "" {
 		text += " The slowest statement is: " + f.Query
 	}
