@@ -219,11 +219,12 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 
 // sharedTitle names what is known of a fault without an owner, and the telemetry that would show it.
 func sharedTitle(f *owner.Fault) string {
-	switch f.Shares[0].Kind {
-	case harm.Unfinished:
+	switch kind := f.Shares[0].Kind; {
+	case f.Stalled > 0:
+	case kind == harm.Unfinished:
 		return fmt.Sprintf("%d consumers stopped together; send the metrics of their broker", len(f.Owners()))
-	case harm.Failed, harm.Degraded:
+	case kind == harm.Failed, kind == harm.Degraded:
 		return fmt.Sprintf("%d dependencies became unreachable together; send the metrics of their hosts and network", len(f.Owners()))
 	}
-	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", len(f.Owners()))
+	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", cmp.Or(f.Stalled, len(f.Owners())))
 }

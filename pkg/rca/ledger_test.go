@@ -205,6 +205,15 @@ func TestLedgerShowsOwnerAndMechanism(t *testing.T) {
 			},
 			[]string{"unknown"},
 		},
+		"host that is so slow that requests time out": {
+			[]ledgerFault{
+				{account: selfOf("web"), addedSeconds: 0.3},
+				{account: selfOf("orders"), addedSeconds: 0.3},
+				{account: selfOf("pay"), addedSeconds: 0.3, failed: 0.4},
+				{account: selfOf("search"), addedSeconds: 0.3, failed: 0.4},
+			},
+			[]string{"unknown"},
+		},
 		"two faults at once": {
 			[]ledgerFault{{account: selfOf("ads"), addedSeconds: 0.2}, {account: selfOf("pay"), failed: 0.5}},
 			[]string{"ads slow_code", "pay errors"},

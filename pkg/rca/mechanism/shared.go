@@ -101,7 +101,17 @@ func (a *analysis) faultyHost(charged symptom.Observation) rank.Located {
 func (a *analysis) starvesClient() bool {
 	c := a.charge
 	isTransit := a.isDelay() && c.Part == evidence.PartTransit && !a.isUnanswered()
-	return isTransit && a.has(c.Client, symptom.CPU) && !a.has(c.Owner, symptom.CPU) && a.hasOneHarmedClient()
+	if !isTransit || !a.has(c.Client, symptom.CPU) || a.has(c.Owner, symptom.CPU) {
+		return false
+	}
+
+	for _, s := range a.Fault.Shares {
+		isRelevant := s.Owner == c.Owner || a.Fault.Owner == "" && s.Owner != c.Client
+		if isRelevant && s.LargestCharge().Client != c.Client {
+			return false
+		}
+	}
+	return true
 }
 
 func (a *analysis) starvedClient(charged symptom.Observation) rank.Located {

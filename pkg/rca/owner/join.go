@@ -61,6 +61,7 @@ func join(s *evidence.Snapshot, faults []Fault) []Fault {
 
 	var joined []Fault
 	for _, together := range groupByOnset(faults) {
+		together = joinStalls(together)
 		together = joinSlowdowns(together)
 		together = joinAll(together, minConsumers, (*Fault).isStoppedConsumer)
 		together = joinAll(together, minShared, (*Fault).isUnreachable)
@@ -157,6 +158,60 @@ func joinSlowdowns(together []Fault) []Fault {
 		}
 	}
 	return others
+}
+
+// joinStalls joins the faults of a group if the own work of most services in their entries became much
+// slower, and none has most of that delay. A shortage on their host also makes requests time out, so the
+// kinds of harm do not matter.
+func joinStalls(together []Fault) []Fault {
+	if len(together) < 2 {
+		return together
+	}
+
+	delays := map[string]float64{}
+	for _, f := range together {
+		for _, s := range f.Shares {
+			for _, c := range harm.AllCharges(s.Entry) {
+				if c.Part == evidence.PartSelf {
+					delays[c.Owner] = max(delays[c.Owner], grossDelay(s.Harm, c))
+				}
+			}
+		}
+	}
+
+	var stalled int
+	var total, longest float64
+	for _, seconds := range delays {
+		if seconds > 0 {
+			stalled++
+			total += seconds
+			longest = max(longest, seconds)
+		}
+	}
+
+	if stalled < minShared || 2*stalled <= len(delays) || longest >= majority*total {
+		return together
+	}
+
+	merged := merge("", together)
+	merged.Stalled = stalled
+	return []Fault{merged}
+}
+
+// grossDelay returns the seconds that each call of a charge took longer during h, whether it failed or not.
+// It returns 0 unless the calls took several times as long.
+func grossDelay(h harm.Harm, c *evidence.Charge) float64 {
+	e := h.Entry
+	perCall := func(ranges ...evidence.Range) float64 {
+		seconds := e.Sum(c.Seconds, ranges...) + e.Sum(c.FailedSeconds, ranges...)
+		return seconds / max(1, e.Sum(c.Calls, ranges...)+e.Sum(c.FailedCalls, ranges...))
+	}
+
+	before, during := perCall(h.Window.Baseline...), perCall(h.Window.Fault)
+	if during < max(baseline.GrossFactor*before, before+baseline.LatencyIncrease) {
+		return 0
+	}
+	return during - before
 }
 
 // isOpaque reports whether c is the time of a service that sent no spans for it, as without trace

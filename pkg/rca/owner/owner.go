@@ -45,6 +45,8 @@ type Fault struct {
 	Ongoing bool
 	// FaultyDependency is an owner that Owner depends on and that had a fault when this one began, if any.
 	FaultyDependency string
+	// Stalled is the number of services whose own work became much slower together, if that joined the fault.
+	Stalled int
 }
 
 // Find returns the faults in the ledger of a snapshot, sorted by start. dismissed has the times at which
@@ -173,7 +175,7 @@ func (f *Fault) Absorb(effect *Fault) bool {
 
 // During returns the part of f whose shares overlap r, or f if there is none.
 func (f *Fault) During(r evidence.Range) Fault {
-	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency}
+	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled}
 	for _, s := range f.Shares {
 		if !s.Window.Fault.Overlaps(r) {
 			continue
