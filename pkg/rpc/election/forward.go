@@ -61,13 +61,16 @@ func (r *Replica) handler(service string, m grpc.MethodDesc) grpc.MethodHandler 
 			}
 			return out, err
 		}
-		if holder == nil || len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) > 0 {
-			return nil, unavailable()
-		}
 
+		// Read the request even to reject it. If the last attempt of a call ends before it is sent, a
+		// client of grpc-go 1.85 reports the code Unknown instead of the status.
 		in := new(emptypb.Empty) // retains the whole message as unknown fields
 		if err := decode(in); err != nil {
 			return nil, err
+		}
+
+		if holder == nil || len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) > 0 {
+			return nil, unavailable()
 		}
 		return forward(ctx, holder.conn, method, in)
 	}
