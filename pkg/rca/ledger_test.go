@@ -384,6 +384,20 @@ func TestDeployOfTheCallerLeavesErrorsOfItsCalleeUnconfirmed(t *testing.T) {
 	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
 }
 
+func TestRejectedCallLeavesErrorsOfItsCallerUnconfirmed(t *testing.T) {
+	for response, want := range map[string]rank.Verdict{"": rank.Confirmed, "HTTP 403": rank.Likely} {
+		s := simulate(1, ledgerFault{account: selfOf("web"), from: 120, to: ledgerWindows, failed: 1})
+		for _, e := range s.Entries {
+			s.Traces = append(s.Traces, evidence.Trace{Start: windowTime(130), Spans: []evidence.Span{
+				{Parent: -1, Entity: "web", Name: e.Operation, Failed: true},
+				{Parent: 0, Entity: "web", Peer: "pay", Error: response},
+			}})
+		}
+
+		assert.Equal(t, want, incidentIn(t, rca.Analyze(s, rca.Model{}), "web").Diagnosis.Verdict, response)
+	}
+}
+
 func TestEndOfAHarmlessRolloutDoesNotExplainFailedCalls(t *testing.T) {
 	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
 	for _, window := range []int{110, 114, 118} {

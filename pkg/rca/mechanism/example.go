@@ -54,6 +54,28 @@ func (a *analysis) examples() (examples []example) {
 	return examples
 }
 
+// rejectedCall returns a call of the owner that was rejected, if most examples have one, or nil. A response
+// such as HTTP 403 is not a failure, so the ledger charges the caller although the callee may be at fault.
+func (a *analysis) rejectedCall() (call *evidence.Span) {
+	examples := a.examples()
+	rejected := 0
+	for _, e := range examples {
+		for i := range e.trace.Spans {
+			s := &e.trace.Spans[i]
+			isCall := s.Entity == a.charge.Owner && s.Peer != ""
+			if isCall && !s.Failed && s.Error != "" {
+				call = s
+				rejected++
+				break
+			}
+		}
+	}
+	if 2*rejected <= len(examples) {
+		return nil
+	}
+	return call
+}
+
 // harmedEntry returns the index of a span of t that is a harmed request of the main entry, or -1.
 func (a *analysis) harmedEntry(t *evidence.Trace) int {
 	for i := range t.Spans {

@@ -102,6 +102,10 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
 	case a.isFailure() && c.Part == evidence.PartSelf && a.wasChangingAtOnset(a.client()) && a.changeAtOnset(c.Owner) == nil:
 		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
+	case a.isFailure() && c.Part == evidence.PartSelf && a.rejectedCall() != nil:
+		call := a.rejectedCall()
+		cause.Doubt = fmt.Sprintf("In most failed requests, %s rejects a call from {entity} with %s. Check the credentials and the requests of {entity}, and whether %[1]s was changed.",
+			entity.ServiceName(call.Peer), call.Error)
 	case a.answersWithError(charged):
 		answered := charged
 		answered.Kind = failedCalls
