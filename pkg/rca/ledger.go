@@ -3,7 +3,6 @@ package rca
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -112,36 +111,17 @@ func firstTime(s *evidence.Snapshot) evidence.Time {
 
 // incidentOf returns the answer to the first question. path has the entities between the cause and the entry.
 func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incident {
-	harms := f.Harms()
-	out := incident.Incident{Window: w, Ongoing: f.Ongoing, Severity: incident.Severity(f.Severity().String())}
-	out.Impact = incident.Impact{Summary: summarize(harms), Series: harms[0].Series(harms[0].Charges())}
-
-	requests := map[*evidence.Entry]float64{}
-	for _, h := range harms {
-		out.Impact.Requests += math.Round(max(0, h.Requests-requests[h.Entry]))
-		requests[h.Entry] = max(requests[h.Entry], h.Requests)
-
-		switch h.Kind {
-		case harm.Slow:
-			out.Impact.Slowed += math.Round(h.Harmed)
-		case harm.Degraded:
-		default:
-			out.Impact.Failed += math.Round(h.Harmed)
-		}
-
-		out.Impact.Entities = append(out.Impact.Entities, h.Entry.Entity)
-	}
+	out := incident.Of(f.Harms())
+	out.Window = w
+	out.Ongoing = f.Ongoing
 
 	for _, share := range f.Shares {
 		out.Episodes = addEpisode(out.Episodes, share)
 	}
 
 	for _, id := range append(f.Owners(), path...) {
-		out.Impact.Entities = append(out.Impact.Entities, entity.Identified(id))
+		out.Impact.Add(entity.Identified(id))
 	}
-
-	slices.Sort(out.Impact.Entities)
-	out.Impact.Entities = slices.Compact(out.Impact.Entities)
 	return out
 }
 
@@ -161,24 +141,6 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 		Kind: s.Kind.Symptom(), Entity: s.Entry.Entity, Peer: s.Owner, Harm: string(s.Kind), Operation: s.Entry.Operation,
 		Range: s.Window.Fault, Ongoing: s.Ongoing, Significance: s.Significance,
 	})
-}
-
-// summarize describes the worst harm, and counts the other harmed operations.
-func summarize(harms []harm.Harm) string {
-	others := map[*evidence.Entry]bool{}
-	for _, h := range harms {
-		if h.Entry != harms[0].Entry {
-			others[h.Entry] = true
-		}
-	}
-
-	switch len(others) {
-	case 0:
-		return harms[0].String()
-	case 1:
-		return harms[0].String() + " 1 other operation is harmed."
-	}
-	return fmt.Sprintf("%s %d other operations are harmed.", harms[0], len(others))
 }
 
 // tell returns a diagnosis whose title, explanation, example and why-chain all come from the same answers.

@@ -142,7 +142,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		g.Ongoing = g.Ongoing || p.Ongoing
 		g.Severity = incident.MaxSeverity(g.Severity, incident.Severity(p.Severity))
 		g.Episodes = append(g.Episodes, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Range: p.Range, Ongoing: p.Ongoing})
-		g.Impact.Entities = slices.Compact(slices.Sorted(slices.Values(append(g.Impact.Entities, p.Entity))))
+		g.Impact.Add(p.Entity)
 	}
 	return slices.DeleteFunc(groups, func(g *stateGroup) bool { return len(g.own) == 0 })
 }

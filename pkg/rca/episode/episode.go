@@ -11,6 +11,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -21,12 +23,16 @@ const Resolution = baseline.Resolution
 // Episode is a symptom.Episode with the properties that grouping needs.
 type Episode struct {
 	symptom.Episode
+	// Shows is the harm in the period, unless the episode is only evidence.
+	Shows harm.Harm
 	// Step is the sampling interval, and so the uncertainty of both ends of Range.
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
 	// InSpans is true if the spans of the entity count the requests that the episode describes.
 	InSpans bool
+	// Sampled is true for an episode in sampled traces. Those of earlier days are not read.
+	Sampled bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
 	// Usual is true if the same happened at the same time on earlier days.
@@ -46,16 +52,42 @@ type finder struct {
 	// traffic has the series that measure the load of each entity.
 	traffic map[string][]*evidence.Series
 	earlier []earlierDay
+	coverage
 }
 
 // Find returns the episodes in the prepared series, error logs and activity of s, including those
 // below baseline.Threshold, which can corroborate each other. known has the ranges of earlier incidents.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
+	f.coverage = newCoverage(s, prepared)
+
 	for _, e := range s.Earlier {
 		f.earlier = append(f.earlier, newEarlierDay(e))
 	}
-	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.silences())
+	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.inTraces(), f.silences())
+}
+
+// inTraces returns the episodes in the sampled traces. The ledger counts their failures and their time, so
+// only a changed structure is harm.
+func (f *finder) inTraces() (episodes []Episode) {
+	// Traces are a sample, so their times are less precise than those of series.
+	const step = 3 * Resolution
+
+	for _, e := range flow.Episodes(f.snapshot) {
+		// The number of tests on traces does not depend on the number of series.
+		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
+
+		var h harm.Harm
+		switch e.Kind {
+		case symptom.CodePath:
+			h = f.unmeasured(harm.Unfinished, e.Entity)
+		case symptom.LostContext:
+			h = f.unmeasured(harm.BadState, e.Entity)
+		}
+
+		episodes = append(episodes, f.withHarm(Episode{Episode: e, Step: step, InSpans: h.Kind == "", Sampled: true}, h, nil))
+	}
+	return episodes
 }
 
 // episodes converts the runs of a track.
@@ -71,6 +103,13 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 		episodes = append(episodes, e)
 	}
 	return episodes
+}
+
+func rangesOf(episodes []Episode) (ranges []evidence.Range) {
+	for _, e := range episodes {
+		ranges = append(ranges, e.Range)
+	}
+	return ranges
 }
 
 // onset returns the start of r, or that of the known incident that r continues after a gap in the

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -33,7 +34,15 @@ func (f *finder) inLogs() []Episode {
 		for q, t := range logTracks(grid, errors[entity]) {
 			t.Received = f.activity.all[evidence.Logs]
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
-			episodes = append(episodes, f.episodes(evidence.Logs, t, runs, q)...)
+
+			for _, e := range f.episodes(evidence.Logs, t, runs, q) {
+				var h harm.Harm
+				if f.isBadState(e) {
+					h = f.unmeasured(harm.BadState, entity)
+				}
+
+				episodes = append(episodes, f.withHarm(e, h, nil))
+			}
 		}
 	}
 	return episodes

@@ -39,6 +39,8 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
 					found[i].Usual = false
 				}
+
+				found[i] = f.withHarm(found[i], f.harmIn(p, q, found[i]), rangesOf(found))
 			}
 			if len(p.Counts) > 0 {
 				counted = append(counted, found...)

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -130,7 +131,7 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		}
 		// A pause longer than all i earlier ones has a probability of 1/(i+1).
 		significance := min(maxPauses, float64(length)/float64(pause)) * math.Log10(float64(i+1))
-		episodes = append(episodes, Episode{Step: step, Stalled: stalled, Benign: benign, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
+		episodes = append(episodes, Episode{Shows: f.unmeasured(harm.Unanswered, entity), Step: step, Stalled: stalled, Benign: benign, Usual: f.isUsualSilence(entity, source, silent), Episode: symptom.Episode{
 			Kind: symptom.Silence, Entity: entity, Range: silent, Ongoing: i+1 == len(times), Significance: significance,
 		}})
 	}

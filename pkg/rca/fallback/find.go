@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -48,14 +47,10 @@ type finder struct {
 	Input
 	threshold float64
 	calls     map[call]bool
-	// serves has the entities that report their requests. measured also has those whose callers do.
-	serves, measured map[string]bool
 	// usual has the significant episodes that earlier days had too.
 	usual episodes
 	// first precedes all data of the snapshot.
 	first evidence.Time
-	// since precedes all points of each entity.
-	since map[string]evidence.Time
 	// abnormal has the ranges that are excluded from baselines.
 	abnormal []evidence.Range
 }
@@ -85,19 +80,7 @@ func Find(in Input) []Diagnosed {
 
 func newFinder(in Input) *finder {
 	s := in.Snapshot
-	f := &finder{
-		Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End,
-		calls: map[call]bool{}, serves: map[string]bool{}, measured: map[string]bool{}, since: map[string]evidence.Time{},
-	}
-	for i := range in.Prepared {
-		switch p := &in.Prepared[i]; p.Kind {
-		case symptom.Latency, symptom.Errors:
-			f.serves[p.Entity] = true
-			f.measured[p.Entity] = true
-		case symptom.CallLatency, symptom.CallErrors:
-			f.measured[cmp.Or(p.Peer, p.Entity)] = true
-		}
-	}
+	f := &finder{Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End, calls: map[call]bool{}}
 
 	for _, e := range s.Edges {
 		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
@@ -105,9 +88,7 @@ func newFinder(in Input) *finder {
 
 	for i := range s.Series {
 		if times := s.Series[i].Times; len(times) > 0 {
-			start, entity := times[0].Add(-baseline.Resolution), s.Series[i].Entity
-			f.first = min(f.first, start)
-			f.since[entity] = min(cmp.Or(f.since[entity], start), start)
+			f.first = min(f.first, times[0].Add(-baseline.Resolution))
 		}
 	}
 	if len(s.Traces) > 0 {
@@ -128,30 +109,20 @@ func newFinder(in Input) *finder {
 func (f *finder) findEpisodes() (all, lost episodes) {
 	found := episodes(episode.Find(f.Snapshot, f.Prepared, f.knownRanges()))
 	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
-	all, lost = f.judgeSilences(found.filter(func(e episode.Episode) bool { return !e.Usual }))
+	return f.judgeSilences(found.filter(f.isUnusual))
+}
 
-	for _, e := range flow.Episodes(f.Snapshot) {
-		// The number of tests on traces does not depend on the number of series.
-		e.Significance += f.threshold - flow.Threshold
-
-		// Traces are a sample, so their times are less precise than those of series.
-		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
-		traced := episode.Episode{Episode: e, Step: propagation, InSpans: !isStructural}
-
-		// Those of earlier days are not read, so the series of the entity decide whether a period is usual.
-		if !slices.ContainsFunc(f.usual.at(location(traced)), func(u episode.Episode) bool { return beganTogether(u, traced) }) {
-			all = append(all, traced)
-		}
+// isUnusual reports whether earlier days did not have e. For traces, the series of the entity decide that.
+func (f *finder) isUnusual(e episode.Episode) bool {
+	if !e.Sampled {
+		return !e.Usual
 	}
-	return all, lost
+	return !slices.ContainsFunc(f.usual.at(location(e)), func(usual episode.Episode) bool { return beganTogether(usual, e) })
 }
 
 // isHarmless reports whether g has no significant harm.
 func (f *finder) isHarmless(g *group) bool {
-	harms := g.episodes.filter(func(e episode.Episode) bool {
-		hasBaseline := e.Range.Start.Sub(f.since[e.Entity]) >= baseline.MinHistory || slices.ContainsFunc(f.knownRanges(), e.Range.Overlaps)
-		return f.isHarm(e) && hasBaseline
-	})
+	harms := g.episodes.filter(isHarm)
 	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, bySignificance), g.episodes) < f.threshold
 }
 
@@ -199,8 +170,11 @@ func (f *finder) diagnose(g *group) []Diagnosed {
 	rest := g.episodes
 	for _, d := range others {
 		own := rest.at(d.Causes[0].Entity)
-		remaining := rest.filter(func(e episode.Episode) bool { return !slices.Contains(own, e) })
-		if slices.ContainsFunc(own, f.isDecisive) && len(remaining.at(first.Causes[0].Entity)) > 0 {
+		remaining := rest.filter(func(e episode.Episode) bool { return !isAt(e, d.Causes[0].Entity) })
+
+		hasOwnHarm := slices.ContainsFunc(own, f.isDecisive) && slices.ContainsFunc(own, isHarm)
+		leavesHarm := len(remaining.at(first.Causes[0].Entity)) > 0 && slices.ContainsFunc(remaining, isHarm)
+		if hasOwnHarm && leavesHarm {
 			incidents = append(incidents, f.incident(f.newGroup(own), d))
 			rest = remaining
 		}
@@ -237,9 +211,7 @@ func (f *finder) usualEntities(g *group) (entities []string) {
 }
 
 func (f *finder) incident(g *group, d rank.Diagnosis) Diagnosed {
-	found := incident.Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Episodes: g.symptoms()}
-	found.Impact, found.Severity = f.assess(g, found.Window)
-	return Diagnosed{found, d.Unconfirmed()}
+	return Diagnosed{f.assess(g, f.window(g.fault)), d.Unconfirmed()}
 }
 
 // window returns fault with its baseline. That of a fault during a scheduled job is the earlier part of

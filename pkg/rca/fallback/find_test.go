@@ -370,6 +370,7 @@ func TestImpactCountsEachRequestOnce(t *testing.T) {
 		}
 
 		found[0].Impact.Series = nil
+		found[0].Impact.Summary = ""
 		if got := found[0]; !reflect.DeepEqual(got.Impact, test.impact) || got.Severity != test.severity {
 			t.Errorf("got %s: %v, want %s: %v", got.Severity, got.Impact, test.severity, test.impact)
 		}

@@ -40,12 +40,16 @@ func (es episodes) prefer(keep func(episode.Episode) bool) episodes {
 
 // at returns the episodes of an entity and of the calls to it.
 func (es episodes) at(entity string) episodes {
-	return es.filter(func(e episode.Episode) bool {
-		return location(e) == entity || e.Entity == entity && e.Kind == symptom.PoolWait
-	})
+	return es.filter(func(e episode.Episode) bool { return isAt(e, entity) })
+}
+
+func isAt(e episode.Episode, entity string) bool {
+	return location(e) == entity || e.Entity == entity && e.Kind == symptom.PoolWait
 }
 
 func location(e episode.Episode) string { return cmp.Or(e.Peer, e.Entity) }
+
+func isHarm(e episode.Episode) bool { return !e.Evidence }
 
 // isFailure reports whether a symptom shows failed, as opposed to slow, requests.
 func isFailure(e episode.Episode) bool {
@@ -121,7 +125,7 @@ func (f *finder) newGroup(es episodes) *group {
 		}
 	}
 	// An incident ends with its harm.
-	significant = es.prefer(f.isHarm).prefer(f.isSignificant).prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
+	significant = es.prefer(isHarm).prefer(f.isSignificant).prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
 	fine = significant.finest()
 	g.fault.End, g.ongoing = fine.quantile(1, endOf), fine.ongoing()
 	outlasts := func(e episode.Episode) bool {
@@ -224,6 +228,7 @@ func (g *group) symptoms() []symptom.Episode {
 		s.Range.End = max(g.fault.Start, min(g.fault.End, max(s.Range.End, e.Range.End)))
 		s.Range.Start = max(g.fault.Start, min(s.Range.Start, e.Range.Start, s.Range.End))
 		s.Ongoing = g.ongoing && (s.Ongoing || e.Ongoing)
+		s.Evidence = s.Evidence && e.Evidence
 	}
 	return symptoms
 }

@@ -1,12 +1,14 @@
 package fallback_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // operation adds the error ratio of an operation with the given requests per second.
@@ -41,13 +43,81 @@ func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
 	}
 }
 
-func TestFailuresHiddenFromUsersAreNotCritical(t *testing.T) {
+func TestFailuresHiddenFromUsersAreInfo(t *testing.T) {
 	s := newSystem(600)
 	s.chain(constant(10), healthy("web"))
 	s.chain(constant(10), healthy("ads").failing(1, 100, ongoing))
 	s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: "ads"})
 	s.add(evidence.Series{Entity: "web", Peer: "ads", Source: evidence.Spans, Signal: evidence.Errors}, window, constant(0).with(1, 100, ongoing), constant(50))
-	require.Equal(t, incident.Warning, s.onlyIncident(t).Severity)
+
+	found := s.onlyIncident(t)
+	require.Equal(t, incident.Info, found.Severity)
+	require.Zero(t, found.Impact.Failed)
+	require.Equal(t, "5000 of 5000 requests to ads failed, although those of its callers succeeded.", found.Impact.String())
+}
+
+func TestSlowCallsForWhichNoRequestWaitsAreNoIncident(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("web"))
+
+	calls := evidence.Series{Entity: "web", Peer: "audit", Source: evidence.Spans, Signal: evidence.Latency}
+	s.add(calls, window, s.noisy(constant(0.02).with(2, 300, ongoing)), constant(50))
+	check(t, s.analyze())
+}
+
+func TestOneFaultyInstanceIsGradedByTheShareOfAllRequests(t *testing.T) {
+	s := newSystem(400)
+	for i := range 10 {
+		failed := constant(0)
+		if i == 0 {
+			failed = failed.with(100, 300, ongoing)
+		}
+
+		instance := fmt.Sprint("web-", i)
+		s.requestMetric(instance, "/pay", "200", func(t int) float64 { return 100 - failed(t) })
+		s.requestMetric(instance, "/pay", "500", failed)
+	}
+
+	found := s.onlyIncident(t)
+	require.Equal(t, incident.Warning, found.Severity)
+	require.Equal(t, "1000 of 10000 requests to web failed.", found.Impact.String())
+}
+
+func TestGaugesGiveSharesAndLevelsInsteadOfCounts(t *testing.T) {
+	for metric, test := range map[string]struct {
+		value    curve
+		summary  string
+		severity incident.Severity
+	}{
+		"error_ratio":         {constant(0).with(0.4, 300, ongoing), `^About \d\d\.?\d?% of the requests to api failed\.$`, incident.Critical},
+		"latency_ms":          {constant(50).with(3000, 300, ongoing), `^The latency of api rose from \S+ ms to \S+ s\.$`, incident.Critical},
+		"latency_p99_ms":      {constant(50).with(3000, 300, ongoing), `^The p99 latency of api rose from \S+ ms to \S+ s\.$`, incident.Warning},
+		"latency":             {constant(5).with(300, 300, ongoing), `^The latency of api rose from \S+ to \S+\.$`, incident.Warning},
+		"process_cpu_percent": {constant(5).with(90, 300, ongoing), `^1 service is affected\.$`, incident.Info},
+	} {
+		t.Run(metric, func(t *testing.T) {
+			s := newSystem(900)
+			s.gauge("api", metric, 15, test.value)
+
+			found := s.onlyIncident(t)
+			require.Regexp(t, test.summary, found.Impact.String())
+			require.Equal(t, test.severity, found.Severity)
+			require.Zero(t, found.Impact.Requests)
+		})
+	}
+}
+
+func TestOnlyHarmIsVerified(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("api").failing(0.5, 300, ongoing))
+	s.log("api", "ERROR query failed", constant(0).with(5, 300, ongoing))
+
+	isEvidence := map[symptom.Kind]bool{}
+	for _, e := range s.onlyIncident(t).Episodes {
+		isEvidence[e.Kind] = e.Evidence
+	}
+
+	require.Equal(t, map[symptom.Kind]bool{symptom.Errors: false, symptom.OwnErrors: true, symptom.ErrorLogs: true}, isEvidence)
 }
 
 func TestResourceUsageDoesNotExtendOrReopenAnIncident(t *testing.T) {

@@ -1,118 +1,141 @@
 package fallback
 
 import (
-	"math"
+	"cmp"
 	"slices"
-	"time"
+	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/episode"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// uncountedKinds are the symptoms of harm that request metrics do not count.
-var uncountedKinds = []symptom.Kind{symptom.Silence, symptom.Lag, symptom.CodePath, symptom.ErrorOrigin}
+// assess returns the incident of the harms of g.
+func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
+	all := g.harms(w)
 
-// isHarm reports whether e shows that requests or jobs fail, are slow or late, or skip work. Error logs
-// and resource usage count if requests are not measured. A gross rise of memory or CPU usage may also.
-func (f *finder) isHarm(e episode.Episode) bool {
-	switch e.Kind {
-	case symptom.ErrorLogs:
-		return !f.measured[e.Entity]
-	case symptom.Memory: // a leak ends in a crash, like a disk that fills up
-		return len(f.measured) == 0 || e.Gross && f.measured[e.Entity]
-	case symptom.CPU: // gauges of latency are too coarse to show that a starved service does no harm
-		return len(f.measured) == 0 || e.Gross && f.measured[e.Entity] && !f.countsRequests(e.Entity, e.Range.Start)
-	case symptom.Disk, symptom.Network, symptom.Metric:
-		return len(f.measured) == 0
+	var entries, inner []harm.Harm
+	for _, h := range all {
+		if h.IsMeasured() && f.hasHarmedCaller(h.Entry.Entity, all) {
+			inner = append(inner, h)
+		} else {
+			entries = append(entries, h)
+		}
 	}
-	return true
-}
 
-// countsRequests reports whether spans or histograms have measured the latency of an entity for long
-// enough to be a baseline at time t.
-func (f *finder) countsRequests(entity string, t evidence.Time) bool {
-	const minBaseline = 2 * time.Minute
-	return slices.ContainsFunc(f.Prepared, func(p series.Prepared) bool {
-		return p.Entity == entity && p.Kind == symptom.Latency && len(p.Counts) > 0 && t.Sub(p.Times[0]) >= minBaseline
-	})
-}
+	found := incident.Of(distinct(entries))
 
-// assess returns the impact of g, and the severity of its worst harm.
-func (f *finder) assess(g *group, w symptom.Window) (incident.Impact, incident.Severity) {
-	var impact incident.Impact
-	severity := harm.Info
+	// A proxy has one operation for all routes, so harm that reaches it is also graded where it has a route.
+	for _, h := range inner {
+		reachesEntry := h.Kind == harm.Slow || h.IsCounted() && 2*found.Impact.Failed >= h.Harmed
+		if reachesEntry {
+			entries = append(entries, h)
+		}
+	}
+
+	found.Severity = incident.SeverityOf(entries)
+	found.Window = w
+	found.Ongoing = g.ongoing
+	found.Episodes = g.symptoms()
+
 	for _, e := range g.episodes {
-		impact.Entities = append(impact.Entities, e.Entity, location(e))
-		if slices.Contains(uncountedKinds, e.Kind) && f.isSignificant(e) {
-			severity = harm.Warning
-		}
+		found.Impact.Add(e.Entity, location(e))
 	}
-
-	slices.Sort(impact.Entities)
-	impact.Entities = slices.Compact(impact.Entities)
-
-	var entries, inner []measured
-	for _, entity := range impact.Entities {
-		if f.isEntry(entity, impact.Entities) {
-			entries = append(entries, f.harmsOf(g, entity, w)...)
-		} else {
-			inner = append(inner, f.harmsOf(g, entity, w)...)
-		}
-	}
-
-	addCounts(&impact, entries)
-
-	for _, m := range entries {
-		severity = max(severity, m.Severity())
-	}
-
-	// A proxy has one operation for all routes, so failures that reach it are judged where they have a
-	// route. Those that retries or fallbacks hide from users are not critical.
-	for _, m := range inner {
-		reachesUsers := m.Kind == harm.Failed && m.counted && 2*impact.Failed >= m.Harmed
-		if reachesUsers {
-			severity = max(severity, m.Severity())
-		} else {
-			severity = max(severity, min(m.Severity(), harm.Warning))
-		}
-	}
-
-	if len(entries) > 0 {
-		impact.Series = slices.MaxFunc(entries, bySeverity).combined()
-	} else if len(inner) > 0 {
-		impact.Series = slices.MaxFunc(inner, bySeverity).combined()
-	}
-	return impact, incident.Severity(severity.String())
+	return found
 }
 
-// addCounts adds the requests of the harms that have counts. An operation can have several harms.
-func addCounts(impact *incident.Impact, harms []measured) {
-	requests := map[*evidence.Entry]float64{}
-	for _, m := range harms {
-		if !m.counted {
+// harms returns each harm that the episodes of g show, measured over its part of w, and the worst first.
+func (g *group) harms(w symptom.Window) (harms []harm.Harm) {
+	for _, e := range g.episodes.filter(isHarm) {
+		i := slices.IndexFunc(harms, func(h harm.Harm) bool { return h.Entry == e.Shows.Entry && h.Kind == e.Shows.Kind })
+		if i < 0 {
+			harms = append(harms, e.Shows)
 			continue
 		}
 
-		impact.Requests += math.Round(max(0, m.Requests-requests[m.Entry]))
-		requests[m.Entry] = max(requests[m.Entry], m.Requests)
+		r := &harms[i].Window.Fault
+		r.Start = min(r.Start, e.Range.Start)
+		r.End = max(r.End, e.Range.End)
+	}
 
-		if m.Kind == harm.Slow {
-			impact.Slowed += math.Round(m.Harmed)
-		} else {
-			impact.Failed += math.Round(m.Harmed)
+	for i, h := range harms {
+		own := h.Window
+		own.Fault.Start = max(own.Fault.Start, w.Fault.Start)
+		own.Fault.End = min(own.Fault.End, w.Fault.End)
+
+		// A coarse series may have no point within the period that finer ones give.
+		if within := h.In(own); within.Harmed > 0 || !h.IsMeasured() {
+			harms[i] = within
 		}
 	}
+
+	slices.SortStableFunc(harms, harm.WorstFirst)
+	return harms
 }
 
-// isEntry reports whether an entity has no affected synchronous caller that reports its own requests.
-// Of two entities that call each other, the one with the lower ID is the entry.
-func (f *finder) isEntry(entity string, affected []string) bool {
-	return !slices.ContainsFunc(f.Snapshot.Edges, func(e evidence.Edge) bool {
-		return !e.Async && e.Callee == entity && f.serves[e.Caller] && slices.Contains(affected, e.Caller) &&
-			e.Caller != entity && (!f.calls[call{entity, e.Caller}] || e.Caller < entity)
-	})
+// hasHarmedCaller reports whether a synchronous caller of an entity has measured harm. Of two entities that
+// call each other, the one with the lower ID is the caller.
+func (f *finder) hasHarmedCaller(entity string, harms []harm.Harm) bool {
+	for _, e := range f.Snapshot.Edges {
+		isCallee := f.calls[call{entity, e.Caller}] && entity < e.Caller
+		if e.Async || e.Callee != entity || e.Caller == entity || isCallee {
+			continue
+		}
+
+		for _, h := range harms {
+			if h.Entry.Entity == e.Caller && h.IsMeasured() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// distinct omits the harms whose requests a more precise one counts too. It keeps the order of the others.
+func distinct(harms []harm.Harm) (kept []harm.Harm) {
+	var counted []harm.Harm
+	for _, h := range slices.SortedStableFunc(slices.Values(harms), byPrecision) {
+		if !slices.ContainsFunc(counted, func(other harm.Harm) bool { return haveSameRequests(other, h) }) {
+			counted = append(counted, h)
+		}
+	}
+
+	for _, h := range harms {
+		if slices.ContainsFunc(counted, func(other harm.Harm) bool { return other.Entry == h.Entry && other.Kind == h.Kind }) {
+			kept = append(kept, h)
+		}
+	}
+	return kept
+}
+
+// byPrecision puts counts before shares, longer names of operations before shorter ones, and means before quantiles.
+func byPrecision(a, b harm.Harm) int {
+	if c := cmp.Compare(precision(b), precision(a)); c != 0 || a.Metric == nil || b.Metric == nil {
+		return c
+	}
+	if c := cmp.Compare(len(b.Entry.Operation), len(a.Entry.Operation)); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Metric.Quantile, b.Metric.Quantile)
+}
+
+func precision(h harm.Harm) int {
+	switch {
+	case h.IsCounted():
+		return 2
+	case h.IsMeasured():
+		return 1
+	}
+	return 0
+}
+
+// haveSameRequests reports whether the operation of a includes that of b, or is a part of it. The route /pay
+// of a metric has the same requests as the span name "POST /pay".
+func haveSameRequests(a, b harm.Harm) bool {
+	if a.Entry.Entity != b.Entry.Entity || a.Kind != b.Kind {
+		return false
+	}
+
+	x, y := a.Entry.Operation, b.Entry.Operation
+	return x == y || x == "" || y == "" || strings.HasSuffix(x, " "+y)
 }

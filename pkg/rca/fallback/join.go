@@ -70,7 +70,7 @@ func (f *finder) continues(g, earlier *group) bool {
 		return false
 	}
 
-	decisive := g.episodes.filter(f.isDecisive).filter(f.isHarm)
+	decisive := g.episodes.filter(f.isDecisive).filter(isHarm)
 	if f.wasDismissed(earlier, g.fault.Start) {
 		return decisive.all(earlier.hasSymptom)
 	}

@@ -11,9 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// MinHarmed is the number of requests below which a share is chance.
-const MinHarmed = 5
-
 // exportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
 // the SDKs, and those of a Collector and of assembly.
 const exportDelay = 15 * time.Second
@@ -102,7 +99,7 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 
 	var harms []Harm
 	for _, h := range found {
-		h.Window.Baseline = baseline.Before(h.Window.Fault, h.Entry.Times[0].Add(-baseline.Resolution), abnormal)
+		h.Window = h.WindowOf(h.Window.Fault, abnormal)
 		h = f.measure(h, h.Charges())
 		if f.matters(h) {
 			harms = append(harms, h)
@@ -278,11 +275,11 @@ func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
 
 // matters reports whether a measured harm of a whole entry is more than a change in its telemetry.
 func (f *Finder) matters(h Harm) bool {
-	e, w := h.Entry, h.Window
-	isWarm := w.Fault.Start.Sub(e.Times[0]) >= baseline.MinHistory || slices.ContainsFunc(f.known, w.Fault.Overlaps)
-	if !isWarm || h.Harmed < MinHarmed {
+	if !h.Matters(f.known) {
 		return false
 	}
+
+	e, w := h.Entry, h.Window
 
 	switch h.Kind {
 	case Slow:

@@ -1,15 +1,19 @@
 // Package harm answers the first question of a diagnosis: who is harmed?
 //
-// Harm is the failed, slow, unfinished or missing requests of an entry operation beyond its baseline.
-// It is read from the request ledger, so an error that no entry waits for is not harm. All functions are
-// deterministic and safe for concurrent use.
+// Harm is the failed, slow, unfinished or missing requests of an entry operation beyond its baseline, or a
+// bad state. It alone opens, grades, closes and verifies an incident. It is read from the request ledger,
+// so an error that no entry waits for is not harm. Without traces it is read from request metrics. All
+// functions are deterministic and safe for concurrent use.
 package harm
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -32,6 +36,8 @@ const (
 	Slow       Kind = "slow"
 	// Missing requests did not arrive, although their service is running.
 	Missing Kind = "missing"
+	// BadState is a fault that no request shows, such as a memory leak.
+	BadState Kind = "bad_state"
 )
 
 // Symptom returns the symptom of an entry that has harm of kind k.
@@ -51,6 +57,8 @@ type Harm struct {
 	Kind  Kind
 	// Via, if set, has the charges of one owner. The harm then concerns only the requests that reach it.
 	Via []*evidence.Charge
+	// Metric is set if the entry is read from a request metric instead of the ledger.
+	Metric *Metric
 	// Window has the period, and as its baseline the earlier time in which the entry was unharmed.
 	Window symptom.Window
 	// Ongoing is true if no later data shows a recovery.
@@ -77,6 +85,33 @@ func (h Harm) Size() float64 {
 	return h.Harmed
 }
 
+// Matters reports whether h is too large to be chance, and has a baseline. known has the times of earlier
+// incidents, whose baselines an earlier analysis has checked.
+func (h Harm) Matters(known []evidence.Range) bool {
+	fault := h.Window.Fault
+	if fault.Start.Sub(h.Entry.Times[0]) < baseline.MinHistory && !slices.ContainsFunc(known, fault.Overlaps) {
+		return false
+	}
+	if h.IsCounted() {
+		return h.Harmed >= minHarmed
+	}
+	return h.Harmed > 0 || !h.IsMeasured()
+}
+
+// WorstFirst orders harms by descending severity, then failures before delays, and then by descending size.
+func WorstFirst(a, b Harm) int {
+	if c := cmp.Compare(b.Severity(), a.Severity()); c != 0 {
+		return c
+	}
+	if isSlow := a.Kind == Slow; isSlow != (b.Kind == Slow) {
+		if isSlow {
+			return 1
+		}
+		return -1
+	}
+	return cmp.Compare(b.Size(), a.Size())
+}
+
 // Severity classifies a harm. A greater value is more severe.
 type Severity int
 
@@ -90,11 +125,17 @@ const (
 // String returns the name of s in lower case.
 func (s Severity) String() string { return [...]string{"info", "warning", "critical"}[s] }
 
+// minHarmed is the number of requests below which a share is chance.
+const minHarmed = 5
+
+// CriticalShare is the share of failed requests that is critical at once.
+const CriticalShare = 0.25
+
 // The harm to one entry that determines the severity.
 const (
-	// criticalShare of failed requests is critical at once, and warningShare is a warning.
-	criticalShare, warningShare = 0.25, 0.02
-	// After lasting, lastingShare of failed requests is critical. So is criticalShare of requests that
+	// warningShare of failed requests is a warning.
+	warningShare = 0.02
+	// After lasting, lastingShare of failed requests is critical. So is CriticalShare of requests that
 	// are unfinished, missing, or delayed by noticeableDelay.
 	lasting, lastingShare = 5 * time.Minute, 0.05
 	noticeableDelay       = time.Second
@@ -105,7 +146,11 @@ const (
 )
 
 // Severity depends only on the share of harmed requests, their delay and the length of the period.
+// Work that has stopped is a warning even if its amount is unknown.
 func (h Harm) Severity() Severity {
+	if !h.IsMeasured() && (h.Kind == Unanswered || h.Kind == Unfinished) {
+		return Warning
+	}
 	if h.Requests <= 0 || h.Harmed <= 0 {
 		return Info
 	}
@@ -114,17 +159,18 @@ func (h Harm) Severity() Severity {
 	switch h.Kind {
 	case Slow:
 		doubled := h.AddedSeconds >= (warningSlowdown-1)*h.UsualSeconds*h.Requests
-		isNoticeable := h.AddedSeconds/h.Harmed >= noticeableDelay.Seconds()
-		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= criticalShare)
+		hasUnit := h.Metric == nil || h.Metric.Unit == "s"
+		isNoticeable := hasUnit && h.AddedSeconds/h.Harmed >= noticeableDelay.Seconds()
+		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= CriticalShare)
 	case Degraded:
 		// A fallback hides the error from users. A request that stops early shows them an error page.
 		return delaySeverity(duration, h.SkipsWork && share >= warningShare, false)
 	case Unfinished, Missing:
-		return delaySeverity(duration, share >= warningShare, share >= criticalShare)
+		return delaySeverity(duration, share >= warningShare, share >= CriticalShare)
 	}
 
 	switch {
-	case share >= criticalShare, duration >= lasting && share >= lastingShare:
+	case share >= CriticalShare, duration >= lasting && share >= lastingShare:
 		return Critical
 	case share >= warningShare:
 		return Warning
@@ -143,31 +189,41 @@ func delaySeverity(duration time.Duration, isRelevant, isSevere bool) Severity {
 	return Info
 }
 
-// String describes h in one sentence.
+// String describes a measured harm in one sentence.
 func (h Harm) String() string {
-	share := fmt.Sprintf("%.0f of %.0f requests to %s", h.Harmed, h.Requests, h.Entry.Name())
-
-	switch h.Kind {
-	case Slow:
-		added := h.AddedSeconds / h.Requests
-		if len(h.Via) > 0 {
-			return fmt.Sprintf("%.0f requests to %s that reach %s took %s longer on average.",
-				h.Requests, h.Entry.Name(), entity.ServiceName(h.Via[0].Owner), FormatSeconds(added))
-		}
-		return fmt.Sprintf("%.0f requests to %s took %s on average instead of %s.",
-			h.Requests, h.Entry.Name(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
-	case Missing:
+	switch {
+	case !h.IsCounted(), h.Kind == Slow && !h.Metric.isMeanSeconds():
+		return h.describeMetric()
+	case h.Kind == Missing:
 		return fmt.Sprintf("%s received no requests, although about %.0f were expected.", h.Entry.Name(), h.Requests)
-	case Unanswered:
-		return share + " did not reach their usual backend."
-	case Degraded:
-		return share + " reported success although a call failed."
-	case Rejected:
-		return share + " were rejected."
-	case Unfinished:
-		return share + " left work unfinished."
+	case h.Kind != Slow:
+		return fmt.Sprintf("%.0f of %.0f requests to %s %s.", h.Harmed, h.Requests, h.Entry.Name(), h.outcome())
 	}
-	return share + " failed."
+
+	added := h.AddedSeconds / h.Requests
+	if len(h.Via) > 0 {
+		return fmt.Sprintf("%.0f requests to %s that reach %s took %s longer on average.",
+			h.Requests, h.Entry.Name(), entity.ServiceName(h.Via[0].Owner), FormatSeconds(added))
+	}
+	return fmt.Sprintf("%.0f requests to %s took %s on average instead of %s.",
+		h.Requests, h.Entry.Name(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
+}
+
+// outcome completes a sentence whose subject is the harmed requests.
+func (h Harm) outcome() string {
+	switch {
+	case h.Kind == Unanswered:
+		return "did not reach their usual backend"
+	case h.Kind == Degraded && h.Metric != nil:
+		return "failed, although those of its callers succeeded"
+	case h.Kind == Degraded:
+		return "reported success although a call failed"
+	case h.Kind == Rejected:
+		return "were rejected"
+	case h.Kind == Unfinished:
+		return "left work unfinished"
+	}
+	return "failed"
 }
 
 // FormatSeconds returns a duration with about three significant digits.

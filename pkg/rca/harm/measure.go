@@ -2,9 +2,11 @@ package harm
 
 import (
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // AllCharges returns pointers to the charges of e.
@@ -89,6 +91,16 @@ func (h Harm) counts() []float64 {
 	return e.Requests
 }
 
+// WindowOf returns a period with its baseline: the earlier time of the entry of h outside the abnormal ranges.
+// For failures, that also omits the first requests, whose dependencies may not be ready.
+func (h Harm) WindowOf(period evidence.Range, abnormal []evidence.Range) symptom.Window {
+	first := h.Entry.Times[0].Add(-baseline.Resolution)
+	if h.Kind == Failed {
+		abnormal = append(slices.Clip(abnormal), evidence.Range{Start: first, End: first.Add(baseline.MinDuration)})
+	}
+	return symptom.Window{Fault: period, Baseline: baseline.Before(period, first, abnormal)}
+}
+
 // Excess returns the part of h that some charges of its entry have, in the unit of Size. It is negative
 // if they are lower than in the baseline.
 func (h Harm) Excess(charges ...*evidence.Charge) float64 {
@@ -118,6 +130,10 @@ func (h Harm) usual(column, counts []float64) float64 {
 
 // measure returns h with the size that some charges of its entry have in its window.
 func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
+	return f.withUnsampledCounts(h.measure(charges))
+}
+
+func (h Harm) measure(charges []*evidence.Charge) Harm {
 	e, counts := h.Entry, h.counts()
 	whole := Harm{Entry: e, Kind: Slow, Window: h.Window}
 	excess := max(0, h.Excess(charges...))
@@ -127,7 +143,7 @@ func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
 	if h.Kind != Slow {
 		h.Harmed = min(excess, h.Requests)
 		h.SkipsWork = h.Kind == Degraded && h.lacksCalls(h.Harmed/2)
-		return f.withUnsampledCounts(h)
+		return h
 	}
 
 	// The ledger has sums, so all requests of a window count if it has half of the mean delay.
@@ -207,6 +223,10 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 	if h.Kind == Slow {
 		out.Signal = evidence.Latency
 		limit = math.Inf(1)
+	}
+	if h.Metric != nil {
+		out.Source = evidence.Metrics
+		out.Unit = h.Metric.Unit
 	}
 
 	column := Column(e, h.Kind, charges)

@@ -2,8 +2,6 @@
 package incident
 
 import (
-	"fmt"
-
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -16,7 +14,7 @@ type Incident struct {
 	Ongoing  bool     `json:"ongoing"`
 	Severity Severity `json:"severity"`
 	Impact   Impact   `json:"impact"`
-	// Episodes has the symptoms, most significant first. It is not empty.
+	// Episodes has the harms and their symptoms, most significant first. It is not empty.
 	Episodes []symptom.Episode `json:"episodes"`
 	// TelemetryLost is true if the entities send no telemetry and nothing shows a fault. Such an
 	// incident has no cause.
@@ -60,43 +58,3 @@ func MaxSeverity(a, b Severity) Severity {
 	return a
 }
 
-// Impact describes the effect of an incident. Requests are counted in the harmed entry operations or,
-// without traces, in the entities that have no affected caller, so that each is counted once.
-// Counts are 0 if the telemetry has none.
-type Impact struct {
-	// Entities has the sorted IDs of the entities with symptoms.
-	Entities []string `json:"entities"`
-	// Requests is the number of requests during the incident.
-	Requests float64 `json:"requests"`
-	// Failed is the number of failed requests in excess of the baseline error ratio.
-	Failed float64 `json:"failed"`
-	// Slowed is the number of requests in slow intervals.
-	Slowed float64 `json:"slowed"`
-	// Summary, if set, describes the harm to the entry operations.
-	Summary string `json:"summary,omitempty"`
-	// Series is the error ratio or the latency of the worst affected entry operation or queue or, if none
-	// is harmed, of another operation. It may be nil, and must not be modified.
-	Series *evidence.Series `json:"-"`
-}
-
-// String describes the impact in one sentence.
-func (i Impact) String() string {
-	if i.Summary != "" {
-		return i.Summary
-	}
-
-	affected := fmt.Sprintf("%d services are affected", len(i.Entities))
-	if len(i.Entities) == 1 {
-		affected = "1 service is affected"
-	}
-
-	switch {
-	case i.Failed > 0 && i.Slowed > 0:
-		return fmt.Sprintf("%s; about %.0f of %.0f requests failed and up to %.0f were slow.", affected, i.Failed, i.Requests, i.Slowed)
-	case i.Failed > 0:
-		return fmt.Sprintf("%s; about %.0f of %.0f requests failed.", affected, i.Failed, i.Requests)
-	case i.Slowed > 0:
-		return fmt.Sprintf("%s; up to %.0f of %.0f requests were slow.", affected, i.Slowed, i.Requests)
-	}
-	return affected + "."
-}

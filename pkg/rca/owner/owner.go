@@ -247,28 +247,7 @@ func (f *Fault) sortShares() {
 	})
 }
 
-// bySeverity orders shares by descending severity, and then by the part of their requests that is harmed.
-func bySeverity(a, b Share) int {
-	if c := cmp.Compare(b.Severity(), a.Severity()); c != 0 {
-		return c
-	}
-	if isSlow := a.Kind == harm.Slow; isSlow != (b.Kind == harm.Slow) {
-		if isSlow {
-			return 1
-		}
-		return -1
-	}
-	return cmp.Compare(b.Size(), a.Size())
-}
-
-// Severity returns the severity of the worst harm of f.
-func (f *Fault) Severity() harm.Severity {
-	severity := harm.Info
-	for _, h := range f.Harms() {
-		severity = max(severity, h.Severity())
-	}
-	return severity
-}
+func bySeverity(a, b Share) int { return harm.WorstFirst(a.Harm, b.Harm) }
 
 // Harms returns one harm per entry and kind, which adds up the shares of all owners and periods of f.
 func (f *Fault) Harms() []harm.Harm {

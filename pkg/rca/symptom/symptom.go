@@ -119,4 +119,6 @@ type Episode struct {
 	// Significance is -log10 of the probability of such an episode in healthy data, before any
 	// correction for the number of series.
 	Significance float64
+	// Evidence is true if the episode is no harm. It then neither opens, grades, closes nor verifies an incident.
+	Evidence bool `json:",omitempty"`
 }

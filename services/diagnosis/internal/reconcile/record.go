@@ -23,7 +23,11 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 		Incident: report.Incident(s, f), Support: completeSupport(s, f.Window.Fault),
 		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
 	}
-	for _, e := range f.Episodes[:min(len(f.Episodes), maxSignals)] {
+	for _, e := range f.Episodes {
+		if e.Evidence || len(record.GetSignals()) == maxSignals {
+			continue
+		}
+
 		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{
 			Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer, Harm: e.Harm, Operation: e.Operation,
 		})
