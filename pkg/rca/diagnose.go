@@ -5,8 +5,9 @@
 //
 //	evidence                                  the snapshot
 //	baseline, symptom                         what is normal, and what a deviation is
-//	harm, series, flow, knowledge, incident   who is harmed; what series and traces show
-//	owner, rank, episode, state               where; the fault type; abnormal periods and bad states
+//	harm, series, flow, knowledge             who is harmed; what series and traces show
+//	owner, incident, rank, episode, silence,  where; severity and impact; the fault type; the harm in metrics;
+//	state                                     why telemetry stopped; bad states
 //	mechanism, fallback, recovery             how; incidents without a ledger; whether the harm has ended
 //	rca                                       incidents and their story
 package rca
@@ -23,6 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -51,10 +53,11 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	all := findStates(s, m)
 	known = withBaseline(known)
 	w := window(r, known)
-	observations := append(observe(s, w, m), all.in(r).observations()...)
+	prepared := series.Prepare(s)
+	observations := append(observe(s, prepared, w, m), all.in(r).observations()...)
 
 	var faults []Diagnosis
-	if charged := during(r, findInLedger(s, series.Prepare(s), m, all, known, r)); len(charged) > 0 {
+	if charged := during(r, findInLedger(s, prepared, m, all, known, r)); len(charged) > 0 {
 		faults = byRelevance(during(r, all.addIncidents(s, charged, m)), r, focus)
 	}
 
@@ -81,7 +84,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 // known incidents.
 func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []rank.Health {
 	w := window(r, withBaseline(known))
-	return rank.AssessHealth(s, w, append(observe(s, w, m), findStates(s, m).in(r).observations()...), m)
+	return rank.AssessHealth(s, w, append(observe(s, series.Prepare(s), w, m), findStates(s, m).in(r).observations()...), m)
 }
 
 // during returns the incidents that overlap r by more than the uncertainty of their ends, or lie within it.
@@ -154,8 +157,8 @@ func window(r evidence.Range, known []incident.Known) symptom.Window {
 }
 
 // observe returns the deviations from the baseline.
-func observe(s *evidence.Snapshot, w symptom.Window, m Model) []symptom.Observation {
-	return slices.Concat(series.Observe(s, w), flow.Observe(s, w), observeCustomMetrics(s, w, m))
+func observe(s *evidence.Snapshot, prepared []series.Prepared, w symptom.Window, m Model) []symptom.Observation {
+	return slices.Concat(series.Observe(s, prepared, w), silence.Observe(s, prepared, w), flow.Observe(s, w), observeCustomMetrics(s, w, m))
 }
 
 // observeCustomMetrics tests for the symptoms that the knowledge base defines by a metric name.

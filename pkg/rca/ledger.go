@@ -30,6 +30,8 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 	}
 
 	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
+	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) })
+
 	for i := range faults {
 		abnormal = append(abnormal, faults[i].Range)
 		if only.Duration() > 0 {
@@ -41,7 +43,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), abnormal)}
 		return answered{f, w, mechanism.Find(mechanism.Input{
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
-			Observations: append(observe(s, w, m), all.leadingTo(w.Fault).observations()...),
+			Observations: append(observe(s, prepared, w, m), all.leadingTo(w.Fault).observations()...),
 		})}
 	}
 
@@ -62,6 +64,12 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		incidents = append(incidents, found)
 	}
 	return incidents
+}
+
+// isShutdown reports whether f is the end of the requests to a service that was stopped on purpose.
+func isShutdown(s *evidence.Snapshot, all states, f owner.Fault) bool {
+	worst := f.Shares[0]
+	return worst.Stopped == worst.Entry.Entity && all.wasStopped(s, worst.Stopped, f.Range)
 }
 
 // answered is a fault with its mechanism.

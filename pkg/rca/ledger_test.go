@@ -1,178 +1,22 @@
 package rca_test
 
 import (
-	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"gonum.org/v1/gonum/stat/distuv"
-	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/recovery"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
-
-// The simulated ledger has 5 s windows, numbered from 0.
-const (
-	ledgerStart   = evidence.Time(1_800_000_000_000)
-	ledgerWindows = 240
-	database      = "postgresql@db"
-)
-
-func windowTime(window int) evidence.Time {
-	return ledgerStart.Add(time.Duration(window+1) * 5 * time.Second)
-}
-
-// account identifies a charge.
-type account struct {
-	owner, client string
-	part          evidence.Part
-}
-
-func selfOf(service string) account { return account{owner: service, part: evidence.PartSelf} }
-
-func callTo(service string) account {
-	return account{owner: service, client: "web", part: evidence.PartTransit}
-}
-
-var (
-	query    = account{owner: database, client: "orders", part: evidence.PartDependency}
-	poolWait = account{owner: database, client: "orders", part: evidence.PartPool}
-	message  = account{owner: "mailer", client: "orders", part: evidence.PartQueue}
-)
-
-// ledgerFault changes one account in the windows [from, to).
-type ledgerFault struct {
-	account
-	from, to int
-	// These are shares of the requests.
-	failed, degraded, unfinished float64
-	// addedSeconds is per call, and calls replaces the one call per request.
-	addedSeconds, calls float64
-}
-
-// simulate returns a shop in which web has two routes. Each account usually takes 5 ms.
-func simulate(seed uint64, faults ...ledgerFault) *evidence.Snapshot {
-	routes := map[string][]account{
-		"GET /search":    {selfOf("web"), callTo("search"), selfOf("search"), callTo("ads"), selfOf("ads")},
-		"POST /checkout": {selfOf("web"), callTo("orders"), selfOf("orders"), query, poolWait, callTo("pay"), selfOf("pay"), message},
-	}
-
-	end := windowTime(ledgerWindows - 1)
-	s := &evidence.Snapshot{Range: evidence.Range{Start: ledgerStart, End: end}, Complete: end}
-
-	for _, id := range []string{"ads", "mailer", "orders", "pay", "search", "web"} {
-		s.Entities = append(s.Entities, evidence.Entity{ID: id, Kind: evidence.Service})
-	}
-
-	s.Entities = append(s.Entities, evidence.Entity{ID: database, Kind: evidence.Database})
-
-	for i, name := range []string{"GET /search", "POST /checkout"} {
-		s.Entries = append(s.Entries, simulateEntry(rand.NewPCG(seed, uint64(i)), name, routes[name], faults))
-	}
-
-	requests := evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Requests, Times: s.Entries[0].Times}
-	for w := range requests.Times {
-		count := s.Entries[0].Requests[w] + s.Entries[1].Requests[w]
-		requests.Values = append(requests.Values, count/5)
-		requests.Counts = append(requests.Counts, count)
-	}
-
-	s.Series = []evidence.Series{requests}
-	return s
-}
-
-func simulateEntry(source rand.Source, name string, accounts []account, faults []ledgerFault) evidence.Entry {
-	column := func() []float64 { return make([]float64, ledgerWindows) }
-	e := evidence.Entry{Entity: "web", Operation: name, Kind: otlp.KindServer, Requests: column(), Timed: column()}
-
-	slices.SortStableFunc(accounts, func(a, b account) int { return cmp.Compare(a.owner, b.owner) })
-
-	for _, a := range accounts {
-		kind := evidence.Service
-		if a.owner == database {
-			kind = evidence.Database
-		}
-
-		e.Charges = append(e.Charges, evidence.Charge{
-			Owner: a.owner, OwnerKind: kind, Part: a.part, Client: a.client, Seconds: column(), Calls: column(),
-			FailedSeconds: column(), FailedCalls: column(), Failed: column(), Degraded: column(), Rejected: column(), Unfinished: column(),
-		})
-	}
-
-	for w := range ledgerWindows {
-		e.Times = append(e.Times, windowTime(w))
-		e.Requests[w] = 1 + distuv.Poisson{Lambda: 40, Src: source}.Rand()
-		e.Timed[w] = e.Requests[w]
-
-		active := make([]ledgerFault, len(accounts))
-		for i, a := range accounts {
-			active[i] = faultAt(faults, a, w)
-			e.Charges[i].Failed[w] = float64(int(active[i].failed*e.Requests[w] + 0.5))
-			e.Timed[w] -= e.Charges[i].Failed[w]
-		}
-
-		for i, f := range active {
-			c, noise := &e.Charges[i], distuv.LogNormal{Sigma: 0.15, Src: source}.Rand()
-			c.Degraded[w] = float64(int(f.degraded * e.Timed[w]))
-			c.Unfinished[w] = float64(int(f.unfinished * e.Timed[w]))
-			if c.Part != evidence.PartQueue {
-				c.Calls[w] = e.Timed[w] * cmp.Or(f.calls, 1)
-				c.Seconds[w] = c.Calls[w] * (0.005*noise + f.addedSeconds)
-				c.FailedCalls[w] = e.Requests[w] - e.Timed[w]
-				c.FailedSeconds[w] = c.FailedCalls[w] * 0.005
-			}
-		}
-	}
-	return e
-}
-
-func faultAt(faults []ledgerFault, a account, window int) ledgerFault {
-	for _, f := range faults {
-		if f.account == a && f.from <= window && window < f.to {
-			return f
-		}
-	}
-	return ledgerFault{}
-}
-
-func causeOf(i rca.Incident) string {
-	if len(i.Diagnosis.Causes) == 0 {
-		return "unknown"
-	}
-	return i.Diagnosis.Causes[0].Entity + " " + string(i.Diagnosis.Causes[0].Kind)
-}
-
-func causesOf(incidents []rca.Incident) (causes []string) {
-	for _, i := range incidents {
-		causes = append(causes, causeOf(i))
-	}
-	return causes
-}
-
-func incidentIn(t require.TestingT, incidents []rca.Incident, entity string) rca.Incident {
-	var found []rca.Incident
-	for _, i := range incidents {
-		if len(i.Diagnosis.Causes) > 0 && i.Diagnosis.Causes[0].Entity == entity {
-			found = append(found, i)
-		}
-	}
-
-	require.Len(t, found, 1, "%s in %v", entity, causesOf(incidents))
-	return found[0]
-}
 
 func TestLedgerShowsOwnerAndMechanism(t *testing.T) {
 	const from, to = 120, ledgerWindows
@@ -248,37 +92,6 @@ func TestOverlappingFaultsKeepTheirOwnTimes(t *testing.T) {
 			}
 		})
 	}
-}
-
-// addStep adds a series that changes from one level to another in window 120.
-func addStep(s *evidence.Snapshot, series evidence.Series, before, after float64) {
-	noise := distuv.LogNormal{Sigma: 0.02, Src: rand.NewPCG(1, uint64(len(s.Series)))}
-	for w := range ledgerWindows {
-		level := before
-		if w >= 120 {
-			level = after
-		}
-
-		series.Times = append(series.Times, windowTime(w))
-		series.Values = append(series.Values, level*noise.Rand())
-		if series.Source == evidence.Spans {
-			series.Counts = append(series.Counts, 20)
-		}
-	}
-
-	s.Series = append(s.Series, series)
-}
-
-func TestClientWithoutCPUTimeIsTheCauseOfItsDelayedCalls(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: callTo("search"), from: 120, to: ledgerWindows, addedSeconds: 0.2},
-		ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.2})
-	assert.ElementsMatch(t, []string{"search queueing", "pay queueing"}, causesOf(rca.Analyze(s, rca.Model{})))
-
-	addStep(s, evidence.Series{Entity: "web", Source: evidence.Metrics, Name: "k8s.pod.cpu_limit_utilization", Unit: "1"}, 0.2, 0.95)
-	incidents := rca.Analyze(s, rca.Model{})
-	require.Equal(t, []string{"web cpu"}, causesOf(incidents))
-	assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
 }
 
 func TestFaultsThatAreConfinedToOneHostAreOneIncident(t *testing.T) {
@@ -367,71 +180,6 @@ func TestFaultThatAnotherOneMasksDoesNotEnd(t *testing.T) {
 	}
 }
 
-func TestRequestsHangInACallThatDoesNotEnd(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, addedSeconds: 2},
-		ledgerFault{account: query, from: 120, to: ledgerWindows, calls: 0.01})
-
-	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
-	assert.Equal(t, rank.Likely, found.Diagnosis.Verdict)
-}
-
-func TestDeployOfTheCallerLeavesErrorsOfItsCalleeUnconfirmed(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 1})
-	assert.Equal(t, rank.Confirmed, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
-
-	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "web", Version: "2"}}
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
-}
-
-func TestRejectedCallLeavesErrorsOfItsCallerUnconfirmed(t *testing.T) {
-	for response, want := range map[string]rank.Verdict{"": rank.Confirmed, "HTTP 403": rank.Likely} {
-		s := simulate(1, ledgerFault{account: selfOf("web"), from: 120, to: ledgerWindows, failed: 1})
-		for _, e := range s.Entries {
-			s.Traces = append(s.Traces, evidence.Trace{Start: windowTime(130), Spans: []evidence.Span{
-				{Parent: -1, Entity: "web", Name: e.Operation, Failed: true},
-				{Parent: 0, Entity: "web", Peer: "pay", Error: response},
-			}})
-		}
-
-		assert.Equal(t, want, incidentIn(t, rca.Analyze(s, rca.Model{}), "web").Diagnosis.Verdict, response)
-	}
-}
-
-func TestEndOfAHarmlessRolloutDoesNotExplainFailedCalls(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
-	for _, window := range []int{110, 114, 118} {
-		s.Changes = append(s.Changes, evidence.Change{Time: windowTime(window), Kind: evidence.Deploy, Entity: "orders", Version: "2"})
-	}
-
-	assert.Equal(t, []string{database + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
-func TestCallsThatAreSlowFromOneInstanceAreItsFault(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, addedSeconds: 0.25})
-	for w := 120; w < 160; w++ {
-		call := evidence.Span{Parent: -1, Entity: "orders", Instance: fmt.Sprint("orders-", w%2), Peer: database}
-		call.Duration = time.Duration(5+500*(w%2)) * time.Millisecond
-		s.Traces = append(s.Traces, evidence.Trace{Start: windowTime(w), Spans: []evidence.Span{call}})
-	}
-
-	cause := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Causes[0]
-	assert.Equal(t, []string{"orders-1"}, cause.Instances)
-}
-
-func TestGapInTheSpansOfAFailingServiceIsNoOutage(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.5})
-	addStep(s, evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
-	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
-
-	items := &s.Series[len(s.Series)-1]
-	items.Times = items.Times[:150]
-	items.Values = items.Values[:150]
-	items.Counts = items.Counts[:150]
-
-	assert.Equal(t, "pay errors", causeOf(incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")))
-}
-
 func TestStoryDescribesTheHarmOfItsTime(t *testing.T) {
 	s := simulate(1,
 		ledgerFault{account: selfOf("pay"), from: 100, to: 140, failed: 0.5},
@@ -444,11 +192,6 @@ func TestStoryDescribesTheHarmOfItsTime(t *testing.T) {
 	assert.Equal(t, knowledge.Errors, d.Causes[0].Kind)
 }
 
-func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
-}
-
 func TestErrorBehindASuccessfulResponseIsAWarningOnlyIfWorkIsSkipped(t *testing.T) {
 	fault := ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1}
 	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(simulate(1, fault), rca.Model{}), database).Severity)
@@ -457,46 +200,6 @@ func TestErrorBehindASuccessfulResponseIsAWarningOnlyIfWorkIsSkipped(t *testing.
 	found := incidentIn(t, rca.Analyze(simulate(1, fault, skipped), rca.Model{}), database)
 	assert.Equal(t, incident.Warning, found.Severity)
 	assert.Equal(t, rank.Likely, found.Diagnosis.Verdict)
-}
-
-func TestDependencyThatRejectsItsChangedCallerIsNotTheCause(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
-	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "orders", Version: "2"}}
-
-	assert.Equal(t, []string{"orders " + string(knowledge.BadDeploy)}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
-func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
-	checkout := func(id, failure string, window int) evidence.Trace {
-		return evidence.Trace{ID: id, Start: windowTime(window), Spans: []evidence.Span{
-			{Parent: -1, Entity: "web", Name: "POST /checkout", Failed: failure != ""},
-			{Parent: 0, Entity: "orders", Name: "create", Failed: failure != ""},
-			{Parent: 1, Entity: "orders", Name: "INSERT", Peer: database, Failed: failure != "", Error: failure},
-		}}
-	}
-
-	for failure, title := range map[string]string{
-		"cannot execute INSERT in a read-only transaction": database + " is read-only",
-		"sorry, too many clients already":                  database + " refuses connections because it has reached a limit",
-		"OOM command not allowed when used memory":         database + " refuses writes because it has reached its memory limit",
-		`column "qty" does not exist`:                      database + " answers calls with an error",
-		"connection refused":                               database + " is unavailable",
-	} {
-		s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 0.5})
-		s.Traces = []evidence.Trace{checkout("before", "deadlock detected", 10), checkout("harmed", failure, 130), checkout("unharmed", "", 131)}
-
-		found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
-		cause := found.Diagnosis.Causes[0]
-		assert.Equal(t, title, cause.Title)
-		assert.Equal(t, failure, cause.ErrorText)
-		assert.Equal(t, []string{"harmed"}, cause.Evidence[0].TraceIDs)
-		assert.Equal(t, []string{database, "orders", "web"}, cause.Path)
-		assert.Contains(t, found.Impact.String(), "requests to web (POST /checkout) failed")
-
-		require.Len(t, cause.Why, 3)
-		assert.Equal(t, "In the calls to "+database+".", cause.Why[1].Answer)
-		assert.NotEqual(t, cause.Why[1].Evidence.Statement, cause.Why[2].Evidence.Statement)
-	}
 }
 
 func TestRequestsThatFailBeforeRoutingAreHarm(t *testing.T) {
@@ -605,63 +308,6 @@ func TestMessagesInProgressAreNotHarm(t *testing.T) {
 	assert.Empty(t, rca.Analyze(s, rca.Model{}))
 }
 
-// drawFault returns failures or a delay of one of the services, which lasts for at least a minute.
-func drawFault(t *rapid.T, services ...string) ledgerFault {
-	f := ledgerFault{account: selfOf(rapid.SampledFrom(services).Draw(t, "service")), from: rapid.IntRange(60, 200).Draw(t, "from")}
-	f.to = min(ledgerWindows, f.from+rapid.IntRange(12, 150).Draw(t, "windows"))
-
-	if rapid.Bool().Draw(t, "fails") {
-		f.failed = rapid.Float64Range(0.1, 0.45).Draw(t, "failed")
-	} else {
-		f.addedSeconds = rapid.Float64Range(0.11, 3).Draw(t, "seconds")
-	}
-	return f
-}
-
-func TestIncidentIsOngoingWhileItsHarmContinues(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		lasting := drawFault(t, "pay")
-		lasting.to = ledgerWindows
-		other := drawFault(t, "orders", "search")
-
-		found := incidentIn(t, rca.Analyze(simulate(rapid.Uint64().Draw(t, "seed"), lasting, other), rca.Model{}), "pay")
-		require.True(t, found.Ongoing)
-		require.Equal(t, windowTime(ledgerWindows-1), found.Window.Fault.End)
-	})
-}
-
-func TestUnrelatedFaultChangesNeitherCauseNorImpact(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		seed, fault := rapid.Uint64().Draw(t, "seed"), drawFault(t, "pay", "orders")
-		want := incidentIn(t, rca.Analyze(simulate(seed, fault), rca.Model{}), fault.owner)
-		got := incidentIn(t, rca.Analyze(simulate(seed, fault, drawFault(t, "search", "ads")), rca.Model{}), fault.owner)
-
-		require.Equal(t, causeOf(want), causeOf(got))
-		require.Equal(t, want.Window.Fault, got.Window.Fault)
-		require.Equal(t, want.Severity, got.Severity)
-		require.Equal(t, want.Impact, got.Impact)
-	})
-}
-
-func TestSeverityDependsOnlyOnHarm(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		seed, fault := rapid.Uint64().Draw(t, "seed"), drawFault(t, "pay")
-		fault.failed = rapid.SampledFrom([]float64{0.1, 0.4}).Draw(t, "share")
-		fault.addedSeconds = 0
-		want := rca.Analyze(simulate(seed, fault), rca.Model{})
-
-		fault.account = rapid.SampledFrom([]account{selfOf("orders"), callTo("pay"), query}).Draw(t, "account")
-		s := simulate(seed, fault)
-		if rapid.Bool().Draw(t, "deployed") {
-			s.Changes = []evidence.Change{{Time: windowTime(fault.from - 1), Kind: evidence.Deploy, Entity: "orders", Version: "2"}}
-		}
-
-		got := rca.Analyze(s, rca.Model{})
-		require.Len(t, got, 1)
-		require.Equal(t, want[0].Severity, got[0].Severity)
-	})
-}
-
 func TestRecoveryIsVerifiedByTheShareOfTheOwner(t *testing.T) {
 	const fixed = 180
 	for name, c := range map[string]struct {
@@ -683,12 +329,7 @@ func TestRecoveryIsVerifiedByTheShareOfTheOwner(t *testing.T) {
 			s := simulate(1, c.fault, c.later)
 			found := incidentIn(t, rca.Analyze(s, rca.Model{}), c.fault.owner)
 
-			in := recovery.Input{Snapshot: s, Window: found.Window, Cause: c.fault.owner, Since: windowTime(fixed), StableFor: time.Minute}
-			for _, e := range found.Episodes {
-				in.Subjects = append(in.Subjects, recovery.Subject{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer, Harm: harm.Kind(e.Harm), Operation: e.Operation})
-			}
-
-			assert.Equal(t, c.want, recovery.Check(in).State)
+			assert.Equal(t, c.want, checkRecovery(s, found, fixed))
 		})
 	}
 }

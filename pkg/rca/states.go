@@ -190,7 +190,8 @@ func (g *stateGroup) belongsTo(i Incident) bool {
 	cause, lead := i.Diagnosis.Causes[0], i.Window.Fault.Start.Sub(g.Window.Fault.Start)
 	if cause.Entity == g.own[0].Entity {
 		lacksResource := cause.Mechanism == knowledge.Disk || cause.Mechanism == knowledge.Memory
-		return lead <= maxStateLead && (g.Severity != incident.Info || lacksResource)
+		isDown := g.own[0].Kind == symptom.FailedScrapes && lead <= time.Minute
+		return lead <= maxStateLead && (g.Severity != incident.Info || lacksResource || isDown)
 	}
 	// A state that outlasts the incident is a fault of its own.
 	return lead <= time.Minute && slices.Contains(cause.Affected, g.own[0].Entity) && (i.Ongoing || !g.Ongoing)

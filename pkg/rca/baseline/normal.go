@@ -25,6 +25,8 @@ const (
 	WarmUp = time.Minute
 	// MaxRollout is how long a rollout may take. It is the default progress deadline of Kubernetes.
 	MaxRollout = 10 * time.Minute
+	// Propagation is the time within which the effects of a fault or a change usually begin.
+	Propagation = 20 * time.Second
 )
 
 // ErrorEffect returns the smallest relevant deviation of an error ratio.
@@ -46,6 +48,10 @@ func Threshold(n int) float64 {
 	)
 	return perTrack + math.Log10(float64(max(n, minTracks)))
 }
+
+// EditThreshold replaces Threshold for failures that begin with an edit of their owner. That test is made once
+// per edit on a few tracks, instead of all the time on all of them.
+const EditThreshold = 5
 
 // Before returns the baseline of a fault: the time from first to its start that is outside the abnormal
 // ranges. It leaves a margin for a partly affected window before a range and for the backlog after it.

@@ -2,6 +2,7 @@ package baseline
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -10,13 +11,29 @@ import (
 // Jitter is the time by which a scheduled job may start earlier or later than on another day.
 const Jitter = 10 * time.Minute
 
-// Lead returns the time before a run that Repeats needs of an earlier track with the given step.
+// MinRepetitions is the number of earlier days on which a deviation must have occurred at the same time to
+// be usual. One may be a fault that was not fixed.
+const MinRepetitions = 2
+
+// Lead returns the time before a run that RepeatsOn needs of an earlier track with the given step.
 func Lead(step time.Duration) time.Duration { return Jitter + max(Staleness, MinPoints*step) }
 
-// Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it was no higher
+// RepeatsOn reports whether one of the tracks that the quantity of t had on an earlier day shows r too. Earlier
+// analyses have compared the points before the data of that day. onset is the start of the deviation.
+func (t *Track) RepeatsOn(day *evidence.Earlier, r Run, onset evidence.Time, earlier ...*Track) bool {
+	first, _ := slices.BinarySearch(t.Times, day.Range.Start.Add(day.Lag+Jitter))
+	if first >= r.To {
+		return true
+	}
+
+	r.From = max(r.From, first)
+	return slices.ContainsFunc(earlier, func(e *Track) bool { return e != nil && t.repeats(r, onset, e, day.Lag) })
+}
+
+// repeats reports whether earlier, which is the same quantity lag before t, shows r too: it was no higher
 // before, it was high for as long, and no minute of r is higher by a relevant amount. onset is the
 // start of the deviation, which precedes r if that is only its last part.
-func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Duration) bool {
+func (t *Track) repeats(r Run, onset evidence.Time, earlier *Track, lag time.Duration) bool {
 	// peak returns the highest level that earlier had for as long as the points [from, to) of t.
 	peak := func(from, to int) float64 {
 		jitter := max(Jitter, t.Step)

@@ -37,10 +37,6 @@ type Episode struct {
 	Gross bool
 	// Usual is true if the same happened at the same time on earlier days.
 	Usual bool
-	// Stalled is true for the silence of a worker that should have continued its regular work.
-	Stalled bool
-	// Benign is true for a silence that normal operation can explain. It does not show lost telemetry.
-	Benign bool
 }
 
 // finder holds the state of one call to Find.
@@ -48,27 +44,35 @@ type finder struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
 	known    []evidence.Range
-	activity activity
+	senders  *baseline.Senders
+	// end has the time of the last point of each source.
+	end map[evidence.Source]evidence.Time
 	// traffic has the series that measure the load of each entity.
 	traffic map[string][]*evidence.Series
 	earlier []earlierDay
 	coverage
 }
 
-// Find returns the episodes in the prepared series, error logs and activity of s, including those
+// Find returns the episodes in the prepared series, error logs and traces of s, including those
 // below baseline.Threshold, which can corroborate each other. known has the ranges of earlier incidents.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
-	f := finder{snapshot: s, prepared: prepared, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
+	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
 
-	for _, e := range s.Earlier {
-		f.earlier = append(f.earlier, newEarlierDay(e))
+	f.end = map[evidence.Source]evidence.Time{}
+	for i := range s.Series {
+		if times, source := s.Series[i].Times, s.Series[i].Source; len(times) > 0 {
+			f.end[source] = max(f.end[source], times[len(times)-1])
+		}
 	}
-	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.inTraces(), f.silences())
+
+	for i := range s.Earlier {
+		f.earlier = append(f.earlier, newEarlierDay(&s.Earlier[i]))
+	}
+	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.inTraces())
 }
 
-// inTraces returns the episodes in the sampled traces. The ledger counts their failures and their time, so
-// only a changed structure is harm.
+// inTraces returns the episodes in the sampled traces.
 func (f *finder) inTraces() (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
@@ -77,15 +81,9 @@ func (f *finder) inTraces() (episodes []Episode) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
-		var h harm.Harm
-		switch e.Kind {
-		case symptom.CodePath:
-			h = f.unmeasured(harm.Unfinished, e.Entity)
-		case symptom.LostContext:
-			h = f.unmeasured(harm.BadState, e.Entity)
-		}
-
-		episodes = append(episodes, f.withHarm(Episode{Episode: e, Step: step, InSpans: h.Kind == "", Sampled: true}, h, nil))
+		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
+		traced := Episode{Episode: e, Step: step, InSpans: !isStructural, Sampled: true}
+		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harmInTraces(e.Kind), e.Entity), nil))
 	}
 	return episodes
 }
@@ -103,6 +101,11 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 		episodes = append(episodes, e)
 	}
 	return episodes
+}
+
+// received returns the windows in which any entity sent one of the sources.
+func (f *finder) received(sources ...evidence.Source) []evidence.Time {
+	return f.senders.Windows(baseline.Sender{}, sources...)
 }
 
 func rangesOf(episodes []Episode) (ranges []evidence.Range) {
@@ -129,6 +132,6 @@ func (f *finder) onset(t *baseline.Track, r baseline.Run) evidence.Time {
 // hasStopped reports whether a track ended while its source continued, as that of a replaced
 // instance does.
 func (f *finder) hasStopped(source evidence.Source, t *baseline.Track) bool {
-	end := min(f.activity.end[source], f.snapshot.Complete)
+	end := min(f.end[source], f.snapshot.Complete)
 	return end.Sub(t.Times[len(t.Times)-1]) > baseline.MinDuration+3*t.Step
 }

@@ -58,7 +58,7 @@ func (f *finder) withHarm(e Episode, h harm.Harm, abnormal []evidence.Range) Epi
 
 	h = h.In(h.WindowOf(e.Range, slices.Concat(f.known, abnormal)))
 
-	isSlowCall := h.Kind == harm.Slow && e.Kind != symptom.Latency
+	isSlowCall := e.Kind == symptom.CallLatency
 	if !h.Matters(f.known) || isSlowCall && !f.delaysCaller(e.Entity, h) {
 		return e
 	}
@@ -73,10 +73,6 @@ func (f *finder) withHarm(e Episode, h harm.Harm, abnormal []evidence.Range) Epi
 
 // harmIn returns the harm that an episode of p would show. It has no kind if p does not measure harm.
 func (f *finder) harmIn(p *series.Prepared, q quantity, e Episode) harm.Harm {
-	if p.Kind == symptom.Transit {
-		p = cmp.Or(f.durationOfCalls(p), p)
-	}
-
 	isSlow := p.Kind == symptom.Latency || p.Kind == symptom.CallLatency
 	isFailed := p.Kind == symptom.Errors || p.Kind == symptom.CallErrors
 
@@ -95,14 +91,17 @@ func (f *finder) harmIn(p *series.Prepared, q quantity, e Episode) harm.Harm {
 	return harm.Harm{}
 }
 
-// durationOfCalls returns the latency of the calls whose time in transit is p, or nil.
-func (f *finder) durationOfCalls(p *series.Prepared) *series.Prepared {
-	for i := range f.prepared {
-		if calls := &f.prepared[i]; calls.Signal == evidence.Latency && calls.Entity == p.Entity && calls.Peer == p.Peer {
-			return calls
-		}
+// harmInTraces returns the kind of harm that a symptom in sampled traces shows.
+func harmInTraces(kind symptom.Kind) harm.Kind {
+	switch kind {
+	case symptom.CodePath:
+		return harm.Unfinished
+	case symptom.LostContext:
+		return harm.BadState
+	case symptom.ErrorOrigin:
+		return harm.Failed
 	}
-	return nil
+	return harm.Slow
 }
 
 func (f *finder) unmeasured(kind harm.Kind, entity string) harm.Harm {

@@ -58,14 +58,6 @@ func (f *finder) withDependencies(entity string) []string {
 	return entities
 }
 
-// changedNear reports whether one of the entities had a change of the given kinds shortly before t.
-func (f *finder) changedNear(entities []string, t evidence.Time, kinds ...evidence.ChangeKind) bool {
-	near := evidence.Range{Start: t.Add(-baseline.WarmUp / 2), End: t.Add(2 * Resolution)}
-	return slices.ContainsFunc(f.snapshot.Changes, func(c evidence.Change) bool {
-		return near.Contains(c.Time) && slices.Contains(entities, c.Entity) && slices.Contains(kinds, c.Kind)
-	})
-}
-
 // followsLoad reports whether one of the loads grew so much that the run is no relevant deviation
 // per request.
 func followsLoad(loads []*evidence.Series, t *baseline.Track, r baseline.Run) bool {

@@ -32,7 +32,7 @@ func (f *finder) inLogs() []Episode {
 	for _, entity := range slices.Sorted(maps.Keys(errors)) {
 		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
 		for q, t := range logTracks(grid, errors[entity]) {
-			t.Received = f.activity.all[evidence.Logs]
+			t.Received = f.received(evidence.Logs)
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
 
 			for _, e := range f.episodes(evidence.Logs, t, runs, q) {
@@ -72,13 +72,13 @@ func (f *finder) logSeries() (errors, ordinary map[string][]*evidence.Series) {
 // logWindows returns the windows in which an error would have been logged. If a system logs
 // continuously, a long time without logs is missing data. Otherwise any signal shows that it ran.
 func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.Time {
-	active, continuous := f.activity.all[evidence.Logs], false
+	active, continuous := f.received(evidence.Logs), false
 	for _, group := range ordinary {
 		continuous = continuous || slices.ContainsFunc(group, func(s *evidence.Series) bool { return 2*len(s.Times) > len(active) })
 	}
 	if !continuous {
-		others := evidence.Union(f.activity.all[evidence.Spans], f.activity.all[evidence.Metrics])
-		active = evidence.Union(active, within(others, evidence.Range{End: f.snapshot.Complete}))
+		others := f.received(evidence.Spans, evidence.Metrics)
+		active = evidence.Union(active, evidence.Range{End: f.snapshot.Complete}.Select(others))
 	}
 	var grid []evidence.Time
 	for i, t := range active {

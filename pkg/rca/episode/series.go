@@ -3,6 +3,7 @@ package episode
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -16,7 +17,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
 		for q, t := range tracks(p) {
-			t.Received = f.activity.all[p.Source]
+			t.Received = f.received(p.Source)
 			skipRampUp(p, t, f.traffic[p.Entity])
 
 			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
@@ -56,7 +57,11 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 // spansCover reports whether the spans of an entity measure the requests of the metric p in r. They do
 // not if they lack failures that p has, because a span may have the wrong status.
 func (f *finder) spansCover(p *series.Prepared, r evidence.Range) bool {
-	return f.activity.isTraced(p.Entity, r) && !p.ExceedsSpanErrors(f.prepared, r)
+	traced := f.senders.Windows(baseline.Sender{Entity: p.Entity}, evidence.Spans)
+	isDense := func(r evidence.Range) bool { return 2*len(r.Select(traced)) >= int(r.Duration()/Resolution) }
+
+	before := evidence.Range{Start: r.Start.Add(-2 * time.Minute), End: r.Start}
+	return isDense(r) && isDense(before) && !p.ExceedsSpanErrors(f.prepared, r)
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

@@ -39,6 +39,12 @@ func (r Range) Contains(t Time) bool { return t > r.Start && t <= r.End }
 // Overlaps reports whether r and o have a time in common.
 func (r Range) Overlaps(o Range) bool { return r.Start < o.End && o.Start < r.End }
 
+// Select returns the part of sorted times that is in r.
+func (r Range) Select(times []Time) []Time {
+	from, to := (&Series{Times: times}).Bounds(r)
+	return times[from:to]
+}
+
 // Duration returns the length of r.
 func (r Range) Duration() time.Duration { return r.End.Sub(r.Start) }
 

@@ -107,9 +107,11 @@ func newFinder(in Input) *finder {
 
 // findEpisodes returns the unusual episodes in series and traces, and the silences that mean lost telemetry.
 func (f *finder) findEpisodes() (all, lost episodes) {
-	found := episodes(episode.Find(f.Snapshot, f.Prepared, f.knownRanges()))
+	found, lost := f.findSilences()
+	found = append(episode.Find(f.Snapshot, f.Prepared, f.knownRanges()), found...)
+
 	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
-	return f.judgeSilences(found.filter(f.isUnusual))
+	return found.filter(f.isUnusual), lost
 }
 
 // isUnusual reports whether earlier days did not have e. For traces, the series of the entity decide that.

@@ -158,22 +158,6 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-func TestSilentEntryIsDownIfItsCalleesAreIdle(t *testing.T) {
-	steady := constant(10)
-	stops := steady.with(0, 300, ongoing)
-
-	for want, calleeRequests := range map[string]curve{"web": stops, "": steady} {
-		s := newSystem(600)
-		s.chain(stops, healthy("web"))
-		s.chain(calleeRequests, healthy("api"))
-		s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: "api"})
-		s.add(evidence.Series{Entity: "web", Source: evidence.Metrics, Signal: evidence.Items}, 10, constant(8), stops)
-		s.add(evidence.Series{Entity: "api", Source: evidence.Metrics, Signal: evidence.Items}, 10, constant(8), steady)
-
-		checkCauses(t, s.analyze(), want)
-	}
-}
-
 func TestWorkerWithoutRequestsStops(t *testing.T) {
 	const stop = 900
 	regular := constant(1).with(0, stop, ongoing)

@@ -1,8 +1,6 @@
 package fallback
 
 import (
-	"time"
-
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -11,9 +9,6 @@ import (
 
 // inLedger returns a function that reports whether the request ledger decides about an episode.
 func (f *finder) inLedger() func(episode.Episode) bool {
-	// metricDelay is the time by which a metric may show a fault earlier or later than the ledger does.
-	const metricDelay = 75 * time.Second
-
 	since := firstCharges(f.Snapshot)
 	return func(e episode.Episode) bool {
 		first, isTraced := since[e.Entity]
@@ -24,7 +19,7 @@ func (f *finder) inLedger() func(episode.Episode) bool {
 
 		// A fault disturbs the code paths, the traffic and the resources around it.
 		for _, c := range f.Charged {
-			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= metricDelay
+			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= baseline.Smoothing
 			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) {
 				return true
 			}

@@ -50,7 +50,7 @@ func (x *index) errorTests() (tests []errorTest) {
 // is canceled ends at almost the same time as one that responds, so the error decides then.
 func (c *call) abandoned() bool {
 	return c.Failed && c.callee != nil && !c.async() && c.Span != c.callee.Span && !hasResponse(c.Error) &&
-		(c.callee.Duration > c.Duration || timeoutPattern.MatchString(c.Error) && c.callee.Error != c.Error)
+		(c.callee.Duration > c.Duration || symptom.IsTimeout(c.Error) && c.callee.Error != c.Error)
 }
 
 // originIn returns the origin of the error that first appears in r. There is none if r has no
@@ -113,7 +113,7 @@ func (x *index) usualDuration(e edge) time.Duration {
 // responsible returns the entity that accounts for the duration or failure of c itself. A pool
 // belongs to the caller, but a rejected connection is the fault of the peer.
 func (c *call) responsible() string {
-	if c.peer == "" || c.Connect && !(c.Failed && unreachablePattern.MatchString(c.Error)) {
+	if c.peer == "" || c.Connect && !(c.Failed && symptom.IsUnreachable(c.Error)) {
 		return c.from.Entity
 	}
 	return c.peer

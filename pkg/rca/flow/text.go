@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/truncate"
 )
 
@@ -26,8 +27,6 @@ const (
 var (
 	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
 	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
-	unreachablePattern  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
-	timeoutPattern      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
 	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
 )
@@ -50,7 +49,7 @@ func isProblem(t *evidence.Template) bool {
 // IsFailure reports whether a template is an error, or a warning about a failure or a timeout.
 func IsFailure(t *evidence.Template) bool {
 	if t.Severity >= severityWarn && t.Severity < severityError && !t.Excluded {
-		return failurePattern.MatchString(t.Text) || timeoutPattern.MatchString(t.Text)
+		return failurePattern.MatchString(t.Text) || symptom.IsTimeout(t.Text)
 	}
 	return isProblem(t)
 }

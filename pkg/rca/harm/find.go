@@ -24,9 +24,10 @@ type Finder struct {
 	ratios   []*evidence.Series
 	known    []evidence.Range
 	// tests is about the number of series that Find scans.
-	tests int
-	// received has the windows with any span.
-	received []evidence.Time
+	tests   int
+	senders *baseline.Senders
+	// received has the windows with any span, and clock also those with any metric.
+	received, clock []evidence.Time
 	// end is the time up to which the ledger is complete.
 	end evidence.Time
 	// delays has the longest usual duration of the entries of each service.
@@ -37,7 +38,9 @@ type Finder struct {
 // counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
 func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
 	f := &Finder{snapshot: s, ratios: ratios, known: known, delays: map[string]time.Duration{}}
-	f.received = s.Windows("", evidence.Spans)
+	f.senders = baseline.NewSenders(s)
+	f.received = f.senders.Windows(baseline.Sender{}, evidence.Spans)
+	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)
 
 	for i := range s.Entries {
 		e := &s.Entries[i]

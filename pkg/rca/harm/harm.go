@@ -34,7 +34,7 @@ const (
 	// Unfinished requests succeeded, but their usual messages were not sent or not consumed.
 	Unfinished Kind = "unfinished"
 	Slow       Kind = "slow"
-	// Missing requests did not arrive, although their service is running.
+	// Missing requests have no spans: they did not arrive, or did not end.
 	Missing Kind = "missing"
 	// BadState is a fault that no request shows, such as a memory leak.
 	BadState Kind = "bad_state"
@@ -57,6 +57,8 @@ type Harm struct {
 	Kind  Kind
 	// Via, if set, has the charges of one owner. The harm then concerns only the requests that reach it.
 	Via []*evidence.Charge
+	// Stopped is the service with which Missing requests stopped. It is empty if all services are running.
+	Stopped string
 	// Metric is set if the entry is read from a request metric instead of the ledger.
 	Metric *Metric
 	// Window has the period, and as its baseline the earlier time in which the entry was unharmed.
@@ -166,7 +168,10 @@ func (h Harm) Severity() Severity {
 		// A fallback hides the error from users. A request that stops early shows them an error page.
 		return delaySeverity(duration, h.SkipsWork && share >= warningShare, false)
 	case Unfinished, Missing:
-		return delaySeverity(duration, share >= warningShare, share >= CriticalShare)
+		// Users may have left, unless a service has stopped.
+		if h.Stopped == "" {
+			return delaySeverity(duration, share >= warningShare, share >= CriticalShare)
+		}
 	}
 
 	switch {
@@ -194,6 +199,8 @@ func (h Harm) String() string {
 	switch {
 	case !h.IsCounted(), h.Kind == Slow && !h.Metric.isMeanSeconds():
 		return h.describeMetric()
+	case h.Stopped != "":
+		return fmt.Sprintf("No request to %s was answered, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case h.Kind == Missing:
 		return fmt.Sprintf("%s received no requests, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case h.Kind != Slow:

@@ -11,29 +11,26 @@ import (
 )
 
 const (
-	// minAbsence is the shortest time without requests that is harm. It spans two metric intervals of
-	// the SDKs, which show that the service is running.
+	// minAbsence is the shortest time without requests that is harm while all services run. It spans two
+	// metric intervals of the SDKs, which show that.
 	minAbsence = 2 * time.Minute
 	// steadyTime is the time before an absence from which the number of requests is expected.
 	steadyTime = 5 * time.Minute
-	// pauseFactor is the factor by which an absence must exceed all earlier ones.
-	pauseFactor = 4
 )
 
-// missing returns the periods in which a service that users call directly received no requests.
-func (f *Finder) missing() []Harm {
+// missing returns the periods in which the requests of users were absent.
+func (f *Finder) missing() (harms []Harm) {
 	isCalledDirectly := map[string]bool{}
 	for i := range f.snapshot.Entries {
 		if e := &f.snapshot.Entries[i]; e.Kind == otlp.KindServer && e.Sum(e.Requests, evidence.Range{End: f.end}) > 0 {
 			isCalledDirectly[e.Entity] = true
+			harms = append(harms, f.outages(e)...)
 		}
 	}
 
-	var harms []Harm
 	for i := range f.snapshot.Series {
-		s := &f.snapshot.Series[i]
-		if countsAllRequests(s) && isCalledDirectly[s.Entity] {
-			harms = append(harms, f.absences(s)...)
+		if s := &f.snapshot.Series[i]; countsAllRequests(s) && isCalledDirectly[s.Entity] {
+			harms = append(harms, f.absences(s, harms)...)
 		}
 	}
 	return harms
@@ -43,50 +40,171 @@ func countsAllRequests(s *evidence.Series) bool {
 	return s.Signal == evidence.Requests && s.Peer == "" && s.Operation == "" && s.Instance == ""
 }
 
-// absences returns the gaps in the requests of a service during which it sent other telemetry.
-func (f *Finder) absences(requests *evidence.Series) []Harm {
-	entry := &evidence.Entry{Entity: requests.Entity, Kind: otlp.KindServer, Times: requests.Times, Requests: requests.Counts}
-	alive := evidence.Series{Times: f.snapshot.Windows(requests.Entity, "")}
-	if len(alive.Times) == 0 {
-		return nil
+// Requests returns the activity of the requests to an entry operation or, if that is empty, to a whole service.
+func (f *Finder) Requests(service, operation string) *baseline.Activity {
+	s, clock := f.snapshot, f.clock
+
+	for i := range s.Entries {
+		if e := &s.Entries[i]; e.Entity == service && e.Operation == operation && e.Kind == otlp.KindServer {
+			return requestsOf(e, clock, s.Complete)
+		}
 	}
 
-	var harms []Harm
-	var longestPause time.Duration
-	for i, t := range requests.Times {
-		isLast := i+1 == len(requests.Times)
-		gap := evidence.Range{Start: t, End: alive.Times[len(alive.Times)-1]}
-		if !isLast {
-			gap.End = requests.Times[i+1].Add(-baseline.Resolution)
+	for i := range s.Series {
+		if all := &s.Series[i]; all.Entity == service && operation == "" && countsAllRequests(all) {
+			return requestsOf(entryOf(all), clock, s.Complete)
+		}
+	}
+	return requestsOf(&evidence.Entry{}, clock, s.Complete)
+}
+
+// entryOf returns an entry without charges that has all requests of a service.
+func entryOf(requests *evidence.Series) *evidence.Entry {
+	return &evidence.Entry{Entity: requests.Entity, Kind: otlp.KindServer, Times: requests.Times, Requests: requests.Counts}
+}
+
+// requestsOf returns the activity of the requests to e. Metrics suffice as its clock.
+func requestsOf(e *evidence.Entry, clock []evidence.Time, complete evidence.Time) *baseline.Activity {
+	var times []evidence.Time
+	for i, t := range e.Times {
+		if e.Requests[i] > 0 {
+			times = append(times, t)
+		}
+	}
+
+	a := baseline.NewActivity(times, clock, complete)
+	a.Tick = minAbsence
+	return a
+}
+
+// absent returns the harm of a gap in the requests to e.
+func absent(e *evidence.Entry, g baseline.Gap) Harm {
+	steady := evidence.Range{Start: max(g.Start.Add(-steadyTime), e.Times[0].Add(-baseline.Resolution)), End: g.Start}
+	expected := e.Sum(e.Requests, steady) * g.Duration().Seconds() / steady.Duration().Seconds()
+
+	return Harm{
+		Entry: e, Kind: Missing, Window: symptom.Window{Fault: g.Range, Baseline: []evidence.Range{steady}}, Ongoing: g.Ongoing,
+		Significance: expected / math.Ln10, // of a Poisson count of zero
+		Requests:     expected, Harmed: expected,
+	}
+}
+
+// absences returns the gaps in all requests of a service during which it was running, unless an outage
+// explains them.
+func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Harm) {
+	e := entryOf(requests)
+	running := f.senders.Windows(baseline.Sender{Entity: e.Entity})
+
+	isHarmless := func(g baseline.Gap) bool {
+		isSteady := g.Start.Sub(e.Times[0]) >= steadyTime
+		return g.Length < minAbsence || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
+	}
+
+	for _, g := range requestsOf(e, running, f.snapshot.Complete).Scan(f.known, isHarmless) {
+		isExplained := false
+		for _, h := range outages {
+			isExplained = isExplained || h.Entry.Entity == e.Entity && h.Window.Fault.Overlaps(g.Range)
 		}
 
-		steady := evidence.Range{Start: t.Add(-steadyTime), End: t}
-		isUnusual := gap.Duration() >= max(minAbsence, pauseFactor*longestPause) && steady.Start >= requests.Times[0]
-		longestPause = max(longestPause, gap.Duration())
-		if !isUnusual || !sendsThroughout(&alive, gap) || f.isDailyAbsence(requests.Entity, gap) {
-			continue
+		if !isExplained {
+			harms = append(harms, absent(e, g))
 		}
-
-		expected := entry.Sum(entry.Requests, steady) * gap.Duration().Seconds() / steadyTime.Seconds()
-		harms = append(harms, Harm{
-			Entry: entry, Kind: Missing, Window: symptom.Window{Fault: gap, Baseline: []evidence.Range{steady}}, Ongoing: isLast,
-			Significance: expected / math.Ln10, // of a Poisson count of zero
-			Requests:     expected, Harmed: expected,
-		})
 	}
 	return harms
 }
 
-// sendsThroughout reports whether no part of r that is as long as minAbsence lacks a point.
-func sendsThroughout(s *evidence.Series, r evidence.Range) bool {
-	from, to := s.Bounds(r)
-	previous := r.Start
-	for _, t := range s.Times[from:to] {
-		if t.Sub(previous) >= minAbsence {
-			return false
-		}
-
-		previous = t
+// outages returns the gaps in the requests to e that began when a service stopped that they need. Such requests
+// have no spans, because they do not reach that service or never end.
+func (f *Finder) outages(e *evidence.Entry) (harms []Harm) {
+	isHarmless := func(g baseline.Gap) bool {
+		stopped, _ := f.stoppedService(e, g.Range)
+		return stopped == ""
 	}
-	return r.End.Sub(previous) < minAbsence
+
+	for _, g := range requestsOf(e, f.clock, f.snapshot.Complete).Scan(f.known, isHarmless) {
+		stopped, outage := f.stoppedService(e, g.Range)
+
+		h := absent(e, g)
+		h.Stopped = stopped
+		h.Significance += outage.Significance()
+
+		if h.Matters(f.known) && !f.isDailyAbsence(e.Entity, g.Range) {
+			harms = append(harms, h)
+		}
+	}
+	return harms
+}
+
+// stoppedService returns the only service that most requests to e need and that stopped when they did, with its
+// outage. It returns "" if there is none, or if only telemetry may be lost.
+func (f *Finder) stoppedService(e *evidence.Entry, gap evidence.Range) (id string, outage baseline.Gap) {
+	if own, isOut := f.senders.Outage(e.Entity, gap); isOut {
+		if !f.hasStoppedCalling(e.Entity, gap) {
+			return "", own
+		}
+		return e.Entity, own
+	}
+
+	for _, callee := range neededServices(e, gap.Start) {
+		own, isOut := f.senders.Outage(callee, gap)
+		if isOut && id != "" {
+			return "", own
+		}
+		if isOut {
+			id = callee
+			outage = own
+		}
+	}
+
+	if !f.senders.Sends(e.Entity, settledPart(gap), evidence.Spans, evidence.Metrics) {
+		return "", outage
+	}
+	return id, outage
+}
+
+// hasStoppedCalling reports whether the work of a silent service has stopped, and not only its telemetry: a service
+// that it needs is running but idle, or its scrapes fail and it needs no other.
+func (f *Finder) hasStoppedCalling(service string, gap evidence.Range) bool {
+	var callees []string
+	for i := range f.snapshot.Entries {
+		if e := &f.snapshot.Entries[i]; e.Entity == service {
+			callees = append(callees, neededServices(e, gap.Start)...)
+		}
+	}
+
+	for _, id := range callees {
+		if f.senders.Sends(id, settledPart(gap), evidence.Metrics) && !f.senders.Sends(id, settledPart(gap), evidence.Spans) {
+			return true
+		}
+	}
+	return len(callees) == 0 && f.senders.FailsScrapes(service, gap)
+}
+
+// settledPart omits the ends of a gap, in which its first and last requests are in progress.
+func settledPart(gap evidence.Range) evidence.Range {
+	return evidence.Range{Start: gap.Start.Add(baseline.Propagation), End: gap.End.Add(-baseline.Resolution)}
+}
+
+// neededServices returns the other services that worked for most requests to e before a time.
+func neededServices(e *evidence.Entry, before evidence.Time) (ids []string) {
+	earlier := evidence.Range{End: before}
+	for _, c := range AllCharges(e) {
+		if c.Part == evidence.PartSelf && c.Owner != e.Entity && 2*e.Sum(c.Calls, earlier) >= e.Sum(e.Timed, earlier) {
+			ids = append(ids, c.Owner)
+		}
+	}
+	return ids
+}
+
+// isDailyAbsence reports whether the requests of a service also stopped at the same time on earlier days.
+func (f *Finder) isDailyAbsence(service string, gap evidence.Range) bool {
+	days := 0
+	for _, day := range f.snapshot.Earlier {
+		for i := range day.Series {
+			if s := &day.Series[i]; s.Entity == service && countsAllRequests(s) && baseline.StopsNear(s.Times, gap, day.Lag) {
+				days++
+			}
+		}
+	}
+	return days >= baseline.MinRepetitions
 }

@@ -57,4 +57,3 @@ func MaxSeverity(a, b Severity) Severity {
 	}
 	return a
 }
-

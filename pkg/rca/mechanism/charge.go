@@ -56,6 +56,9 @@ func (a *analysis) isFailure() bool {
 	return a.main.Kind == harm.Failed || a.main.Kind == harm.Degraded
 }
 
+// isOwnFailure reports whether the requests of the owner fail although none of its calls did.
+func (a *analysis) isOwnFailure() bool { return a.isFailure() && a.charge.Part == evidence.PartSelf }
+
 // isDelay reports whether the harm consists of time, which includes timeouts.
 func (a *analysis) isDelay() bool {
 	return a.main.Kind == harm.Slow || a.isFailure() && a.usage.hasSlowerCalls()

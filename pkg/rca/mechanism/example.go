@@ -54,17 +54,23 @@ func (a *analysis) examples() (examples []example) {
 	return examples
 }
 
-// rejectedCall returns a call of the owner that was rejected, if most examples have one, or nil. A response
-// such as HTTP 403 is not a failure, so the ledger charges the caller although the callee may be at fault.
-func (a *analysis) rejectedCall() (call *evidence.Span) {
+// rejectedCall returns a call of the owner that is rejected in most of its failed requests, and was rarely
+// rejected before, or nil. A response such as HTTP 403 is not a failure, so the ledger charges the caller.
+func (a *analysis) rejectedCall() *evidence.Span {
+	const rarely = 0.1
+
+	if !a.isOwnFailure() {
+		return nil
+	}
+
 	examples := a.examples()
-	rejected := 0
+	var call *evidence.Span
+	var rejected int
 	for _, e := range examples {
-		for i := range e.trace.Spans {
-			s := &e.trace.Spans[i]
-			isCall := s.Entity == a.charge.Owner && s.Peer != ""
-			if isCall && !s.Failed && s.Error != "" {
-				call = s
+		// The last rejection is the one that the owner did not handle.
+		for i, s := range slices.Backward(e.trace.Spans) {
+			if s.Entity == a.charge.Owner && s.Peer != "" && isRejected(&s) {
+				call = &e.trace.Spans[i]
 				rejected++
 				break
 			}
@@ -73,7 +79,46 @@ func (a *analysis) rejectedCall() (call *evidence.Span) {
 	if 2*rejected <= len(examples) {
 		return nil
 	}
+
+	var calls, usual float64
+	for _, t := range a.Snapshot.Traces {
+		for _, s := range t.Spans {
+			if s.Entity != call.Entity || s.Peer != call.Peer || s.Name != call.Name || !a.Window.InBaseline(t.Start) {
+				continue
+			}
+
+			calls++
+			if s.Error == call.Error {
+				usual++
+			}
+		}
+	}
+	if usual > rarely*calls {
+		return nil
+	}
 	return call
+}
+
+func isRejected(s *evidence.Span) bool { return !s.Failed && s.Error != "" }
+
+// harmsOtherVersion reports whether a harmed request passed an instance of a service that is known to have
+// another version than the given one.
+func (a *analysis) harmsOtherVersion(service, version string) bool {
+	isOther := map[string]bool{}
+	for _, e := range a.Snapshot.Entities {
+		for _, i := range e.Instances {
+			if e.ID == service && version != "" && i.Version != "" {
+				isOther[i.ID] = i.Version != version
+			}
+		}
+	}
+
+	for _, e := range a.examples() {
+		if slices.ContainsFunc(e.trace.Spans, func(s evidence.Span) bool { return s.Entity == service && isOther[s.Instance] }) {
+			return true
+		}
+	}
+	return false
 }
 
 // harmedEntry returns the index of a span of t that is a harmed request of the main entry, or -1.
@@ -94,7 +139,7 @@ func (a *analysis) showsHarm(s *evidence.Span) bool {
 	case harm.Failed, harm.Degraded:
 		return s.Failed
 	case harm.Rejected:
-		return !s.Failed && s.Error != ""
+		return isRejected(s)
 	}
 	return !s.Failed
 }

@@ -72,6 +72,9 @@ func analyze(in Input, main owner.Share) *analysis {
 // Find returns the mechanism of a fault.
 func Find(in Input) Result {
 	a := analyze(in, mainShare(in.Fault))
+	if a.main.Stopped != "" {
+		return a.stoppedService()
+	}
 	if a.main.Kind == harm.Missing {
 		return a.missingTraffic()
 	}
@@ -145,21 +148,6 @@ func (a *analysis) describeShare() string {
 	return fmt.Sprintf("%s is charged for %.0f%% of the %s.", entity.ServiceName(a.main.Owner), percent, unit)
 }
 
-func (a *analysis) missingTraffic() Result {
-	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
-	return Result{
-		Where:   "In front of " + entity.ServiceName(a.main.Owner) + ".",
-		Share:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
-		Charged: o,
-		Path:    []string{a.main.Owner},
-		Cause: rank.Located{
-			Entity: a.main.Owner, Kind: evidence.Service, Share: 1,
-			Observations: append(a.evidenceOf(a.main.Owner), o),
-			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
-		},
-	}
-}
-
 func (a *analysis) observation(kind symptom.Kind, id, statement string) symptom.Observation {
 	return symptom.Observation{
 		Kind: kind, Entity: id, Strength: 1, Score: ledgerScore, Statement: statement,
@@ -188,25 +176,6 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 		}
 	}
 	return own
-}
-
-// has reports whether an entity has one of the given symptoms.
-func (a *analysis) has(id string, kinds ...symptom.Kind) bool {
-	for _, o := range a.Observations {
-		if o.Entity == id && o.Strength >= present && slices.Contains(kinds, o.Kind) {
-			return true
-		}
-	}
-	return false
-}
-
-func (a *analysis) kindOf(id string) evidence.EntityKind {
-	for _, e := range a.Snapshot.Entities {
-		if e.ID == id {
-			return e.Kind
-		}
-	}
-	return evidence.External
 }
 
 // path follows the clients of the main entry from the owner upward. It begins with the cause.

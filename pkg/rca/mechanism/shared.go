@@ -95,32 +95,3 @@ func (a *analysis) faultyHost(charged symptom.Observation) rank.Located {
 	}
 	return cause
 }
-
-// starvesClient reports whether calls are delayed because their client lacks the CPU time to send them and
-// to read the responses. Their transit time includes that wait.
-func (a *analysis) starvesClient() bool {
-	c := a.charge
-	isTransit := a.isDelay() && c.Part == evidence.PartTransit && !a.isUnanswered()
-	if !isTransit || !a.has(c.Client, symptom.CPU) || a.has(c.Owner, symptom.CPU) {
-		return false
-	}
-
-	for _, s := range a.Fault.Shares {
-		isRelevant := s.Owner == c.Owner || a.Fault.Owner == "" && s.Owner != c.Client
-		if isRelevant && s.LargestCharge().Client != c.Client {
-			return false
-		}
-	}
-	return true
-}
-
-func (a *analysis) starvedClient(charged symptom.Observation) rank.Located {
-	o := charged
-	o.Kind = stalls
-	o.Entity = a.charge.Client
-	o.Instances = nil
-	return rank.Located{
-		Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o),
-		Doubt: "Check whether {entity} is throttled, or the network delays its calls.",
-	}
-}

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// propagation is the time within which the effects of one fault usually begin.
-	propagation = 20 * time.Second
 	// maxRecovery is the time in which a client reconnects and closes its circuit breakers.
 	maxRecovery = time.Minute
 	// majority is the part of the added time from which one owner accounts for a slowdown.
@@ -111,7 +109,7 @@ func groupByOnset(faults []Fault) (groups [][]Fault) {
 }
 
 func beganTogether(a, b *Fault) bool {
-	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= propagation
+	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= baseline.Propagation
 }
 
 // hasOnly reports whether all shares of f have one of the given kinds.
@@ -152,7 +150,7 @@ func joinSlowdowns(together []Fault) []Fault {
 
 	for _, f := range slow {
 		isMinor := f.delay() < min(sideEffect*total, maxSchedulingDelay.Seconds())
-		outlasts := f.Range.End.Sub(slow[0].Range.End) > propagation
+		outlasts := f.Range.End.Sub(slow[0].Range.End) > baseline.Propagation
 		if !isMinor || outlasts {
 			others = append(others, f)
 		}

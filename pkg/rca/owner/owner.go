@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 )
@@ -66,14 +67,19 @@ func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fau
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	interrupts := func(owner string, pause evidence.Range) bool {
-		onset := evidence.Range{Start: max(pause.Start, pause.End.Add(-propagation)), End: pause.End.Add(propagation)}
+		onset := evidence.Range{Start: max(pause.Start, pause.End.Add(-baseline.Propagation)), End: pause.End.Add(baseline.Propagation)}
 		sinceLast := evidence.Range{Start: pause.Start.Add(-recurrence), End: pause.End}
 		return isEdited(s, owner, onset) || slices.ContainsFunc(dismissed, sinceLast.Contains)
 	}
 
 	var significant []Fault
 	for _, fault := range join(s, faults) {
-		if fault.significance() >= f.Threshold() {
+		threshold := f.Threshold()
+		if fault.failsSinceEdit(s) {
+			threshold = baseline.EditThreshold
+		}
+
+		if fault.significance() >= threshold {
 			significant = appendOrContinue(significant, fault, interrupts)
 		}
 	}
@@ -111,6 +117,13 @@ func (s Share) LargestCharge() *evidence.Charge {
 	return slices.MaxFunc(s.Charges, func(a, b *evidence.Charge) int { return cmp.Compare(s.Excess(a), s.Excess(b)) })
 }
 
+// failsSinceEdit reports whether f consists of failures that began with an edit of its owner. Delays do not
+// count, because a new process is slow at first.
+func (f *Fault) failsSinceEdit(s *evidence.Snapshot) bool {
+	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Resolution)}
+	return f.hasOnly(harm.Failed, harm.Degraded) && isEdited(s, f.Owner, onset)
+}
+
 // isEdited reports whether the code or the configuration of an entity was changed in r.
 func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 	for _, c := range s.Changes {
@@ -125,7 +138,7 @@ func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 // divide returns the shares of h that matter.
 func divide(f *harm.Finder, h harm.Harm) []Share {
 	if h.Kind == harm.Missing {
-		return []Share{{Harm: h, Owner: h.Entry.Entity, whole: h.Significance}}
+		return []Share{{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), whole: h.Significance}}
 	}
 
 	if len(h.Via) > 0 {
@@ -151,7 +164,7 @@ func faultsOf(owner string, shares []Share) []Fault {
 	var faults []Fault
 	for _, s := range shares {
 		last := len(faults) - 1
-		if last < 0 || s.Window.Fault.Start.Sub(faults[last].Range.End) > propagation {
+		if last < 0 || s.Window.Fault.Start.Sub(faults[last].Range.End) > baseline.Propagation {
 			faults = append(faults, Fault{Owner: owner, Range: s.Window.Fault})
 			last++
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -33,11 +32,8 @@ func (n *node) discountSideEffects() {
 	}
 
 	for _, f := range n.findings {
-		switch {
-		case f.Kind == symptom.SelfTime, f.Kind == symptom.Transit, f.Kind == symptom.PoolWait:
+		if f.Kind == symptom.SelfTime || f.Kind == symptom.Transit || f.Kind == symptom.PoolWait {
 			f.Strength *= share(f.addedSeconds(), total)
-		case f.Kind == symptom.Silence && n.idle(f):
-			f.Strength = 0
 		}
 	}
 	n.discountResources()
@@ -60,21 +56,4 @@ func (n *node) discountResources() {
 			n.find(symptom.CPU).sideEffect = true
 		}
 	}
-}
-
-// idle reports whether an entity is silent because it is no longer called.
-func (n *node) idle(silence *finding) bool {
-	if silence.Series != nil && silence.Series.Source == evidence.Metrics || n.has(calleeKinds...) {
-		return false
-	}
-
-	failing := func(caller *node) bool { return caller.has(failureKinds...) }
-	if silence.Series != nil && len(n.callers) > 0 && n.lacks(symptom.CPU) && !slices.ContainsFunc(n.callers, failing) {
-		return true // it still reports its CPU usage
-	}
-	return slices.ContainsFunc(n.callers, func(caller *node) bool {
-		// If failures start at the direct caller, the silent entity may be their reason.
-		return caller.has(symptom.TrafficDown, symptom.Silence, symptom.CodePath, symptom.PoolWait) ||
-			!failing(caller) && slices.ContainsFunc(caller.callers, failing)
-	})
 }

@@ -20,24 +20,24 @@ const (
 	onsetTolerance = 20 * time.Second
 )
 
-// systemHarm summarizes the harm to all candidates.
-type systemHarm struct {
+// systemDeviation summarizes the deviations of all candidates.
+type systemDeviation struct {
 	slow, failing float64
 	// highest has the largest value of each quantity.
-	highest harm
+	highest deviation
 	// mostTime and mostFailures are the largest added time and the most failures per second.
 	mostTime, mostFailures float64
 	// fastest is the lowest usual latency among the entities with most of the failures.
 	fastest float64
 }
 
-func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
+func summarize(deviations map[*node]deviation, order []*node) (s systemDeviation) {
 	for _, n := range order {
-		s.highest.rate = max(s.highest.rate, harms[n].rate)
+		s.highest.rate = max(s.highest.rate, deviations[n].rate)
 	}
 
 	for _, n := range order {
-		h := harms[n]
+		h := deviations[n]
 		s.slow += h.slow
 		s.failing += h.failing
 		s.highest.delay = max(s.highest.delay, h.delay)
@@ -48,7 +48,7 @@ func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
 	}
 
 	for _, n := range order {
-		if h := harms[n]; h.failures > 0 && h.usual > 0 && share(h.failures*s.traffic(h), s.mostFailures) == 1 {
+		if h := deviations[n]; h.failures > 0 && h.usual > 0 && share(h.failures*s.traffic(h), s.mostFailures) == 1 {
 			s.fastest = min(cmp.Or(s.fastest, h.usual), h.usual)
 		}
 	}
@@ -56,7 +56,7 @@ func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
 }
 
 // traffic returns the request rate of h relative to the highest, or 1 if it is unknown.
-func (s systemHarm) traffic(h harm) float64 {
+func (s systemDeviation) traffic(h deviation) float64 {
 	if h.rate <= 0 {
 		return 1
 	}
@@ -65,13 +65,13 @@ func (s systemHarm) traffic(h harm) float64 {
 
 // features returns the evidence for each candidate, without the findings that other faults explain.
 func (a *analysis) features(explained findingSet) []Features {
-	remaining, harms := map[*node]*node{}, map[*node]harm{}
+	remaining, deviations := map[*node]*node{}, map[*node]deviation{}
 	for _, n := range a.candidates {
 		remaining[n] = n.without(explained)
-		harms[n] = remaining[n].measureHarm()
+		deviations[n] = remaining[n].measureDeviation()
 	}
 
-	system := summarize(harms, a.candidates)
+	system := summarize(deviations, a.candidates)
 	total := system.slow + system.failing + backgroundHarm
 	all := make([]Features, len(a.candidates))
 	for i, cause := range a.candidates {
@@ -84,17 +84,17 @@ func (a *analysis) features(explained findingSet) []Features {
 
 		for _, n := range a.candidates {
 			role, p := roleOf(n, cause)
-			f[ExplainedHarm] += p * harms[n].total() / total
+			f[ExplainedHarm] += p * deviations[n].total() / total
 			// A cause also has the evidence of the entities in which it induces symptoms.
 			if role != dependent {
-				f.raise(OwnHarm, (1-n.inherited)*harms[n].total()/(harms[n].total()+backgroundHarm))
+				f.raise(OwnHarm, (1-n.inherited)*deviations[n].total()/(deviations[n].total()+backgroundHarm))
 				f.addSymptoms(remaining[n], role, system)
 			}
 		}
 		// Some resource always deviates in a large system, so it counts only with the harm that it explains.
 		f[Resources] *= f[ExplainedHarm] + backgroundHarm/total
 		if cause.outsideGraph {
-			f.compareHarm(cause, harms[cause], system)
+			f.compareDeviation(cause, deviations[cause], system)
 		}
 		if cause.lacks(impactKinds...) && !cause.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) && !cause.hasWorseVersion() && cause.badState() == nil {
 			f[Unharmed] = (backgroundHarm/total - 1) * (1 - cause.exhaustion())
@@ -111,8 +111,8 @@ func (a *analysis) features(explained findingSet) []Features {
 
 func (f Features) raise(feature Feature, value float64) { f[feature] = max(f[feature], value) }
 
-// compareHarm sets the features that show how far from the origin of the harm an entity is.
-func (f Features) compareHarm(n *node, h harm, s systemHarm) {
+// compareDeviation sets the features that show how far from the origin of the harm an entity is.
+func (f Features) compareDeviation(n *node, h deviation, s systemDeviation) {
 	weight := (1 - n.exhaustion()) / (h.total() + backgroundHarm)
 	f[Slowdown] = weight * h.slow * shortfall(h.slowdown, s.highest.slowdown)
 	f[AddedTime] = weight * h.slow * shortfall(share(h.delay*s.traffic(h), s.mostTime), 1) // queueing in a caller adds time
@@ -133,7 +133,7 @@ func shortfall(value, largest float64) float64 {
 
 // addSymptoms adds the findings that n is expected to have in its role. Delays and errors count in
 // proportion to their part in the harm.
-func (f Features) addSymptoms(n *node, r role, s systemHarm) {
+func (f Features) addSymptoms(n *node, r role, s systemDeviation) {
 	for _, found := range n.findings {
 		feature, value := featureOf(found.definition), found.value()
 		if feature == "" || !r.explains(found) || n.victim || n.tracesRefute(found) {

@@ -81,21 +81,21 @@ func propagation(callee, caller *node) float64 {
 	}
 	// A caller can multiply the harm per request by at most the ratio of the request rates.
 	calls := 1.0
-	if caller.harm.rate > 0 {
-		calls = max(1, callee.harm.rate/caller.harm.rate)
+	if caller.deviation.rate > 0 {
+		calls = max(1, callee.deviation.rate/caller.deviation.rate)
 	}
 
 	added := callee.addedSeconds(slowKinds...)
 	delay := callee.find(slowKinds...).strength() * coverage(calls*added, caller.addedSeconds(symptom.Latency))
-	failure := callee.find(failureKinds...).strength() * coverage(calls*callee.harm.failures, caller.harm.failures)
+	failure := callee.find(failureKinds...).strength() * coverage(calls*callee.deviation.failures, caller.deviation.failures)
 	wrongResult := callee.find(symptom.CodePath, symptom.ErrorLogs).strength()
-	if caller.harm.total() == 0 {
+	if caller.deviation.total() == 0 {
 		return evenOdds * max(delay, failure, wrongResult)
 	}
 
-	timeouts := evenOdds * delay * share(added, shortTimeoutSeconds) * share(callee.harm.slowdown, timeoutSlowdown)
-	explained := caller.harm.slow*max(delay, evenOdds*failure) + caller.harm.failing*max(failure, wrongResult, timeouts)
-	return explained / caller.harm.total()
+	timeouts := evenOdds * delay * share(added, shortTimeoutSeconds) * share(callee.deviation.slowdown, timeoutSlowdown)
+	explained := caller.deviation.slow*max(delay, evenOdds*failure) + caller.deviation.failing*max(failure, wrongResult, timeouts)
+	return explained / caller.deviation.total()
 }
 
 // coverage compares an increase in a callee with that in its caller. It falls steeply, because a small

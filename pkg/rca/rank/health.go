@@ -4,12 +4,9 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
-
-// failingRatio is the increase of the error ratio from which an entity is certainly failing instead
-// of degraded.
-const failingRatio = 0.3
 
 // stateValues has one value for each of the states healthy, degraded and failing.
 type stateValues [3]float64
@@ -92,7 +89,7 @@ func (n *node) outage() float64 {
 		if f.Kind == symptom.Silence && len(f.Instances) == 0 {
 			outage = max(outage, f.Strength)
 		} else if slices.Contains(failureKinds, f.Kind) && f.Kind != symptom.ErrorOrigin { // its errors may be handled
-			outage = max(outage, f.Strength*min(1, (f.During-f.Before)/failingRatio))
+			outage = max(outage, f.Strength*min(1, (f.During-f.Before)/harm.CriticalShare))
 		}
 	}
 	return outage

@@ -128,7 +128,7 @@ func (h hypothesis) independent(explained findingSet) bool {
 	})
 	rest := h.without(explained)
 	local := slices.DeleteFunc(rest.present(), func(f *finding) bool { return !f.local() })
-	return located && local[0].evidence()+rest.measureHarm().total() >= independentEvidence
+	return located && local[0].evidence()+rest.measureDeviation().total() >= independentEvidence
 }
 
 // disjointFrom reports whether metrics show that h and the cause of each fault cannot be victims of

@@ -54,7 +54,7 @@ type node struct {
 	// coincident is true if only timing connects a configuration change with the symptoms.
 	coincident bool
 
-	harm harm
+	deviation deviation
 	// inherited is the share of the harm that the dependencies of the entity account for.
 	inherited float64
 

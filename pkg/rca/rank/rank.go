@@ -113,7 +113,7 @@ func (a *analysis) classifyCandidates() {
 // selectCandidates chooses the entities with the most evidence of a fault of their own.
 func (a *analysis) selectCandidates() {
 	for _, n := range a.nodes {
-		n.harm = n.measureHarm()
+		n.deviation = n.measureDeviation()
 	}
 
 	priority := map[*node]float64{}
@@ -126,7 +126,7 @@ func (a *analysis) selectCandidates() {
 			n.inherited = max(n.inherited, propagation(callee, n))
 		}
 		if slices.ContainsFunc(n.findings, func(f *finding) bool { return f.Strength >= minStrength && f.evidence() > 0 }) {
-			priority[n] = n.evidence((*finding).local) + n.harm.total()*(1-n.inherited*maxPropagation)
+			priority[n] = n.evidence((*finding).local) + n.deviation.total()*(1-n.inherited*maxPropagation)
 			a.candidates = append(a.candidates, n)
 		}
 	}

@@ -29,7 +29,6 @@ func TestFirstCause(t *testing.T) {
 		{"queueing at a callee", "pay/queueing", shop().slowAPI().with(symptom.CallLatency, "api>pay").with(symptom.Transit, "api>pay")},
 		{"unanswered calls", "pay/down", shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay")},
 		{"silence", "pay/down", shop().with(symptom.Silence, "pay")},
-		{"idle callee", "api/down", shop().with(symptom.Silence, "api pay").with(symptom.Unanswered, "web>api")},
 		{"CPU makes callees appear slow", "api/cpu", shop().slowDatabase().with(symptom.SelfTime, "api").with(symptom.CPU, "api")},
 		{"memory with garbage collection", "pay/memory", shop().slowPay().with(symptom.CPU, "pay").with(symptom.Memory, "pay")},
 		{"connection leak", "api/pool_exhaustion", shop().slowAPI().with(symptom.PoolWait, "api>db")},

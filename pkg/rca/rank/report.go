@@ -150,7 +150,7 @@ func (a *analysis) errorText(findings []*finding, path []string) string {
 	onlySlow := cause.has(slowKinds...) && !cause.has(failureKinds...) && !cause.has(symptom.Silence)
 	for _, id := range path[1:] {
 		findings = slices.Concat(findings, slices.DeleteFunc(a.byID[id].present(), func(f *finding) bool {
-			return onlySlow && a.byID[id].has(symptom.OwnErrors) && !timeoutText.MatchString(f.ErrorText)
+			return onlySlow && a.byID[id].has(symptom.OwnErrors) && !symptom.IsTimeout(f.ErrorText)
 		}))
 	}
 

@@ -181,10 +181,16 @@ func (a *analysis) continuesAfter(n *node, r *rollout, healthy string) bool {
 
 	own := *a.snapshot
 	own.Series = slices.DeleteFunc(slices.Clone(own.Series), func(s evidence.Series) bool { return s.Entity != n.ID })
-	return slices.ContainsFunc(series.Observe(&own, symptom.Window{Fault: after, Baseline: a.window.Baseline}), func(o symptom.Observation) bool {
-		return o.Kind == main.Kind && o.Peer == main.Peer && o.Strength >= presentStrength &&
-			(o.During-o.Before)/(main.During-main.Before) >= minRemainingShare
-	})
+	prepared := series.Prepare(&own)
+	w := symptom.Window{Fault: after, Baseline: a.window.Baseline}
+
+	for _, o := range series.Observe(&own, prepared, w) {
+		isPresent := o.Kind == main.Kind && o.Peer == main.Peer && o.Strength >= presentStrength
+		if isPresent && (o.During-o.Before)/(main.During-main.Before) >= minRemainingShare {
+			return true
+		}
+	}
+	return false
 }
 
 // hasWorseVersion reports whether a comparison of instances, not only timing, implicates a version of n.

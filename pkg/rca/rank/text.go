@@ -13,8 +13,6 @@ import (
 // minLogGrowth is the factor by which the rate of a known log template must rise to be a symptom.
 const minLogGrowth = 4
 
-var timeoutText = regexp.MustCompile(`(?i)time(d )?out|deadline|cancel|abort`)
-
 // matchTexts adds the symptoms that the knowledge base defines by the text of errors, log records
 // and events.
 func (a *analysis) matchTexts(observations []symptom.Observation) {

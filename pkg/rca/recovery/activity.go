@@ -10,26 +10,70 @@ import (
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// silences returns, for each source, the time by which the telemetry of an entity is overdue. It has
-// points only while some entity sends that source.
-func (c *checker) silences(entity string) (all []*measure) {
-	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
-		own, grid := c.Snapshot.Windows(entity, source), c.Snapshot.Windows("", source)
-		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid})}
-		m.Effect = baseline.Effect{Factor: baseline.LatencyFactor, Increase: eventtime.Step.Seconds()}
-		m.Series = evidence.Series{Entity: entity, Source: source, Name: "time without " + string(source), Unit: "s"}
-		usual := baseline.Interval(own)
-		for _, t := range grid {
-			if next, _ := slices.BinarySearch(own, t+1); next > 0 {
-				m.points = append(m.points, point{t, max(0, t.Sub(own[next-1])-usual).Seconds(), 1})
-			}
+// isSilence reports whether s is the absence of telemetry or of requests.
+func (s Subject) isSilence() bool { return s.Kind == symptom.Silence || s.Harm == harm.Missing }
+
+// inActivity checks the subjects that are silences.
+func (c *checker) inActivity() (signals []Signal) {
+	senders := baseline.NewSenders(c.Snapshot)
+
+	for _, s := range c.Subjects {
+		if !s.isSilence() {
+			continue
 		}
 
-		all = append(all, m)
+		// Spans are the most timely.
+		for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
+			activity := senders.Activity(baseline.Sender{Entity: s.Entity}, source)
+			if s.Harm == harm.Missing {
+				activity = c.harms.Requests(s.Entity, s.Operation)
+			}
+
+			if signal, ok := c.judgeActivity(s, source, activity); ok {
+				signals = append(signals, signal)
+				break
+			}
+		}
 	}
-	return all
+	return signals
+}
+
+// judgeActivity returns a signal whose value is the longest gap in seconds. It returns false if the activity
+// has no silence during the fault.
+func (c *checker) judgeActivity(s Subject, source evidence.Source, a *baseline.Activity) (Signal, bool) {
+	onset := c.Window.Fault.Start
+	longest := func(r evidence.Range) (baseline.Gap, bool) {
+		return a.Compare(a.Longest(r, r.End.Sub(onset)+baseline.Staleness), onset, c.Window.Baseline...)
+	}
+
+	fault, ok := longest(c.Window.Fault)
+	if !ok || !fault.IsSuspect() {
+		return Signal{}, false
+	}
+
+	period := evidence.Range{Start: c.after.End.Add(-max(c.StableFor, 2*a.Step)), End: c.after.End}
+	current, _ := longest(period)
+	signal := Signal{
+		Subject: s, Series: &evidence.Series{Entity: s.Entity, Source: source, Name: "time without " + string(source), Unit: "s"},
+		Baseline: fault.Pause.Seconds(), During: fault.Length.Seconds(), Current: current.Length.Seconds(),
+	}
+
+	ticks := period.Select(a.Clock)
+	switch {
+	case len(ticks) == 0 || c.isStale(ticks[len(ticks)-1], max(a.Step, baseline.Interval(a.Clock))):
+		signal.State = NoData
+	case current.IsSuspect() && current.Ongoing && current.End.Sub(c.after.Start) >= pausePoints*a.Step:
+		signal.State = NotRecovered
+	case current.IsSuspect(), period.Start < c.after.Start:
+		signal.State = Unstable
+	default:
+		signal.State = Recovered
+	}
+	return signal, true
 }
 
 // errorLogs returns the rate of each error template of an entity, and their sum.

@@ -91,10 +91,7 @@ func (m *measure) sample(ranges ...evidence.Range) (merged points) {
 
 // measures returns the quantities that can show s.
 func (c *checker) measures(s Subject) (all []*measure) {
-	switch s.Kind {
-	case symptom.Silence:
-		return c.silences(s.Entity)
-	case symptom.ErrorLogs:
+	if s.Kind == symptom.ErrorLogs {
 		return c.errorLogs(s.Entity)
 	}
 

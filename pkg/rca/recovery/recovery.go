@@ -102,6 +102,7 @@ func isFailure(k symptom.Kind) bool {
 type checker struct {
 	Input
 	prepared map[Subject][]*series.Prepared
+	harms    *harm.Finder
 	// after is the time from Since to the end of the data.
 	after evidence.Range
 }
@@ -114,7 +115,7 @@ func Check(in Input) Result {
 	}
 
 	c := newChecker(in)
-	signals := slices.Concat(c.inSeries(isImpact), c.inTraces(isStructural))
+	signals := slices.Concat(c.inSeries(isImpact), c.inActivity(), c.inTraces(isStructural))
 	if len(signals) == 0 {
 		signals = c.inTraces(isImpact)
 	}
@@ -148,10 +149,10 @@ func newChecker(in Input) *checker {
 		c.prepared[s] = append(c.prepared[s], p)
 	}
 
-	finder := harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
+	c.harms = harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
 	for _, s := range in.Subjects {
 		if s.Harm != "" {
-			c.prepared[s] = sharesOf(in.Snapshot, finder, s)
+			c.prepared[s] = sharesOf(in.Snapshot, c.harms, s)
 		}
 	}
 	return c

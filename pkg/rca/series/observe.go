@@ -17,17 +17,9 @@ const present = 0.5
 
 // Observe tests the series of a snapshot for symptoms in a window. It returns one observation for
 // each kind, entity and peer that has data in both the fault and the baseline, in a deterministic
-// order. Scores are in robust standard deviations of the baseline.
-func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Observation {
-	prepared := Prepare(snapshot)
-	o := observer{
-		window: window,
-		clocks: make(map[evidence.Source]clock),
-		growth: make(map[string]float64),
-	}
-	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
-		o.clocks[source] = snapshot.Windows("", source)
-	}
+// order. Scores are in robust standard deviations of the baseline. prepared is the result of Prepare.
+func Observe(snapshot *evidence.Snapshot, prepared []Prepared, window symptom.Window) []symptom.Observation {
+	o := observer{window: window, traced: snapshot.Windows("", evidence.Spans), growth: make(map[string]float64)}
 
 	groups := groupBy(pointers(prepared), (*Prepared).topic)
 	var observations []symptom.Observation
@@ -46,7 +38,7 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 			observations = append(observations, best.observation(affectedInstances(results, window.Fault)))
 		}
 	}
-	return append(withoutBackgroundCalls(observations), o.observeSilence(snapshot, prepared)...)
+	return withoutBackgroundCalls(observations)
 }
 
 // withoutBackgroundCalls removes slow calls to unnamed peers if the requests of the caller are not
@@ -77,7 +69,7 @@ func Deviation(s *evidence.Series, window symptom.Window) (symptom.Observation, 
 // observer holds the state of one call to Observe.
 type observer struct {
 	window symptom.Window
-	clocks map[evidence.Source]clock
+	traced []evidence.Time    // the windows with any span
 	growth map[string]float64 // the relative increase of traffic, by entity
 }
 

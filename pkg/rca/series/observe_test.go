@@ -61,7 +61,8 @@ func ofInstance(s evidence.Series, instance string, from, to int) evidence.Serie
 func observe(t *testing.T, kind symptom.Kind, all ...evidence.Series) symptom.Observation {
 	t.Helper()
 
-	for _, o := range Observe(&evidence.Snapshot{Series: all}, testWindow()) {
+	s := &evidence.Snapshot{Series: all}
+	for _, o := range Observe(s, Prepare(s), testWindow()) {
 		if o.Kind == kind && o.Entity == "api" {
 			return o
 		}
@@ -172,34 +173,6 @@ func TestAffectedInstances(t *testing.T) {
 	}
 }
 
-func TestSilence(t *testing.T) {
-	items := func(entity, instance string, source evidence.Source, from, to int) evidence.Series {
-		s := ofInstance(gauge("", constant(1)), instance, from, to)
-		s.Entity, s.Source, s.Signal = entity, source, evidence.Items
-		return s
-	}
-	web := items("web", "w", evidence.Spans, 0, testPoints)
-	for name, test := range map[string]struct {
-		others    []evidence.Series
-		want      bool
-		instances []string
-	}{
-		"service":          {[]evidence.Series{web}, true, nil},
-		"one replica":      {[]evidence.Series{items("api", "b", evidence.Spans, 0, testPoints)}, true, []string{"a"}},
-		"replaced":         {[]evidence.Series{items("api", "b", evidence.Spans, 305, testPoints)}, false, nil},
-		"metrics continue": {[]evidence.Series{web, items("api", "a", evidence.Metrics, 0, testPoints)}, false, nil},
-		"all spans end":    {[]evidence.Series{items("web", "w", evidence.Metrics, 0, testPoints)}, false, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			o := observe(t, symptom.Silence, append(test.others, items("api", "a", evidence.Spans, 0, 310))...)
-			checkPresent(t, o, test.want)
-			if !slices.Equal(o.Instances, test.instances) {
-				t.Errorf("instances = %v, want %v", o.Instances, test.instances)
-			}
-		})
-	}
-}
-
 func TestDeviationIsTwoSided(t *testing.T) {
 	for delta, want := range map[float64]bool{-8: true, 0: false, 8: true} {
 		s := gauge("cache_limit", noisy(10, 0.05, 1).step(delta))
@@ -220,7 +193,7 @@ func BenchmarkObserve(b *testing.B) {
 		}
 		b.Run(fmt.Sprint("series=", len(snapshot.Series)), func(b *testing.B) {
 			for b.Loop() {
-				Observe(&snapshot, testWindow())
+				Observe(&snapshot, Prepare(&snapshot), testWindow())
 			}
 		})
 	}

@@ -28,7 +28,7 @@ func (r result) statement(instances []string) string {
 	if r.During < r.Before {
 		verb = "fell"
 	}
-	return fmt.Sprintf("%s %s from %s to %s%s.", subject, verb, before, during, onlyOn(instances))
+	return fmt.Sprintf("%s %s from %s to %s%s.", subject, verb, before, during, symptom.OnlyOn(instances))
 }
 
 func (r result) owner() string {
@@ -86,16 +86,6 @@ func (p *Prepared) quantity() string {
 		return "network loss or delay"
 	}
 	return string(p.Class)
-}
-
-func onlyOn(instances []string) string {
-	switch len(instances) {
-	case 0:
-		return ""
-	case 1:
-		return "; only instance " + instances[0] + " is affected"
-	}
-	return fmt.Sprintf("; only %d instances are affected", len(instances))
 }
 
 // format returns a value of p with its unit.

@@ -2,6 +2,7 @@ package series
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -41,7 +42,7 @@ func (o *observer) totalTraffic(group []*Prepared) *Prepared {
 		return nil
 	}
 	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Source == evidence.Spans }); i >= 0 {
-		return withZeros(group[i], o.clocks[evidence.Spans])
+		return withZeros(group[i], o.traced)
 	}
 
 	longest := slices.MaxFunc(group, func(a, b *Prepared) int { return cmp.Compare(len(a.Times), len(b.Times)) })
@@ -49,9 +50,9 @@ func (o *observer) totalTraffic(group []*Prepared) *Prepared {
 }
 
 // withZeros returns p with a zero for each window after its first in which only others had spans.
-func withZeros(p *Prepared, c clock) *Prepared {
+func withZeros(p *Prepared, traced []evidence.Time) *Prepared {
 	filled := *p
-	filled.Times = evidence.Union(p.Times, c[c.ticksUntil(p.Times[0]):])
+	filled.Times = evidence.Union(p.Times, evidence.Range{Start: p.Times[0], End: math.MaxInt64 - 1}.Select(traced))
 	filled.Values, filled.Counts = make([]float64, len(filled.Times)), nil
 	for i, t := range p.Times {
 		at, _ := slices.BinarySearch(filled.Times, t)
@@ -82,8 +83,8 @@ func sum(parts []*Prepared) *Prepared {
 		// A value is held until the next one, allowing for jitter.
 		hold := baseline.Interval(p.Times) * 3 / 2
 		for i, t := range total.Times {
-			if last := clock(p.Times).ticksUntil(t) - 1; last >= 0 && t.Sub(p.Times[last]) < hold {
-				total.Values[i] += p.Values[last]
+			if _, n := p.Bounds(evidence.Range{End: t}); n > 0 && t.Sub(p.Times[n-1]) < hold {
+				total.Values[i] += p.Values[n-1]
 			}
 		}
 	}

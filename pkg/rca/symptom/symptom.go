@@ -3,6 +3,7 @@
 package symptom
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -104,6 +105,17 @@ type Observation struct {
 	Template  *evidence.Template
 	TraceIDs  []string
 	ErrorText string
+}
+
+// OnlyOn returns the end of a statement about a symptom that is confined to some instances, or "" if there are none.
+func OnlyOn(instances []string) string {
+	switch len(instances) {
+	case 0:
+		return ""
+	case 1:
+		return "; only instance " + instances[0] + " is affected"
+	}
+	return fmt.Sprintf("; only %d instances are affected", len(instances))
 }
 
 // Episode is a period during which a symptom was present, found without a given fault time.

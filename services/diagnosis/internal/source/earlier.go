@@ -7,7 +7,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -34,7 +33,7 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 			lags = append(lags, lag)
 		}
 	}
-	if len(today.Services) == 0 || len(lags) < episode.MinRepetitions {
+	if len(today.Services) == 0 || len(lags) < baseline.MinRepetitions {
 		return nil, nil
 	}
 

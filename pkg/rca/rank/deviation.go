@@ -14,8 +14,9 @@ const (
 	highestQuantile = 0.99
 )
 
-// harm describes the effect of a fault on the requests of one entity.
-type harm struct {
+// deviation is the size of the request symptoms of one entity, by which candidates are compared. It decides
+// nothing about an incident; package harm does.
+type deviation struct {
 	// slow and failing are the evidence of delays and of failures.
 	slow, failing float64
 	// delay is the added latency, and slowdown its ratio to the usual latency.
@@ -28,10 +29,10 @@ type harm struct {
 	rate float64
 }
 
-func (h harm) total() float64 { return h.slow + h.failing }
+func (h deviation) total() float64 { return h.slow + h.failing }
 
-func (n *node) measureHarm() harm {
-	h := harm{
+func (n *node) measureDeviation() deviation {
+	h := deviation{
 		slow:    n.find(slowKinds...).evidence(),
 		failing: max(n.find(failureKinds...).evidence(), n.find(symptom.ErrorLogs, symptom.Silence, symptom.CodePath).evidence()),
 	}

@@ -1,4 +1,4 @@
-package series
+package silence
 
 import (
 	"maps"
@@ -9,26 +9,27 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
 )
 
-// Demand describes the calls and messages to an entity while it sends no telemetry.
-type Demand int
+// demand describes the calls and messages to an entity while it sends no telemetry.
+type demand int
 
 // The demands.
 const (
-	// UnknownDemand means that the entity has no known callers.
-	UnknownDemand Demand = iota
-	// NoDemand means that its callers send nothing, so it is idle.
-	NoDemand
-	// MetDemand means that calls to it succeed, so only its telemetry is lost.
-	MetDemand
-	// UnmetDemand means that calls to it fail or that messages for it are still sent.
-	UnmetDemand
+	// unknownDemand means that the entity has no known callers.
+	unknownDemand demand = iota
+	// noDemand means that its callers send nothing, so it is idle.
+	noDemand
+	// metDemand means that calls to it succeed, so only its telemetry is lost.
+	metDemand
+	// unmetDemand means that calls to it fail or that messages for it are still sent.
+	unmetDemand
 )
 
-// DemandOf returns the demand for an entity during its silence r. That of a host is the demand for
-// the services on it, unless they answer. prepared is the result of Prepare for s.
-func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r evidence.Range) Demand {
+// demandOf returns the demand for an entity during its silence r. That of a host is the demand for
+// the services on it, unless they answer. prepared is the result of series.Prepare for s.
+func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r evidence.Range) demand {
 	const (
 		// settling is the time in which calls that began before a silence end.
 		settling = 10 * time.Second
@@ -38,15 +39,16 @@ func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r eviden
 	r.Start = r.Start.Add(min(settling, r.Duration()/2))
 	targets := targetsOf(s, entity)
 	var calls, failed, messages float64
-	demand := UnknownDemand
+	result := unknownDemand
 
-	for _, p := range pointers(prepared) {
+	for n := range prepared {
+		p := &prepared[n]
 		kind, isTarget := targets[p.Peer]
 		if !isTarget || !p.Ratio || len(p.Counts) == 0 || p.Signal == evidence.ConnectErrors {
 			continue
 		}
 		if kind != evidence.Host {
-			demand = NoDemand
+			result = noDemand
 		}
 
 		for i, to := p.Bounds(r); i < to; i++ {
@@ -61,20 +63,21 @@ func DemandOf(s *evidence.Snapshot, prepared []Prepared, entity string, r eviden
 
 	switch {
 	case messages >= minCalls && hasNoBacklog(s, prepared, targets, r, messages):
-		return MetDemand
+		return metDemand
 	case messages >= minCalls, failed >= minCalls && 2*failed >= calls:
-		return UnmetDemand
-	case calls >= minCalls && demand == NoDemand:
-		return MetDemand
+		return unmetDemand
+	case calls >= minCalls && result == noDemand:
+		return metDemand
 	}
-	return demand
+	return result
 }
 
 // hasNoBacklog reports whether the metrics of the queues among targets, or of their broker, show that
 // most of the messages sent in r were consumed.
-func hasNoBacklog(s *evidence.Snapshot, prepared []Prepared, targets map[string]evidence.EntityKind, r evidence.Range, messages float64) bool {
+func hasNoBacklog(s *evidence.Snapshot, prepared []series.Prepared, targets map[string]evidence.EntityKind, r evidence.Range, messages float64) bool {
 	measured, backlog := false, 0.0
-	for _, p := range pointers(prepared) {
+	for n := range prepared {
+		p := &prepared[n]
 		isBroker := func(e evidence.Edge) bool {
 			return !e.Async && e.Callee == p.Entity && targets[e.Caller] == evidence.Queue
 		}
@@ -93,7 +96,7 @@ func hasNoBacklog(s *evidence.Snapshot, prepared []Prepared, targets map[string]
 
 // namesQueue reports whether a label of p is the name of a queue among targets. Spans without the
 // address of a broker give no other link to its metrics.
-func namesQueue(p *Prepared, targets map[string]evidence.EntityKind) bool {
+func namesQueue(p *series.Prepared, targets map[string]evidence.EntityKind) bool {
 	for id, kind := range targets {
 		_, name, _ := strings.Cut(entity.ServiceName(id), "@")
 		if kind == evidence.Queue && slices.Contains(slices.Collect(maps.Values(p.Attributes)), name) {

@@ -1,0 +1,48 @@
+package mechanism
+
+import (
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// missingTraffic explains requests that stop in front of a service that is running.
+func (a *analysis) missingTraffic() Result {
+	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
+	return Result{
+		Where:   "In front of " + entity.ServiceName(a.main.Owner) + ".",
+		Share:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
+		Charged: o,
+		Path:    []string{a.main.Owner},
+		Cause: rank.Located{
+			Entity: a.main.Owner, Kind: evidence.Service, Share: 1,
+			Observations: append(a.evidenceOf(a.main.Owner), o),
+			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
+		},
+	}
+}
+
+// stoppedService explains requests that have no spans since a service that they need has stopped.
+func (a *analysis) stoppedService() Result {
+	name := entity.ServiceName(a.main.Owner)
+	o := a.observation(symptom.Unanswered, a.main.Owner, fmt.Sprintf("No request to %s has ended since %s stopped.", a.main.Entry.Name(), name))
+
+	cause := rank.Located{
+		Entity: a.main.Owner, Kind: evidence.Service, Share: 1, Observations: append(a.evidenceOf(a.main.Owner), o),
+		Doubt: "Requests that do not end have no spans. Send the telemetry of their clients, or give the calls to {entity} a timeout.",
+	}
+	if text := a.connectionLog(a.main.Owner); text != "" && !a.wasEditedAtOnset(a.main.Owner) {
+		cause = a.unreachableDependency(o, text)
+	}
+
+	return Result{
+		Where:   "In " + name + ".",
+		Share:   name + " stopped sending spans and metrics when the requests that need it stopped.",
+		Charged: o,
+		Path:    a.path(cause.Entity),
+		Cause:   cause,
+	}
+}

@@ -1,0 +1,141 @@
+package rca_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/recovery"
+)
+
+// The requests of an outage stop in this window.
+const outageStart = 120
+
+// outage describes which telemetry is absent from outageStart until a window.
+type outage struct {
+	until int
+	// entries has operations. spans and metrics have services.
+	entries, spans, metrics []string
+	// scraped is true if metrics are pulled, so that the scraper reports a service that has stopped.
+	scraped bool
+}
+
+func (o outage) simulate() *evidence.Snapshot {
+	s := simulate(1)
+	s.Series = nil
+	until := cmp.Or(o.until, ledgerWindows)
+
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		if !slices.Contains(o.entries, e.Operation) {
+			continue
+		}
+
+		columns := []*[]float64{&e.Requests, &e.Timed}
+		for j := range e.Charges {
+			columns = append(columns, e.Charges[j].Columns()...)
+		}
+
+		for _, column := range columns {
+			*column = slices.Delete(*column, outageStart, until)
+		}
+
+		e.Times = slices.Delete(e.Times, outageStart, until)
+	}
+
+	add := func(series evidence.Series, every int, isAbsent bool, absentValue ...float64) {
+		for w := 0; w < ledgerWindows; w += every {
+			values := []float64{1}
+			if isAbsent && outageStart <= w && w < until {
+				values = absentValue
+			}
+
+			for _, v := range values {
+				series.Times = append(series.Times, windowTime(w))
+				series.Values = append(series.Values, v)
+			}
+		}
+
+		s.Series = append(s.Series, series)
+	}
+
+	for _, id := range []string{"ads", "orders", "pay", "search", "web"} {
+		isStopped := slices.Contains(o.metrics, id)
+		add(evidence.Series{Entity: id, Source: evidence.Spans, Signal: evidence.Items}, 1, slices.Contains(o.spans, id))
+		add(evidence.Series{Entity: id, Source: evidence.Metrics, Signal: evidence.Items}, 3, isStopped && !o.scraped)
+
+		if o.scraped {
+			add(evidence.Series{Entity: id, Source: evidence.Metrics, Name: "up"}, 3, isStopped, 0)
+		}
+	}
+	return s
+}
+
+var (
+	allOperations = []string{"GET /search", "POST /checkout"}
+	allServices   = []string{"ads", "orders", "pay", "search", "web"}
+
+	deadEntry    = outage{entries: allOperations, spans: allServices, metrics: []string{"web"}}
+	frozenCallee = outage{entries: []string{"POST /checkout"}, spans: []string{"orders", "pay"}, metrics: []string{"orders"}}
+)
+
+func TestRequestsWithoutSpansAreHarmIfAServiceStoppedWithThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage outage
+		want   []string
+	}{
+		"dead entry":              {deadEntry, []string{"web down"}},
+		"frozen callee":           {frozenCallee, []string{"orders down"}},
+		"route is no longer used": {outage: outage{entries: []string{"POST /checkout"}, spans: []string{"orders", "pay"}}},
+	} {
+		for _, scraped := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", scraped: ", scraped), func(t *testing.T) {
+				c.outage.scraped = scraped
+
+				incidents := rca.Analyze(c.outage.simulate(), rca.Model{})
+				require.Equal(t, c.want, causesOf(incidents))
+
+				for _, i := range incidents {
+					assert.Equal(t, incident.Critical, i.Severity)
+					assert.Equal(t, rank.Likely, i.Diagnosis.Verdict)
+					assert.Equal(t, windowTime(outageStart-1), i.Window.Fault.Start)
+					assert.True(t, i.Ongoing)
+				}
+			})
+		}
+	}
+}
+
+func TestEntryWhoseCalleesStillWorkHasOnlyLostItsTelemetry(t *testing.T) {
+	s := outage{entries: allOperations, spans: []string{"web"}, metrics: []string{"web"}}.simulate()
+	for _, i := range rca.Analyze(s, rca.Model{}) {
+		assert.True(t, i.TelemetryLost, causeOf(i))
+	}
+}
+
+func TestEntryThatIsScaledToZeroIsNoOutage(t *testing.T) {
+	s := deadEntry.simulate()
+	s.Changes = []evidence.Change{{Time: windowTime(outageStart - 1), Kind: evidence.Scale, Entity: "web", Reason: "ScalingReplicaSet"}}
+	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+}
+
+func TestRecoveryFromAnOutageIsVerifiedByItsRequests(t *testing.T) {
+	const restart = 180
+
+	for until, want := range map[int]recovery.State{restart: recovery.Recovered, ledgerWindows - 3: recovery.Unstable, ledgerWindows: recovery.NotRecovered} {
+		o := frozenCallee
+		o.until = until
+
+		s := o.simulate()
+		found := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders")
+		assert.Equal(t, want, checkRecovery(s, found, restart), "until window %d", until)
+	}
+}
