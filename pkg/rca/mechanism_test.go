@@ -217,6 +217,7 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 func TestFewFailuresOpenAnIncidentIfTheyBeginWithAnEdit(t *testing.T) {
 	s := simulate(1)
 	pay := &s.Entries[1].Charges[slices.IndexFunc(s.Entries[1].Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client == "" })]
+
 	for _, window := range []int{120, 121, 122, 123, 124, 125} {
 		pay.Failed[window] = 1
 	}
