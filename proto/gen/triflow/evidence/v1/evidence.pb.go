@@ -1701,9 +1701,12 @@ func (x *ListKubernetesEventsRequest) GetRange() *Range {
 
 // ListKubernetesEventsResponse lists events in any order.
 type ListKubernetesEventsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Events        []*KubernetesEvent     `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Events    []*KubernetesEvent     `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	Truncated bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// The reports of the watcher, each as the JSON of a type of the Go package pkg/kube.
+	Edits         [][]byte `protobuf:"bytes,3,rep,name=edits,proto3" json:"edits,omitempty"`
+	Problems      [][]byte `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1750,6 +1753,20 @@ func (x *ListKubernetesEventsResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ListKubernetesEventsResponse) GetEdits() [][]byte {
+	if x != nil {
+		return x.Edits
+	}
+	return nil
+}
+
+func (x *ListKubernetesEventsResponse) GetProblems() [][]byte {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
 }
 
 // KubernetesEvent is an event about a pod, node or workload.
@@ -1994,10 +2011,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\aspan_id\x18\x02 \x01(\x06R\x06spanId\x12$\n" +
 	"\x0etime_unix_nano\x18\x03 \x01(\x03R\ftimeUnixNano\"O\n" +
 	"\x1bListKubernetesEventsRequest\x120\n" +
-	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"z\n" +
+	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"\xac\x01\n" +
 	"\x1cListKubernetesEventsResponse\x12<\n" +
 	"\x06events\x18\x01 \x03(\v2$.triflow.evidence.v1.KubernetesEventR\x06events\x12\x1c\n" +
-	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\xcd\x01\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x14\n" +
+	"\x05edits\x18\x03 \x03(\fR\x05edits\x12\x1a\n" +
+	"\bproblems\x18\x04 \x03(\fR\bproblems\"\xcd\x01\n" +
 	"\x0fKubernetesEvent\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1c\n" +

@@ -373,7 +373,8 @@ const (
 type LogEvidenceServiceClient interface {
 	// ReadTraceLogs returns the templates that traces logged.
 	ReadTraceLogs(ctx context.Context, in *ReadTraceLogsRequest, opts ...grpc.CallOption) (*ReadTraceLogsResponse, error)
-	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers.
+	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
+	// reports of the watcher.
 	ListKubernetesEvents(ctx context.Context, in *ListKubernetesEventsRequest, opts ...grpc.CallOption) (*ListKubernetesEventsResponse, error)
 }
 
@@ -413,7 +414,8 @@ func (c *logEvidenceServiceClient) ListKubernetesEvents(ctx context.Context, in 
 type LogEvidenceServiceServer interface {
 	// ReadTraceLogs returns the templates that traces logged.
 	ReadTraceLogs(context.Context, *ReadTraceLogsRequest) (*ReadTraceLogsResponse, error)
-	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers.
+	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
+	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *ListKubernetesEventsRequest) (*ListKubernetesEventsResponse, error)
 	mustEmbedUnimplementedLogEvidenceServiceServer()
 }

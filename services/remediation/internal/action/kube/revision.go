@@ -11,6 +11,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
 )
 
 const restartedAt = "kubectl.kubernetes.io/restartedAt"
@@ -43,7 +45,7 @@ func (t podTemplate) equivalent(other podTemplate) bool {
 // images returns the container images, sorted.
 func (t podTemplate) images() []string {
 	var images []string
-	for field, value := range flatten("spec", t["spec"]) {
+	for field, value := range objectdiff.Flatten("spec", t["spec"]) {
 		if strings.HasSuffix(field, "].image") {
 			images = append(images, value)
 		}
@@ -69,7 +71,7 @@ func (t podTemplate) versionMarkers() map[string]string {
 	labels := t.metadata("labels")
 	markers := map[string]string{label: labels[label], "version": labels["version"], annotation: t.metadata("annotations")[annotation]}
 
-	for field, value := range flatten("spec", t["spec"]) {
+	for field, value := range objectdiff.Flatten("spec", t["spec"]) {
 		if !strings.HasSuffix(field, ".env[OTEL_RESOURCE_ATTRIBUTES].value") {
 			continue
 		}

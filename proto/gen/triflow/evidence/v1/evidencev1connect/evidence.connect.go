@@ -300,7 +300,8 @@ func (UnimplementedTraceEvidenceServiceHandler) SampleTraces(context.Context, *c
 type LogEvidenceServiceClient interface {
 	// ReadTraceLogs returns the templates that traces logged.
 	ReadTraceLogs(context.Context, *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error)
-	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers.
+	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
+	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *connect.Request[v1.ListKubernetesEventsRequest]) (*connect.Response[v1.ListKubernetesEventsResponse], error)
 }
 
@@ -351,7 +352,8 @@ func (c *logEvidenceServiceClient) ListKubernetesEvents(ctx context.Context, req
 type LogEvidenceServiceHandler interface {
 	// ReadTraceLogs returns the templates that traces logged.
 	ReadTraceLogs(context.Context, *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error)
-	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers.
+	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
+	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *connect.Request[v1.ListKubernetesEventsRequest]) (*connect.Response[v1.ListKubernetesEventsResponse], error)
 }
 

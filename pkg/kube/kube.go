@@ -1,0 +1,154 @@
+// Package kube defines what the watcher reports about a Kubernetes cluster: the edits of objects, and the
+// problems that they have. Both travel as OTLP log records, so that recordings replay them.
+//
+// The package does not access a cluster. Its values are not modified after they are built.
+package kube
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Object identifies a Kubernetes object. Kind is as in the API, such as "Deployment".
+type Object struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+}
+
+// String returns the kind and the name of o, such as "Service shop/cart".
+func (o Object) String() string {
+	if o.Namespace == "" {
+		return o.Kind + " " + o.Name
+	}
+	return o.Kind + " " + o.Namespace + "/" + o.Name
+}
+
+// Target is a workload or a node that an edit or a problem concerns. A Service that selects no workload,
+// and has not selected one before, is its own target.
+type Target struct {
+	Object
+	// Services has the names of the Services that select the pods of a workload, or did before the edit.
+	// Callers know the workload by these names.
+	Services []string `json:"services,omitempty"`
+	// AtStart is true if containers read the edited value only when they start, as from envFrom or a subPath.
+	AtStart bool `json:"at_start,omitempty"`
+}
+
+// Mask replaces a credential in a value.
+const Mask = "xxxxx"
+
+// FieldChange is a changed leaf of an object, as returned by package objectdiff. An absent value is empty.
+type FieldChange struct {
+	Path   string `json:"path"`
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+	// Redacted is true if a value is masked or shortened. The two may then be equal.
+	Redacted bool `json:"redacted,omitempty"`
+}
+
+// TemplatePath is the prefix of the paths in the pod template of a workload.
+const TemplatePath = "spec.template."
+
+// Operation is the way in which an object was edited.
+type Operation string
+
+// The operations.
+const (
+	Created Operation = "created"
+	Updated Operation = "updated"
+	Deleted Operation = "deleted"
+)
+
+// Edit is one write to the desired state of an object. A rollout is one edit, that of its workload.
+type Edit struct {
+	Time      time.Time `json:"time"`
+	Object    Object    `json:"object"`
+	Operation Operation `json:"operation"`
+	// Fields is sorted by path, and has at most MaxFields elements. Omitted counts the others. A created or
+	// deleted object has fields only if it is a ConfigMap, a NetworkPolicy or a ResourceQuota.
+	Fields  []FieldChange `json:"fields,omitempty"`
+	Omitted int           `json:"omitted,omitempty"`
+	// Manager is the field manager that made the edit, such as "helm", or empty if it is unknown.
+	Manager string `json:"manager,omitempty"`
+	// Targets has the workloads or nodes that the edit can affect, at most MaxTargets.
+	Targets []Target `json:"targets,omitempty"`
+}
+
+// ChangesTemplate reports whether e starts a rollout.
+func (e Edit) ChangesTemplate() bool {
+	return slices.ContainsFunc(e.Fields, func(f FieldChange) bool { return strings.HasPrefix(f.Path, TemplatePath) })
+}
+
+// Reason is a type of problem.
+type Reason string
+
+// The reasons, by the stage at which pods or their traffic fail.
+const (
+	// Admission: the controller cannot create pods.
+	ExceededQuota         Reason = "exceeded_quota"
+	MissingServiceAccount Reason = "missing_service_account"
+	RejectedPod           Reason = "rejected_pod" // by Pod Security, a LimitRange or a webhook
+
+	// Scheduling.
+	Unschedulable Reason = "unschedulable"
+	UnboundClaim  Reason = "unbound_claim" // includes a claim that does not exist
+
+	// Start-up.
+	ImagePull     Reason = "image_pull"
+	MissingConfig Reason = "missing_config" // a ConfigMap, a Secret, or a key of one
+	FailedStart   Reason = "failed_start"   // the runtime cannot start the command
+	CrashLoop     Reason = "crash_loop"     // includes init containers
+
+	// Probes and limits.
+	FailingProbe Reason = "failing_probe"
+	OOMKilled    Reason = "oom_killed"
+	Evicted      Reason = "evicted" // for exceeding a limit of ephemeral storage
+
+	// Routing.
+	NoMatchingPods Reason = "no_matching_pods"
+	UnservedPort   Reason = "unserved_port"
+	MissingBackend Reason = "missing_backend" // of an Ingress
+
+	NodeNotReady Reason = "node_not_ready"
+)
+
+// Problem is a defect of an object. The watcher reports it when it appears, changes or ends, and every
+// RepeatInterval in between. Reason, Object and Field identify it.
+type Problem struct {
+	// Time is that of the report, and Since that of the first sign of the problem.
+	Time  time.Time `json:"time"`
+	Since time.Time `json:"since"`
+
+	Reason Reason `json:"reason"`
+	// Object and Field are what a user would edit to solve the problem. Field is a path as in FieldChange, or a
+	// prefix of such paths. It is empty if no field stands out, as for a process that exits with an error.
+	Object Object `json:"object"`
+	Field  string `json:"field,omitempty"`
+	// Related has the other objects whose edit can cause the problem, such as the ConfigMap that lacks a key.
+	Related []Object `json:"related,omitempty"`
+	// Message states the problem in one or two sentences, with the value of the field.
+	Message string `json:"message"`
+
+	// Targets has the workloads or nodes that have the problem, at most MaxTargets.
+	Targets []Target `json:"targets,omitempty"`
+	// Pods has the names of some of the affected pods, at most MaxTargets.
+	Pods []string `json:"pods,omitempty"`
+
+	// Established is true if the problem has lasted longer than a normal start or rollout explains. It then
+	// opens an incident by itself. Otherwise it can only explain harmed requests.
+	Established bool `json:"established,omitempty"`
+	// Resolved is true for the last report.
+	Resolved bool `json:"resolved,omitempty"`
+}
+
+// RepeatInterval is the longest time between two reports of a problem.
+const RepeatInterval = 15 * time.Second
+
+// The limits of a report.
+const (
+	MaxFields, MaxTargets = 50, 50
+	// MaxValueBytes limits each value of a field, and the message of a problem.
+	MaxValueBytes = 2048
+)

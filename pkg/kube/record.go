@@ -1,0 +1,145 @@
+package kube
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
+	logspb "go.opentelemetry.io/proto/otlp/logs/v1"
+
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+// The attributes of the log record of a report.
+const (
+	// TypeKey has the value EditType or ProblemType.
+	TypeKey = "triflow.k8s.type"
+	// DataKey has the Edit or the Problem as JSON.
+	DataKey = "triflow.k8s.data"
+
+	EditType, ProblemType = "edit", "problem"
+)
+
+// maxDescribedFields and maxDescribedBytes keep a description short.
+const maxDescribedFields, maxDescribedBytes = 3, 80
+
+// String describes f, such as "spec.replicas from 2 to 0".
+func (f FieldChange) String() string {
+	before, after := differingParts(f.Before, f.After)
+
+	switch {
+	case f.Before == "":
+		return fmt.Sprintf("%s set to %s", f.Path, after)
+	case f.After == "":
+		return fmt.Sprintf("%s removed (was %s)", f.Path, before)
+	case f.Before == f.After:
+		return f.Path + " changed"
+	}
+	return fmt.Sprintf("%s from %s to %s", f.Path, before, after)
+}
+
+// differingParts shortens two values for display. Of values with several lines, it keeps the first that differs.
+func differingParts(before, after string) (string, string) {
+	old, updated := strings.Split(before, "\n"), strings.Split(after, "\n")
+	for len(old) > 1 && len(updated) > 1 && old[0] == updated[0] {
+		old = old[1:]
+		updated = updated[1:]
+	}
+
+	shorten := func(line string) string {
+		line = strings.TrimSpace(line)
+		if len(line) > maxDescribedBytes {
+			return truncate.Valid(line, maxDescribedBytes) + "..."
+		}
+		return line
+	}
+	return shorten(old[0]), shorten(updated[0])
+}
+
+// String describes e in one line.
+func (e Edit) String() string {
+	if e.Operation != Updated || len(e.Fields) == 0 {
+		return fmt.Sprintf("%s was %s", e.Object, e.Operation)
+	}
+
+	var fields []string
+	for _, f := range e.Fields[:min(len(e.Fields), maxDescribedFields)] {
+		fields = append(fields, f.String())
+	}
+
+	if more := len(e.Fields) + e.Omitted - len(fields); more > 0 {
+		fields = append(fields, fmt.Sprintf("%d more", more))
+	}
+	return e.Object.String() + ": " + strings.Join(fields, "; ")
+}
+
+// Record returns the log record of e. Its resource must not have a service name.
+func (e Edit) Record() *logspb.LogRecord {
+	r := newRecord(EditType, e, e.Object, e.String())
+	r.TimeUnixNano = uint64(e.Time.UnixNano())
+	return r
+}
+
+// Record returns the log record of p. Its resource must not have a service name.
+func (p Problem) Record() *logspb.LogRecord {
+	if p.Resolved {
+		r := newRecord(ProblemType, p, p.Object, "Resolved: "+p.Message)
+		r.TimeUnixNano = uint64(p.Time.UnixNano())
+		return r
+	}
+
+	r := newRecord(ProblemType, p, p.Object, p.Message)
+	r.TimeUnixNano = uint64(p.Time.UnixNano())
+	r.SeverityNumber = logspb.SeverityNumber_SEVERITY_NUMBER_WARN
+	return r
+}
+
+func newRecord(reportType string, report any, o Object, body string) *logspb.LogRecord {
+	data, _ := json.Marshal(report) // cannot fail for the types of this package
+
+	r := &logspb.LogRecord{SeverityNumber: logspb.SeverityNumber_SEVERITY_NUMBER_INFO, Body: stringValue(body)}
+	for _, a := range [][2]string{{TypeKey, reportType}, {"k8s.namespace.name", o.Namespace}, {"k8s.object.name", o.Name}, {DataKey, string(data)}} {
+		if a[1] != "" {
+			r.Attributes = append(r.Attributes, &commonpb.KeyValue{Key: a[0], Value: stringValue(a[1])})
+		}
+	}
+	return r
+}
+
+func stringValue(s string) *commonpb.AnyValue {
+	return &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: s}}
+}
+
+// ParseEdit decodes the attribute DataKey of an edit. It returns an error if that is malformed or exceeds a limit.
+func ParseEdit(data []byte) (e Edit, err error) {
+	if err := json.Unmarshal(data, &e); err != nil {
+		return e, fmt.Errorf("decode edit: %w", err)
+	}
+	if len(e.Fields) > MaxFields {
+		return e, fmt.Errorf("fields must have at most %d elements, got %d", MaxFields, len(e.Fields))
+	}
+	return e, validate(e.Object, e.Targets)
+}
+
+// ParseProblem is like ParseEdit for a problem.
+func ParseProblem(data []byte) (p Problem, err error) {
+	if err := json.Unmarshal(data, &p); err != nil {
+		return p, fmt.Errorf("decode problem: %w", err)
+	}
+	if p.Reason == "" || p.Since.IsZero() {
+		return p, errors.New("reason and since are required")
+	}
+	return p, validate(p.Object, p.Targets)
+}
+
+func validate(o Object, targets []Target) error {
+	if o.Kind == "" || o.Name == "" {
+		return errors.New("object.kind and object.name are required")
+	}
+	if len(targets) > MaxTargets {
+		return fmt.Errorf("targets must have at most %d elements, got %d", MaxTargets, len(targets))
+	}
+	return nil
+}
