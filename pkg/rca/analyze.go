@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -20,6 +21,7 @@ type Incident = fallback.Diagnosed
 // Incidents and their owners come from the request ledger. Package fallback adds those for whose harm
 // the ledger does not account.
 func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
+	s = change.WithEdits(s)
 	all := findStates(s, m)
 	prepared := series.Prepare(s)
 	known = withBaseline(known)
@@ -35,7 +37,15 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 			return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
 		},
 	})
-	return all.addIncidents(s, append(charged, ranked...), m)
+	return withChanges(s, all.addIncidents(s, append(charged, ranked...), m))
+}
+
+// withChanges answers the fifth question for each incident, and joins those that have the same answer.
+func withChanges(s *evidence.Snapshot, incidents []Incident) []Incident {
+	for i := range incidents {
+		incidents[i].Diagnosis = change.Explain(s, incidents[i].Diagnosis)
+	}
+	return joinIncidents(incidents, haveSameObject)
 }
 
 // withBaseline omits the incidents that consist of bad states. They may last for weeks, during which

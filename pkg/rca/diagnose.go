@@ -8,7 +8,7 @@
 //	harm, series, flow, knowledge             who is harmed; what series and traces show
 //	owner, incident, rank, episode, silence,  where; severity and impact; the fault type; the harm in metrics;
 //	state                                     why telemetry stopped; bad states
-//	mechanism, fallback, recovery             how; incidents without a ledger; whether the harm has ended
+//	mechanism, change, fallback, recovery     how; what changed; incidents without a ledger; the end of the harm
 //	rca                                       incidents and their story
 package rca
 
@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -50,6 +51,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 	}
 
+	s = change.WithEdits(s)
 	all := findStates(s, m)
 	known = withBaseline(known)
 	w := window(r, known)
@@ -58,12 +60,18 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 
 	var faults []Diagnosis
 	if charged := during(r, findInLedger(s, prepared, m, all, known, r)); len(charged) > 0 {
-		faults = byRelevance(during(r, all.addIncidents(s, charged, m)), r, focus)
+		faults = byRelevance(during(r, withChanges(s, all.addIncidents(s, charged, m))), r, focus)
 	}
 
 	if len(faults) == 0 || len(focus) > 0 && !affects(faults[0], focus) {
 		m.MayBeHealthy = true
 		ranked := all.in(r).limitVerdicts(rank.Rank(s, w, observations, focus, m))
+		ranked = change.Explain(s, ranked)
+
+		for i := range ranked.Concurrent {
+			ranked.Concurrent[i] = change.Explain(s, ranked.Concurrent[i])
+		}
+
 		if len(faults) == 0 {
 			return ranked
 		}

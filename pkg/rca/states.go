@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -90,10 +91,14 @@ func (all states) limitVerdicts(d Diagnosis) Diagnosis {
 // addIncidents adds the bad states to the incidents that explain them, and returns these with one
 // further incident for the other states of each entity, sorted by start.
 func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Model) []Incident {
+	slices.SortStableFunc(incidents, byStart)
+
 	for _, g := range all.group(s) {
 		if !g.Window.Fault.Overlaps(s.Range) && !g.Ongoing {
 			continue
 		}
+
+		incidents = joinIncidents(incidents, g.interrupts)
 
 		owner := slices.IndexFunc(incidents, g.belongsTo)
 		if owner < 0 {
@@ -106,14 +111,25 @@ func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Mod
 			i.Severity = incident.MaxSeverity(i.Severity, g.Severity)
 		}
 	}
-	slices.SortStableFunc(incidents, func(a, b Incident) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
+
+	slices.SortStableFunc(incidents, byStart)
 	return incidents
 }
+
+func byStart(a, b Incident) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
 
 // stateGroup is an incident that consists of bad states. It has no baseline.
 type stateGroup struct {
 	Incident
 	own states // those of the entity that has the fault
+	// maxPause is the time after its end in which another state continues the group.
+	maxPause time.Duration
+}
+
+// interrupts reports whether two incidents are harms of the entity of g between which its containers ran briefly.
+func (g *stateGroup) interrupts(earlier, later Incident) bool {
+	isOwn := func(i Incident) bool { return g.belongsTo(i) && i.Diagnosis.Causes[0].Entity == g.own[0].Entity }
+	return isOwn(earlier) && isOwn(later) && slices.ContainsFunc(g.own, func(p state.Period) bool { return state.Restarts(p.Kind) })
 }
 
 // group joins the bad states of an entity that overlap or follow each other closely. The states of
@@ -128,7 +144,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 
 		owner := cmp.Or(bad.failedNode(s, p), p.Entity)
 		g := latest[owner]
-		if g == nil || p.Range.Start.Sub(g.Window.Fault.End) > state.MaxPause {
+		if g == nil || p.Range.Start.Sub(g.Window.Fault.End) > g.maxPause {
 			g = &stateGroup{}
 			g.Window.Fault = p.Range
 			latest[owner] = g
@@ -136,6 +152,11 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		}
 		if p.Entity == owner {
 			g.own = append(g.own, p)
+		}
+
+		g.maxPause = state.MaxPause
+		if p.Resolved {
+			g.maxPause = baseline.Propagation
 		}
 
 		g.Window.Fault.End = max(g.Window.Fault.End, p.Range.End)

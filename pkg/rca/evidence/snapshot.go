@@ -68,6 +68,9 @@ type Snapshot struct {
 	Templates []Template `json:"templates,omitempty"`
 	// Changes is sorted by time.
 	Changes []Change `json:"changes,omitempty"`
+	// Edits and Problems are the reports of the Kubernetes watcher, sorted by time.
+	Edits    []Edit    `json:"edits,omitempty"`
+	Problems []Problem `json:"problems,omitempty"`
 	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
 	Earlier []Earlier `json:"earlier,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.
@@ -244,4 +247,6 @@ type Change struct {
 	Count int64 `json:"count,omitempty"`
 	// Actor is the user who reported the change. It is empty for changes found in telemetry.
 	Actor string `json:"actor,omitempty"`
+	// Edit is set by the analysis for a change that stands for an edit.
+	Edit *Edit `json:"edit,omitempty"`
 }

@@ -124,6 +124,7 @@ symptoms:
     for: 10m
   - {name: failed_probes, description: failed health probes, weight: 3, severity: warning, text: '^Unhealthy (Readiness|Liveness) probe', for: 6m, every: 2m}
   - {name: missing_replicas, description: fewer available replicas than desired, weight: 3, severity: warning}
+  - {name: unroutable, description: a Service or an Ingress that sends it no traffic, weight: 3, severity: warning}
   - {name: node_not_ready, description: the condition NotReady, weight: 3, severity: warning}
   - {name: full_disk, description: a full disk, weight: 3, severity: warning, title: 'A disk of {entity} is full'}
   - {name: filling_disk, description: a disk that fills up, weight: 1, severity: info, title: 'A disk of {entity} is about to be full'}
@@ -161,7 +162,7 @@ faults:
     title: '{entity} is down'
     entities: [service, host]
     prior: 2
-    required: [[unreachable, unanswered, silence]]
+    required: [[unreachable, unroutable, unanswered, silence]]
     expected: {call_errors: 0.9, traffic_down: 0.9, error_origin: 0.8, call_latency: 0.5, critical_path: 0.5, transit: 0.3}
     contradicting: [traffic_up]
     why: '{entity} has stopped or is unreachable.'
@@ -267,7 +268,7 @@ faults:
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
     entities: [database, queue, external]
-    required: [[connection_limit, memory_limit, read_only, failed_calls, unreachable, call_errors, errors, unanswered, error_origin, silence]]
+    required: [[connection_limit, memory_limit, read_only, failed_calls, unreachable, unroutable, call_errors, errors, unanswered, error_origin, silence]]
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: '{entity} rejects calls or does not respond to them.'
     next_steps:

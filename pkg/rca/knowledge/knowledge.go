@@ -36,6 +36,15 @@ const (
 	RetryStorm     Kind = "retry_storm"
 	LostContext    Kind = "lost_context"
 	CrashLoop      Kind = "crash_loop"
+
+	UnavailableDependency Kind = "unavailable_dependency"
+	DNSFailure            Kind = "dns_failure"
+	FailingCheck          Kind = "failing_check"
+	FailingProbe          Kind = "failing_probe"
+	ImagePull             Kind = "image_pull"
+	Unschedulable         Kind = "unschedulable"
+	MissingReplicas       Kind = "missing_replicas"
+	NodeNotReady          Kind = "node_not_ready"
 )
 
 // Effect is a way in which a fault causes symptoms in another entity.

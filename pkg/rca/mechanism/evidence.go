@@ -28,7 +28,14 @@ func (a *analysis) isState(kind symptom.Kind) bool {
 	return definition != nil && definition.Severity != ""
 }
 
+// hasBadState includes a problem that is not established yet, if it began with the harm.
 func (a *analysis) hasBadState(id string) bool {
+	for _, p := range a.Snapshot.Problems {
+		if p.Entity == id && p.Range.Overlaps(a.Fault.Range) && p.Range.Start.Sub(a.Fault.Range.Start).Abs() <= baseline.WarmUp {
+			return true
+		}
+	}
+
 	return slices.ContainsFunc(a.Observations, func(o symptom.Observation) bool { return o.Entity == id && a.isState(o.Kind) })
 }
 

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// changeLookback is the age up to which a change is assessed by its timing and reported.
-	changeLookback = 30 * time.Minute
+	// ChangeLookback is the age up to which a change is assessed by its timing and reported.
+	ChangeLookback = 30 * time.Minute
 	// changeDelay is the time that a change may need to take effect and to appear in telemetry, in
 	// addition to the sampling interval.
 	changeDelay = 15 * time.Second
@@ -24,8 +24,6 @@ const (
 	// timingStrength is the probability that a change caused the fault of its entity if only the
 	// timing connects them. It is too low for a confirmed verdict.
 	timingStrength = 0.75
-	// maxChanges keeps a report short during a rollout of many services.
-	maxChanges = 20
 )
 
 // assessChanges assesses each recent change, and adds a finding for those that it implicates.
@@ -34,7 +32,7 @@ func (a *analysis) assessChanges() {
 	latest, first := map[*node]*rollout{}, map[*node]*rollout{}
 	for _, c := range a.snapshot.Changes {
 		n, assessed := a.byID[c.Entity], Change{Change: c}
-		isRecent := a.window.Fault.Start.Sub(c.Time) < changeLookback
+		isRecent := a.window.Fault.Start.Sub(c.Time) < ChangeLookback
 		switch {
 		case c.Time > a.window.Fault.End:
 			continue
@@ -111,8 +109,10 @@ func (a *analysis) assessTiming(n *node, c evidence.Change) (assessment string, 
 		if delay <= allowed && !n.has(newConfig) {
 			return "No change of code or configuration is known for this event.", false
 		}
+
+		subject = "this event"
 	}
-	if delay > min(allowed, changeLookback) {
+	if delay > min(allowed, ChangeLookback) {
 		return fmt.Sprintf("%s had no symptoms for %s after this change.", n.name(), delay), false
 	}
 	return fmt.Sprintf("The symptoms of %s began within %s of %s.", n.name(), max(delay.Abs(), resolution, time.Second), subject), true
@@ -157,7 +157,7 @@ func interval(s *evidence.Series) time.Duration {
 	return gaps[len(gaps)/2]
 }
 
-// reportChanges returns the most relevant changes, assessed for a cause that may be nil.
+// reportChanges returns the changes, assessed for a cause that may be nil.
 func (a *analysis) reportChanges(cause *node) []Change {
 	changes := slices.Clone(a.changes)
 	for i := range changes {
@@ -171,16 +171,6 @@ func (a *analysis) reportChanges(cause *node) []Change {
 			c.Assessment = fmt.Sprintf("This change is close in time, but the fault does not originate in %s.", entity.ServiceName(c.Entity))
 		}
 	}
-
-	distance := func(c Change) time.Duration {
-		if c.Implicated {
-			return -1
-		}
-		return c.Time.Sub(a.window.Fault.Start).Abs()
-	}
-	slices.SortStableFunc(changes, func(x, y Change) int { return cmp.Compare(distance(x), distance(y)) })
-	changes = changes[:min(len(changes), maxChanges)]
-	slices.SortStableFunc(changes, func(x, y Change) int { return cmp.Compare(x.Time, y.Time) })
 	return changes
 }
 

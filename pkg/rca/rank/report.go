@@ -14,8 +14,10 @@ import (
 const (
 	// A likely cause is more probable than all others together, and a confirmed one nine times as probable.
 	likelyConfidence, confirmedConfidence = 0.5, 0.9
-	// circumstantialConfidence is the highest confidence of a cause without direct evidence.
-	circumstantialConfidence = 0.85
+	// CircumstantialConfidence is the highest confidence of a cause without direct evidence.
+	CircumstantialConfidence = 0.85
+	// DirectConfidence is that of a cause whose own system reports the fault.
+	DirectConfidence = 0.95
 	// tieRatio is the ratio of two confidences above which their order is not meaningful.
 	tieRatio = 0.8
 	// maxEvidence and maxRejectedTypes keep a report short.
@@ -35,7 +37,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 		// Doubt about the type lowers the confidence but does not change the order of entities.
 		c.Confidence = min(c.Confidence, limit, a.confidenceLimit(h.node))
 		if check := a.decidingCheck(h.node); check != "" {
-			c.Confidence = min(c.Confidence, circumstantialConfidence)
+			c.Confidence = min(c.Confidence, CircumstantialConfidence)
 			c.NextSteps = append(c.NextSteps, h.expand(check))
 		}
 

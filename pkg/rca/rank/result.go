@@ -3,6 +3,7 @@ package rank
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -50,7 +51,23 @@ func (d Diagnosis) Unconfirmed() Diagnosis {
 
 	d.Causes = slices.Clone(d.Causes)
 	for i := range d.Causes {
-		d.Causes[i].Confidence = min(d.Causes[i].Confidence, circumstantialConfidence)
+		d.Causes[i].Confidence = min(d.Causes[i].Confidence, CircumstantialConfidence)
+	}
+	return d
+}
+
+// Reassessed returns d with the verdict that follows from the confidence of its first cause. The other causes
+// share at most the remaining probability.
+func (d Diagnosis) Reassessed() Diagnosis {
+	d.Causes = slices.Clone(d.Causes)
+	d.Verdict = verdict(&d.Causes[0])
+
+	remaining := 1.0
+	for i := range d.Causes {
+		c := &d.Causes[i]
+		c.Confidence = min(c.Confidence, remaining, d.Causes[0].Confidence)
+		c.Tied = c.Tied && d.Causes[0].Tied
+		remaining -= c.Confidence
 	}
 	return d
 }
@@ -72,6 +89,11 @@ type Cause struct {
 	// Instances if telemetry shows which instances run its Version.
 	Instances     []string
 	Version, Node string
+	// Object and Field are the Kubernetes object at fault and the path of its field, and Problem is what is wrong
+	// with it. Each may be empty.
+	Object  kube.Object `json:",omitzero"`
+	Field   string      `json:",omitempty"`
+	Problem kube.Reason `json:",omitempty"`
 	// Confidence is the probability that this is the cause.
 	Confidence float64
 	// Tied is true for the leading causes if the evidence does not distinguish them.

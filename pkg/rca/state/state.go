@@ -24,6 +24,8 @@ type Period struct {
 	Range evidence.Range
 	// Ongoing is true if no later data shows the end of the state.
 	Ongoing bool
+	// Resolved is true if the end was reported, and is not only the last sign of the state.
+	Resolved bool
 	// Severity is that of the symptom. It is empty for a state that only qualifies others.
 	Severity string
 
@@ -33,8 +35,10 @@ type Period struct {
 // Find returns the periods of all states in s, sorted by start. It is safe for concurrent use.
 func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
 	all := slices.Concat(inMetrics(s), inExporters(s), inTexts(s, base))
+	all = withoutWatched(s, lasting(qualified(all), base))
+
 	var periods []Period
-	for _, p := range lasting(qualified(all), base) {
+	for _, p := range append(all, inProblems(s)...) {
 		// The score is that of a clear symptom, since a state has no magnitude.
 		const score = 30
 		definition := base.Symptom(p.Kind)

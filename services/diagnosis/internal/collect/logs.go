@@ -47,6 +47,12 @@ func (c *collection) readEvents(ctx context.Context, strata map[evidence.Time]bo
 		}
 		c.cache.put(entry, out, 2*proto.Size(out), c.updates.GetRevision())
 		c.input.Events = append(c.input.Events, out.GetEvents()...)
+		c.input.Watched.Edits = append(c.input.Watched.Edits, out.GetEdits()...)
+		c.input.Watched.Problems = append(c.input.Watched.Problems, out.GetProblems()...)
+
+		if invalid := out.GetInvalidReport(); invalid != "" {
+			c.input.Warnings = append(c.input.Warnings, "A report of the Kubernetes watcher was ignored: "+invalid+".")
+		}
 		if out.GetTruncated() {
 			c.input.Warnings = append(c.input.Warnings, "Kubernetes events are incomplete: the scan limit was reached.")
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -77,14 +78,40 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	}
 
 	for _, c := range d.Changes {
-		out.Changes = append(out.Changes, &diagnosisv1.Change{
-			Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
-			Time: timestamp(c.Time), Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
-			Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
-			Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor, Url: c.URL,
-		})
+		out.Changes = append(out.Changes, change(c))
 	}
 	return out
+}
+
+func change(c rank.Change) *diagnosisv1.Change {
+	out := &diagnosisv1.Change{
+		Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
+		Time: timestamp(c.Time), Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
+		Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
+		Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor, Url: c.URL,
+	}
+	if c.Edit == nil {
+		return out
+	}
+
+	out.Object = object(c.Edit.Object)
+	out.Manager = c.Edit.Manager
+	out.Operation = string(c.Edit.Operation)
+
+	for _, f := range c.Edit.Fields {
+		before, after := text(f.Before), text(f.After)
+		isRedacted := f.Redacted || before != f.Before || after != f.After
+		out.Fields = append(out.Fields, &diagnosisv1.FieldChange{Path: text(f.Path), Before: before, After: after, Redacted: isRedacted})
+	}
+	return out
+}
+
+// object returns nil if o is empty.
+func object(o kube.Object) *diagnosisv1.KubernetesObject {
+	if o.Name == "" {
+		return nil
+	}
+	return &diagnosisv1.KubernetesObject{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name}
 }
 
 func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
@@ -95,6 +122,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,
+		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem),
 	}
 	for _, o := range c.Evidence {
 		out.Evidence = append(out.Evidence, v.observation(o))
@@ -154,7 +182,7 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 		}
 	}
 
-	i.Namespace = cmp.Or(namespaces[true], namespaces[false])
+	i.Namespace = cmp.Or(namespaces[true], FirstCause(i).GetObject().GetNamespace(), namespaces[false])
 	i.Cluster = cmp.Or(clusters[true], clusters[false])
 }
 
@@ -183,8 +211,12 @@ func Redact(i *diagnosisv1.Incident) {
 	}
 
 	for _, c := range i.GetChanges() {
-		if c.GetReason() != "" || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
+		if c.GetReason() != "" || c.GetObject() != nil || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
 			c.Description = ""
+			c.Fields = nil
+		}
+		if c.GetObject() != nil {
+			c.Assessment = ""
 		}
 	}
 

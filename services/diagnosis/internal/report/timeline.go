@@ -41,7 +41,9 @@ func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 	listed := map[string]*diagnosisv1.TimelineEvent{}
 	for _, c := range in.Diagnosis.Changes {
 		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
-		if c.Version != "" {
+		if c.Edit != nil {
+			description = text(c.Description)
+		} else if c.Version != "" {
 			description += " (" + c.Version + ")"
 		} else if c.Reason != "" {
 			description += " (" + c.Reason + ")"

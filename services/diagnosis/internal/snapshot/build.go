@@ -25,6 +25,7 @@ type Input struct {
 	Traces    []Trace
 	Templates []*logsv1.LogTemplate
 	Events    []*evidencev1.KubernetesEvent
+	Watched   Watched
 	// Aliases is knowledge.Base.Aliases.
 	Aliases  map[string]string
 	Warnings []string
@@ -52,7 +53,7 @@ func (in *Input) ActiveWindows(source evidence.Source) (windows []evidence.Time)
 // Build returns the snapshot of in. It overwrites the elements of in.Series, and shares their points
 // and the spans of in.Traces with the result.
 func Build(in *Input) *evidence.Snapshot {
-	if len(in.Events) > 0 { // events are changes of their objects, not logs of a service
+	if len(in.Events)+len(in.Watched.Edits)+len(in.Watched.Problems) > 0 { // events are changes of their objects, not logs of a service
 		in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && s.resource.IsUnnamed() })
 	}
 
@@ -79,7 +80,13 @@ func Build(in *Input) *evidence.Snapshot {
 	out.Traces, out.Edges = buildTraces(in, entities, templates)
 	out.Edges = edges(in.Series, entities, out.Edges)
 	out.Entries = buildEntries(ledger, entities)
+
+	// A problem can make its workload an entity, whose edits and events then count.
+	watched := newLocator(in, entities)
+	out.Problems = watched.problems(in)
 	out.Changes = changes(in, entities)
+	out.Edits = watched.edits(in)
+
 	out.Entities, out.Templates = entities.list(in.Series), templates.used
 	for i := range out.Templates {
 		out.Templates[i].Entity = entities.id(out.Templates[i].Entity, "")

@@ -1,12 +1,16 @@
 package evidenceapi
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/truncate"
@@ -56,7 +60,42 @@ func (srv *server) ListKubernetesEvents(ctx context.Context, in *evidencev1.List
 
 		out.Truncated = out.GetTruncated() || !complete
 	}
+
+	for _, reportType := range []string{kube.EditType, kube.ProblemType} {
+		q.Attributes = []logstore.Attribute{{Key: kube.TypeKey, Value: reportType}}
+		complete, err := store.Scan(ctx, q, func(r logstore.ScannedRecord) { addReport(out, reportType, r) })
+		if err != nil {
+			return nil, status.Error(codes.Unavailable, err.Error())
+		}
+
+		out.Truncated = out.GetTruncated() || !complete
+	}
 	return out, nil
+}
+
+// addReport adds the report of the watcher in a record to a response.
+func addReport(out *evidencev1.ListKubernetesEventsResponse, reportType string, r logstore.ScannedRecord) {
+	value, _ := r.Logs.RecordAttr(r.Record, kube.DataKey)
+	data, _ := value.StringBytes()
+	cluster, _ := r.Logs.ResourceAttr(r.Record.Resource, "k8s.cluster.name")
+
+	var err error
+	reports := &out.Edits
+	if reportType == kube.EditType {
+		_, err = kube.ParseEdit(data)
+	} else {
+		_, err = kube.ParseProblem(data)
+		reports = &out.Problems
+	}
+
+	switch {
+	case err != nil:
+		out.InvalidReport = cmp.Or(out.GetInvalidReport(), fmt.Sprintf("%s: %v", kube.DataKey, err))
+	case len(*reports) == maxEvents:
+		out.Truncated = true
+	default:
+		*reports = append(*reports, &evidencev1.KubernetesReport{Data: bytes.Clone(data), Cluster: text(cluster)})
+	}
 }
 
 // parseEvent converts a record. The k8sobjects receiver puts the event in the body, and the k8sevents

@@ -1704,9 +1704,10 @@ type ListKubernetesEventsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Events    []*KubernetesEvent     `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	Truncated bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	// The reports of the watcher, each as the JSON of a type of the Go package pkg/kube.
-	Edits         [][]byte `protobuf:"bytes,3,rep,name=edits,proto3" json:"edits,omitempty"`
-	Problems      [][]byte `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
+	Edits     []*KubernetesReport    `protobuf:"bytes,3,rep,name=edits,proto3" json:"edits,omitempty"`
+	Problems  []*KubernetesReport    `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
+	// Describes the first report that was omitted because it is invalid, if any.
+	InvalidReport string `protobuf:"bytes,5,opt,name=invalid_report,json=invalidReport,proto3" json:"invalid_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1755,18 +1756,80 @@ func (x *ListKubernetesEventsResponse) GetTruncated() bool {
 	return false
 }
 
-func (x *ListKubernetesEventsResponse) GetEdits() [][]byte {
+func (x *ListKubernetesEventsResponse) GetEdits() []*KubernetesReport {
 	if x != nil {
 		return x.Edits
 	}
 	return nil
 }
 
-func (x *ListKubernetesEventsResponse) GetProblems() [][]byte {
+func (x *ListKubernetesEventsResponse) GetProblems() []*KubernetesReport {
 	if x != nil {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *ListKubernetesEventsResponse) GetInvalidReport() string {
+	if x != nil {
+		return x.InvalidReport
+	}
+	return ""
+}
+
+// KubernetesReport is a report of the watcher.
+type KubernetesReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The JSON of an Edit or a Problem of the Go package pkg/kube.
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// The k8s.cluster.name of the watcher, if it has one.
+	Cluster       string `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KubernetesReport) Reset() {
+	*x = KubernetesReport{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KubernetesReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KubernetesReport) ProtoMessage() {}
+
+func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
+func (*KubernetesReport) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *KubernetesReport) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *KubernetesReport) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
 }
 
 // KubernetesEvent is an event about a pod, node or workload.
@@ -1789,7 +1852,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1864,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1877,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2011,12 +2074,16 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\aspan_id\x18\x02 \x01(\x06R\x06spanId\x12$\n" +
 	"\x0etime_unix_nano\x18\x03 \x01(\x03R\ftimeUnixNano\"O\n" +
 	"\x1bListKubernetesEventsRequest\x120\n" +
-	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"\xac\x01\n" +
+	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"\xa1\x02\n" +
 	"\x1cListKubernetesEventsResponse\x12<\n" +
 	"\x06events\x18\x01 \x03(\v2$.triflow.evidence.v1.KubernetesEventR\x06events\x12\x1c\n" +
-	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x14\n" +
-	"\x05edits\x18\x03 \x03(\fR\x05edits\x12\x1a\n" +
-	"\bproblems\x18\x04 \x03(\fR\bproblems\"\xcd\x01\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12;\n" +
+	"\x05edits\x18\x03 \x03(\v2%.triflow.evidence.v1.KubernetesReportR\x05edits\x12A\n" +
+	"\bproblems\x18\x04 \x03(\v2%.triflow.evidence.v1.KubernetesReportR\bproblems\x12%\n" +
+	"\x0einvalid_report\x18\x05 \x01(\tR\rinvalidReport\"@\n" +
+	"\x10KubernetesReport\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\"\xcd\x01\n" +
 	"\x0fKubernetesEvent\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1c\n" +
@@ -2058,7 +2125,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(*Range)(nil),                        // 1: triflow.evidence.v1.Range
@@ -2084,8 +2151,9 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*Log)(nil),                          // 21: triflow.evidence.v1.Log
 	(*ListKubernetesEventsRequest)(nil),  // 22: triflow.evidence.v1.ListKubernetesEventsRequest
 	(*ListKubernetesEventsResponse)(nil), // 23: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesEvent)(nil),              // 24: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 25: triflow.evidence.v1.Series.AttributesEntry
+	(*KubernetesReport)(nil),             // 24: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 25: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 26: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2093,7 +2161,7 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	5,  // 2: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	4,  // 3: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	4,  // 4: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	25, // 5: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	26, // 5: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	8,  // 6: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
 	11, // 7: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
 	0,  // 8: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
@@ -2107,26 +2175,28 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	20, // 16: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
 	21, // 17: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
 	1,  // 18: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	24, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	2,  // 20: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	6,  // 21: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	9,  // 22: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	12, // 23: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	14, // 24: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	18, // 25: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	22, // 26: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	3,  // 27: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	7,  // 28: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	10, // 29: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	13, // 30: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	15, // 31: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	19, // 32: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	23, // 33: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	27, // [27:34] is the sub-list for method output_type
-	20, // [20:27] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	25, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	24, // 20: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	24, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	2,  // 22: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	6,  // 23: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	9,  // 24: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	12, // 25: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	14, // 26: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	18, // 27: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
+	22, // 28: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	3,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	7,  // 30: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	10, // 31: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	13, // 32: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	15, // 33: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	19, // 34: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
+	23, // 35: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	29, // [29:36] is the sub-list for method output_type
+	22, // [22:29] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2141,7 +2211,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -1,0 +1,103 @@
+package change
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+)
+
+// description is the way in which an incident presents a problem.
+type description struct {
+	kind knowledge.Kind
+	// title follows the name of the object.
+	title    string
+	nextStep string
+}
+
+func describe(reason kube.Reason) description {
+	const config = knowledge.BadConfig
+
+	switch reason {
+	case kube.ExceededQuota:
+		return description{config, "prevents new pods", "Raise the quota, or lower the resources or replicas of the workloads in its namespace."}
+	case kube.MissingServiceAccount:
+		return description{config, "uses a service account that does not exist", "Create the service account, or correct its name."}
+	case kube.RejectedPod:
+		return description{config, "has pods that the cluster rejects", "Make the pod template satisfy the policy that the message names."}
+	case kube.Unschedulable:
+		return description{knowledge.Unschedulable, "has pods that no node can run", "Compare the field with the labels, taints and capacity of the nodes."}
+	case kube.UnboundClaim:
+		return description{config, "keeps pods waiting for a volume", "Check that the claim and its storage class exist, and that a volume can be provisioned."}
+	case kube.ImagePull:
+		return description{knowledge.ImagePull, "has an image that cannot be pulled", "Check that the image and its tag exist, and that the pull secret is valid."}
+	case kube.MissingConfig:
+		return description{config, "refers to configuration that does not exist", "Restore the object or the key, or correct the reference."}
+	case kube.FailedStart:
+		return description{config, "has a command that cannot be started", "Compare the command and the mounts of the container with its image."}
+	case kube.CrashLoop:
+		return description{knowledge.CrashLoop, "is in a crash loop", "Read the last logs with kubectl logs --previous."}
+	case kube.FailingProbe:
+		return description{knowledge.FailingProbe, "fails its probe", "Check the path, port and timeout of the probe, and the dependencies that it tests."}
+	case kube.OOMKilled:
+		return description{knowledge.Memory, "is killed at its memory limit", "Compare the limit with the usual memory usage. Raise it, or look for a leak."}
+	case kube.Evicted:
+		return description{knowledge.Disk, "is evicted at its storage limit", "Raise the limit, or find the files that grow."}
+	case kube.NoMatchingPods:
+		return description{config, "selects no pod", "Make the selector match the labels of the pods."}
+	case kube.UnservedPort:
+		return description{config, "targets a port that no container serves", "Make the target port match a port of the containers."}
+	case kube.MissingBackend:
+		return description{config, "routes to a backend that does not exist", "Correct the name and the port of the Service."}
+	case kube.NodeNotReady:
+		return description{knowledge.NodeNotReady, "is not ready", "Read the conditions of the node, and check its kubelet and its network."}
+	}
+	return description{knowledge.Unknown, "has a problem", "Read the events of the object with kubectl describe."}
+}
+
+// stopsTraffic reports whether a problem keeps requests from processes that have served them.
+func stopsTraffic(reason kube.Reason) bool {
+	return isRouting(reason) || reason == kube.OOMKilled || reason == kube.CrashLoop
+}
+
+func isRouting(reason kube.Reason) bool {
+	return reason == kube.NoMatchingPods || reason == kube.UnservedPort || reason == kube.MissingBackend
+}
+
+// concerns reports whether a changed field of an edit is one that decides about a problem. That is the field of
+// the problem, or its counterpart in another object.
+func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
+	if e.Object == p.Object {
+		// A limit that was raised has not caused the problem of that limit.
+		isRaised := p.Reason == kube.OOMKilled && effectOf(e.Object, f) == none
+		if e.Operation == kube.Created || overlap(f.Path, p.Field) && !isRaised {
+			return true
+		}
+	}
+
+	switch isRelated := slices.Contains(p.Related, e.Object); p.Reason {
+	case kube.MissingConfig:
+		isRemoved := f.After == "" && strings.Contains(p.Message, strings.TrimPrefix(f.Path, "data."))
+		return isRelated && (e.Operation == kube.Deleted || isRemoved)
+	case kube.ExceededQuota:
+		return isWorkload(e.Object) && (strings.Contains(f.Path, ".resources.") || f.Path == "spec.replicas" && effectOf(e.Object, f) == none)
+	case kube.NoMatchingPods:
+		return strings.HasPrefix(f.Path, kube.TemplatePath+"metadata.labels.") && f.Before != ""
+	case kube.UnservedPort:
+		return e.ChangesTemplate() && strings.Contains(f.Path, ".ports[") && f.Before != ""
+	case kube.MissingBackend:
+		return e.Object.Kind == "Service" && (e.Operation == kube.Deleted || strings.HasPrefix(f.Path, "spec.ports["))
+	case kube.UnboundClaim:
+		return e.ChangesTemplate() && strings.Contains(f.Path, ".persistentVolumeClaim.")
+	case kube.FailingProbe:
+		probe, _, found := strings.Cut(p.Field, "Probe")
+		return found && strings.HasPrefix(f.Path, probe+"Probe")
+	case kube.Unschedulable:
+		return e.Object.Kind == "Node" || e.ChangesTemplate() && placement.MatchString(f.Path)
+	case kube.RejectedPod:
+		return e.ChangesTemplate() && admission.MatchString(f.Path)
+	}
+	return false
+}

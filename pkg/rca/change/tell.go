@@ -1,0 +1,166 @@
+package change
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The symptoms of the evidence that this package adds.
+const (
+	editSymptom    symptom.Kind = "new_config"
+	problemSymptom symptom.Kind = "kubernetes_problem"
+)
+
+// maxWhySteps is the length of a 5-Why chain.
+const maxWhySteps = 5
+
+// tell returns the cause with the problem, if any, and with the guilty edit, which may be nil.
+func (a *analysis) tell(guilty *assessment) rank.Cause {
+	c := a.cause
+	c.NextSteps = nil
+	isDirect := false
+
+	if p := a.problem; p != nil {
+		a.tellProblem(&c)
+
+		isDirect = p.Established || stopsTraffic(p.Reason)
+	}
+
+	if guilty != nil {
+		a.tellEdit(&c, guilty)
+
+		isDirect = guilty.support == direct
+		if guilty.support == coincident {
+			c.NextSteps = append(c.NextSteps, "Only timing connects this change with the fault. Check that it ends after the revert.")
+		}
+	}
+
+	switch {
+	case isDirect && a.diagnosis.Verdict != rank.Inconclusive:
+		c.Confidence = max(c.Confidence, rank.DirectConfidence)
+	case isDirect:
+		c.Confidence = rank.CircumstantialConfidence
+	case guilty == nil || guilty.support != compared:
+		c.Confidence = min(c.Confidence, rank.CircumstantialConfidence)
+	}
+
+	c.Tied = c.Tied && !isDirect
+	return c
+}
+
+func (a *analysis) tellProblem(c *rank.Cause) {
+	p := a.problem
+	d := describe(p.Reason)
+
+	c.Kind = d.kind
+	c.Object = p.Object
+	c.Field = p.Field
+	c.Problem = p.Reason
+	c.Title = p.Object.String() + " " + d.title
+	c.NextSteps = []string{d.nextStep}
+
+	// A state with the same statement is already a part of the story.
+	if strings.Contains(c.Explanation, p.Message) {
+		c.Explanation = p.Message
+		return
+	}
+
+	o := symptom.Observation{Kind: problemSymptom, Entity: c.Entity, Strength: 1, Onset: p.Range.Start, Statement: p.Message}
+	c.Explanation = p.Message + " " + firstStatement(a.cause)
+	addAnswer(c, rank.Step{Question: "What is wrong with " + p.Object.String() + "?", Answer: "It " + d.title + ".", Entity: c.Entity, Evidence: o})
+}
+
+func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
+	e, field := guilty.edit, guilty.field
+	if e.Entity != c.Entity {
+		c.Entity = e.Entity
+		c.Path = c.Path[1:]
+		c.Instances = nil
+	}
+
+	c.Object = e.Object
+	c.Field = field.Path
+	c.Kind = knowledge.BadConfig
+	c.Title = fmt.Sprintf("%s has a faulty change of %s", e.Object, shortPath(field.Path))
+	revert := fmt.Sprintf("Revert the change of %s.", e.Object)
+
+	switch {
+	case e.Operation != kube.Updated:
+		c.Title = fmt.Sprintf("%s was %s", e.Object, e.Operation)
+		c.Field = ""
+	case effectOf(e.Object, field) != code:
+		c.Version = ""
+	case a.cause.Kind == knowledge.BadDeploy && a.problem == nil:
+		c.Kind = knowledge.BadDeploy
+		c.Title = a.cause.Title
+		revert = a.cause.NextSteps[0]
+	default:
+		c.Kind = knowledge.BadDeploy
+	}
+
+	statement := a.describeEdit(guilty)
+	consequence := c.Explanation
+	if a.problem == nil && c.Kind != knowledge.BadDeploy {
+		consequence = firstStatement(a.cause) + " " + guilty.reason
+	}
+
+	c.Explanation = statement + " " + consequence
+	c.NextSteps = slices.Insert(c.NextSteps, 0, revert)
+
+	o := symptom.Observation{Kind: editSymptom, Entity: c.Entity, Strength: 1, Onset: e.At(), Statement: statement}
+	answer := fmt.Sprintf("The configuration of %s.", entity.ServiceName(c.Entity))
+	if c.Kind == knowledge.BadDeploy {
+		answer = fmt.Sprintf("The image of %s.", entity.ServiceName(c.Entity))
+	}
+	addAnswer(c, rank.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
+}
+
+// describeEdit states an edit with its suspect field, its manager and its time.
+func (a *analysis) describeEdit(guilty *assessment) string {
+	e := guilty.edit.Edit
+	if e.Operation == kube.Updated {
+		e.Omitted += len(e.Fields) - 1
+		e.Fields = []kube.FieldChange{guilty.field}
+	}
+
+	when := "when the fault began"
+	if lead := a.onset.Sub(guilty.edit.At()).Round(time.Second); lead > 0 {
+		when = fmt.Sprintf("%s before the fault", lead)
+	}
+	return fmt.Sprintf("%s (by %s, %s).", e, cmp.Or(e.Manager, "an unknown client"), when)
+}
+
+// firstStatement returns the evidence that shows the mechanism of c.
+func firstStatement(c rank.Cause) string {
+	for _, o := range c.Evidence {
+		if !isTrigger(o.Kind) {
+			return o.Statement
+		}
+	}
+	return ""
+}
+
+func isTrigger(kind symptom.Kind) bool { return kind == editSymptom || kind == "new_version" }
+
+// addAnswer puts a step at the end of the why-chain of c and its evidence first. It replaces an earlier guess
+// at a change. A chain that is full loses its second step, which is the nearest to the harm.
+func addAnswer(c *rank.Cause, step rank.Step) {
+	c.Why = slices.DeleteFunc(slices.Clone(c.Why), func(s rank.Step) bool { return isTrigger(s.Evidence.Kind) })
+	if len(c.Why) >= maxWhySteps {
+		c.Why = slices.Delete(c.Why, 1, 2)
+	}
+
+	c.Why = append(c.Why, step)
+
+	others := slices.DeleteFunc(slices.Clone(c.Evidence), func(o symptom.Observation) bool { return o.Kind == editSymptom })
+	c.Evidence = slices.Insert(others, 0, step.Evidence)
+}

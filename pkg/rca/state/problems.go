@@ -1,0 +1,82 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The states of pods, which the watcher, Kubernetes events and metrics all show.
+const (
+	crashLoop       symptom.Kind = "crash_loop"
+	oomKill         symptom.Kind = "oom_kill"
+	oomKills        symptom.Kind = "oom_kills"
+	imagePull       symptom.Kind = "image_pull"
+	unschedulable   symptom.Kind = "unschedulable"
+	pendingPods     symptom.Kind = "pending_pods"
+	failedProbes    symptom.Kind = "failed_probes"
+	missingReplicas symptom.Kind = "missing_replicas"
+	unroutable      symptom.Kind = "unroutable"
+)
+
+// kindOf returns the state that a problem shows, or "".
+func kindOf(p *evidence.Problem) symptom.Kind {
+	switch {
+	case p.Reason == kube.OOMKilled && !p.Established:
+		return oomKill
+	case !p.Established:
+		return ""
+	}
+
+	switch p.Reason {
+	case kube.OOMKilled:
+		return oomKills
+	case kube.CrashLoop, kube.FailedStart:
+		return crashLoop
+	case kube.ImagePull:
+		return imagePull
+	case kube.Unschedulable, kube.UnboundClaim:
+		return unschedulable
+	case kube.FailingProbe:
+		return failedProbes
+	case kube.NoMatchingPods, kube.UnservedPort, kube.MissingBackend:
+		return unroutable
+	case kube.NodeNotReady:
+		return symptom.NodeNotReady
+	}
+	return missingReplicas
+}
+
+// Restarts reports whether the containers of an entity in a state stop and start again. Their harm then pauses.
+func Restarts(kind symptom.Kind) bool {
+	return kind == crashLoop || kind == oomKills || kind == failedProbes
+}
+
+// inProblems returns the states that the watcher reports.
+func inProblems(s *evidence.Snapshot) (periods []Period) {
+	for i := range s.Problems {
+		p := &s.Problems[i]
+		if kind := kindOf(p); kind != "" {
+			o := symptom.Observation{Kind: kind, Entity: p.Entity, Statement: p.Message}
+			periods = append(periods, Period{Observation: o, Range: p.Range, Ongoing: p.Ongoing, Resolved: p.Resolved})
+		}
+	}
+	return periods
+}
+
+// withoutWatched omits the states of pods that the watcher reports too. It sees their end at once, whereas events
+// and counters show them for minutes more.
+func withoutWatched(s *evidence.Snapshot, periods []Period) []Period {
+	ofPods := []symptom.Kind{crashLoop, oomKill, oomKills, imagePull, unschedulable, pendingPods, failedProbes, missingReplicas}
+
+	return slices.DeleteFunc(periods, func(period Period) bool {
+		for _, p := range s.Problems {
+			if p.Entity == period.Entity && p.Range.Overlaps(period.Range) && slices.Contains(ofPods, period.Kind) {
+				return true
+			}
+		}
+		return false
+	})
+}

@@ -1,0 +1,201 @@
+package snapshot
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// missedReports is the number of intervals without a report after which a problem is no longer known to last.
+const missedReports = 4
+
+// Watched holds the reports of the Kubernetes watcher, in any order and possibly repeated.
+type Watched struct {
+	Edits, Problems []*evidencev1.KubernetesReport
+}
+
+// locator finds the entities of the targets of reports.
+type locator struct {
+	*directory
+	// clusters has the cluster of the entities whose telemetry names one.
+	clusters entity.Unique[string, string]
+}
+
+func newLocator(in *Input, entities *directory) locator {
+	l := locator{directory: entities, clusters: entity.Unique[string, string]{}}
+	for i := range in.Series {
+		l.clusters.Add(in.Series[i].Entity, in.Series[i].cluster)
+	}
+	return l
+}
+
+// find returns the entity of a target, or "" if it has none. If isFaulty is true, a workload or a node without
+// telemetry becomes an entity.
+func (l locator) find(t kube.Target, cluster string, isFaulty bool) string {
+	id := l.known(t)
+	if own := l.clusters[id]; own != "" && cluster != "" && own != cluster {
+		return ""
+	}
+
+	switch {
+	case id != "" || !isFaulty:
+		return id
+	case t.Kind == "Node":
+		return l.addHost(t.Name)
+	}
+	return l.addResource(l.resolve(workloadResource(t.Name, "", t.Namespace, entity.Service{})))
+}
+
+// known returns the entity that has the name of a target, or that callers address by one of its Services.
+func (l locator) known(t kube.Target) string {
+	if t.Kind == "Node" {
+		if id := (entity.Service{Name: l.hostAlias(t.Name)}).ID(); l.kinds[id] == evidence.Host {
+			return id
+		}
+		return ""
+	}
+
+	names := append([]string{t.Name}, t.Services...)
+	for _, name := range names {
+		if id := l.resolve(workloadResource(name, "", t.Namespace, entity.Service{})).Service.ID(); l.kinds[id] != "" {
+			return id
+		}
+	}
+
+	if t.Kind != "Service" {
+		names = t.Services
+	}
+
+	var addresses []string
+	for id, kind := range l.kinds {
+		if kind == evidence.External && isAddressOf(entity.ParseService(id), t.Namespace, names) {
+			addresses = append(addresses, id)
+		}
+	}
+	if len(addresses) != 1 {
+		return ""
+	}
+	return addresses[0]
+}
+
+// isAddressOf reports whether an endpoint is the DNS name of one of some Services.
+func isAddressOf(endpoint entity.Service, namespace string, services []string) bool {
+	host, _, err := net.SplitHostPort(endpoint.Name)
+	if err != nil {
+		host = endpoint.Name
+	}
+
+	labels := strings.Split(host, ".")
+	switch {
+	case !slices.Contains(services, labels[0]):
+		return false
+	case len(labels) == 1:
+		return endpoint.Namespace == "" || endpoint.Namespace == namespace
+	}
+	return labels[1] == namespace && (len(labels) == 2 || labels[2] == "svc")
+}
+
+// problems returns the periods of the problems in the input, one for each entity that they concern, sorted by start.
+func (l locator) problems(in *Input) (all []evidence.Problem) {
+	type report struct {
+		kube.Problem
+		cluster string
+	}
+
+	var reports []report
+	for _, r := range in.Watched.Problems {
+		if p, err := kube.ParseProblem(r.GetData()); err == nil && evidence.TimeOf(p.Time) <= in.Range.End {
+			reports = append(reports, report{p, r.GetCluster()})
+		}
+	}
+	slices.SortStableFunc(reports, func(a, b report) int { return a.Time.Compare(b.Time) })
+
+	type key struct {
+		reason        kube.Reason
+		object        kube.Object
+		field, entity string
+	}
+
+	latest := map[key]int{}
+	for _, r := range reports {
+		at := evidence.TimeOf(r.Time)
+
+		for _, t := range r.Targets {
+			id := l.find(t, r.cluster, r.Established || r.Reason == kube.OOMKilled)
+			k := key{r.Reason, r.Object, r.Field, id}
+
+			// A problem continues across an outage of the watcher, which still knows when it began.
+			i, isKnown := latest[k]
+			continues := isKnown && !all[i].Resolved && (isCurrent(all[i].Range.End, at) || evidence.TimeOf(r.Since) <= all[i].Range.End)
+
+			switch {
+			case id == "", r.Resolved && !continues:
+			case r.Resolved:
+				all[i].Resolved = true
+				all[i].Range.End = at
+			case continues:
+				r.Established = r.Established || all[i].Established
+				all[i].Problem = r.Problem
+				all[i].Range.End = at
+			default:
+				start := min(evidence.TimeOf(r.Since), at-1)
+				if isKnown {
+					start = max(start, min(all[i].Range.End, at-1))
+				}
+
+				latest[k] = len(all)
+				all = append(all, evidence.Problem{Problem: r.Problem, Entity: id, Range: evidence.Range{Start: start, End: at}})
+			}
+		}
+	}
+
+	for i := range all {
+		all[i].Ongoing = !all[i].Resolved && isCurrent(all[i].Range.End, in.Range.End)
+	}
+
+	slices.SortStableFunc(all, func(a, b evidence.Problem) int { return cmp.Compare(a.Range.Start, b.Range.Start) })
+	return all
+}
+
+func isCurrent(reported, now evidence.Time) bool {
+	return now.Sub(reported) <= missedReports*kube.RepeatInterval
+}
+
+// edits returns the edits in the input, one for each entity that they can affect, sorted by time.
+func (l locator) edits(in *Input) (all []evidence.Edit) {
+	type key struct {
+		time   evidence.Time
+		object kube.Object
+		entity string
+	}
+
+	seen := map[key]bool{}
+	for _, r := range in.Watched.Edits {
+		e, err := kube.ParseEdit(r.GetData())
+		if err != nil || evidence.TimeOf(e.Time) > in.Range.End {
+			continue
+		}
+
+		for _, t := range e.Targets {
+			k := key{evidence.TimeOf(e.Time), e.Object, l.find(t, r.GetCluster(), false)}
+			if k.entity != "" && !seen[k] {
+				seen[k] = true
+				all = append(all, evidence.Edit{Edit: e, Entity: k.entity, AtStart: t.AtStart})
+			}
+		}
+	}
+
+	slices.SortFunc(all, func(a, b evidence.Edit) int {
+		if c := a.Time.Compare(b.Time); c != 0 {
+			return c
+		}
+		return cmp.Compare(a.Object.String()+a.Entity, b.Object.String()+b.Entity)
+	})
+	return all
+}
