@@ -54,6 +54,10 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	if f := i.GetFeedback(); f != nil {
 		t.Field("Feedback:", formatFeedback(f), f.GetComment())
 	}
+	if o := first.GetObject(); o != nil {
+		t.Field("Object:", o.GetKind()+" "+cli.Join("/", o.GetNamespace(), o.GetName()))
+	}
+	t.Field("Field:", first.GetField())
 	t.Field("Instances:", strings.Join(first.GetInstances(), ", "))
 	t.Field("Version:", first.GetVersion())
 	t.Field("Node:", first.GetNode())

@@ -83,6 +83,9 @@ func changeDetails(c *diagnosisv1.Change) string {
 			details = append(details, detail)
 		}
 	}
+	if c.GetManager() != "" {
+		details = append(details, "by "+c.GetManager())
+	}
 	if c.GetActor() != "" {
 		details = append(details, "reported by "+c.GetActor())
 	}

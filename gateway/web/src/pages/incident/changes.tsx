@@ -1,3 +1,4 @@
+import { Diff } from "../../components/diff";
 import { TimeOfDay } from "../../components/page";
 import type { Change, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { changeDetails, commitUrl, formatOffset } from "../../model/incident";
@@ -5,8 +6,32 @@ import { changeLabels } from "../../model/labels";
 import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 
-/** A change near an incident, with a link to its commit. */
+/** The number of fields that a diff shows without scrolling the first screen. */
+const maxFields = 4;
+
+/** A change near an incident. An implicated edit of a Kubernetes object has its diff. */
 export function ChangeLine({ change, incident }: { change: Change; incident: Incident }) {
+  const { object, fields } = change;
+  if (!object || !change.implicated || fields.length === 0) return <ChangeText change={change} incident={incident} />;
+
+  const description = `${object.kind} ${[object.namespace, object.name].filter(Boolean).join("/")}`;
+
+  return (
+    <>
+      <ChangeText change={{ ...change, description }} incident={incident} />
+      <Diff fields={fields.slice(0, maxFields)} />
+      {fields.length > maxFields && (
+        <details>
+          <summary>More changed fields ({fields.length - maxFields})</summary>
+          <Diff fields={fields.slice(maxFields)} />
+        </details>
+      )}
+    </>
+  );
+}
+
+/** A change in one line, with a link to its commit. */
+function ChangeText({ change, incident }: { change: Change; incident: Incident }) {
   const { serviceId, implicated } = change;
   const url = commitUrl(change);
   // The instances of a rollout would hide its versions.
@@ -28,6 +53,7 @@ export function ChangeLine({ change, incident }: { change: Change; incident: Inc
         formatOffset(millis(change.time) - millis(incident.startTime))
       )}
       {details && ` · ${details}`}
+      {change.manager && ` · By ${change.manager}`}
       {change.actor && ` · Reported by ${change.actor}`}
       {url && " · "}
       {url && (

@@ -1,4 +1,4 @@
-import { Fragment } from "preact";
+import { Diff } from "../../components/diff";
 import { Status, StatusIcon } from "../../components/status";
 import { type Step, StepState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { formatBlastRadius, stepLabels } from "../../model/plan";
@@ -32,17 +32,7 @@ function StepItem({ step, title, compact }: { step: Step; title: string | undefi
           <Status tone={tone}>{label}</Status>
         </div>
       )}
-      {step.diff.length > 0 && (
-        <pre class="diff">
-          {step.diff.map(({ path, before, after }) => (
-            <Fragment key={path}>
-              <span class="is-head">{path}</span>
-              {before && <span class="is-removed">- {before}</span>}
-              {after && <span class="is-added">+ {after}</span>}
-            </Fragment>
-          ))}
-        </pre>
-      )}
+      <Diff fields={step.diff} />
       <dl class="parameters">
         <Field
           label="Target"
