@@ -1,0 +1,199 @@
+// Command app is a service of the scenarios on a real node. It sends traces, metrics and logs with the default
+// settings of the SDK. Its environment sets its behavior:
+//
+//	CALLS      URLs to call, separated by spaces
+//	WORK       CPU work per request, in units of about a millisecond
+//	CACHE_MIB  size of a cache that grows by 1 MiB per request
+//	DEFECT     "errors" fails 60 % of the requests; POST /defect has the same effect
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"go.opentelemetry.io/contrib/bridges/otelslog"
+	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlplog/otlploggrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetricgrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"go.opentelemetry.io/otel/propagation"
+	sdklog "go.opentelemetry.io/otel/sdk/log"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/trace"
+)
+
+func main() {
+	switch strings.Join(os.Args[1:], " ") {
+	case "exit": // a Job that succeeds
+	case "serve":
+		if err := serve(); err != nil {
+			log.Fatal(err)
+		}
+	default:
+		log.Fatal("usage: app serve|exit")
+	}
+}
+
+type service struct {
+	log            *slog.Logger
+	client         *http.Client
+	work, cacheMiB int
+	hasDefect      atomic.Bool
+
+	// mu guards cache and sum.
+	mu    sync.Mutex
+	cache [][]byte
+	sum   uint64
+}
+
+func serve() error {
+	work, workErr := strconv.Atoi(cmp.Or(os.Getenv("WORK"), "0"))
+	cacheMiB, cacheErr := strconv.Atoi(cmp.Or(os.Getenv("CACHE_MIB"), "0"))
+
+	if err := errors.Join(workErr, cacheErr); err != nil {
+		return err
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+
+	logger, flush, err := startTelemetry(ctx)
+	if err != nil {
+		return err
+	}
+
+	s := &service{log: logger, work: work, cacheMiB: cacheMiB}
+	s.client = &http.Client{Timeout: 3 * time.Second, Transport: otelhttp.NewTransport(http.DefaultTransport)}
+	s.hasDefect.Store(os.Getenv("DEFECT") == "errors")
+
+	mux := http.NewServeMux()
+	mux.Handle("GET /order", otelhttp.NewHandler(s, "GET /order"))
+	mux.HandleFunc("GET /ready", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("POST /defect", func(http.ResponseWriter, *http.Request) { s.hasDefect.Store(true) })
+
+	server := &http.Server{Addr: ":8080", Handler: mux, ReadHeaderTimeout: time.Minute}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+
+	logger.Info("listening", "port", 8080)
+
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+
+	return errors.Join(server.Shutdown(ctx), flush(ctx))
+}
+
+func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Closing some connections spreads the callers over new replicas.
+	if rand.IntN(20) == 0 {
+		w.Header().Set("Connection", "close")
+	}
+
+	if err := s.handle(r.Context()); err != nil {
+		trace.SpanFromContext(r.Context()).RecordError(err)
+		s.log.ErrorContext(r.Context(), "request failed: "+err.Error())
+		http.Error(w, "internal error", http.StatusInternalServerError)
+	}
+}
+
+func (s *service) handle(ctx context.Context) error {
+	s.compute()
+
+	if s.hasDefect.Load() && rand.IntN(10) < 6 {
+		return errors.New(`unsupported currency code ""`)
+	}
+
+	for url := range strings.FieldsSeq(os.Getenv("CALLS")) {
+		if err := s.call(ctx, url); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *service) compute() {
+	sum := rand.Uint64()
+	for range s.work * 500_000 {
+		sum = sum*6364136223846793005 ^ sum>>29
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.sum += sum
+	if len(s.cache) < s.cacheMiB {
+		s.cache = append(s.cache, bytes.Repeat([]byte{1}, 1<<20))
+	}
+}
+
+func (s *service) call(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+
+	response, err := s.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+		return err
+	}
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s returned %s", request.URL.Host, response.Status)
+	}
+	return nil
+}
+
+func startTelemetry(ctx context.Context) (logger *slog.Logger, flush func(context.Context) error, err error) {
+	version := resource.WithAttributes(attribute.String("service.version", os.Getenv("VERSION")))
+	res, resourceErr := resource.New(ctx, resource.WithFromEnv(), resource.WithTelemetrySDK(), version)
+	spans, spanErr := otlptracegrpc.New(ctx)
+	points, pointErr := otlpmetricgrpc.New(ctx)
+	records, recordErr := otlploggrpc.New(ctx)
+
+	if err := errors.Join(resourceErr, spanErr, pointErr, recordErr); err != nil {
+		return nil, nil, err
+	}
+
+	traces := sdktrace.NewTracerProvider(sdktrace.WithResource(res), sdktrace.WithBatcher(spans))
+	metrics := sdkmetric.NewMeterProvider(sdkmetric.WithResource(res), sdkmetric.WithReader(sdkmetric.NewPeriodicReader(points)))
+	logs := sdklog.NewLoggerProvider(sdklog.WithResource(res), sdklog.WithProcessor(sdklog.NewBatchProcessor(records)))
+
+	otel.SetTracerProvider(traces)
+	otel.SetMeterProvider(metrics)
+	otel.SetTextMapPropagator(propagation.TraceContext{})
+
+	flush = func(ctx context.Context) error {
+		return errors.Join(traces.Shutdown(ctx), metrics.Shutdown(ctx), logs.Shutdown(ctx))
+	}
+	return otelslog.NewLogger("app", otelslog.WithLoggerProvider(logs)), flush, nil
+}

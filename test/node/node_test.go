@@ -1,0 +1,227 @@
+package node
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+var (
+	harmlessFor = flag.Duration("harmless", 30*time.Minute, "length of the scenario with harmless edits")
+	update      = flag.Bool("update", false, "replace the recordings in testdata")
+)
+
+const (
+	// stagger separates the faults, which would otherwise appear to have a common cause.
+	stagger = 12 * time.Second
+	// baseline is the time with normal traffic before a fault, and observation the time for which the fault is left alone.
+	baseline, observation = 75 * time.Second, 2 * time.Minute
+	// maxRecovery is the time in which an approved plan must end.
+	maxRecovery  = 6 * time.Minute
+	pollInterval = 2 * time.Second
+)
+
+func TestOnNode(t *testing.T) {
+	if os.Getenv("NODE_DIR") == "" {
+		t.Skip("run make test-node")
+	}
+
+	namespaces := []string{"harmless"}
+	for _, s := range scenarios() {
+		namespaces = append(namespaces, s.name)
+	}
+
+	c := install(t, namespaces)
+
+	t.Run("harmless", func(t *testing.T) {
+		t.Parallel()
+		c.runHarmless(t)
+	})
+
+	var started atomic.Int64
+	for _, s := range scenarios() {
+		t.Run(s.name, func(t *testing.T) {
+			delay := time.Duration(started.Add(1)-1) * stagger
+			t.Parallel()
+			c.wait(delay)
+			c.run(t, s)
+		})
+	}
+}
+
+func (c *cluster) runHarmless(t *testing.T) {
+	const interval = 30 * time.Second
+
+	s := scenario{name: "harmless"}
+	c.deploy(t, s)
+	c.startLoad(t, s.name)
+	c.wait(baseline)
+
+	edits := harmlessEdits()
+	for i := range int(*harmlessFor / interval) {
+		shell(t, s.name, edits[i%len(edits)], nil)
+		c.wait(interval)
+
+		if i+1 == len(edits) {
+			c.record(t, s)
+		}
+	}
+
+	assert.Empty(t, titles(c.incidents(t, s.name)))
+	assert.Empty(t, c.sink.notified(s.name))
+	assert.NotContains(t, string(c.sink.recording(s.name)), credential)
+}
+
+func (c *cluster) run(t *testing.T, s scenario) {
+	c.deploy(t, s)
+	l := c.startLoad(t, s.name)
+	c.wait(baseline)
+
+	injected := time.Now()
+	l.since.Store(&injected)
+	shell(t, s.name, s.inject, nil)
+
+	// The answer counts from the time at which it became right and stayed so.
+	var answered time.Time
+	var incidents []*diagnosisv1.Incident
+	for time.Since(injected) < observation && c.wait(pollInterval) {
+		incidents = c.incidents(t, s.name)
+		if s.mismatch(incidents) != "" {
+			answered = time.Time{}
+		} else if answered.IsZero() {
+			answered = time.Now()
+		}
+	}
+
+	c.record(t, s)
+	require.Empty(t, s.mismatch(incidents))
+
+	// A rollout that is stuck harms no request, so its time counts from the edit.
+	harmed := injected
+	if first := l.firstHarm.Load(); first != nil && first.Before(answered) {
+		harmed = *first
+	}
+
+	i := incidents[0]
+	t.Logf("%.0f s, %s, %s: %s", answered.Sub(harmed).Seconds(), i.GetSeverity(), i.GetVerdict(), i.GetTitle())
+
+	if s.isFixed {
+		c.fix(t, i)
+	}
+
+	notified := c.sink.notified(s.name)
+	t.Log(notified)
+	assert.Equal(t, 1, count(notified, "incident.opened"))
+	assert.LessOrEqual(t, count(notified, "plan.approval_required"), 1)
+	assert.Len(t, c.incidents(t, s.name), 1)
+
+	for _, plan := range c.plans(t, i) {
+		assert.NotEqual(t, remediationv1.ActionKind_ACTION_KIND_RESTART, plan.GetSteps()[0].GetKind(), "a restart cannot help")
+	}
+}
+
+// record saves the telemetry of a scenario with the logs of the node and, if requested, as test data.
+func (c *cluster) record(t *testing.T, s scenario) {
+	lines := c.sink.recording(s.name)
+	assert.NotContains(t, string(lines), credential)
+
+	writeRecording(t, filepath.Join(os.Getenv("NODE_DIR"), "logs", filepath.Base(s.recordingPath())), lines)
+
+	if *update {
+		writeRecording(t, s.recordingPath(), lines)
+	}
+}
+
+func (c *cluster) plans(t *testing.T, i *diagnosisv1.Incident) []*remediationv1.Remediation {
+	var plans remediationv1.ListRemediationsResponse
+	c.call(t, "remediations?incident_id="+i.GetId(), "", &plans)
+
+	if reason := plans.GetNoPlanReason(); reason != "" {
+		t.Log("no plan: " + reason)
+	}
+	return plans.GetRemediations()
+}
+
+// fix approves the plan that changes the cluster, and waits until it has ended the incident.
+func (c *cluster) fix(t *testing.T, i *diagnosisv1.Incident) {
+	var plan *remediationv1.Remediation
+	for _, p := range c.plans(t, i) {
+		isFix := p.GetSteps()[0].GetKind() != remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST
+		if isFix && p.GetState() == remediationv1.RemediationState_REMEDIATION_STATE_PLANNED {
+			plan = p
+		} else if isFix {
+			t.Logf("%s: %s", p.GetState(), p.GetSteps()[0])
+		}
+	}
+	require.NotNil(t, plan, "no plan awaits approval")
+
+	approved := time.Now()
+	c.call(t, "remediations/"+plan.GetId()+":approve", fmt.Sprintf(`{"planHash": %q}`, plan.GetPlanHash()), &remediationv1.ApproveRemediationResponse{})
+
+	var current remediationv1.GetRemediationResponse
+	for time.Since(approved) < maxRecovery && c.wait(pollInterval) {
+		c.call(t, "remediations/"+plan.GetId(), "", &current)
+
+		isRecovered := current.GetRemediation().GetState() == remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED
+		if isRecovered && c.incidents(t, i.GetNamespace())[0].GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
+			t.Logf("recovered and resolved %.0f s after the approval: %s", time.Since(approved).Seconds(), plan.GetSteps()[0].GetDryRun())
+			return
+		}
+	}
+
+	t.Errorf("the plan did not end the incident: %s", current.GetRemediation())
+}
+
+func (s scenario) recordingPath() string { return filepath.Join("testdata", s.name+".jsonl.zst") }
+
+// mismatch returns "" if incidents has one element, which names the object and the field of s.
+func (s scenario) mismatch(incidents []*diagnosisv1.Incident) string {
+	if len(incidents) != 1 || len(incidents[0].GetCauses()) == 0 {
+		return fmt.Sprintf("want one incident with a cause, got %q", titles(incidents))
+	}
+
+	cause := incidents[0].GetCauses()[0]
+
+	var object string
+	if o := cause.GetObject(); o != nil {
+		object = o.GetKind() + "/" + o.GetName()
+	}
+
+	if object != s.object || !strings.HasSuffix(cause.GetField(), s.field) {
+		return fmt.Sprintf("want %s %s, got %s %s: %s", s.object, s.field, object, cause.GetField(), cause.GetTitle())
+	}
+
+	for _, change := range incidents[0].GetChanges() {
+		if change.GetImplicated() && s.object == "" {
+			return "want no implicated change, got " + change.GetDescription()
+		}
+	}
+	return ""
+}
+
+func titles(incidents []*diagnosisv1.Incident) (all []string) {
+	for _, i := range incidents {
+		all = append(all, i.GetTitle())
+	}
+	return all
+}
+
+func count(items []string, item string) (n int) {
+	for _, other := range items {
+		if other == item {
+			n++
+		}
+	}
+	return n
+}
