@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"hash/crc32"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -233,15 +233,7 @@ func IsOpen(i *diagnosisv1.Incident) bool {
 
 func timestamp(t evidence.Time) *timestamppb.Timestamp { return timestamppb.New(t.UTC()) }
 
-var (
-	// urlPassword also matches the data source names of Oracle and of Go's MySQL driver.
-	urlPassword = regexp.MustCompile(`(://[^\s/:@]*:|jdbc:oracle:\w+:\w+/)[^\s/]+(@)|(\w:)[^\s/]+(@(?:tcp|unix)\()`)
-	// secretValue matches every parameter of a URL, and the secrets of a connection string.
-	secretValue = regexp.MustCompile(`(?i)([?&][\w.-]+=|(?:password|passwd|pwd|secret|token|(?:api|access|account)[_-]?key)=)('[^']*'|[^\s&;"']+)`)
-)
-
 // text prepares a quotation of telemetry for an incident, which notifications send to other systems.
 func text(s string) string {
-	s = urlPassword.ReplaceAllString(s, "${1}${3}xxxxx${2}${4}")
-	return truncate.Valid(secretValue.ReplaceAllString(s, "${1}xxxxx"), maxTextBytes)
+	return truncate.Valid(redact.Telemetry(s), maxTextBytes)
 }
