@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
+	"github.com/triflow/triflow/services/watcher"
 )
 
 // configCmd prints the configuration that results from flags, environment, file and defaults.
@@ -26,7 +27,8 @@ type configCmd struct {
 	discoveryFlags
 	demoFlags
 	serviceConfigs
-	Access auth.Config `embed:""`
+	Access  auth.Config    `embed:""`
+	Watcher watcher.Config `embed:"" prefix:"watcher-"`
 
 	// Only some commands have these settings, with different defaults.
 	Listen            string `name:"listen" help:"Listen address of the internal gRPC API of a single service."`
@@ -37,7 +39,7 @@ type configCmd struct {
 
 // Validate reports all invalid settings.
 func (c configCmd) Validate() error {
-	return errors.Join(c.discoveryFlags.Validate(), c.serviceConfigs.Validate(), c.Access.Validate())
+	return errors.Join(c.discoveryFlags.Validate(), c.serviceConfigs.Validate(), c.Access.Validate(), c.Watcher.Validate())
 }
 
 // Run prints the settings as YAML.

@@ -37,6 +37,7 @@ type commands struct {
 	Diagnosis      diagnosisCmd                 `cmd:"" group:"server" set:"port_suffix=06" help:"Run the diagnosis service, which finds the root causes of incidents."`
 	Remediation    remediationCmd               `cmd:"" group:"server" set:"port_suffix=07" help:"Run the remediation service, which plans and executes approved actions."`
 	Gateway        gatewayCmd                   `cmd:"" group:"server" help:"Run the gateway, which serves REST, Connect, gRPC and the web UI."`
+	Watcher        watcherCmd                   `cmd:"" group:"server" help:"Run the watcher, which reports the edits, problems and events of a Kubernetes cluster."`
 	Shop           shopCmd                      `cmd:"" group:"server" help:"Run the demo shop, which generates telemetry for twelve services."`
 	Policies       samplingcmd.Policies         `cmd:"" group:"client" help:"Import, validate, test and apply sampling policies."`
 	Documents      samplingcmd.Documents        `cmd:"" group:"client" help:"Manage versioned documents, such as policies and agent configuration."`

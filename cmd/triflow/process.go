@@ -79,8 +79,8 @@ type process struct {
 	closers      []func() error
 }
 
-// newProcess creates the shared resources for the named service. The caller must call close.
-func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, err error) {
+// newStatelessProcess is like newProcess without the data directory, the databases and internal RPC.
+func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *process, err error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(s.LogLevel)); err != nil {
 		return nil, fmt.Errorf("log-level: %w", err)
@@ -108,6 +108,21 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	}
 
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
+	return p, nil
+}
+
+// newProcess creates the shared resources for the named service. The caller must call close.
+func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, err error) {
+	p, err := newStatelessProcess(service, s, stderr)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, p.close())
+		}
+	}()
+
 	if p.interceptors, err = rpc.NewInterceptors(p.log, p.metrics.Meter("rpc"), rpcTimeout); err != nil {
 		return nil, err
 	}

@@ -98,6 +98,11 @@ var serviceImports = map[string]map[string][]string{
 		"action/kube":     nil,
 		"action/webhook":  nil,
 	},
+	"watcher": {
+		"monitor":  {"sender"},
+		"informer": nil,
+		"sender":   nil,
+	},
 	"logs": {
 		"api":                 {"logstore", "sequence", "tracelogs"},
 		"evidenceapi":         {"logstore"},

@@ -1,0 +1,176 @@
+package object
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+// digestSeparator follows a masked or shortened value in Object.Desired, and precedes a digest of the
+// original. The digest shows that the value has changed, and must not leave the process.
+const digestSeparator = "\x00sha256:"
+
+// Reveal returns the text of a leaf of Object.Desired, and whether it is masked or shortened.
+func Reveal(leaf string) (text string, redacted bool) {
+	text, _, redacted = strings.Cut(leaf, digestSeparator)
+	return text, redacted
+}
+
+// IsTransient reports whether a controller sets a taint to reflect the state of a node.
+func (t Taint) IsTransient() bool {
+	for _, prefix := range []string{"node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/", "node.cilium.io/"} {
+		if strings.HasPrefix(t.Key, prefix) {
+			return true
+		}
+	}
+	return strings.HasSuffix(t.Key, "ClusterAutoscaler")
+}
+
+func (o *Object) isEditable() bool {
+	switch o.Kind {
+	case KindPod, KindEndpointSlice, KindEvent:
+		return false
+	case KindReplicaSet, KindJob:
+		return o.Owner.Kind == ""
+	}
+	return true
+}
+
+func (o *Object) decodeDesired(d *document) (err error) {
+	if !o.isEditable() {
+		return nil
+	}
+
+	for _, m := range d.Metadata.ManagedFields {
+		if m.Subresource != "status" {
+			o.Managers = append(o.Managers, m)
+		}
+	}
+
+	var spec map[string]any
+	if err := d.decode(&spec, nil); err != nil {
+		return err
+	}
+
+	desired := map[string]any{}
+	switch o.Kind {
+	case KindConfigMap:
+		desired = configMapState(d)
+	case KindNode:
+		desired["metadata"] = map[string]any{"labels": o.Labels}
+		desired["spec"] = map[string]any{"unschedulable": spec["unschedulable"], "taints": lastingTaints(o.Node.Taints)}
+	case KindClaim:
+		delete(spec, "volumeName") // set by the controller that binds the claim
+		fallthrough
+	default:
+		desired["spec"] = maskField("spec", spec)
+	}
+
+	o.Desired, err = json.Marshal(desired)
+	return err
+}
+
+func lastingTaints(all []Taint) (taints []map[string]string) {
+	for _, t := range all {
+		if !t.IsTransient() {
+			taints = append(taints, map[string]string{"key": t.Key, "value": t.Value, "effect": t.Effect})
+		}
+	}
+	return taints
+}
+
+func configMapState(d *document) map[string]any {
+	data, binary := map[string]string{}, map[string]string{}
+	for key, value := range d.Data {
+		data[key] = maskValue(key, value)
+	}
+
+	for key, value := range d.BinaryData {
+		binary[key] = leaf(value, kube.Mask)
+	}
+	return map[string]any{"data": data, "binaryData": binary}
+}
+
+// maskField masks the free text in a decoded JSON value, in place. field is its key in its parent.
+func maskField(field string, value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for key, child := range v {
+			v[key] = maskMember(field, v, key, child)
+		}
+	case []any:
+		if field == "args" || field == "command" {
+			return maskArgs(v)
+		}
+
+		for i, item := range v {
+			v[i] = maskField(field, item)
+		}
+	}
+	return value
+}
+
+// maskMember masks the member key of parent, which is the value of field or an item of it.
+func maskMember(field string, parent map[string]any, key string, value any) any {
+	text, isText := value.(string)
+	if !isText {
+		return maskField(key, value)
+	}
+
+	name, isNamed := parent["name"].(string)
+	switch {
+	case strings.HasSuffix(key, "/last-applied-configuration"):
+		return leaf(text, kube.Mask)
+	case field == "annotations", field == "volumeAttributes", field == "options":
+		return maskValue(key, text)
+	case key == "value" && isNamed:
+		return maskValue(name, text)
+	case field == "httpGet", field == "gitRepo":
+		return maskValue("", text)
+	}
+	return leaf(text, text)
+}
+
+func maskArgs(items []any) []string {
+	args := make([]string, len(items))
+	for i, item := range items {
+		args[i], _ = item.(string)
+	}
+
+	masked := redact.Args(args)
+	for i := range masked {
+		masked[i] = leaf(args[i], masked[i])
+	}
+	return masked
+}
+
+func maskValue(name, value string) string { return leaf(value, redact.Value(name, head(value))) }
+
+func maskMessage(s string) string {
+	if s == "" {
+		return ""
+	}
+	return truncate.Valid(redact.Text(head(s)), kube.MaxValueBytes)
+}
+
+// head limits the work of masking. It does not cut within a word, because a part of a credential may
+// not be recognized.
+func head(s string) string {
+	if len(s) <= kube.MaxValueBytes {
+		return s
+	}
+	return s[:strings.LastIndexAny(s[:kube.MaxValueBytes], " \t\n,")+1] + "..."
+}
+
+// leaf returns the form in which Object.Desired has a value.
+func leaf(original, masked string) string {
+	if masked == original && len(masked) <= kube.MaxValueBytes {
+		return original
+	}
+	return fmt.Sprintf("%s%s%.12x", truncate.Valid(masked, kube.MaxValueBytes), digestSeparator, sha256.Sum256([]byte(original)))
+}

@@ -1,0 +1,225 @@
+package problem
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/services/watcher/internal/cluster"
+	"github.com/triflow/triflow/services/watcher/internal/object"
+)
+
+// provisioningTime is the time in which a volume is normally provisioned.
+const provisioningTime = 30 * time.Second
+
+var (
+	insufficient = regexp.MustCompile(`Insufficient ([\w./-]*\w)`)
+	// temporaryReason matches the reasons of the scheduler that end when pods or nodes come and go.
+	temporaryReason = regexp.MustCompile(`Insufficient|Too many pods|were unschedulable|node\.kubernetes\.io/`)
+)
+
+func (e *evaluation) checkScheduling(p pod) {
+	condition := p.Pod.Unschedulable
+	message, _, _ := strings.Cut(condition.Message, " preemption:")
+	if strings.Contains(strings.ToLower(message), "persistentvolumeclaim") || strings.Contains(message, "persistent volumes to bind") {
+		e.checkClaims(p)
+		return
+	}
+
+	field, isDefinite := e.unsatisfiedField(p, message)
+	f := p.finding(kube.Unschedulable, field, condition.LastTransitionTime, "No node can run the pod: "+message)
+	if field == "spec.nodeSelector" {
+		f.Message = fmt.Sprintf("No available node has the labels %s: %s", formatLabels(p.Spec.NodeSelector), message)
+	}
+
+	isAwaitingNode := p.Pod.NominatedNode != "" || e.ns.LastEvent(p.Object, "TriggeredScaleUp", "") != nil || e.ns.LastEvent(p.Object, "Nominated", "") != nil
+	f.delay = capacityDelay
+	if isDefinite && !isAwaitingNode {
+		f.delay = schedulingDelay
+	}
+	e.addPod(f, p)
+}
+
+// unsatisfiedField returns the constraint of a pod that excludes the last nodes, and whether it would
+// do so if they were empty.
+func (e *evaluation) unsatisfiedField(p pod, message string) (field string, isDefinite bool) {
+	var nodes []*object.Object
+	if e.isCurrent(object.KindNode) && len(e.state.Nodes()) > 0 {
+		if nodes, field = eligibleNodes(p.Spec, e.state.Nodes()); len(nodes) == 0 {
+			return field, true
+		}
+	}
+
+	// The scheduler gives the first failed filter of each node, so later filters come first here.
+	isStuck := !temporaryReason.MatchString(message) && !e.isProgressing(p.workload) && !isBatch(p.workload)
+	switch {
+	case strings.Contains(message, "pod anti-affinity rules"):
+		return "spec.affinity.podAntiAffinity", isStuck
+	case strings.Contains(message, "pod affinity rules"):
+		return "spec.affinity.podAffinity", isStuck
+	case strings.Contains(message, "topology spread constraints"):
+		return "spec.topologySpreadConstraints", isStuck
+	case insufficient.MatchString(message):
+		return insufficientField(p.Spec, nodes, message)
+	case strings.Contains(message, "free ports"):
+		return hostPortField(p.Spec), isStuck
+	case temporaryReason.MatchString(message):
+		return "", false
+	case strings.Contains(message, "affinity/selector") && len(p.Spec.NodeSelector) > 0:
+		return "spec.nodeSelector", false
+	case strings.Contains(message, "affinity/selector"):
+		return "spec.affinity.nodeAffinity", false
+	case strings.Contains(message, "untolerated taint"):
+		return "spec.tolerations", false
+	}
+	return "", false
+}
+
+func hostPortField(spec *object.PodSpec) string {
+	for _, c := range spec.Containers {
+		if slices.ContainsFunc(c.Ports, func(p object.ContainerPort) bool { return p.HostPort != 0 }) {
+			return c.Path() + ".ports"
+		}
+	}
+	return ""
+}
+
+// eligibleNodes returns the nodes whose labels and lasting taints admit a pod. If there are none, field
+// is the constraint that excludes the last one.
+func eligibleNodes(spec *object.PodSpec, all map[string]*object.Object) (nodes []*object.Object, field string) {
+	var selected, affine int
+	for _, n := range all {
+		if len(spec.NodeSelector) > 0 && !cluster.Matches(spec.NodeSelector, n.Labels) {
+			continue
+		}
+
+		selected++
+		if len(spec.NodeTerms) > 0 && !slices.ContainsFunc(spec.NodeTerms, func(t object.NodeTerm) bool { return satisfies(n.Labels, t) }) {
+			continue
+		}
+
+		affine++
+		if !slices.ContainsFunc(n.Node.Taints, func(t object.Taint) bool { return repels(t, spec.Tolerations) }) {
+			nodes = append(nodes, n)
+		}
+	}
+
+	switch {
+	case selected == 0:
+		return nil, "spec.nodeSelector"
+	case affine == 0:
+		return nil, "spec.affinity.nodeAffinity"
+	}
+	return nodes, "spec.tolerations"
+}
+
+func satisfies(labels map[string]string, term object.NodeTerm) bool {
+	for _, r := range term.MatchExpressions {
+		value, exists := labels[r.Key]
+		isListed := exists && slices.Contains(r.Values, value)
+		number, err := strconv.Atoi(value)
+		bound, _ := strconv.Atoi(strings.Join(r.Values, ""))
+
+		holds := map[string]bool{
+			"In": isListed, "NotIn": !isListed, "Exists": exists, "DoesNotExist": !exists,
+			"Gt": err == nil && number > bound, "Lt": err == nil && number < bound,
+		}
+		if !holds[r.Operator] {
+			return false
+		}
+	}
+	return true
+}
+
+func repels(taint object.Taint, tolerations []object.Toleration) bool {
+	for _, t := range tolerations {
+		hasKey := t.Key == "" || t.Key == taint.Key
+		hasValue := t.Operator == "Exists" || t.Value == taint.Value
+		hasEffect := t.Effect == "" || t.Effect == taint.Effect
+		if hasKey && hasValue && hasEffect {
+			return false
+		}
+	}
+	return taint.Effect != "PreferNoSchedule" && !taint.IsTransient()
+}
+
+// insufficientField returns the largest request for a resource that the message names. It prefers a
+// resource of which no node has enough.
+func insufficientField(spec *object.PodSpec, nodes []*object.Object, message string) (field string, exceedsAll bool) {
+	for _, m := range insufficient.FindAllStringSubmatch(message, -1) {
+		var total, largest resource.Quantity
+		for _, c := range spec.Containers {
+			request := c.Resources.Requests[m[1]]
+			if !c.RunsOnce() {
+				total.Add(request)
+			}
+			if request.Cmp(largest) > 0 {
+				largest = request
+				field = c.Path() + ".resources.requests." + m[1]
+			}
+		}
+
+		hasRoom := func(n *object.Object) bool {
+			allocatable := n.Node.Allocatable[m[1]]
+			return total.Cmp(allocatable) <= 0 && largest.Cmp(allocatable) <= 0
+		}
+		if len(nodes) > 0 && !slices.ContainsFunc(nodes, hasRoom) {
+			return field, true
+		}
+	}
+	return field, false
+}
+
+func (e *evaluation) checkClaims(p pod) {
+	condition := p.Pod.Unschedulable
+	for _, r := range p.Spec.References {
+		if r.Kind != object.KindClaim {
+			continue
+		}
+
+		id := e.id(r.Kind, r.Name)
+		f := p.finding(kube.UnboundClaim, r.Path, condition.LastTransitionTime, fmt.Sprintf("The claim %q does not exist.", r.Name))
+		f.Related = []kube.Object{id}
+
+		claim := e.state.Get(id)
+		switch {
+		case !e.isCurrent(object.KindClaim):
+			if strings.Contains(condition.Message, strconv.Quote(r.Name)+" not found") {
+				e.addPod(f, p)
+			}
+		case claim == nil:
+			e.addPod(f, p)
+		case !claim.Claim.Bound:
+			e.checkUnboundClaim(p, claim, f)
+		}
+	}
+}
+
+func (e *evaluation) checkUnboundClaim(p pod, claim *object.Object, f finding) {
+	f.Object = claim.Object
+	f.Field = "spec.storageClassName"
+	f.Related = []kube.Object{p.workload.Object}
+	f.Message = fmt.Sprintf("The claim %q of the storage class %q is not bound.", claim.Name, claim.Claim.StorageClass)
+	f.basis = append(f.basis, object.KindClaim)
+
+	cause := e.ns.LastEvent(claim, "ProvisioningFailed", `storageclass.storage.k8s.io "`+claim.Claim.StorageClass+`" not found`)
+	if cause == nil {
+		cause = e.ns.LastEvent(claim, "FailedBinding", "no storage class is set")
+	}
+
+	switch {
+	case cause != nil:
+		f.Message += " " + cause.Message
+	case e.now.Sub(f.Since) < provisioningTime:
+		return
+	default:
+		f.delay = capacityDelay
+	}
+	e.addPod(f, p)
+}

@@ -1,0 +1,150 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/services/watcher/internal/cluster"
+	"github.com/triflow/triflow/services/watcher/internal/informer"
+	"github.com/triflow/triflow/services/watcher/internal/monitor"
+	"github.com/triflow/triflow/services/watcher/internal/object"
+	"github.com/triflow/triflow/services/watcher/internal/problem"
+	"github.com/triflow/triflow/services/watcher/internal/sender"
+)
+
+// Deps holds the dependencies of a Service. All are required.
+type Deps struct {
+	Log   *slog.Logger
+	Meter metric.Meter
+	Now   func() time.Time
+}
+
+// Service watches one cluster.
+type Service struct {
+	informers []*informer.Informer
+	monitor   *monitor.Monitor
+	sender    *sender.Sender
+}
+
+// New returns a Service without connecting. It fails if the configuration or one of its files is invalid.
+func New(cfg Config, deps Deps) (*Service, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+
+	client, err := newClient(cfg.Kubeconfig)
+	if err != nil {
+		return nil, fmt.Errorf("watcher.kubeconfig: %w", err)
+	}
+
+	s := &Service{informers: newInformers(client, cfg.Namespaces)}
+	if s.sender, err = sender.New(cfg.endpoint(), cfg.Cluster, deps.Log); err != nil {
+		return nil, fmt.Errorf("watcher.endpoint: %w", err)
+	}
+
+	var scopes []cluster.Scope
+	for _, i := range s.informers {
+		scopes = append(scopes, i.Scope())
+	}
+
+	s.monitor = monitor.New(scopes, s.sender.Send, deps.Now, deps.Log)
+	for _, i := range s.informers {
+		i.Handler = s.monitor
+	}
+	return s, s.registerMetrics(deps.Meter)
+}
+
+func newClient(kubeconfig string) (rest.Interface, error) {
+	load := rest.InClusterConfig
+	if kubeconfig != "" {
+		load = func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", kubeconfig) }
+	}
+
+	cfg, err := load()
+	if err != nil {
+		return nil, err
+	}
+
+	cfg = dynamic.ConfigFor(cfg)
+	cfg.UserAgent = "triflow-watcher"
+	cfg.AcceptContentTypes = "application/json"
+	cfg.WarningHandler = rest.NoWarnings{}
+	cfg.QPS = 50
+	cfg.Burst = 100
+	return rest.UnversionedRESTClientFor(cfg)
+}
+
+func newInformers(client rest.Interface, namespaces []string) (informers []*informer.Informer) {
+	for _, r := range informer.Resources() {
+		scopes := slices.Compact(slices.Sorted(slices.Values(namespaces)))
+		if len(scopes) == 0 || r.Kind == object.KindNode {
+			scopes = []string{""}
+		}
+
+		for _, namespace := range scopes {
+			informers = append(informers, &informer.Informer{Client: client, Resource: r, Namespace: namespace})
+		}
+	}
+	return informers
+}
+
+func (s *Service) registerMetrics(meter metric.Meter) error {
+	set := instrument.NewSet(meter, "triflow.watcher.")
+	watching := set.Gauge("watching", "", "1 if a resource is being watched, and 0 if it is forbidden or the API server is unreachable.")
+	dropped := set.ObservableCounter("dropped", "{record}", "Records that did not fit in the queue or that the endpoint rejected.")
+
+	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
+		o.ObserveInt64(dropped, s.sender.Dropped())
+
+		for scope, status := range s.monitor.Statuses() {
+			var value int64
+			if status == monitor.Watching {
+				value = 1
+			}
+			o.ObserveInt64(watching, value, metric.WithAttributes(attribute.String("kind", scope.Kind), attribute.String("k8s.namespace.name", scope.Namespace)))
+		}
+		return nil
+	})
+	return err
+}
+
+// Ready returns nil once each resource has been listed or has failed. It is safe for concurrent use.
+func (s *Service) Ready() error {
+	if !s.monitor.Started() {
+		return errors.New("listing the objects of the cluster")
+	}
+	return nil
+}
+
+// Run watches the cluster until ctx is done. It must be called only once.
+func (s *Service) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+
+	for _, i := range s.informers {
+		running.Go(func() { i.Run(ctx) })
+	}
+
+	running.Go(func() {
+		for range ctxtime.Ticks(ctx, problem.Interval) {
+			s.monitor.Evaluate()
+		}
+	})
+	return s.sender.Run(ctx)
+}
