@@ -40,6 +40,20 @@ alertmanager:
   # One URL for each replica. Put URLs with credentials in a Secret, and use envFrom.
   urls: []
 
+# Reports the edits, problems and events of the cluster. It has a read-only ClusterRole without Secrets.
+watcher:
+  enabled: true
+  namespaces: [] # defaults to all
+  # The k8s.cluster.name in telemetry from this cluster. Defaults to remediation.cluster.
+  cluster: ""
+  # The key of a token with the role send in the Secret of auth.
+  tokenKey: send.token
+  # With tls.existingSecret, a name in the certificate. Defaults to SERVICE.NAMESPACE.svc.
+  tlsServerName: ""
+  resources:
+    requests: {cpu: 50m, memory: 100Mi}
+    limits: {memory: 512Mi}
+
 remediation:
   # Existing namespaces that plans may change, each as NAMESPACE or TENANT/NAMESPACE. The chart
   # creates a Role in each. If empty, the pod has no access to the Kubernetes API.

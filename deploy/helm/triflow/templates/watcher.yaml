@@ -1,0 +1,130 @@
+{{- if .Values.watcher.enabled }}
+{{- $name := printf "%s-watcher" (include "triflow.name" .) }}
+{{- /* Releases in different namespaces can have the same name. */}}
+{{- $role := printf "%s-%s" $name .Release.Namespace }}
+{{- $selector := dict "app.kubernetes.io/name" "triflow-watcher" "app.kubernetes.io/instance" .Release.Name }}
+{{- $labels := merge (dict) $selector (include "triflow.labels" . | fromYaml) }}
+{{- $tls := .Values.tls.existingSecret -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $labels | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $role }}
+  labels: {{- toYaml $labels | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [configmaps, events, nodes, persistentvolumeclaims, pods, resourcequotas, services], verbs: [list, watch]}
+  - {apiGroups: [apps], resources: [daemonsets, deployments, replicasets, statefulsets], verbs: [list, watch]}
+  - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list, watch]}
+  - {apiGroups: [batch], resources: [cronjobs, jobs], verbs: [list, watch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list, watch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $role }}
+  labels: {{- toYaml $labels | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  replicas: 1
+  # Two watchers would report each edit twice.
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {{- toYaml $selector | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- toYaml $selector | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: true
+      # The variables of the Service would start with TRIFLOW_, like those of the settings.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: watcher
+          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          args: [watcher]
+          env:
+            - {name: TRIFLOW_ADMIN, value: "0.0.0.0:7509"}
+            - {name: TRIFLOW_WATCHER_ENDPOINT, value: "http{{ if $tls }}s{{ end }}://{{ include "triflow.name" . }}.{{ .Release.Namespace }}.svc:4318"}
+            - {name: TRIFLOW_WATCHER_TOKEN_FILE, value: /secrets/access/send.token}
+            {{- with .Values.watcher.namespaces }}
+            - {name: TRIFLOW_WATCHER_NAMESPACES, value: {{ join "," . | quote }}}
+            {{- end }}
+            {{- with .Values.watcher.cluster | default .Values.remediation.cluster }}
+            - {name: TRIFLOW_WATCHER_CLUSTER, value: {{ . | quote }}}
+            {{- end }}
+            {{- if $tls }}
+            - {name: TRIFLOW_WATCHER_TLS_CA_FILE, value: /secrets/tls/tls.crt}
+            {{- with .Values.watcher.tlsServerName }}
+            - {name: TRIFLOW_WATCHER_TLS_SERVER_NAME, value: {{ . | quote }}}
+            {{- end }}
+            {{- end }}
+          ports:
+            - {name: admin, containerPort: 7509}
+          startupProbe:
+            httpGet: {path: /healthz, port: admin}
+            periodSeconds: 2
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+          resources: {{- toYaml .Values.watcher.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: access, mountPath: /secrets/access, readOnly: true}
+            {{- if $tls }}
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+            {{- end }}
+      # The pod gets neither the other tokens nor the private key.
+      volumes:
+        - name: access
+          secret:
+            secretName: {{ include "triflow.authSecret" . | quote }}
+            defaultMode: 0440
+            items: [{key: {{ .Values.watcher.tokenKey | quote }}, path: send.token}]
+        {{- with $tls }}
+        - name: tls
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 0440
+            items: [{key: tls.crt, path: tls.crt}]
+        {{- end }}
+{{- end }}
