@@ -150,7 +150,7 @@ test-node: conda-packages ## Run Kubernetes faults on a real kubelet, from the i
 	GOWORK=$(CURDIR)/go.work go -C test build -o $(NODE)/bin/app ./node/app
 	GOWORK=$(CURDIR)/go.work go -C test test -c -o $(NODE)/bin/node.test ./node
 	PATH="$(NODE)/bin:$$PATH" test/node/run.sh dist/image.tar node.test -test.v -test.timeout=1h -test.parallel=100 \
-		-test.run='TestOnNode/$(SCENARIOS)' -harmless=$(or $(HARMLESS),30m) $(if $(UPDATE),-update)
+		-test.run='TestOnNode/^($(or $(SCENARIOS),.*))$$' -harmless=$(or $(HARMLESS),30m) $(if $(UPDATE),-update)
 
 .PHONY: check-models
 check-models: apt-packages ## Model-check formal/ with Spin (also part of test-integration)

@@ -202,7 +202,7 @@ func (a *analysis) assess(e *evidence.Edit) assessment {
 	case isQuoted(field, a.cause.ErrorText):
 		out.support = direct
 		out.reason = "The error quotes the changed setting."
-	case effectOf(e.Object, field) == noReplicas:
+	case effectOf(e.Edit, field) == noReplicas:
 		out.support = direct
 		out.reason = "No pod is left to answer."
 	default:
@@ -244,16 +244,12 @@ func (a *analysis) fieldOfProblem(e *evidence.Edit) (kube.FieldChange, bool) {
 
 // suspectField returns the field of e that is most likely to have caused the fault, and whether it can have.
 func (a *analysis) suspectField(e *evidence.Edit) (suspect kube.FieldChange, canCause bool) {
-	if e.Operation == kube.Deleted && isWorkload(e.Object) {
-		return suspect, noReplicas.canCause(a.cause.Mechanism)
-	}
-
 	// A specific effect that fits the mechanism says more than one that fits any, except for new code.
 	preference := []effect{behavior, routing, fewerReplicas, lessMemory, lessCPU, noReplicas, code}
 
 	best := -1
 	for _, f := range fieldsOf(e.Edit) {
-		effect := effectOf(e.Object, f)
+		effect := effectOf(e.Edit, f)
 		if effect != none && isQuoted(f, a.cause.ErrorText) {
 			return f, true
 		}
@@ -283,7 +279,7 @@ func (a *analysis) comparison(e *evidence.Edit) string {
 // client then calls the wrong address, or with the wrong settings.
 func (a *analysis) isQuotedClient(e *evidence.Edit, field kube.FieldChange) bool {
 	isClient := len(a.cause.Path) > 1 && a.cause.Path[1] == e.Entity
-	return isClient && a.problem == nil && effectOf(e.Object, field) == behavior && isQuoted(field, a.cause.ErrorText)
+	return isClient && a.problem == nil && effectOf(e.Edit, field) == behavior && isQuoted(field, a.cause.ErrorText)
 }
 
 // mostSupported returns the edit with the most support and, among those, the latest. It returns nil if all are cleared.

@@ -40,8 +40,12 @@ var (
 	containerPrefix = regexp.MustCompile(`^spec\.template\.spec\.((initC|c)ontainers\[[^]]+\]\.)?`)
 )
 
-func effectOf(o kube.Object, f kube.FieldChange) effect {
-	switch {
+func effectOf(e kube.Edit, f kube.FieldChange) effect {
+	switch o := e.Object; {
+	case e.Operation == kube.Deleted && isWorkload(o):
+		return noReplicas
+	case e.Operation == kube.Created && o.Kind == "Service":
+		return none
 	case o.Kind == "Service", o.Kind == "Ingress", o.Kind == "NetworkPolicy":
 		return routing
 	case o.Kind == "ConfigMap":
@@ -86,12 +90,8 @@ func fieldsOf(e kube.Edit) []kube.FieldChange {
 
 // strongestEffect returns the last of the effects of the fields of e, in the order of their constants.
 func strongestEffect(e kube.Edit) (strongest effect) {
-	if e.Operation == kube.Deleted && isWorkload(e.Object) {
-		return noReplicas
-	}
-
 	for _, f := range fieldsOf(e) {
-		strongest = max(strongest, effectOf(e.Object, f))
+		strongest = max(strongest, effectOf(e, f))
 	}
 	if e.Omitted > 0 && e.ChangesTemplate() {
 		return max(strongest, behavior)

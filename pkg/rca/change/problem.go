@@ -71,7 +71,7 @@ func isRouting(reason kube.Reason) bool {
 func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 	if e.Object == p.Object {
 		// A limit that was raised has not caused the problem of that limit.
-		isRaised := p.Reason == kube.OOMKilled && effectOf(e.Object, f) == none
+		isRaised := p.Reason == kube.OOMKilled && effectOf(e, f) == none
 		if e.Operation == kube.Created || overlap(f.Path, p.Field) && !isRaised {
 			return true
 		}
@@ -82,7 +82,7 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 		isRemoved := f.After == "" && strings.Contains(p.Message, strings.TrimPrefix(f.Path, "data."))
 		return isRelated && (e.Operation == kube.Deleted || isRemoved)
 	case kube.ExceededQuota:
-		return isWorkload(e.Object) && (strings.Contains(f.Path, ".resources.") || f.Path == "spec.replicas" && effectOf(e.Object, f) == none)
+		return isWorkload(e.Object) && (strings.Contains(f.Path, ".resources.") || f.Path == "spec.replicas" && effectOf(e, f) == none)
 	case kube.NoMatchingPods:
 		return strings.HasPrefix(f.Path, kube.TemplatePath+"metadata.labels.") && f.Before != ""
 	case kube.UnservedPort:

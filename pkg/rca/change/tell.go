@@ -97,7 +97,7 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	case e.Operation != kube.Updated:
 		c.Title = fmt.Sprintf("%s was %s", e.Object, e.Operation)
 		c.Field = ""
-	case effectOf(e.Object, field) != code:
+	case effectOf(e.Edit, field) != code:
 		c.Version = ""
 	case a.cause.Kind == knowledge.BadDeploy && a.problem == nil:
 		c.Kind = knowledge.BadDeploy
