@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -332,4 +333,23 @@ func TestRecoveryIsVerifiedByTheShareOfTheOwner(t *testing.T) {
 			assert.Equal(t, c.want, checkRecovery(s, found, fixed))
 		})
 	}
+}
+
+func TestHarmThatHasReturnedKeepsItsIncidentOpenDuringTheNextPause(t *testing.T) {
+	crash := func(from int) ledgerFault {
+		return ledgerFault{account: selfOf("pay"), from: from, to: from + 6, failed: 1}
+	}
+
+	assert.False(t, incidentIn(t, rca.Analyze(simulate(1, crash(224)), rca.Model{}), "pay").Ongoing)
+	assert.True(t, incidentIn(t, rca.Analyze(simulate(1, crash(208), crash(224)), rca.Model{}), "pay").Ongoing)
+	assert.False(t, incidentIn(t, rca.Analyze(simulate(1, crash(184), crash(200)), rca.Model{}), "pay").Ongoing)
+}
+
+func TestCallsOfAServerOutsideItsRequestsPageNobody(t *testing.T) {
+	s := simulate(1, ledgerFault{account: callTo("ads"), from: 120, to: ledgerWindows, failed: 1})
+	s.Entries[0].Kind = otlp.KindClient
+
+	found := incidentIn(t, rca.Analyze(s, rca.Model{}), "ads")
+	assert.Equal(t, incident.Info, found.Severity)
+	assert.Contains(t, found.Impact.String(), "background calls from web")
 }

@@ -139,3 +139,28 @@ func TestRecoveryFromAnOutageIsVerifiedByItsRequests(t *testing.T) {
 		assert.Equal(t, want, checkRecovery(s, found, restart), "until window %d", until)
 	}
 }
+
+func TestOutageOfAllTelemetryIsNoAbsenceOfRequests(t *testing.T) {
+	s := outage{until: outageStart + 48, entries: allOperations, spans: allServices, metrics: allServices}.simulate()
+	requests := evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Requests}
+
+	// The metrics resume first.
+	for _, at := range slices.Delete(slices.Clone(s.Entries[0].Times), outageStart, outageStart+1) {
+		requests.Times = append(requests.Times, at)
+		requests.Values = append(requests.Values, 16)
+		requests.Counts = append(requests.Counts, 80)
+	}
+
+	s.Series = append(s.Series, requests)
+	assert.Empty(t, causesOf(rca.Analyze(s, rca.Model{})))
+}
+
+func TestRequestsThatStopEndingDoNotResolveTheirFailures(t *testing.T) {
+	s := outage{entries: []string{"POST /checkout"}}.simulate()
+
+	checkout := &s.Entries[1]
+	pay := checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" })]
+	copy(pay.Failed[outageStart-20:], checkout.Requests[outageStart-20:])
+
+	assert.True(t, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Ongoing)
+}

@@ -27,6 +27,8 @@ const (
 	MaxRollout = 10 * time.Minute
 	// Propagation is the time within which the effects of a fault or a change usually begin.
 	Propagation = 20 * time.Second
+	// Recurrence is the longest pause after which the same harm continues its incident.
+	Recurrence = 3 * time.Minute
 )
 
 // ErrorEffect returns the smallest relevant deviation of an error ratio.
@@ -52,6 +54,12 @@ func Threshold(n int) float64 {
 // EditThreshold replaces Threshold for failures that begin with an edit of their owner. That test is made once
 // per edit on a few tracks, instead of all the time on all of them.
 const EditThreshold = 5
+
+// MayRecur reports whether a harm that has already returned after a pause may do so again, given the time since its
+// last sign. Its incident then stays open, so that it does not notify anyone each time.
+func MayRecur(longestPause, since time.Duration) bool {
+	return longestPause > 0 && since <= min(max(2*longestPause, time.Minute), Recurrence)
+}
 
 // Before returns the baseline of a fault: the time from first to its start that is outside the abnormal
 // ranges. It leaves a margin for a partly affected window before a range and for the backlog after it.

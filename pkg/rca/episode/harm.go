@@ -163,8 +163,10 @@ func (f *finder) inMetric(kind harm.Kind, p *series.Prepared, median bool) harm.
 		all = append(all, &s)
 	}
 
-	f.harms[key] = harm.InMetric(kind, all, quantile)
-	return f.harms[key]
+	h := harm.InMetric(kind, all, quantile)
+	h.Metric.Outgoing = p.Client && p.Peer == ""
+	f.harms[key] = h
+	return h
 }
 
 // instancesOf returns the series that cover each request of the measure of p once.

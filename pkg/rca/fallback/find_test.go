@@ -27,7 +27,9 @@ func TestOneIncidentPerFault(t *testing.T) {
 		"resolved":          {api, db.slow(100, 160), []outcome{{"db", 100, 160}}},
 		"ongoing":           {api, db.slow(60, ongoing), []outcome{{"db", 60, ongoing}}},
 		"relapse":           {api, db.slow(100, 160).slow(180, 240), []outcome{{"db", 100, 240}}},
-		"repeated":          {api, db.slow(100, 150).slow(200, 250).slow(300, 350), []outcome{{"db", 100, 150}, {"db", 200, 250}, {"db", 300, 350}}},
+		"repeated":          {api, db.slow(100, 150).slow(200, 250).slow(300, 350), []outcome{{"db", 100, ongoing}}},
+		"returned once":     {api, db.slow(100, 150).slow(200, 250), []outcome{{"db", 100, 250}}},
+		"returned late":     {api, db.slow(60, 100).slow(300, 350), []outcome{{"db", 60, 100}, {"db", 300, 350}}},
 		"escalating":        {api, db.slow(100, 240).failing(0.5, 160, 240), []outcome{{"db", 100, 240}}},
 		"consecutive":       {api.failing(0.5, 160, ongoing), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, ongoing}}},
 		"same service":      {api, db.slow(100, 160).failing(0.5, 160, 220), []outcome{{"db", 100, 160}, {"db", 160, 220}}},
@@ -61,9 +63,9 @@ func TestMildFaultOpensEarlyAndKeepsItsOnset(t *testing.T) {
 }
 
 func TestNextFaultDoesNotReopenAMildOne(t *testing.T) {
-	s := newSystem(460)
-	s.chain(constant(3), healthy("api").failing(0.1, 0, ongoing).failing(0.3, 200, 380).failing(1, 430, ongoing))
-	check(t, s.analyze(), outcome{"api", 200, 380}, outcome{"api", 430, ongoing})
+	s := newSystem(600)
+	s.chain(constant(3), healthy("api").failing(0.1, 0, ongoing).failing(0.3, 200, 380).failing(1, 570, ongoing))
+	check(t, s.analyze(), outcome{"api", 200, 380}, outcome{"api", 570, ongoing})
 }
 
 func TestMetricsAlone(t *testing.T) {

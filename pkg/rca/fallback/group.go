@@ -106,6 +106,8 @@ type group struct {
 	step time.Duration
 	// background, if set, is the time of an earlier fault that hides this one unless it is the baseline.
 	background evidence.Range
+	// longestPause is the longest time after which the harm has returned, or 0.
+	longestPause time.Duration
 }
 
 // tolerance returns the difference below which two times of the group are considered the same.

@@ -198,3 +198,18 @@ func (s *system) requestMetric(instance, route, status string, count curve) {
 	s.add(evidence.Series{Entity: "web", Instance: instance, Name: "http.server.request.duration", Unit: "s", Attributes: attributes}, 10, s.noisy(constant(0.1)), count)
 	s.Series[len(s.Series)-1].Source = evidence.Metrics // after add, which gives metrics no counts
 }
+
+func TestServiceWithoutTracesIsDownIfOthersBecomeIdleWithIt(t *testing.T) {
+	steady := constant(100)
+	stops := steady.with(0, 300, ongoing)
+
+	for want, others := range map[string]curve{"web": stops, "": steady} {
+		s := newSystem(600)
+		s.requestMetric("", "/", "200", stops)
+		s.add(evidence.Series{Entity: "web", Source: evidence.Metrics, Signal: evidence.Items}, 10, steady, stops)
+		s.add(evidence.Series{Entity: "api", Source: evidence.Metrics, Signal: evidence.Items}, 10, steady, steady)
+		s.add(evidence.Series{Entity: "api", Source: evidence.Metrics, Name: "http_requests_total", Rate: true}, 10, others, steady)
+
+		checkCauses(t, s.analyze(), want)
+	}
+}

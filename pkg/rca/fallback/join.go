@@ -31,7 +31,15 @@ func (f *finder) join(groups []*group) []*group {
 	var joined []*group
 	for _, g := range groups {
 		earlier := latestReaching(joined, g.fault.Start)
-		if earlier != nil && f.continues(g, earlier) {
+		continues := earlier != nil && f.continues(g, earlier)
+
+		if earlier == nil && len(joined) > 0 && f.recurs(g, joined[len(joined)-1]) {
+			earlier = joined[len(joined)-1]
+			earlier.longestPause = max(earlier.longestPause, g.fault.Start.Sub(earlier.fault.End))
+			continues = true
+		}
+
+		if continues {
 			merged := f.newGroup(slices.Concat(earlier.episodes, g.episodes))
 			earlier.episodes = merged.episodes
 			earlier.ongoing = merged.ongoing
@@ -45,7 +53,17 @@ func (f *finder) join(groups []*group) []*group {
 
 		joined = append(joined, g)
 	}
+
+	for _, g := range joined {
+		g.ongoing = g.ongoing || baseline.MayRecur(g.longestPause, f.Snapshot.Range.End.Sub(g.fault.End))
+	}
 	return joined
+}
+
+// recurs reports whether g is the harm of an earlier group, which has returned after a pause.
+func (f *finder) recurs(g, earlier *group) bool {
+	isSoon := g.fault.Start.Sub(earlier.fault.End) <= baseline.Recurrence
+	return isSoon && g.episodes.filter(isHarm).all(earlier.hasSymptom) && !f.followsDeploy(g, earlier) && !f.wasDismissed(earlier, g.fault.Start)
 }
 
 // latestReaching returns the last of the groups that new symptoms at t may belong to, or nil.

@@ -30,6 +30,8 @@ type Finder struct {
 	received, clock []evidence.Time
 	// end is the time up to which the ledger is complete.
 	end evidence.Time
+	// serves has the services that handle requests or messages.
+	serves map[string]bool
 	// delays has the longest usual duration of the entries of each service.
 	delays map[string]time.Duration
 }
@@ -37,7 +39,7 @@ type Finder struct {
 // NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
 // counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
 func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
-	f := &Finder{snapshot: s, ratios: ratios, known: known, delays: map[string]time.Duration{}}
+	f := &Finder{snapshot: s, ratios: ratios, known: known, serves: map[string]bool{}, delays: map[string]time.Duration{}}
 	f.senders = baseline.NewSenders(s)
 	f.received = f.senders.Windows(baseline.Sender{}, evidence.Spans)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)
@@ -51,6 +53,11 @@ func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence
 		f.tests += len(scannedKinds) + len(ByOwner(e))
 		f.end = max(f.end, e.Times[len(e.Times)-1])
 		f.delays[e.Entity] = max(f.delays[e.Entity], usualDuration(e))
+		f.serves[e.Entity] = f.serves[e.Entity] || e.Kind == otlp.KindServer || e.Kind == otlp.KindConsumer
+
+		for _, c := range e.Charges {
+			f.serves[c.Owner] = f.serves[c.Owner] || c.Part == evidence.PartSelf && c.Owner != e.Entity
+		}
 	}
 
 	if s.Complete != 0 {
@@ -103,6 +110,7 @@ func (f *Finder) inEntry(e *evidence.Entry) []Harm {
 	var harms []Harm
 	for _, h := range found {
 		h.Window = h.WindowOf(h.Window.Fault, abnormal)
+		h.Background = e.Kind == otlp.KindClient && f.serves[e.Entity]
 		h = f.measure(h, h.Charges())
 		if f.matters(h) {
 			harms = append(harms, h)
@@ -195,7 +203,7 @@ func (f *Finder) scan(h Harm, charges []*evidence.Charge, minSeconds float64) []
 		}
 
 		// An entry without requests shows no recovery, until its last window says nothing anymore.
-		isCurrent := f.end.Sub(last) <= baseline.Staleness
+		isCurrent := f.end.Sub(last) <= baseline.Staleness || run.Open && f.hasStopped(h.Entry)
 		found = append(found, Harm{
 			Entry: h.Entry, Kind: h.Kind, Via: h.Via, Window: symptom.Window{Fault: period},
 			Ongoing: run.Open && isCurrent, Significance: run.Significance,

@@ -74,6 +74,8 @@ type Harm struct {
 	// UsualSeconds is the mean duration of a successful request in the baseline. AddedSeconds is the
 	// total time that the requests took beyond it. It is set for Slow.
 	UsualSeconds, AddedSeconds float64
+	// Background is true for the calls that a server makes outside its requests. No user waits for them.
+	Background bool
 	// SkipsWork is true if the requests also omit calls that they usually make. It is set for Degraded.
 	SkipsWork bool
 }
@@ -153,7 +155,7 @@ func (h Harm) Severity() Severity {
 	if !h.IsMeasured() && (h.Kind == Unanswered || h.Kind == Unfinished) {
 		return Warning
 	}
-	if h.Requests <= 0 || h.Harmed <= 0 {
+	if h.Requests <= 0 || h.Harmed <= 0 || h.Background {
 		return Info
 	}
 
@@ -204,16 +206,27 @@ func (h Harm) String() string {
 	case h.Kind == Missing:
 		return fmt.Sprintf("%s received no requests, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case h.Kind != Slow:
-		return fmt.Sprintf("%.0f of %.0f requests to %s %s.", h.Harmed, h.Requests, h.Entry.Name(), h.outcome())
+		return fmt.Sprintf("%.0f of %.0f %s %s.", h.Harmed, h.Requests, h.subject(), h.outcome())
 	}
 
 	added := h.AddedSeconds / h.Requests
 	if len(h.Via) > 0 {
-		return fmt.Sprintf("%.0f requests to %s that reach %s took %s longer on average.",
-			h.Requests, h.Entry.Name(), entity.ServiceName(h.Via[0].Owner), FormatSeconds(added))
+		return fmt.Sprintf("%.0f %s that reach %s took %s longer on average.",
+			h.Requests, h.subject(), entity.ServiceName(h.Via[0].Owner), FormatSeconds(added))
 	}
-	return fmt.Sprintf("%.0f requests to %s took %s on average instead of %s.",
-		h.Requests, h.Entry.Name(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
+	return fmt.Sprintf("%.0f %s took %s on average instead of %s.",
+		h.Requests, h.subject(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
+}
+
+// subject names the requests of h.
+func (h Harm) subject() string {
+	switch {
+	case h.Background:
+		return "background calls from " + h.Entry.Name()
+	case h.Metric != nil && h.Metric.Outgoing:
+		return "calls from " + h.Entry.Name()
+	}
+	return "requests to " + h.Entry.Name()
 }
 
 // outcome completes a sentence whose subject is the harmed requests.
@@ -221,6 +234,8 @@ func (h Harm) outcome() string {
 	switch {
 	case h.Kind == Unanswered:
 		return "did not reach their usual backend"
+	case h.Kind == Degraded && h.Metric != nil && h.Metric.Outgoing:
+		return "failed, although its own requests succeeded"
 	case h.Kind == Degraded && h.Metric != nil:
 		return "failed, although those of its callers succeeded"
 	case h.Kind == Degraded:

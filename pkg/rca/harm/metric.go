@@ -19,6 +19,8 @@ type Metric struct {
 	Unit string
 	// Quantile is that of a latency, or 0 for the mean.
 	Quantile float64
+	// Outgoing is true if it measures the calls of its entity to peers that it does not name.
+	Outgoing bool
 }
 
 // isMeanSeconds reports whether a latency is a mean in seconds, as in the ledger. m may be nil.
@@ -121,7 +123,7 @@ const minTail = 0.01
 // describeMetric describes a harm for which no number of requests or no mean duration is known.
 func (h Harm) describeMetric() string {
 	if h.Kind != Slow {
-		return fmt.Sprintf("About %.3g%% of the requests to %s %s.", 100*h.Harmed/h.Requests, h.Entry.Name(), h.outcome())
+		return fmt.Sprintf("About %.3g%% of the %s %s.", 100*h.Harmed/h.Requests, h.subject(), h.outcome())
 	}
 
 	statistic := "The latency"
@@ -130,6 +132,10 @@ func (h Harm) describeMetric() string {
 		statistic = "The maximum latency"
 	case q > 0:
 		statistic = fmt.Sprintf("The p%g latency", 100*q)
+	}
+
+	if h.Metric.Outgoing {
+		statistic += " of the calls"
 	}
 
 	during := h.UsualSeconds + h.AddedSeconds/h.Requests

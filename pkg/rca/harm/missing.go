@@ -73,8 +73,16 @@ func requestsOf(e *evidence.Entry, clock []evidence.Time, complete evidence.Time
 	}
 
 	a := baseline.NewActivity(times, clock, complete)
-	a.Tick = minAbsence
+	a.Tick = baseline.Smoothing
 	return a
+}
+
+// hasStopped reports whether the steady requests to e have ended while its service still sends spans. They
+// may hang, which is no recovery.
+func (f *Finder) hasStopped(e *evidence.Entry) bool {
+	spans := f.senders.Windows(baseline.Sender{Entity: e.Entity}, evidence.Spans)
+	gaps := requestsOf(e, spans, f.snapshot.Complete).Scan(f.known, func(baseline.Gap) bool { return false })
+	return len(gaps) > 0 && gaps[len(gaps)-1].Ongoing && f.end.Sub(gaps[len(gaps)-1].End) <= baseline.Staleness
 }
 
 // absent returns the harm of a gap in the requests to e.
@@ -97,7 +105,8 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 
 	isHarmless := func(g baseline.Gap) bool {
 		isSteady := g.Start.Sub(e.Times[0]) >= steadyTime
-		return g.Length < minAbsence || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
+		wasObserved := g.Length >= minAbsence && 4*g.Length >= 3*g.Duration()
+		return !wasObserved || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
 	}
 
 	for _, g := range requestsOf(e, running, f.snapshot.Complete).Scan(f.known, isHarmless) {

@@ -11,6 +11,9 @@ import (
 
 // missingTraffic explains requests that stop in front of a service that is running.
 func (a *analysis) missingTraffic() Result {
+	// The service is only the place where the absence shows.
+	const share = 0.4
+
 	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
 	return Result{
 		Where:   "In front of " + entity.ServiceName(a.main.Owner) + ".",
@@ -18,7 +21,7 @@ func (a *analysis) missingTraffic() Result {
 		Charged: o,
 		Path:    []string{a.main.Owner},
 		Cause: rank.Located{
-			Entity: a.main.Owner, Kind: evidence.Service, Share: 1,
+			Entity: a.main.Owner, Kind: evidence.Service, Share: share, Title: "{entity} receives no requests",
 			Observations: append(a.evidenceOf(a.main.Owner), o),
 			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
 		},

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// recurrence is the longest pause after which the harm of an owner continues its fault.
-	recurrence = 3 * time.Minute
 	// minShare is the part of a harm below which an owner is ignored, unless its own charges stand out.
 	minShare = 0.1
 	// corroboration is the weight of a second harm, which is not independent of the first.
@@ -48,6 +46,9 @@ type Fault struct {
 	FaultyDependency string
 	// Stalled is the number of services whose own work became much slower together, if that joined the fault.
 	Stalled int
+
+	// longestPause is the longest time after which the harm has returned, or 0.
+	longestPause time.Duration
 }
 
 // Find returns the faults in the ledger of a snapshot, sorted by start. dismissed has the times at which
@@ -68,7 +69,7 @@ func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fau
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	interrupts := func(owner string, pause evidence.Range) bool {
 		onset := evidence.Range{Start: max(pause.Start, pause.End.Add(-baseline.Propagation)), End: pause.End.Add(baseline.Propagation)}
-		sinceLast := evidence.Range{Start: pause.Start.Add(-recurrence), End: pause.End}
+		sinceLast := evidence.Range{Start: pause.Start.Add(-baseline.Recurrence), End: pause.End}
 		return isEdited(s, owner, onset) || slices.ContainsFunc(dismissed, sinceLast.Contains)
 	}
 
@@ -85,7 +86,14 @@ func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fau
 	}
 
 	for i := range significant {
-		significant[i].sortShares()
+		fault := &significant[i]
+		fault.sortShares()
+
+		// An edit since the last return may be the fix.
+		sinceLast := evidence.Range{Start: fault.Range.End.Add(-time.Minute), End: s.Range.End}
+		if baseline.MayRecur(fault.longestPause, s.Range.End.Sub(fault.Range.End)) && !isEdited(s, fault.Owner, sinceLast) {
+			fault.Ongoing = true
+		}
 	}
 	return significant
 }
@@ -95,8 +103,9 @@ func appendOrContinue(earlier []Fault, f Fault, interrupts func(owner string, pa
 	for i := range earlier {
 		e := &earlier[i]
 		pause := evidence.Range{Start: e.Range.End, End: f.Range.Start}
-		if e.Owner == f.Owner && pause.Duration() <= recurrence && e.resembles(&f) && !interrupts(f.Owner, pause) {
+		if e.Owner == f.Owner && pause.Duration() <= baseline.Recurrence && e.resembles(&f) && !interrupts(f.Owner, pause) {
 			e.add(f.Shares...)
+			e.longestPause = max(e.longestPause, pause.Duration())
 			return earlier
 		}
 	}

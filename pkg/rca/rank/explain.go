@@ -17,6 +17,8 @@ type Located struct {
 	Share float64
 	// Observations has the evidence for the fault type. It is not empty.
 	Observations []symptom.Observation
+	// Title, if set, replaces that of an unknown fault type. It may have placeholders.
+	Title string
 	// Doubt, if set, is the check without which the cause is at most likely. It may have placeholders
 	// like the texts of the knowledge base.
 	Doubt string
@@ -29,6 +31,7 @@ func Explain(s *evidence.Snapshot, w symptom.Window, cause Located, m Model) Dia
 	n := a.node(cause.Entity)
 	n.doubt = cause.Doubt
 	n.host = cause.Node
+	n.title = cause.Title
 
 	observations := sanitize(cause.Observations)
 	a.addEntities(observations)

@@ -87,6 +87,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 	for _, n := range h.affected {
 		c.Affected = append(c.Affected, n.ID)
 	}
+	if fault.Kind == knowledge.Unknown {
+		c.Title = cmp.Or(h.expand(h.unknownTitle()), c.Title)
+	}
 	if f := h.refining(fault); f != nil {
 		c.Title = cmp.Or(h.expand(f.definition.Title), c.Title)
 		c.NextSteps = slices.Clone(f.definition.NextSteps)
@@ -104,6 +107,14 @@ func (a *analysis) cause(h hypothesis) Cause {
 		c.NextSteps[i] = h.expand(step)
 	}
 	return c
+}
+
+// unknownTitle returns what is known of a fault without a type, or "".
+func (n *node) unknownTitle() string {
+	if n.title == "" && n.has(symptom.Latency) && !n.has(failureKinds...) {
+		return "{entity} is slow for an unknown reason"
+	}
+	return n.title
 }
 
 // refining returns the finding whose title and next steps are more specific than those of a fault type, or nil.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
+
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -165,10 +167,43 @@ func (f *finder) explain(s silence) Reason {
 		return Expected
 	case f.failsScrapes(s):
 		return Down // it worked until then, so its callers may only lack spans for it
+	case demand == unknownDemand && s.source == evidence.Metrics && f.leavesOthersIdle(s):
+		return Down
 	case demand == noDemand, !f.runsContinuously(s.entity), f.isBetweenRuns(s):
 		return Expected
 	}
 	return Unexplained
+}
+
+// leavesOthersIdle reports whether the request metrics of a running service fell to zero when those of a silent one
+// ended. If only telemetry were lost, the calls would continue. With a call graph, that service must be a callee.
+func (f *finder) leavesOthersIdle(s silence) bool {
+	const nearlyNone = 0.02
+
+	before := evidence.Range{Start: s.Start.Add(-baseline.Staleness), End: s.Start}
+	during := evidence.Range{Start: s.Start.Add(baseline.Smoothing), End: s.inner().End}
+	usual, current := map[string]float64{}, map[string]float64{}
+
+	for i := range f.Prepared {
+		if p := &f.Prepared[i]; p.Class == semantics.Traffic && !p.Client && p.Source == evidence.Metrics {
+			usual[p.Entity] += total(p, before) / before.Duration().Seconds()
+			current[p.Entity] += total(p, during) / during.Duration().Seconds()
+		}
+	}
+
+	for id, rate := range usual {
+		isCallee := len(f.Snapshot.Edges) == 0 || slices.Contains(f.Snapshot.Edges, evidence.Edge{Caller: s.entity, Callee: id})
+		isIdle := rate > 0 && current[id] <= nearlyNone*rate && f.senders.Sends(id, during, evidence.Metrics)
+		if usual[s.entity] > 0 && isCallee && isIdle {
+			return true
+		}
+	}
+	return false
+}
+
+func total(p *series.Prepared, r evidence.Range) float64 {
+	from, to := p.Bounds(r)
+	return floats.Sum(p.Values[from:to])
 }
 
 // runsContinuously reports whether an entity is kept running or serves requests or messages, unlike a job.
