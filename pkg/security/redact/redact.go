@@ -33,7 +33,7 @@ var (
 
 	// Each of these matches a name, as its first group, up to the start of the value.
 	assignment = regexp.MustCompile(`([\w.-]+)\\?["']?[ \t]*(?:=>|[:=])[ \t]*`)
-	flag       = regexp.MustCompile(`(?:^|[\s"'])(--?[A-Za-z][\w.-]*)(?:[ \t]+|["'],\s*)`)
+	flag       = regexp.MustCompile(`\B(--?[A-Za-z][\w.-]*)(?:[ \t]+|["'],\s*)`)
 	directive  = regexp.MustCompile(`(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
 	element    = regexp.MustCompile(`<([\w.-]+)>`)
 	namedValue = regexp.MustCompile(`(?:name|key)"?[:=] *"?([\w.-]+)"?,?\s+"?value"?[:=] *`)
@@ -66,11 +66,14 @@ func maskURLPasswords(s string) string {
 
 // Value masks the value of a named setting, such as an environment variable.
 func Value(name, value string) string {
+	isDigest := digest.MatchString(value)
 	switch {
-	case digestName.MatchString(name) && digest.MatchString(value) && !isCredential(strings.TrimPrefix(name, "checksum/secret"), value):
+	case isDigest && strings.Contains(name, "checksum"): // such as Helm's checksum/secret
 		return value
 	case isCredential(name, value):
 		return mask
+	case isDigest && digestName.MatchString(name):
+		return value
 	}
 	return Text(value)
 }
@@ -136,7 +139,8 @@ func maskNamed(s string, names *regexp.Regexp) string {
 
 		start, end := valueRange(s, m[2], m[1])
 		isNextFlag := names == flag && strings.HasPrefix(s[start:end], "--")
-		if isNextFlag || !isCredential(name, s[start:end]) {
+		isAssignment := names == directive && strings.IndexAny(s[start:end], "=:") == 0
+		if isNextFlag || isAssignment || !isCredential(name, s[start:end]) {
 			continue
 		}
 

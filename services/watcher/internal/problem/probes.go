@@ -72,8 +72,13 @@ func (e *evaluation) checkReadiness(c container) {
 
 	f := e.probeFinding(c, readiness, since)
 	f.Related = p.configMaps()
-	f.delay = never
-	if e.now.Sub(since) > limit {
+
+	switch {
+	case e.now.Sub(since) <= limit:
+		f.delay = never
+	case c.StartupProbe != nil && !wasReady:
+		f.delay = minStart // the startup probe may have taken all that time
+	default:
 		f.delay = 0
 	}
 	e.addPod(f, p)
