@@ -44,6 +44,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 		{"microservices", "secured"},
 		{"microservices", "internal-tls"},
 		{"microservices", "remediation"},
+		{"microservices", "watcher"},
 		{"../production", ""},
 	} {
 		name := strings.TrimSuffix(filepath.Base(tc.base)+"-"+tc.component, "-")
@@ -66,7 +67,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 			require.Eventually(t, func() bool { return c.podsAdmitted(name) }, time.Minute, 200*time.Millisecond, "pods were not admitted")
 
 			withToken := c.run("get", "pods", "-n", name, "-o", "jsonpath={.items[?(@.spec.automountServiceAccountToken==true)].spec.serviceAccountName}")
-			require.Equal(t, map[string]string{"remediation": "triflow-remediation"}[tc.component], withToken)
+			require.Equal(t, map[string]string{"remediation": "triflow-remediation", "watcher": "triflow-watcher"}[tc.component], withToken)
 		})
 	}
 }

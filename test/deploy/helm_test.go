@@ -68,6 +68,33 @@ func TestIntegrationChartSettingsExist(t *testing.T) {
 	require.Equal(t, []string{"mine", "certificate"}, []string{pod.Volumes[0].Secret.SecretName, pod.Volumes[1].Secret.SecretName})
 }
 
+func TestIntegrationChartRunsWatcher(t *testing.T) {
+	out, err := template(t, "--set", "tls.existingSecret=certificate,watcher.tlsServerName=t.example,watcher.namespaces={shop},watcher.cluster=eu", "-s", "templates/watcher.yaml")
+	require.NoError(t, err, out)
+	objects := strings.Split(out, "\n---\n")
+
+	// The watcher is tested with the Kustomize role.
+	role := decodeStrict[rbacv1.ClusterRole](t, []byte(strings.Split(read(t, "deploy/k8s/watcher/rbac.yaml"), "\n---\n")[1]))
+	require.Equal(t, role.Rules, decodeStrict[rbacv1.ClusterRole](t, []byte(objects[1])).Rules)
+
+	for _, rule := range role.Rules {
+		require.Equal(t, []string{"list", "watch"}, rule.Verbs)
+		require.NotContains(t, rule.Resources, "secrets")
+	}
+
+	pod, help := decodeStrict[appsv1.Deployment](t, []byte(objects[3])).Spec.Template, compile(t).help("watcher")
+	require.NotEqual(t, "triflow", pod.Labels["app.kubernetes.io/name"], "the Service must not select the watcher")
+	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "TRIFLOW_WATCHER_ENDPOINT", Value: "https://triflow.ops.svc:4318"})
+
+	for _, v := range pod.Spec.Containers[0].Env {
+		require.Contains(t, help, "$"+v.Name+")")
+	}
+
+	out, err = template(t, "--set", "watcher.enabled=false")
+	require.NoError(t, err, out)
+	require.NotContains(t, out, "watcher")
+}
+
 // release is the Helm release triflow in the namespace ops.
 type release struct{ controlPlane }
 
