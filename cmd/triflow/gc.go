@@ -18,11 +18,11 @@ const (
 	minGCGrowthBytes               = 24 << 20
 )
 
-// tuneGC adjusts the garbage collection target until ctx is done, unless GOGC is set.
+// tuneGC adjusts the garbage collection target, up to maxPercent, until ctx is done, unless GOGC is set.
 //
 // By default the heap doubles between collections. Under load, most of it is encoded telemetry, which
 // has no pointers and costs almost nothing to mark, so that would waste memory without saving CPU.
-func tuneGC(ctx context.Context) {
+func tuneGC(ctx context.Context, maxPercent int) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -31,7 +31,7 @@ func tuneGC(ctx context.Context) {
 	current := defaultGCPercent
 	for range ctxtime.TicksFromNow(ctx, gcTuneInterval) {
 		metrics.Read(samples)
-		if percent := gcPercent(samples[0].Value.Uint64(), samples[1].Value.Uint64()); percent != current {
+		if percent := min(gcPercent(samples[0].Value.Uint64(), samples[1].Value.Uint64()), maxPercent); percent != current {
 			current = percent
 			debug.SetGCPercent(percent)
 		}

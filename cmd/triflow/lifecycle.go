@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 	defer cancel()
 	var groups [numStages]sync.WaitGroup
 	var cancels [numStages]context.CancelFunc
-	groups[0].Go(func() { tuneGC(ctx) })
+	groups[0].Go(func() { tuneGC(ctx, cmp.Or(p.maxGCPercent, defaultGCPercent)) })
 
 	errs := make([]error, len(p.components))
 	for s := range numStages {

@@ -75,6 +75,7 @@ type process struct {
 	checked      []string                                         // services whose stores have been checked
 	missing      []string                                         // control stores that were missing at the start
 	gatewayURL   string                                           // set before run if the process has a gateway
+	maxGCPercent int                                              // 0 uses defaultGCPercent
 	components   []component
 	closers      []func() error
 }

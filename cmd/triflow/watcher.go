@@ -11,6 +11,9 @@ import (
 	"github.com/triflow/triflow/services/watcher"
 )
 
+// watcherGCPercent trades CPU for memory. With the default, 5,000 pods need 112 MiB.
+const watcherGCPercent = 25
+
 // watcherCmd runs the watcher, which has no storage and calls no other service.
 type watcherCmd struct {
 	Watcher   watcher.Config `embed:"" prefix:"watcher-"`
@@ -35,6 +38,7 @@ func (c *watcherCmd) Run(ctx context.Context) (err error) {
 		return err
 	}
 
+	p.maxGCPercent = watcherGCPercent
 	p.add(stageWorkers, "watcher", s.Run, s.Ready)
 	if err := p.serveAdmin(c.Admin); err != nil {
 		return err

@@ -259,6 +259,7 @@ func (o *Object) decodeIngress(d *document) error {
 	}
 
 	o.addBackend("spec.defaultBackend.service", spec.DefaultBackend)
+
 	for i, rule := range spec.Rules {
 		for j, path := range rule.HTTP.Paths {
 			o.addBackend(fmt.Sprintf("spec.rules[%d].http.paths[%d].backend.service", i, j), path.Backend)

@@ -92,6 +92,7 @@ func (e *evaluation) checkService(s *object.Object) {
 		e.after.routes[key] = route{workloads: identities(selected), worked: last.worked || anyReady(pods)}
 		return
 	}
+
 	isNew := !last.worked && e.now.Sub(s.Created) < creationTime
 	if isNew || e.selectsAbsentReplica(selector) || e.hasEndpoints(s) {
 		return
