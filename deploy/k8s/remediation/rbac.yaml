@@ -9,10 +9,11 @@ kind: ClusterRole
 metadata:
   name: triflow-remediation
 rules:
-  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [get, list, patch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [get, list]}
   - {apiGroups: [apps], resources: [controllerrevisions], verbs: [list]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
+  - {apiGroups: [""], resources: [services, configmaps], verbs: [get, patch]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
 ---

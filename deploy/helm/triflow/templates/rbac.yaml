@@ -20,10 +20,11 @@ metadata:
   namespace: {{ . | quote }}
   labels: {{- include "triflow.labels" $ | nindent 4 }}
 rules:
-  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [get, list, patch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [get, list]}
   - {apiGroups: [apps], resources: [controllerrevisions], verbs: [list]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
+  - {apiGroups: [""], resources: [services, configmaps], verbs: [get, patch]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
 ---
