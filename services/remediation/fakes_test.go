@@ -29,6 +29,8 @@ type world struct {
 	cure            remediationv1.ActionKind
 	recovered       bool
 	improved        bool
+	stateOnly       bool // the incident has no signals
+	progressErr     error
 	worsened        bool
 	replicas        int32
 	updated         int // replicas of an unfinished rollout
@@ -74,6 +76,11 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 
 		out.Incident = incident
 	case *diagnosisv1.CheckRecoveryResponse:
+		if f.stateOnly {
+			out.Recovery = diagnosisv1.Recovery_RECOVERY_UNKNOWN
+			return nil
+		}
+
 		out.Recovery, out.Signals = diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, []*diagnosisv1.RecoverySignal{{Title: "latency"}}
 		out.Worsened = f.worsened && len(f.applied) > len(f.undone)
 		if out.Improved = f.improved; f.recovered {
@@ -123,7 +130,7 @@ func (f fakeAction) Apply(context.Context, action.Call) (string, error) {
 func (f fakeAction) Progress(context.Context, action.Call) (action.Progress, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return action.Progress{Done: !f.rollingOut, Detail: strconv.Itoa(f.updated)}, nil
+	return action.Progress{Done: !f.rollingOut, Detail: strconv.Itoa(f.updated)}, f.progressErr
 }
 
 func (f fakeAction) Undo(context.Context, action.Call) (string, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -326,5 +327,34 @@ func TestEditedPlaybookVoidsPlan(t *testing.T) {
 
 		f.do(func() { f.incident.Causes[0].Confidence = 0.7 })
 		require.Contains(t, f.expect(30*time.Second, "second planned", "first void", "first void").GetReason(), "confidence")
+	})
+}
+
+func TestEndOfBadStateIsRecovery(t *testing.T) {
+	for want, manual := range map[string]*diagnosisv1.UserAction{"first recovered": nil, "first inconclusive": {Actor: "ann"}} {
+		withService(t, "automatic", func(t *testing.T, f *fixture) {
+			f.do(func() { f.stateOnly = true })
+			f.expect(15*time.Second, "first verifying")
+
+			f.do(func() {
+				f.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
+				f.incident.EndTime = timestamppb.Now()
+				f.incident.ManualResolution = manual
+			})
+			f.expect(5*time.Second, "first verifying")
+			f.expect(time.Minute, want)
+		})
+	}
+}
+
+func TestForeignChangeIsNoSuccess(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.progressErr = action.ErrTargetChanged })
+		f.expect(time.Minute, "first inconclusive")
+		require.Empty(t, f.undone)
+
+		out, err := f.api.ListPlaybooks(f.ctx, nil)
+		require.NoError(t, err)
+		require.Nil(t, out.Playbooks[1].SuccessRate)
 	})
 }

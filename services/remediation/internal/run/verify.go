@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -61,6 +62,8 @@ func (e *execution) verify(ctx context.Context) error {
 	switch {
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil:
 		return e.conclude(ctx, plan.Recovered, reason)
+	case len(out.GetSignals()) == 0 && progress == nil && e.hasStateEnded(ctx):
+		return e.conclude(ctx, plan.Recovered, "the bad state of the incident has ended")
 	case out.GetImproved() && overdue >= 0:
 		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
@@ -71,6 +74,26 @@ func (e *execution) verify(ctx context.Context) error {
 		return progress
 	}
 	return e.setState(plan.Inconclusive, reason)
+}
+
+// hasStateEnded reports whether the incident consists of a bad state, such as a stuck rollout, that has
+// been absent for long enough. Such an incident has no baseline, and therefore no signals.
+func (e *execution) hasStateEnded(ctx context.Context) bool {
+	out, err := e.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: e.plan.GetIncidentId()})
+	incident := out.GetIncident()
+	if err != nil || incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED || incident.GetManualResolution() != nil {
+		return false
+	}
+
+	// Harm also ends when the traffic does, so its end alone is no recovery.
+	harmedRequests := incident.GetImpact().GetFailedRequests() > 0 || incident.GetImpact().GetSlowedRequests() > 0
+	if harmedRequests && playbook.CauseOf(incident).GetProblem() == "" {
+		return false
+	}
+
+	v := e.plan.GetVerification()
+	absentFor := min(e.Now().Sub(incident.GetEndTime().AsTime()), e.Now().Sub(v.GetStartTime().AsTime()))
+	return absentFor >= v.GetStableFor().AsDuration()
 }
 
 // hasSettled reports whether worse signals can be attributed to the result of the plan. A step that
