@@ -27,3 +27,13 @@ func CauseOf(incident *diagnosisv1.Incident) *diagnosisv1.Cause {
 		Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.",
 	}
 }
+
+// EditOf returns the edit of a Kubernetes object that the incident implicates in cause, or nil.
+func EditOf(incident *diagnosisv1.Incident, cause *diagnosisv1.Cause) *diagnosisv1.Change {
+	for _, c := range incident.GetChanges() {
+		if c.GetImplicated() && c.GetObject() != nil && proto.Equal(c.GetObject(), cause.GetObject()) {
+			return c
+		}
+	}
+	return nil
+}

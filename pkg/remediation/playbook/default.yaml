@@ -3,6 +3,13 @@
 # Some fault types have no safe general fix. In particular, restarting or scaling a service adds load
 # to a slow dependency, which may also be the reason for an exhausted pool or a retry storm.
 playbooks:
+  - name: revert-faulty-edit
+    description: Revert the edit of a Kubernetes object that causes the fault.
+    match: {min_confidence: 0.5}
+    when: cause.edited == true
+    steps:
+      - revert: {}
+
   - name: rollback-bad-deploy
     description: Roll back a version that causes the fault.
     match: {fault_types: [bad_deploy], min_confidence: 0.5}

@@ -105,7 +105,7 @@ func (l *layer) add(at location, e entry) {
 		for action, parameters := range s {
 			next := l.step(at.to("steps", i, action), action, parameters)
 			if changesWorkload(next) && slices.ContainsFunc(r.steps, changesWorkload) {
-				at.to("steps", i, action).errorf("a playbook can have only one rollback, restart, scale or evict_pod step; move this step to another playbook")
+				at.to("steps", i, action).errorf("a playbook can have only one revert, rollback, restart, scale or evict_pod step; move this step to another playbook")
 			}
 
 			r.steps = append(r.steps, next)
@@ -121,7 +121,7 @@ func (l *layer) add(at location, e entry) {
 // step, so that of a second such step would be wrong.
 func changesWorkload(s step) bool {
 	switch s.kind {
-	case remediationv1.ActionKind_ACTION_KIND_ROLLBACK, remediationv1.ActionKind_ACTION_KIND_RESTART,
+	case remediationv1.ActionKind_ACTION_KIND_REVERT, remediationv1.ActionKind_ACTION_KIND_ROLLBACK, remediationv1.ActionKind_ACTION_KIND_RESTART,
 		remediationv1.ActionKind_ACTION_KIND_SCALE, remediationv1.ActionKind_ACTION_KIND_EVICT_POD:
 		return true
 	default:

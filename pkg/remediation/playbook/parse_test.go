@@ -43,7 +43,7 @@ func TestInvalidFieldIsReportedWithItsLine(t *testing.T) {
 		`- {restart: {}, rollback: {}}`:                                "must have exactly one action",
 		`- restart: {force: true}`:                                     "the action has no parameters",
 		`- scale: {add: 1, factor: 2}`:                                 "exactly one of replicas, add and factor",
-		`- scale: {add: 1}`:                                            "steps[1].scale: a playbook can have only one rollback, restart, scale or evict_pod step",
+		`- scale: {add: 1}`:                                            "steps[1].scale: a playbook can have only one revert, rollback, restart, scale or evict_pod step",
 		`- evict_pod: {}`:                                              "can have only one",
 		`- scale: {replicas: 0}`:                                       "minimum: got 0, want 1",
 		`- sampling_boost: {for: 25h}`:                                 "between 1m and 24h",

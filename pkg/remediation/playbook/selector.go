@@ -34,6 +34,7 @@ func (f facts) variables() map[string]any {
 		"cause.version":     f.cause.GetVersion(),
 		"cause.instances":   f.cause.GetInstances(),
 		"cause.node":        f.cause.GetNode(),
+		"cause.edited":      EditOf(f.incident, f.cause) != nil,
 		"incident.id":       f.incident.GetId(),
 		"incident.title":    f.incident.GetTitle(),
 		"incident.services": f.incident.GetServices(),

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
@@ -38,7 +39,8 @@ type Action interface {
 	// Apply makes the change and describes the result. A repeated call succeeds without making the
 	// change again.
 	Apply(ctx context.Context, c Call) (string, error)
-	// Progress reports whether an applied change has taken effect.
+	// Progress reports whether an applied change has taken effect. It returns ErrTargetChanged if
+	// someone else has changed the target since.
 	Progress(ctx context.Context, c Call) (Progress, error)
 	// Undo reverts an undoable step, and succeeds if there is nothing to revert. It returns
 	// ErrTargetChanged instead of overwriting a later change.
@@ -56,11 +58,17 @@ type Request struct {
 	Parameters map[string]string
 }
 
+// Edit returns the edit of a Kubernetes object that is implicated in the cause, or nil.
+func (r Request) Edit() *diagnosisv1.Change { return playbook.EditOf(r.Incident, r.Cause) }
+
 // SilenceOnly reports whether the cause is down according to the diagnosis although most calls to it
-// do not fail. A broken exporter has the same symptoms.
+// do not fail, and no edit explains that. A broken exporter has the same symptoms.
 func (r Request) SilenceOnly() bool {
 	const down = diagnosisv1.CauseKind_CAUSE_KIND_DOWN
 	if r.Cause.GetKind() != down && r.Cause.GetMechanism() != down {
+		return false
+	}
+	if r.Edit() != nil {
 		return false
 	}
 

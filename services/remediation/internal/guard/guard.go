@@ -185,6 +185,10 @@ func (in Input) CheckHealthyShare() error {
 
 	for _, s := range in.Plan.GetSteps() {
 		b := s.GetBlastRadius()
+		if b.GetStalled() {
+			continue
+		}
+
 		left, total := b.GetMinReadyReplicas(), b.GetTotalReplicas()
 		if total > 0 && left < b.GetReadyReplicas() && float64(left)/float64(total) < in.MinHealthyShare {
 			return fmt.Errorf("only %d of %d replicas would remain ready, and the minimum is %.3g%%", left, total, 100*in.MinHealthyShare)
@@ -259,7 +263,7 @@ func sameAction(a, b *remediationv1.Remediation) bool {
 		}
 		return samePlaybook || sameParameters(s, t)
 	}
-	return slices.EqualFunc(changes(a), changes(b), sameStep)
+	return a.GetEdit() == b.GetEdit() && slices.EqualFunc(changes(a), changes(b), sameStep)
 }
 
 // sameParameters reports whether two steps have equal parameters apart from the message.

@@ -113,10 +113,16 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	}
 
 	cause := proto.CloneOf(playbook.CauseOf(incident))
-	if !addresses(p, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {
+	if !addresses(p, incident, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {
 		return "the diagnosis has changed"
 	}
-	if p.GetMode() != remediationv1.Mode_MODE_AUTOMATIC {
+
+	switch {
+	case p.GetMode() == remediationv1.Mode_MODE_AUTOMATIC:
+	case p.GetEdit() != "":
+		cause.Confidence = max(cause.Confidence, p.GetConfidence())
+		cause.Tied = false
+	default:
 		cause.Confidence = max(cause.Confidence, min(p.GetConfidence(), cause.Confidence+confidenceMargin))
 	}
 
@@ -141,8 +147,12 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	return "the playbook was removed"
 }
 
-// addresses reports whether p was planned for c.
-func addresses(p *remediationv1.Remediation, c *diagnosisv1.Cause) bool {
+// addresses reports whether p was planned for c, which is a cause of incident.
+func addresses(p *remediationv1.Remediation, incident *diagnosisv1.Incident, c *diagnosisv1.Cause) bool {
+	if p.GetEdit() != "" {
+		return p.GetEdit() == editID(incident, c)
+	}
+
 	sameFault := p.GetCauseKind() == c.GetKind() && p.GetFaultType() == c.GetFaultType()
 	sameLocation := p.GetServiceId() == c.GetServiceId() && p.GetVersion() == c.GetVersion() && p.GetNode() == c.GetNode()
 	if !sameFault || !sameLocation {

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -24,7 +26,7 @@ func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbo
 	c := playbook.CauseOf(incident)
 	now := pl.deps.Now()
 	timeout := cmp.Or(pl.cfg.ApprovalTimeout, approvalTimeout)
-	return &remediationv1.Remediation{
+	p := &remediationv1.Remediation{
 		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, PlaybookDigest: m.Digest, State: plan.Planned,
 		Service: c.GetService(), ServiceId: c.GetServiceId(), CauseKind: c.GetKind(), FaultType: c.GetFaultType(), Confidence: c.GetConfidence(),
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
@@ -32,6 +34,59 @@ func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbo
 		Mode:        m.Mode, Steps: m.Steps, Verification: m.Verification,
 		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(timeout)),
 	}
+
+	if hasStep(p, remediationv1.ActionKind_ACTION_KIND_REVERT) {
+		p.Edit = editID(incident, c)
+	}
+	return p
+}
+
+func hasStep(p *remediationv1.Remediation, kind remediationv1.ActionKind) bool {
+	return slices.ContainsFunc(p.GetSteps(), func(s *remediationv1.Step) bool { return s.GetKind() == kind })
+}
+
+// editID identifies the edit that is implicated in a cause. It is empty if there is none.
+func editID(incident *diagnosisv1.Incident, c *diagnosisv1.Cause) string {
+	e := playbook.EditOf(incident, c)
+	if e == nil {
+		return ""
+	}
+
+	o := e.GetObject()
+	return fmt.Sprintf("%s %s/%s at %s", o.GetKind(), o.GetNamespace(), o.GetName(), e.GetTime().AsTime().Format(time.RFC3339Nano))
+}
+
+// checkOffered returns an error if another plan for the incident has offered to revert the same edit.
+func (pl *Planner) checkOffered(p *remediationv1.Remediation) error {
+	for _, q := range pl.incidentPlans(p.GetTenant(), p.GetIncidentId()) {
+		if q.GetState() == plan.Void || q.GetState() == plan.Expired || q.GetState() == plan.Refused {
+			continue
+		}
+		if revertsSameEdit(p, q) || revertsSameEdit(q, p) {
+			return fmt.Errorf("plan %s for the same edit is %s", q.GetId(), describeState(q))
+		}
+	}
+	return nil
+}
+
+// revertsSameEdit reports whether revert has a revert step, and other has one for the same edit, or rolls
+// back or scales the same workload.
+func revertsSameEdit(revert, other *remediationv1.Remediation) bool {
+	if revert.GetEdit() == "" {
+		return false
+	}
+	if other.GetEdit() != "" {
+		return revert.GetEdit() == other.GetEdit()
+	}
+
+	for _, s := range other.GetSteps() {
+		canRevert := s.GetKind() == remediationv1.ActionKind_ACTION_KIND_ROLLBACK || s.GetKind() == remediationv1.ActionKind_ACTION_KIND_SCALE
+		hasSameTarget := func(t *remediationv1.Step) bool { return proto.Equal(s.GetTarget(), t.GetTarget()) }
+		if canRevert && slices.ContainsFunc(revert.GetSteps(), hasSameTarget) {
+			return true
+		}
+	}
+	return false
 }
 
 // try completes and stores a draft. It returns a skipError if the playbook cannot be used.
@@ -43,7 +98,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	refusedBefore := false
 	for _, q := range pl.incidentPlans(p.GetTenant(), p.GetIncidentId()) {
 		switch {
-		case q.GetPlaybook() != p.GetPlaybook() || q.GetServiceId() != p.GetServiceId():
+		case q.GetPlaybook() != p.GetPlaybook() || q.GetServiceId() != p.GetServiceId() || q.GetEdit() != p.GetEdit():
 		case q.GetState() == plan.Refused:
 			refusedBefore = true
 		case q.GetState() != plan.Void && q.GetState() != plan.Expired:
@@ -65,6 +120,9 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	}
 	if err != nil {
 		return err
+	}
+	if err := pl.checkOffered(p); err != nil {
+		return skipError{err}
 	}
 	if err := pl.guardInput(p, incident).CheckRepeat(); err != nil {
 		return skipError{err}

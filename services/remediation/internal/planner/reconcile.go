@@ -152,17 +152,15 @@ func replanTime(next *remediationv1.Remediation, plans []*remediationv1.Remediat
 
 // mode returns the mode of p after its dry run, and the reason if it differs from the configured one.
 func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.Mode, incident *diagnosisv1.Incident) (remediationv1.Mode, string) {
-	manager := workloadManager(p)
-	var reason string
+	reason := approvalReason(p)
 	switch causes := incident.GetCauses(); {
 	case configured != remediationv1.Mode_MODE_AUTOMATIC:
 		return configured, ""
-	case manager != "":
-		reason = "the workload is managed by " + manager
+	case reason != "":
 	case guard.Input{Limits: pl.cfg.Limits, Plan: p}.CheckHealthyShare() != nil:
 		// Unlike the other guards, this one may never pass, as with a single replica.
 		reason = "too few replicas would remain ready"
-	case len(causes) == 0 || !addresses(p, causes[0]):
+	case len(causes) == 0 || !addresses(p, incident, causes[0]):
 		reason = "a user corrected the cause"
 	case causes[0].GetTied():
 		reason = "the cause is tied with another"
@@ -178,11 +176,14 @@ func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.M
 	return remediationv1.Mode_MODE_APPROVAL, "approval is required because " + reason
 }
 
-// workloadManager returns the manager of the first managed workload that p changes, or "".
-func workloadManager(p *remediationv1.Remediation) string {
+// approvalReason returns why a step of p requires approval, or "".
+func approvalReason(p *remediationv1.Remediation) string {
 	for _, s := range p.GetSteps() {
 		if s.GetManagedBy() != "" {
-			return s.GetManagedBy()
+			return "the workload is managed by " + s.GetManagedBy()
+		}
+		if s.GetApprovalReason() != "" {
+			return s.GetApprovalReason()
 		}
 	}
 	return ""

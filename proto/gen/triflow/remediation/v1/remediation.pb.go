@@ -49,7 +49,8 @@ const (
 	RemediationState_REMEDIATION_STATE_UNDOING   RemediationState = 9
 	// The signals remained abnormal, and the steps that have an undo were undone.
 	RemediationState_REMEDIATION_STATE_NOT_RECOVERED RemediationState = 10
-	// There was too little traffic or telemetry to verify the result. The steps remain applied.
+	// There was too little traffic or telemetry to verify the result, or someone else changed the
+	// target. The steps are not undone.
 	RemediationState_REMEDIATION_STATE_INCONCLUSIVE RemediationState = 11
 	// The target or the diagnosis changed, or the incident ended, before the plan started.
 	RemediationState_REMEDIATION_STATE_VOID RemediationState = 12
@@ -194,6 +195,8 @@ const (
 	ActionKind_ACTION_KIND_SCALE       ActionKind = 5
 	ActionKind_ACTION_KIND_EVICT_POD   ActionKind = 6
 	ActionKind_ACTION_KIND_CORDON_NODE ActionKind = 7
+	// Restores what the implicated edit of the incident has changed.
+	ActionKind_ACTION_KIND_REVERT ActionKind = 8
 )
 
 // Enum value maps for ActionKind.
@@ -207,6 +210,7 @@ var (
 		5: "ACTION_KIND_SCALE",
 		6: "ACTION_KIND_EVICT_POD",
 		7: "ACTION_KIND_CORDON_NODE",
+		8: "ACTION_KIND_REVERT",
 	}
 	ActionKind_value = map[string]int32{
 		"ACTION_KIND_UNSPECIFIED":    0,
@@ -217,6 +221,7 @@ var (
 		"ACTION_KIND_SCALE":          5,
 		"ACTION_KIND_EVICT_POD":      6,
 		"ACTION_KIND_CORDON_NODE":    7,
+		"ACTION_KIND_REVERT":         8,
 	}
 )
 
@@ -457,6 +462,9 @@ type BlastRadius struct {
 	TrafficShare *float64 `protobuf:"fixed64,5,opt,name=traffic_share,json=trafficShare,proto3,oneof" json:"traffic_share,omitempty"`
 	// Replicas of the service outside the target, such as the stable pods beside a canary.
 	OtherReplicas int32 `protobuf:"varint,6,opt,name=other_replicas,json=otherReplicas,proto3" json:"other_replicas,omitempty"`
+	// True if the step reverts an edit of a workload that has an unfinished rollout or failing pods. The
+	// guard min_healthy_share then does not apply.
+	Stalled       bool `protobuf:"varint,7,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +541,13 @@ func (x *BlastRadius) GetOtherReplicas() int32 {
 	return 0
 }
 
+func (x *BlastRadius) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
 // Step is one action of a plan.
 type Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -563,8 +578,10 @@ type Step struct {
 	ManagedBy string `protobuf:"bytes,15,opt,name=managed_by,json=managedBy,proto3" json:"managed_by,omitempty"`
 	// The command that makes the change through that tool, if there is one. A warning explains it.
 	PreferredCommand string `protobuf:"bytes,16,opt,name=preferred_command,json=preferredCommand,proto3" json:"preferred_command,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Set if the cluster cannot confirm a part of the step. The plan then requires approval.
+	ApprovalReason string `protobuf:"bytes,17,opt,name=approval_reason,json=approvalReason,proto3" json:"approval_reason,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Step) Reset() {
@@ -705,6 +722,13 @@ func (x *Step) GetManagedBy() string {
 func (x *Step) GetPreferredCommand() string {
 	if x != nil {
 		return x.PreferredCommand
+	}
+	return ""
+}
+
+func (x *Step) GetApprovalReason() string {
+	if x != nil {
+		return x.ApprovalReason
 	}
 	return ""
 }
@@ -920,8 +944,11 @@ type Remediation struct {
 	SilenceOnly bool `protobuf:"varint,27,opt,name=silence_only,json=silenceOnly,proto3" json:"silence_only,omitempty"`
 	// Names of the guards that the approver has overridden. The audit log has the reason.
 	OverriddenGuards []string `protobuf:"bytes,28,rep,name=overridden_guards,json=overriddenGuards,proto3" json:"overridden_guards,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Identifies the edit that a step reverts, if any. The plan is then valid as long as that edit is
+	// implicated, whatever the other fields of the cause.
+	Edit          string `protobuf:"bytes,29,opt,name=edit,proto3" json:"edit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Remediation) Reset() {
@@ -1148,6 +1175,13 @@ func (x *Remediation) GetOverriddenGuards() []string {
 		return x.OverriddenGuards
 	}
 	return nil
+}
+
+func (x *Remediation) GetEdit() string {
+	if x != nil {
+		return x.Edit
+	}
+	return ""
 }
 
 // AuditEntry is an entry in the append-only audit log.
@@ -2349,15 +2383,16 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\vFieldChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\x99\x02\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\"\xb3\x02\n" +
 	"\vBlastRadius\x12+\n" +
 	"\x11affected_replicas\x18\x01 \x01(\x05R\x10affectedReplicas\x12%\n" +
 	"\x0etotal_replicas\x18\x02 \x01(\x05R\rtotalReplicas\x12%\n" +
 	"\x0eready_replicas\x18\x03 \x01(\x05R\rreadyReplicas\x12,\n" +
 	"\x12min_ready_replicas\x18\x04 \x01(\x05R\x10minReadyReplicas\x12(\n" +
 	"\rtraffic_share\x18\x05 \x01(\x01H\x00R\ftrafficShare\x88\x01\x01\x12%\n" +
-	"\x0eother_replicas\x18\x06 \x01(\x05R\rotherReplicasB\x10\n" +
-	"\x0e_traffic_share\"\xdc\x05\n" +
+	"\x0eother_replicas\x18\x06 \x01(\x05R\rotherReplicas\x12\x18\n" +
+	"\astalled\x18\a \x01(\bR\astalledB\x10\n" +
+	"\x0e_traffic_share\"\x85\x06\n" +
 	"\x04Step\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".triflow.remediation.v1.ActionKindR\x04kind\x12L\n" +
 	"\n" +
@@ -2378,7 +2413,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\bsnapshot\x18\x0e \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
 	"managed_by\x18\x0f \x01(\tR\tmanagedBy\x12+\n" +
-	"\x11preferred_command\x18\x10 \x01(\tR\x10preferredCommand\x1a=\n" +
+	"\x11preferred_command\x18\x10 \x01(\tR\x10preferredCommand\x12'\n" +
+	"\x0fapproval_reason\x18\x11 \x01(\tR\x0eapprovalReason\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x02\n" +
@@ -2395,7 +2431,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\x12 \n" +
-	"\voverridable\x18\x04 \x01(\bR\voverridable\"\xf8\b\n" +
+	"\voverridable\x18\x04 \x01(\bR\voverridable\"\x8c\t\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
@@ -2436,7 +2472,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"start_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12'\n" +
 	"\x0fplaybook_digest\x18\x1a \x01(\tR\x0eplaybookDigest\x12!\n" +
 	"\fsilence_only\x18\x1b \x01(\bR\vsilenceOnly\x12+\n" +
-	"\x11overridden_guards\x18\x1c \x03(\tR\x10overriddenGuards\"\xb1\x02\n" +
+	"\x11overridden_guards\x18\x1c \x03(\tR\x10overriddenGuards\x12\x12\n" +
+	"\x04edit\x18\x1d \x01(\tR\x04edit\"\xb1\x02\n" +
 	"\n" +
 	"AuditEntry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -2545,7 +2582,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_RECOMMEND\x10\x01\x12\x11\n" +
 	"\rMODE_APPROVAL\x10\x02\x12\x12\n" +
-	"\x0eMODE_AUTOMATIC\x10\x03*\xe4\x01\n" +
+	"\x0eMODE_AUTOMATIC\x10\x03*\xfc\x01\n" +
 	"\n" +
 	"ActionKind\x12\x1b\n" +
 	"\x17ACTION_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -2555,7 +2592,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x13ACTION_KIND_RESTART\x10\x04\x12\x15\n" +
 	"\x11ACTION_KIND_SCALE\x10\x05\x12\x19\n" +
 	"\x15ACTION_KIND_EVICT_POD\x10\x06\x12\x1b\n" +
-	"\x17ACTION_KIND_CORDON_NODE\x10\a*\xb9\x01\n" +
+	"\x17ACTION_KIND_CORDON_NODE\x10\a\x12\x16\n" +
+	"\x12ACTION_KIND_REVERT\x10\b*\xb9\x01\n" +
 	"\tStepState\x12\x1a\n" +
 	"\x16STEP_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12STEP_STATE_PENDING\x10\x01\x12\x16\n" +

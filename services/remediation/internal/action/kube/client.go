@@ -41,6 +41,8 @@ const (
 	kindAutoscaler  = "HorizontalPodAutoscaler"
 	kindPod         = "Pod"
 	kindNode        = "Node"
+	kindService     = "Service"
+	kindConfigMap   = "ConfigMap"
 )
 
 // ref identifies an object, or a collection if Name is empty.
@@ -67,7 +69,7 @@ func (r ref) target(owner ref) *remediationv1.Target {
 
 func (r ref) apiPath() string {
 	switch r.Kind {
-	case kindPod, kindNode:
+	case kindPod, kindNode, kindService, kindConfigMap:
 		return "/api/v1"
 	case kindAutoscaler:
 		return "/apis/autoscaling/v2"

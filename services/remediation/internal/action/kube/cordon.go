@@ -155,8 +155,15 @@ func (a cordonAction) Apply(ctx context.Context, call action.Call) (string, erro
 	})
 }
 
-func (cordonAction) Progress(context.Context, action.Call) (action.Progress, error) {
-	return action.Progress{Done: true}, nil
+// Progress ignores the taints of the node, which controllers change.
+func (a cordonAction) Progress(ctx context.Context, call action.Call) (action.Progress, error) {
+	err := a.update(ctx, call, func(n *node) error {
+		if !n.Spec.Unschedulable || hasOtherCordonManager(n) {
+			return changedDuringRun(call, n.ref(), n, "f:spec", "f:unschedulable")
+		}
+		return nil
+	})
+	return action.Progress{Done: err == nil}, err
 }
 
 func (a cordonAction) Undo(ctx context.Context, call action.Call) (string, error) {

@@ -26,6 +26,14 @@ type evictSnapshot struct {
 	Owner         ref
 	// Ready is the number of ready replicas once the pod has been replaced.
 	Ready int32
+	// SpecDigest and Autoscaled describe the owner, as in workloadSnapshot.
+	SpecDigest string
+	Autoscaled bool
+}
+
+// hasOtherSpec reports whether the spec of the owner has changed. Plans from earlier releases have no digest.
+func (s evictSnapshot) hasOtherSpec(owner *workload) bool {
+	return s.SpecDigest != "" && specDigest(owner, s.Autoscaled) != s.SpecDigest
 }
 
 func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediationv1.Step, error) {
@@ -47,7 +55,14 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 		return nil, err
 	}
 
-	snapshot, err := json.Marshal(evictSnapshot{UID: p.Metadata.UID, Owner: w.ref(), OwnerUID: w.UID, Ready: radius.GetMinReadyReplicas() + 1})
+	autoscaler, err := a.autoscalerOf(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+
+	s := evictSnapshot{UID: p.Metadata.UID, Owner: w.ref(), OwnerUID: w.UID, Ready: radius.GetMinReadyReplicas() + 1, Autoscaled: autoscaler != ""}
+	s.SpecDigest = specDigest(w, s.Autoscaled)
+	snapshot, err := json.Marshal(s)
 	return &remediationv1.Step{
 		Kind:        remediationv1.ActionKind_ACTION_KIND_EVICT_POD,
 		DryRun:      fmt.Sprintf("Evict %s", p.ref()),
@@ -146,6 +161,9 @@ func (a evictAction) precondition(ctx context.Context, call action.Call, s evict
 	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
 		return nil, err
 	}
+	if s.hasOtherSpec(w) {
+		return nil, changed("the spec of %s was modified after the dry run", w.ref())
+	}
 	return w, checkManager(call, w)
 }
 
@@ -168,13 +186,16 @@ func (a evictAction) Progress(ctx context.Context, call action.Call) (action.Pro
 	if err != nil {
 		return action.Progress{}, err
 	}
-	if p != nil {
-		return action.Progress{Detail: fmt.Sprintf("%s is terminating", p.ref())}, nil
-	}
 
 	w := new(workload)
 	if err := a.getSame(ctx, s.Owner, s.OwnerUID, w); err != nil {
 		return action.Progress{}, err
+	}
+	if s.hasOtherSpec(w) {
+		return action.Progress{}, changedDuringRun(call, w.ref(), w, "f:spec")
+	}
+	if p != nil {
+		return action.Progress{Detail: fmt.Sprintf("%s is terminating", p.ref())}, nil
 	}
 
 	ready, err := a.readyExcept(ctx, w, s.UID)

@@ -1,5 +1,5 @@
-// Package kube implements the Kubernetes actions: rollback, restart, scale, pod eviction and node
-// cordon.
+// Package kube implements the Kubernetes actions: revert, rollback, restart, scale, pod eviction and
+// node cordon.
 //
 // Every write is preceded by a read that detects whether it has already been made, and is conditional
 // on that read. A call can therefore be repeated after a lost response. See
@@ -85,8 +85,9 @@ func New(cfg Config, entities Entities) (action.Set, error) {
 func NewWithClient(cfg Config, entities Entities, client *rest.RESTClient) action.Set {
 	c := &cluster{cfg: cfg, entities: entities, client: client}
 	return action.Set{
+		remediationv1.ActionKind_ACTION_KIND_REVERT:      revertAction{c},
 		remediationv1.ActionKind_ACTION_KIND_ROLLBACK:    workloadAction{c, rollback{rollout{c}}},
-		remediationv1.ActionKind_ACTION_KIND_RESTART:     workloadAction{c, restart{rollout{c}}},
+		remediationv1.ActionKind_ACTION_KIND_RESTART:     workloadAction{c, restart{rollingRestart{rollout{c}}}},
 		remediationv1.ActionKind_ACTION_KIND_SCALE:       workloadAction{c, scale{c}},
 		remediationv1.ActionKind_ACTION_KIND_EVICT_POD:   evictAction{c},
 		remediationv1.ActionKind_ACTION_KIND_CORDON_NODE: cordonAction{c},

@@ -23,31 +23,32 @@ type manager struct {
 }
 
 // managerOf returns the manager of w, or the zero value.
-func managerOf(w *workload) manager {
+func managerOf(w metav1.Object) manager {
 	if owner := metav1.GetControllerOf(w); owner != nil {
 		return manager{name: owner.Kind + " " + owner.Name, source: "resource"}
 	}
 
-	markers := slices.Concat(slices.Sorted(maps.Keys(w.Labels)), slices.Sorted(maps.Keys(w.Annotations)))
-	for _, e := range w.ManagedFields {
+	labels, annotations := w.GetLabels(), w.GetAnnotations()
+	markers := slices.Concat(slices.Sorted(maps.Keys(labels)), slices.Sorted(maps.Keys(annotations)))
+	for _, e := range w.GetManagedFields() {
 		markers = append(markers, e.Manager)
 	}
 	// Argo CD and Flux take precedence, because both can install Helm charts.
 	for _, marker := range markers {
 		switch prefix, _, _ := strings.Cut(marker, "/"); prefix {
 		case "argocd.argoproj.io", "argocd-controller":
-			app, _, _ := strings.Cut(w.Annotations["argocd.argoproj.io/tracking-id"], ":")
-			app = cmp.Or(app, w.Labels["argocd.argoproj.io/instance"], w.Labels["app.kubernetes.io/instance"])
+			app, _, _ := strings.Cut(annotations["argocd.argoproj.io/tracking-id"], ":")
+			app = cmp.Or(app, labels["argocd.argoproj.io/instance"], labels["app.kubernetes.io/instance"])
 			return manager{name: "Argo CD", source: "repository", deploy: "argocd app sync " + argument(app)}
 		case "kustomize.toolkit.fluxcd.io":
-			return flux("kustomization", w.Labels[prefix+"/name"], w.Labels[prefix+"/namespace"])
+			return flux("kustomization", labels[prefix+"/name"], labels[prefix+"/namespace"])
 		case "helm.toolkit.fluxcd.io":
-			return flux("helmrelease", w.Labels[prefix+"/name"], w.Labels[prefix+"/namespace"])
+			return flux("helmrelease", labels[prefix+"/name"], labels[prefix+"/namespace"])
 		}
 	}
 	// The label app.kubernetes.io/managed-by is also in the output of "helm template", which has no release.
-	if name, ok := w.Annotations["meta.helm.sh/release-name"]; ok {
-		namespace := " --namespace " + argument(w.Annotations["meta.helm.sh/release-namespace"])
+	if name, ok := annotations["meta.helm.sh/release-name"]; ok {
+		namespace := " --namespace " + argument(annotations["meta.helm.sh/release-namespace"])
 		return manager{
 			name: "Helm", source: "release",
 			deploy:   "helm upgrade " + argument(name) + " CHART" + namespace,
@@ -83,6 +84,9 @@ func (m manager) describe(step *remediationv1.Step, target ref) {
 	case remediationv1.ActionKind_ACTION_KIND_ROLLBACK:
 		warning += fmt.Sprintf(" The %s and its ConfigMaps and Secrets remain at the faulty version. Prefer to revert the %[1]s", m.source)
 		step.PreferredCommand = cmp.Or(m.rollback, m.deploy)
+	case remediationv1.ActionKind_ACTION_KIND_REVERT:
+		warning += fmt.Sprintf(" If the edit came from the %s, it remains there. Prefer to revert the %[1]s in that case", m.source)
+		step.PreferredCommand = cmp.Or(m.rollback, m.deploy)
 	case remediationv1.ActionKind_ACTION_KIND_SCALE:
 		warning += fmt.Sprintf(" The %s keeps the previous replica count. Prefer to change it there", m.source)
 		step.PreferredCommand = m.deploy
@@ -98,9 +102,9 @@ func (m manager) describe(step *remediationv1.Step, target ref) {
 
 // checkManager returns an error if the manager of w has changed since the dry run, because it
 // determines whether the plan requires approval.
-func checkManager(call action.Call, w *workload) error {
+func checkManager(call action.Call, w metav1.Object) error {
 	if managerOf(w).name != call.Step().GetManagedBy() {
-		return changed("the tool that manages %s has changed since the dry run", w.ref())
+		return changed("the tool that manages %s has changed since the dry run", targetOf(call))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -52,7 +53,11 @@ func (m metadata) controller() ref {
 type pod struct {
 	Metadata metadata
 	Spec     struct{ NodeName string }
-	Status   struct{ Conditions []condition }
+	Status   struct {
+		Phase                                    string
+		Conditions                               []condition
+		InitContainerStatuses, ContainerStatuses []containerStatus
+	}
 }
 
 func (p pod) ref() ref          { return ref{kindPod, p.Metadata.Namespace, p.Metadata.Name} }
@@ -164,4 +169,22 @@ func (c *cluster) observedWorkload(ctx context.Context, r ref, uid types.UID) (*
 func digest(object map[string]any) string {
 	data, _ := json.Marshal(object) // decoded JSON can always be encoded
 	return fmt.Sprintf("%x", sha256.Sum256(data))
+}
+
+// items returns the objects in a list within a decoded JSON object, without copying them.
+func items(object map[string]any, field ...string) (found []map[string]any) {
+	value, _, _ := unstructured.NestedFieldNoCopy(object, field...)
+	list, _ := value.([]any)
+	for _, item := range list {
+		if m, ok := item.(map[string]any); ok {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+// text returns a string within a decoded JSON object, or "".
+func text(object map[string]any, field ...string) string {
+	value, _, _ := unstructured.NestedString(object, field...)
+	return value
 }

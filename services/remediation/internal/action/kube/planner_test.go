@@ -35,8 +35,11 @@ type planFixture struct {
 }
 
 func newPlanFixture(f *fixture, step string) planFixture {
-	text := fmt.Appendf(nil, "playbooks: [{name: fix, mode: automatic, steps: [{%s: {}}]}, {name: last, steps: []}]", step)
-	playbooks, err := playbook.Parse([]playbook.File{{Name: "test.yaml", Text: text}})
+	return newPlanFixtureWith(f, fmt.Sprintf("playbooks: [{name: fix, mode: automatic, steps: [{%s: {}}]}, {name: last, steps: []}]", step))
+}
+
+func newPlanFixtureWith(f *fixture, file string) planFixture {
+	playbooks, err := playbook.Parse([]playbook.File{{Name: "test.yaml", Text: []byte(file)}})
 	require.NoError(f.t, err)
 	s, err := store.Open(nil, f.t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(f.t, err)

@@ -54,6 +54,11 @@ func (t podTemplate) images() []string {
 	return images
 }
 
+// containers returns the init containers and the containers.
+func (t podTemplate) containers() []map[string]any {
+	return slices.Concat(items(t, "spec", "initContainers"), items(t, "spec", "containers"))
+}
+
 // imageVersions returns the tags and digests of the container images.
 func (t podTemplate) imageVersions() []string {
 	var versions []string

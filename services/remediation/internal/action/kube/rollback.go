@@ -37,7 +37,6 @@ func (r rollback) faultyTimeline(ctx context.Context, in planInput) (timeline, e
 }
 
 func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
-	w := in.workload
 	t, err := r.faultyTimeline(ctx, in)
 	if err != nil {
 		return nil, err
@@ -47,7 +46,11 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 	if err != nil {
 		return nil, err
 	}
+	return r.planRevision(ctx, in.workload, t.history, good, s)
+}
 
+// planRevision describes the step that restores good, which is a revision in history.
+func (r rollback) planRevision(ctx context.Context, w *workload, history []revision, good revision, s *workloadSnapshot) (*remediationv1.Step, error) {
 	s.Requested = good.template.digest()
 	s.Deployer = soleApplier(w)
 	step := &remediationv1.Step{
@@ -55,7 +58,7 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 		DryRun: fmt.Sprintf("Roll back %s to revision %d", w.ref(), good.number),
 		Undo:   "The rollback cannot be undone, because the revision history does not retain the current template.",
 	}
-	if current, ok := findRevision(t.history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
+	if current, ok := findRevision(history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
 		step.Undoable = true
 		step.Undo = fmt.Sprintf("Restore the pod template of revision %d.", current.number)
 	}

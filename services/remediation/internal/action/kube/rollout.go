@@ -97,10 +97,22 @@ func (c *cluster) evictBlockingPods(ctx context.Context, mode writeMode, w *work
 	return nil
 }
 
-// restart sets the same annotation as "kubectl rollout restart".
-type restart struct{ rollout }
+// checkRevert is like check for a step that reverts an edit.
+func (r rollout) checkRevert(ctx context.Context, w *workload) (*remediationv1.BlastRadius, error) {
+	radius, err := r.check(ctx, w, "")
+	if err != nil {
+		return nil, err
+	}
 
-func (r restart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
+	failure, err := r.startFailure(ctx, w)
+	radius.Stalled = failure != "" || !w.progress().Done
+	return radius, err
+}
+
+// rollingRestart sets the same annotation as "kubectl rollout restart".
+type rollingRestart struct{ rollout }
+
+func (r rollingRestart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
 	w := in.workload
 	history, err := r.revisions(ctx, w)
 	if err != nil {
@@ -124,9 +136,11 @@ func (r restart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*
 	return step, r.planEvictions(ctx, w, step, s)
 }
 
-func (restart) value(w *workload) string { return w.Spec.Template.metadata("annotations")[restartedAt] }
+func (rollingRestart) value(w *workload) string {
+	return w.Spec.Template.metadata("annotations")[restartedAt]
+}
 
-func (restart) fields(_ context.Context, w *workload, value string) (map[string]any, error) {
+func (rollingRestart) fields(_ context.Context, w *workload, value string) (map[string]any, error) {
 	annotations := w.Spec.Template.metadata("annotations")
 	annotations[restartedAt] = value
 	return map[string]any{"/spec/template/metadata/annotations": annotations}, nil

@@ -18,12 +18,19 @@ func (scale) plan(_ context.Context, in planInput, s *workloadSnapshot) (*remedi
 	if w.Kind == kindDaemonSet {
 		return nil, notApplicable("%s cannot be scaled", w.ref())
 	}
+	if problem := in.Cause.GetProblem(); problem != "" {
+		return nil, refused("more replicas would not solve the problem %s of %s", problem, refOf(in.Cause.GetObject()))
+	}
 
 	replicas, err := desiredReplicas(w.Spec.Replicas, in.Parameters)
 	if err != nil {
 		return nil, err
 	}
+	return planReplicas(w, replicas, s), nil
+}
 
+// planReplicas describes the step that sets the replica count.
+func planReplicas(w *workload, replicas int32, s *workloadSnapshot) *remediationv1.Step {
 	s.Requested = strconv.Itoa(int(replicas))
 	step := &remediationv1.Step{
 		Kind:     remediationv1.ActionKind_ACTION_KIND_SCALE,
@@ -34,7 +41,7 @@ func (scale) plan(_ context.Context, in planInput, s *workloadSnapshot) (*remedi
 	if w.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled == "Delete" {
 		step.Warnings = append(step.Warnings, "Scaling down, including by an undo, deletes the volumes of the removed replicas.")
 	}
-	return step, nil
+	return step
 }
 
 // desiredReplicas evaluates the parameters of a scale step. It rounds up.
@@ -62,18 +69,38 @@ func desiredReplicas(current int32, parameters map[string]string) (int32, error)
 }
 
 func (s scale) check(ctx context.Context, w *workload, value string) (*remediationv1.BlastRadius, error) {
-	n := w.replicas()
-	switch autoscaler, err := s.autoscalerOf(ctx, w); {
-	case err != nil:
+	radius, err := s.checkReplicas(ctx, w, value)
+	if err != nil {
 		return nil, err
-	case autoscaler != "":
-		return nil, refused("HorizontalPodAutoscaler %s would override the replica count of %s; change its limits instead", autoscaler, w.ref())
+	}
+
+	n := w.replicas()
+	switch {
 	case n.desired == 0:
 		return nil, refused("%s has been scaled to zero", w.ref())
 	case n.updated < n.current:
 		return nil, refused("%s has an unfinished rollout, so scaling could add replicas of either version", w.ref())
 	}
 
+	failure, err := s.startFailure(ctx, w)
+	replicas, _ := strconv.Atoi(value) // checkReplicas has parsed it
+	if failure != "" && replicas > int(n.desired) {
+		return nil, refused("new replicas would not start: %s", failure)
+	}
+	return radius, err
+}
+
+// checkReplicas returns the blast radius of a replica count, or an error if w has an autoscaler.
+func (s scale) checkReplicas(ctx context.Context, w *workload, value string) (*remediationv1.BlastRadius, error) {
+	autoscaler, err := s.autoscalerOf(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	if autoscaler != "" {
+		return nil, refused("HorizontalPodAutoscaler %s would override the replica count of %s; change its limits instead", autoscaler, w.ref())
+	}
+
+	n := w.replicas()
 	replicas, err := strconv.ParseInt(value, 10, 32)
 	removed := n.desired - int32(replicas)
 	return &remediationv1.BlastRadius{

@@ -37,9 +37,10 @@ type planInput struct {
 
 // workloadSnapshot is the state that the dry run of an edit saves.
 type workloadSnapshot struct {
-	UID        types.UID
-	SpecDigest string
-	// Autoscaled excludes the replica count from SpecDigest.
+	UID types.UID
+	// The digests of the spec before and after the step.
+	SpecDigest, ResultDigest string
+	// Autoscaled excludes the replica count from the digests.
 	Autoscaled bool
 	Sequence   int64
 	// Values of the field. After is Requested with defaulting and admission applied.
@@ -70,9 +71,10 @@ func (f fault) request() action.Request {
 	}
 }
 
-func (s *workloadSnapshot) specDigest(w *workload) string {
+// specDigest identifies the spec of w, without the replica count if an autoscaler sets it.
+func specDigest(w *workload, autoscaled bool) string {
 	spec := maps.Clone(w.Spec.raw)
-	if s.Autoscaled {
+	if autoscaled {
 		delete(spec, "replicas")
 	}
 	return digest(spec)
@@ -139,7 +141,9 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 		return nil, err
 	}
 
-	s.SpecDigest, s.After = s.specDigest(w), a.edit.value(result)
+	s.SpecDigest = specDigest(w, s.Autoscaled)
+	s.ResultDigest = specDigest(result, s.Autoscaled)
+	s.After = a.edit.value(result)
 	if s.After == s.Before {
 		return nil, refused("the step would not change %s", w.ref())
 	}
@@ -180,7 +184,7 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 
 // precondition checks that the step can be applied to w.
 func (a workloadAction) precondition(ctx context.Context, call action.Call, w *workload, s workloadSnapshot) (*remediationv1.BlastRadius, error) {
-	if s.specDigest(w) != s.SpecDigest {
+	if specDigest(w, s.Autoscaled) != s.SpecDigest {
 		return nil, changed("the spec of %s was modified after the dry run", w.ref())
 	}
 	if err := a.expect(ctx, w, s.Before, s.Sequence); err != nil {
@@ -192,8 +196,11 @@ func (a workloadAction) precondition(ctx context.Context, call action.Call, w *w
 	if call.Plan.GetSilenceOnly() && w.allReady() {
 		return nil, refuseReady(w.ref())
 	}
-	if err := a.checkTarget(ctx, s.Fault.request(), w); err != nil {
-		return nil, err
+	// The target of a revert is the edited object, whatever happens to its pods.
+	if call.Step().GetKind() != remediationv1.ActionKind_ACTION_KIND_REVERT {
+		if err := a.checkTarget(ctx, s.Fault.request(), w); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.evictBlockingPods(ctx, dryRun, w, s); err != nil {
 		return nil, err
@@ -298,7 +305,7 @@ func (a workloadAction) update(ctx context.Context, r ref, s workloadSnapshot, c
 // finish makes the idempotent changes that follow a write to the spec.
 func (a workloadAction) finish(ctx context.Context, r ref, s workloadSnapshot) error {
 	err := a.update(ctx, r, s, func(w *workload) error {
-		if err := a.releaseFields(ctx, w, s.Deployer); err != nil {
+		if err := a.releaseFields(ctx, r, &w.ObjectMeta, s.Deployer); err != nil {
 			return err
 		}
 		return a.evictBlockingPods(ctx, persist, w, s)
@@ -320,8 +327,11 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 	if err := a.getSame(ctx, targetOf(call), s.UID, w); err != nil {
 		return action.Progress{}, err
 	}
-	if a.edit.value(w) != s.After {
-		return action.Progress{}, changed("another client has overwritten the change to %s", w.ref())
+
+	// Plans from earlier releases have no ResultDigest.
+	hasOtherSpec := s.ResultDigest != "" && specDigest(w, s.Autoscaled) != s.ResultDigest
+	if hasOtherSpec || a.edit.value(w) != s.After {
+		return action.Progress{}, changedDuringRun(call, w.ref(), w, "f:spec")
 	}
 	return w.progress(), nil
 }

@@ -1,0 +1,368 @@
+package kube
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/yaml"
+
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+)
+
+const revertKind = remediationv1.ActionKind_ACTION_KIND_REVERT
+
+var readsSettings = release{version: "1", env: "{name: CALLS, valueFrom: {configMapKeyRef: {name: settings, key: CALLS}}}"}
+
+// patchAs sends a merge patch in YAML as a field manager.
+func (f *fixture) patchAs(manager string, r ref, patch string, subresource ...string) {
+	f.t.Helper()
+
+	data, err := yaml.YAMLToJSON([]byte(patch))
+	require.NoError(f.t, err)
+	_, err = resource(r).Patch(f.t.Context(), r.Name, types.MergePatchType, data, metav1.PatchOptions{FieldManager: manager}, subresource...)
+	require.NoError(f.t, err)
+}
+
+// desired returns the spec or the data of an object, under that key.
+func (f *fixture) desired(r ref) (root string, value map[string]any) {
+	f.t.Helper()
+
+	o := new(valueObject)
+	require.NoError(f.t, f.cluster.get(f.t.Context(), r, o))
+	return o.root()
+}
+
+func (f *fixture) values(r ref) map[string]any {
+	_, value := f.desired(r)
+	return value
+}
+
+// implicate reports the effect of change on an object as the edit that caused the incident.
+func (f *fixture) implicate(r ref, manager string, change func()) *diagnosisv1.Change {
+	root, before := f.desired(r)
+	change()
+
+	object := &diagnosisv1.KubernetesObject{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}
+	e := &diagnosisv1.Change{Implicated: true, Object: object, Operation: "updated", Manager: manager, Time: timestamppb.Now()}
+	for _, d := range objectdiff.Diff(root, before, f.values(r)) {
+		e.Fields = append(e.Fields, &diagnosisv1.FieldChange{Path: d.Path, Before: d.Before, After: d.After})
+	}
+
+	f.request.Incident.Changes = []*diagnosisv1.Change{e}
+	f.request.Cause.Object = object
+	f.request.Cause.Version = ""
+	return e
+}
+
+func (f *fixture) edit(r ref, patch string) *diagnosisv1.Change {
+	return f.implicate(r, "ann", func() { f.patchAs("ann", r, patch) })
+}
+
+func (f *fixture) addService() ref {
+	f.apply(`{apiVersion: v1, kind: Service, metadata: {name: cart}, spec: {selector: {app: cart}, ports: [{name: http, port: 80, targetPort: 8080}]}}`)
+	return ref{kindService, f.ref.Namespace, "cart"}
+}
+
+func (f *fixture) addSettings() ref {
+	f.apply(`{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {CALLS: db, OTHER: private}}`)
+	return ref{kindConfigMap, f.ref.Namespace, "settings"}
+}
+
+const crashLoop = "state: {waiting: {reason: CrashLoopBackOff}}"
+
+func (f *fixture) setContainerStatus(p pod, status string) {
+	f.patchAs("kubelet", p.ref(), "status: {containerStatuses: [{name: app, "+status+"}]}", "status")
+}
+
+func (p planned) requireChangedBy(manager string) {
+	p.f.t.Helper()
+
+	_, err := p.f.actions[p.Kind].Progress(p.f.t.Context(), p.call)
+	require.ErrorIs(p.f.t, err, action.ErrTargetChanged)
+	require.ErrorContains(p.f.t, err, manager)
+}
+
+func TestIntegrationRevertTemplateWithoutTelemetry(t *testing.T) {
+	forKinds(t, func(t *testing.T, f *fixture) {
+		clear(f.entities)
+		f.deploy(v1, release{version: "2", env: "{name: TOKEN, value: good}"})
+		good := f.workload().Spec.Template
+
+		e := f.implicate(f.ref, "deployer", func() { f.deploy(release{version: "2", env: "{name: TOKEN, value: bad}", labels: unready}) })
+		bad := f.workload().Spec.Template
+		e.Fields[1] = &diagnosisv1.FieldChange{Path: e.Fields[1].Path, Before: "xxxxx", After: "xxxxx", Redacted: true}
+
+		p := f.plan(revertKind)
+		require.True(t, p.BlastRadius.Stalled)
+		require.Empty(t, p.ApprovalReason)
+		require.NotContains(t, p.String(), "good")
+
+		p.run()
+		require.Equal(t, good, f.workload().Spec.Template)
+		require.NoError(t, p.undo())
+		require.Equal(t, bad, f.workload().Spec.Template)
+	}, kindDeployment, kindStatefulSet, kindDaemonSet)
+}
+
+func TestIntegrationRevertTemplateRequiresReportedDiff(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1, v2)
+	e := f.implicate(f.ref, "deployer", func() { f.deploy(v3) })
+
+	e.Fields[0].Before = "cart:1"
+	f.requireError(revertKind, action.ErrRefused, "is not the reported edit")
+	e.Fields[0].Before = "cart:2"
+
+	f.patch(f.ref, fmt.Sprintf("spec: {template: {metadata: {annotations: {%s: now}}}}", restartedAt))
+	require.Contains(t, f.plan(revertKind).DryRun, "revision 2")
+
+	f.deploy(release{version: "3", env: "{name: LATER}"})
+	f.requireError(revertKind, action.ErrRefused, "is not the reported edit")
+}
+
+func TestIntegrationRevertReplicas(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(release{version: "1", spec: "replicas: 2"})
+	f.edit(f.ref, "spec: {replicas: 0}")
+
+	p := f.plan(revertKind)
+	require.Equal(t, []string{"spec.replicas: 0 -> 2"}, p.changes())
+	require.NotEmpty(t, p.ApprovalReason)
+
+	f.withLostResponses(2, p.apply)
+	p.run()
+	require.NoError(t, p.undo())
+	require.Zero(t, f.workload().Spec.Replicas)
+}
+
+func TestIntegrationRevertService(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	service := f.addService()
+	good := f.values(service)
+
+	clear(f.entities)
+	f.request.Cause.Service = "cart." + f.ref.Namespace + ".svc:80"
+
+	for _, patch := range []string{
+		"spec: {selector: {app: wrong, tier: web}}",
+		"spec: {selector: null}",
+		"spec: {ports: [{name: http, port: 81, targetPort: web, protocol: UDP}]}",
+		"spec: {ports: [{name: web, port: 80, targetPort: 9090}]}",
+		"spec: {ports: [{port: 80, targetPort: 8080}]}",
+	} {
+		f.edit(service, patch)
+		bad := f.values(service)
+
+		p := f.plan(revertKind)
+		p.run()
+		require.Equal(t, good, f.values(service), patch)
+		require.NoError(t, p.undo())
+		require.Equal(t, bad, f.values(service), patch)
+
+		f.patch(service, "spec: {selector: {app: cart, tier: null}, ports: [{name: http, port: 80, targetPort: 8080}]}")
+	}
+}
+
+func TestIntegrationRevertRefusesUnconfirmedEdits(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	f.ref.Name = "admin"
+	f.deploy(v1)
+	service := f.addService()
+
+	for want, forge := range map[string]func(*diagnosisv1.Change){
+		"matches no workload of service":  func(e *diagnosisv1.Change) { e.Fields[0].Before = "admin" },
+		"does not have the value":         func(*diagnosisv1.Change) { f.patch(service, "spec: {selector: {app: later}}") },
+		`written by "ann"`:                func(e *diagnosisv1.Change) { e.Manager = "helm" },
+		"masked":                          func(e *diagnosisv1.Change) { e.Fields[0].Redacted = true },
+		"was deleted":                     func(e *diagnosisv1.Change) { e.Operation = "deleted" },
+		"only those of workloads":         func(e *diagnosisv1.Change) { e.Object.Kind = "Secret" },
+		"not reported from the namespace": func(e *diagnosisv1.Change) { e.Object.Namespace = "kube-system" },
+		"spec.sessionAffinity":            func(e *diagnosisv1.Change) { e.Fields[0].Path = "spec.sessionAffinity" },
+	} {
+		f.patch(service, "spec: {selector: {app: cart}}")
+		forge(f.edit(service, "spec: {selector: {app: wrong}}"))
+		f.requireError(revertKind, action.ErrRefused, want)
+	}
+
+	f.edit(service, "spec: {ports: [{name: http, port: 80, targetPort: 8080}, {name: extra, port: 81}]}")
+	f.requireError(revertKind, action.ErrRefused, "existing ports")
+
+	f.edit(f.addSettings(), "data: {CALLS: wrong}")
+	f.requireError(revertKind, action.ErrRefused, "reads the changed keys")
+
+	f.edit(f.ref, "spec: {replicas: 0}")
+	f.requireError(revertKind, action.ErrRefused, "nothing confirms")
+
+	f.request.Incident.Cluster = "staging"
+	f.requireError(revertKind, action.ErrNotApplicable, `cluster "staging"`)
+}
+
+func TestIntegrationRevertConfigMapRestartsOnce(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	settings := f.addSettings()
+	f.deploy(readsSettings)
+	f.edit(settings, "data: {CALLS: null}")
+	first := f.pods()[0].Metadata.UID
+
+	p := f.plan(revertKind)
+	require.Equal(t, "data.CALLS:  -> db", p.changes()[0])
+	require.NotContains(t, p.String(), "private")
+
+	// The ConfigMap and the workload are each written, and then released.
+	f.withLostResponses(4, p.apply)
+	f.patch(settings, "data: {OTHER: unrelated}")
+	p.run()
+	require.Equal(t, map[string]any{"CALLS": "db", "OTHER": "unrelated"}, f.values(settings))
+	require.NotEqual(t, first, f.pods()[0].Metadata.UID)
+
+	restarted := f.workload().Spec.Template
+	f.withLostResponses(3, p.undo)
+	require.Equal(t, map[string]any{"OTHER": "unrelated"}, f.values(settings))
+	require.NotEqual(t, restarted, f.workload().Spec.Template)
+	require.ErrorIs(t, p.apply(), action.ErrTargetChanged, "a late retry")
+}
+
+func TestIntegrationRevertConfigMapEvictsCrashLoop(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	settings := f.addSettings()
+	f.deploy(readsSettings)
+	f.edit(settings, "data: {CALLS: wrong}")
+	template, crashing := f.workload().Spec.Template, f.pods()[0]
+	f.setContainerStatus(crashing, crashLoop)
+
+	f.plan(revertKind).run()
+	require.Equal(t, template, f.workload().Spec.Template)
+	f.await(func() bool { return len(f.pods()) == 1 && f.pods()[0].Metadata.UID != crashing.Metadata.UID })
+}
+
+func TestConfigMapUsage(t *testing.T) {
+	const mount = "containers: [{volumeMounts: [{name: v, %s}]}], volumes: [{name: v, %s}]"
+	for spec, want := range map[string]usage{
+		"initContainers: [{envFrom: [{configMapRef: {name: c}}]}]":                     readAtStart,
+		"containers: [{env: [{valueFrom: {configMapKeyRef: {name: c, key: other}}}]}]": unused,
+		fmt.Sprintf(mount, "subPath: k", "configMap: {name: c}"):                       readAtStart,
+		fmt.Sprintf(mount, "", "projected: {sources: [{configMap: {name: c}}]}"):       mounted,
+		fmt.Sprintf(mount, "", "configMap: {name: c, items: [{key: other}]}"):          unused,
+	} {
+		var template podTemplate
+		require.NoError(t, yaml.Unmarshal([]byte("spec: {"+spec+"}"), &template))
+		require.Equal(t, want, template.usageOf("c", []string{"k"}), spec)
+	}
+}
+
+func TestIntegrationForeignChangeDuringRun(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	service := f.addService()
+
+	for i, kind := range []remediationv1.ActionKind{evictKind, restartKind, scaleKind} {
+		clear(f.entities)
+		f.blame(f.pods()[0])
+		p := f.plan(kind)
+		p.run()
+		f.patchAs("bob", f.ref, fmt.Sprintf("spec: {revisionHistoryLimit: %d}", 20+i))
+		p.requireChangedBy("bob")
+	}
+
+	f.edit(service, "spec: {selector: {app: wrong}}")
+	p := f.plan(revertKind)
+	p.run()
+	f.patchAs("bob", service, "spec: {sessionAffinity: ClientIP}")
+	p.requireChangedBy("bob")
+	require.ErrorIs(t, p.undo(), action.ErrTargetChanged)
+}
+
+func TestIntegrationAutoscalingIsNoForeignChange(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	f.apply(`{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: auto},
+  spec: {maxReplicas: 5, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: cart}}}`)
+
+	p := f.plan(restartKind)
+	p.run()
+	f.patch(f.ref, "spec: {replicas: 2}")
+	f.await(func() bool { return p.progress().Done })
+}
+
+func TestIntegrationUselessRestartIsRefused(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	only := f.pods()[0]
+
+	killed := fmt.Sprintf("restartCount: 2, lastState: {terminated: {reason: OOMKilled, finishedAt: %q}}", time.Now().Format(time.RFC3339))
+	for status, want := range map[string]string{
+		crashLoop: "already restarting",
+		killed:    "already restarting",
+		"state: {waiting: {reason: ImagePullBackOff}}":           "cannot be pulled",
+		"state: {waiting: {reason: CreateContainerConfigError}}": "cannot be configured",
+	} {
+		f.setContainerStatus(only, status)
+		f.requireError(restartKind, action.ErrRefused, want)
+		f.requireError(scaleKind, action.ErrRefused, want)
+	}
+
+	f.setContainerStatus(only, "restartCount: 1")
+	f.request.Cause.Kind = down
+	f.request.Cause.Evidence = []*diagnosisv1.Evidence{{FailureRatio: 1}}
+	service := f.addService()
+	f.plan(restartKind)
+
+	for _, patch := range []string{"spec: {selector: {app: wrong}}", "spec: {selector: {app: cart}, ports: [{port: 80, targetPort: web}]}"} {
+		f.patch(service, patch)
+		f.requireError(restartKind, action.ErrRefused, "has no endpoint")
+	}
+
+	f.request.Cause.Problem = "oom_killed"
+	f.requireError(restartKind, action.ErrRefused, "oom_killed")
+	f.edit(f.ref, "spec: {minReadySeconds: 1}")
+	f.requireError(restartKind, action.ErrRefused, "would not revert")
+}
+
+func TestIntegrationRevertPlanSurvivesRefinedDiagnosis(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	f.edit(f.addService(), "spec: {selector: {app: wrong}}")
+	pf := newPlanFixture(f, "revert")
+	p := pf.reconcile()
+	require.Equal(t, remediationv1.Mode_MODE_APPROVAL, p.Mode, "the playbook is automatic")
+
+	c := f.request.Cause
+	c.Mechanism = down
+	c.Confidence = 0.2
+	c.Tied = true
+	c.Instances = []string{"a"}
+	require.NoError(t, errorOf(pf.Reconcile(t.Context(), "incident")))
+	require.Equal(t, plan.Planned, pf.store.Get(tenant.Default, p.Id).State)
+
+	f.request.Incident.Changes[0].Implicated = false
+	require.ErrorContains(t, pf.Preflight(t.Context(), p), "the diagnosis has changed")
+}
+
+func TestIntegrationRejectedRevertIsNotOfferedAsRollback(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	f.implicate(f.ref, "deployer", func() { f.deploy(v2) })
+	f.request.Cause.FaultType = "bad_deploy"
+	f.request.Cause.Version = "2"
+
+	pf := newPlanFixtureWith(f, "playbooks: [{name: boost-root-cause-sampling, disabled: true}]")
+	p := pf.reconcile()
+	require.Equal(t, "revert-faulty-edit", p.Playbook)
+	require.NoError(t, errorOf(pf.Reject(p, "ann", "")))
+
+	reason, err := pf.Reconcile(t.Context(), "incident")
+	require.NoError(t, err)
+	require.Contains(t, reason, "rollback-bad-deploy: plan "+p.Id+" for the same edit is rejected")
+}
