@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +30,8 @@ import (
 const (
 	// nodeAddress is the address of the node for its pods. See node.sh.
 	nodeAddress = "192.168.77.1"
+	// registryAddress is on the loopback interface of the node, where containerd accepts plain HTTP.
+	registryAddress = "127.0.0.1:5000"
 	// requestsPerSecond is the mean rate of the load on each application.
 	requestsPerSecond = 3
 )
@@ -85,16 +89,26 @@ func install(t *testing.T, namespaces []string) *cluster {
 		mkdir -p /var/lib/volume
 		kubectl apply -f testdata/volume.yaml
 		printf '{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "%%s"}}' triflow %s | kubectl apply -f -
-		kubectl create configmap routes --from-literal='routes.yaml=destinations: [{name: recording, endpoints: [{url: "%s"}]}]'
+		kubectl create configmap routes --from-literal='routes.yaml=%s'
 		helm install triflow ../../deploy/helm/triflow --namespace triflow --values -
 		kubectl rollout status statefulset triflow --timeout=3m
-		kubectl rollout status deployment --timeout=3m`, strings.Join(namespaces, " "), c.sink.otlpURL), values)
+		kubectl rollout status deployment --timeout=3m`, strings.Join(namespaces, " "), c.sink.routes()), values)
 
 	c.url = "http://" + serviceAddress(t, "triflow", "triflow")
 	c.token = token(t, "operate")
 
 	t.Cleanup(func() { c.saveOutput(t) })
 	return c
+}
+
+// serveEmptyRegistry serves an image registry without images at registryAddress.
+func serveEmptyRegistry(t *testing.T) {
+	listener, err := net.Listen("tcp", registryAddress)
+	require.NoError(t, err)
+
+	registry := &httptest.Server{Listener: listener, Config: &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.NotFoundHandler()}}
+	registry.Start()
+	t.Cleanup(registry.Close)
 }
 
 func token(t *testing.T, role string) string {

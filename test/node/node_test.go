@@ -42,6 +42,7 @@ func TestOnNode(t *testing.T) {
 		namespaces = append(namespaces, s.name)
 	}
 
+	serveEmptyRegistry(t)
 	c := install(t, namespaces)
 
 	t.Run("harmless", func(t *testing.T) {

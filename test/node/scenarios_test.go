@@ -84,7 +84,7 @@ func scenarios() []scenario {
 		},
 
 		// Start-up.
-		{name: "image-tag", inject: "kubectl set image deployment api app=test.example/app:9.9.9", object: api, field: ".image"},
+		{name: "image-tag", inject: "kubectl set image deployment api app=" + registryAddress + "/app:9.9.9", object: api, field: ".image"},
 		{
 			name: "key-removed", object: "ConfigMap/api", field: "data.GREETING",
 			inject: `kubectl patch configmap api --type=json -p '[{"op": "remove", "path": "/data/GREETING"}]'` + replace,

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -69,6 +70,15 @@ func newSink(t *testing.T) *sink {
 		servers.Wait()
 	})
 	return s
+}
+
+// routes returns a routes file that copies all telemetry to s.
+func (s *sink) routes() string {
+	routes := fmt.Sprintf("destinations: [{name: recording, endpoints: [{url: %q}]}]\npipelines:\n", s.otlpURL)
+	for _, signal := range []string{"traces", "metrics", "logs"} {
+		routes += fmt.Sprintf("- {name: %s, signal: %[1]s, stages: [{route: {to: [service, recording]}}]}\n", signal)
+	}
+	return routes
 }
 
 func (s *sink) notify(t *testing.T, r *http.Request) {

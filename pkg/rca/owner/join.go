@@ -62,7 +62,7 @@ func join(s *evidence.Snapshot, faults []Fault) []Fault {
 		together = joinStalls(together)
 		together = joinSlowdowns(together)
 		together = joinAll(together, minConsumers, (*Fault).isStoppedConsumer)
-		together = joinAll(together, minShared, (*Fault).isUnreachable)
+		together = joinAll(together, minShared, func(f *Fault) bool { return f.isUnreachable() && !f.hasOwnReason(s) })
 		joined = append(joined, together...)
 	}
 
@@ -269,6 +269,18 @@ func (f *Fault) isStoppedConsumer() bool { return f.hasOnly(harm.Unfinished) }
 // isUnreachable reports whether the calls to the owner of f fail before it handles them.
 func (f *Fault) isUnreachable() bool {
 	return f.Size(harm.Failed, "")+f.Size(harm.Degraded, "") > 0 && f.isBacklog()
+}
+
+// hasOwnReason reports whether f began with an edit or a problem of its owner. It then needs no cause in common
+// with other faults.
+func (f *Fault) hasOwnReason(s *evidence.Snapshot) bool {
+	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Propagation)}
+	for _, p := range s.Problems {
+		if p.Entity == f.Owner && p.Object.Kind != "Node" && onset.Contains(p.Range.Start) {
+			return true
+		}
+	}
+	return isEdited(s, f.Owner, onset)
 }
 
 func merge(owner string, faults []Fault) Fault {

@@ -15,7 +15,7 @@ import (
 const onsetTolerance = 30 * time.Second
 
 // match pairs stored incidents with found ones that coincide with them and have the same cause entity
-// or, failing that, the same start. It returns the pairs by stored incident.
+// or, failing that, a service and the start in common. It returns the pairs by stored incident.
 func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*diagnosisv1.IncidentRecord]*diagnosisv1.IncidentRecord, unmatched []*diagnosisv1.IncidentRecord) {
 	type pair struct {
 		old, next *diagnosisv1.IncidentRecord
@@ -31,7 +31,7 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 			switch {
 			case causeOf(old) == causeOf(next) && (coincident || continued):
 				byCause = append(byCause, p)
-			case coincident && (p.distance <= onsetTolerance || bothEarlier):
+			case coincident && shareService(old, next) && (p.distance <= onsetTolerance || bothEarlier):
 				byStart = append(byStart, p)
 			}
 		}
@@ -48,6 +48,17 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 		}
 	}
 	return matches, unmatched
+}
+
+// shareService reports whether two incidents affect one service, or one of them names none.
+func shareService(a, b *diagnosisv1.IncidentRecord) bool {
+	first, second := a.GetIncident().GetServiceIds(), b.GetIncident().GetServiceIds()
+	for _, id := range first {
+		if slices.Contains(second, id) {
+			return true
+		}
+	}
+	return len(first) == 0 || len(second) == 0
 }
 
 // coincide reports whether at least half of the shorter range is within the other.
