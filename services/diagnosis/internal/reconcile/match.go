@@ -31,7 +31,7 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 			switch {
 			case causeOf(old) == causeOf(next) && (coincident || continued):
 				byCause = append(byCause, p)
-			case coincident && shareService(old, next) && (p.distance <= onsetTolerance || bothEarlier):
+			case mayBeSame(old, next) && (p.distance <= onsetTolerance || bothEarlier):
 				byStart = append(byStart, p)
 			}
 		}
@@ -48,6 +48,11 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 		}
 	}
 	return matches, unmatched
+}
+
+// mayBeSame reports whether two incidents can be interpretations of the same symptoms.
+func mayBeSame(a, b *diagnosisv1.IncidentRecord) bool {
+	return coincide(fault(a), fault(b)) && shareService(a, b)
 }
 
 // shareService reports whether two incidents affect one service, or one of them names none.

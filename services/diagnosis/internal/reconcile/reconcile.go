@@ -104,7 +104,7 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 func withoutReinterpretations(found []*diagnosisv1.IncidentRecord, old *diagnosisv1.IncidentRecord) []*diagnosisv1.IncidentRecord {
 	var distinct []*diagnosisv1.IncidentRecord
 	for _, f := range found {
-		if !coincide(fault(f), fault(old)) || outlasts(f, old) {
+		if !mayBeSame(f, old) || outlasts(f, old) {
 			distinct = append(distinct, f)
 		}
 	}
@@ -212,7 +212,7 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 		return
 	}
 
-	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
+	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return mayBeSame(o, old) })
 	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
 	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
 	withdraw := false

@@ -24,6 +24,7 @@ func seconds(from, to int) evidence.Range {
 
 func ongoing(cause string, from, to int) (f rca.Incident) {
 	f.Window.Fault, f.Ongoing = seconds(from, to), true
+	f.Impact.Entities = []string{"web"}
 	f.Episodes = []symptom.Episode{{Entity: cause, Range: f.Window.Fault}}
 	f.Diagnosis = rca.Diagnosis{Verdict: rank.Likely, Causes: []rca.Cause{{Entity: cause, Kind: knowledge.Errors, Title: cause}}}
 	return f
@@ -128,6 +129,14 @@ func TestIncidentIsWithdrawnWhenMergedIntoAnother(t *testing.T) {
 	require.Equal(t, "140 a open", apply(append([]Pass{split}, merged...)))
 	require.Equal(t, "125 a open 125 b", apply(append([]Pass{notified, split}, merged...)), "a notification links to b")
 	require.Equal(t, "160 a open 160 b", apply(append([]Pass{later}, merged...)), "b has another onset")
+}
+
+func TestIncidentDoesNotBecomeThatOfOtherServices(t *testing.T) {
+	unrelated := ongoing("b", 100, 135)
+	unrelated.Impact.Entities = []string{"admin"}
+
+	passes := []Pass{livePass(125, ongoing("a", 100, 120)), livePass(140, unrelated), livePass(150, unrelated)}
+	require.Equal(t, "140 b open 125 a", apply(passes))
 }
 
 func apply(passes []Pass) string {
