@@ -153,6 +153,12 @@ func addresses(p *remediationv1.Remediation, incident *diagnosisv1.Incident, c *
 		return p.GetEdit() == editID(incident, c)
 	}
 
+	// The dry run of these steps would now refuse them.
+	addsPods := hasStep(p, remediationv1.ActionKind_ACTION_KIND_RESTART) || hasStep(p, remediationv1.ActionKind_ACTION_KIND_SCALE)
+	if addsPods && c.GetProblem() != "" {
+		return false
+	}
+
 	sameFault := p.GetCauseKind() == c.GetKind() && p.GetFaultType() == c.GetFaultType()
 	sameLocation := p.GetServiceId() == c.GetServiceId() && p.GetVersion() == c.GetVersion() && p.GetNode() == c.GetNode()
 	if !sameFault || !sameLocation {

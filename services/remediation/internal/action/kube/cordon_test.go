@@ -57,6 +57,7 @@ func TestIntegrationCordon(t *testing.T) {
 	p = f.plan(cordonKind)
 	p.run()
 	f.patch(target, uncordon)
+	p.requireChangedBy("during the run")
 	f.withLostResponses(0, p.apply)
 	f.patch(target, cordon)
 	require.ErrorIs(t, p.undo(), action.ErrTargetChanged)

@@ -175,6 +175,7 @@ func digest(object map[string]any) string {
 func items(object map[string]any, field ...string) (found []map[string]any) {
 	value, _, _ := unstructured.NestedFieldNoCopy(object, field...)
 	list, _ := value.([]any)
+
 	for _, item := range list {
 		if m, ok := item.(map[string]any); ok {
 			found = append(found, m)

@@ -168,6 +168,7 @@ func portsByKey(spec map[string]any) map[string]map[string]any {
 func restorePorts(spec map[string]any, e *diagnosisv1.Change) {
 	ports := portsByKey(spec)
 	previous := map[string]map[string]string{} // by key and field
+
 	for _, f := range e.GetFields() {
 		if m := portPath.FindStringSubmatch(f.GetPath()); m != nil {
 			if previous[m[1]] == nil {

@@ -121,6 +121,7 @@ func TestIntegrationRevertTemplateRequiresReportedDiff(t *testing.T) {
 
 	e.Fields[0].Before = "cart:1"
 	f.requireError(revertKind, action.ErrRefused, "is not the reported edit")
+
 	e.Fields[0].Before = "cart:2"
 
 	f.patch(f.ref, fmt.Sprintf("spec: {template: {metadata: {annotations: {%s: now}}}}", restartedAt))
@@ -185,6 +186,7 @@ func TestIntegrationRevertRefusesUnconfirmedEdits(t *testing.T) {
 		"matches no workload of service":  func(e *diagnosisv1.Change) { e.Fields[0].Before = "admin" },
 		"does not have the value":         func(*diagnosisv1.Change) { f.patch(service, "spec: {selector: {app: later}}") },
 		`written by "ann"`:                func(e *diagnosisv1.Change) { e.Manager = "helm" },
+		"made by a plan":                  func(e *diagnosisv1.Change) { e.Manager = fieldManager },
 		"masked":                          func(e *diagnosisv1.Change) { e.Fields[0].Redacted = true },
 		"was deleted":                     func(e *diagnosisv1.Change) { e.Operation = "deleted" },
 		"only those of workloads":         func(e *diagnosisv1.Change) { e.Object.Kind = "Secret" },
@@ -365,4 +367,14 @@ func TestIntegrationRejectedRevertIsNotOfferedAsRollback(t *testing.T) {
 	reason, err := pf.Reconcile(t.Context(), "incident")
 	require.NoError(t, err)
 	require.Contains(t, reason, "rollback-bad-deploy: plan "+p.Id+" for the same edit is rejected")
+}
+
+func TestIntegrationKnownProblemVoidsRestart(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	pf := newPlanFixture(f, "restart")
+	p := pf.reconcile()
+
+	f.request.Cause.Problem = "oom_killed"
+	require.ErrorContains(t, pf.Preflight(t.Context(), p), "the diagnosis has changed")
 }

@@ -14,7 +14,7 @@ import (
 func TestActionsAreDisabledByDefault(t *testing.T) {
 	actions, err := New(Config{}, nil)
 	require.NoError(t, err)
-	require.Len(t, actions, 5)
+	require.Len(t, actions, 6)
 
 	for _, a := range actions {
 		_, err := a.DryRun(t.Context(), action.Request{Cause: &diagnosisv1.Cause{Node: "a", Instances: []string{"b"}}})
