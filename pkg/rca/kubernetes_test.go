@@ -195,3 +195,45 @@ func TestObjectOfSeveralWorkloadsIsOneIncident(t *testing.T) {
 	assert.Equal(t, "ResourceQuota shop/team prevents new pods", incidents[0].Diagnosis.Causes[0].Title)
 	assert.Equal(t, []string{"pay", "search"}, incidents[0].Impact.Entities)
 }
+
+func TestProblemIsNotBlamedOnEditsThatCannotCauseIt(t *testing.T) {
+	probe := appPath + "livenessProbe."
+	created := func(window int) evidence.Edit {
+		e := editOf("Deployment", "pay", window, "", "", "")
+		e.Operation = kube.Created
+		e.Fields = nil
+		return e
+	}
+
+	newProbe := editOf("Deployment", "pay", 199, probe+"failureThreshold", "", "3")
+	newProbe.Fields = append(newProbe.Fields, kube.FieldChange{Path: probe + "httpGet.path", After: "/healthz"})
+
+	for name, test := range map[string]struct {
+		edit         evidence.Edit
+		reason       kube.Reason
+		isImplicated bool
+	}{
+		"earlier creation":          {created(150), kube.FailingProbe, false},
+		"creation with the problem": {created(199), kube.FailingProbe, true},
+		"other fields of the probe": {newProbe, kube.FailingProbe, true},
+		"variable":                  {editOf("Deployment", "pay", 199, appPath+"env[LOG].value", "info", "debug"), kube.Unschedulable, false},
+	} {
+		s := simulate(1)
+		s.Edits = []evidence.Edit{test.edit}
+		s.Problems = []evidence.Problem{problemOf("pay", test.reason, objectOf("Deployment", "pay"), probe+"httpGet.path", 200, ledgerWindows)}
+
+		d := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis
+		assert.Equal(t, probe+"httpGet.path", d.Causes[0].Field, name)
+		require.Len(t, d.Changes, 1, name)
+		assert.Equal(t, test.isImplicated, d.Changes[0].Implicated, name)
+	}
+}
+
+func TestPlainWordInAnErrorDoesNotConfirmAnEdit(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 1})
+	addCheckout(s, 130, true, evidence.Span{Entity: "orders", Failed: true, Error: "internal error"})
+	s.Edits = []evidence.Edit{editOf("Deployment", "orders", 117, appPath+"env[LOG].value", "info", "error")}
+	startInstance(s, "orders", 119)
+
+	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Verdict)
+}

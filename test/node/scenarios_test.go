@@ -70,7 +70,7 @@ func scenarios() []scenario {
 		{name: "service-account", inject: "kubectl set serviceaccount deployment api orders", object: api, field: "spec.serviceAccountName"},
 		{
 			name: "pod-security", prepare: "kubectl label namespace pod-security pod-security.kubernetes.io/enforce=baseline", object: api,
-			field: "securityContext.privileged", inject: patchContainer(`"securityContext": {"privileged": true}`),
+			field: "spec.hostNetwork", inject: patchPod(`"hostNetwork": true`),
 		},
 
 		// Scheduling.

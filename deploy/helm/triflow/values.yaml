@@ -21,8 +21,9 @@ persistence:
   size: 40Gi
   storageClass: "" # defaults to that of the cluster
 
+# The requests suit about 60 services with 200 spans/s. See docs/how-to/sizing.md for more.
 resources:
-  requests: {cpu: "1", memory: 1Gi}
+  requests: {cpu: 500m, memory: 512Mi}
   limits: {memory: 3Gi}
 
 # Exposes the web UI and the API, but not OTLP. Enabled if host is set.
@@ -51,7 +52,7 @@ watcher:
   # With tls.existingSecret, a name in the certificate. Defaults to SERVICE.NAMESPACE.svc.
   tlsServerName: ""
   resources:
-    requests: {cpu: 50m, memory: 100Mi}
+    requests: {cpu: 20m, memory: 100Mi}
     limits: {memory: 512Mi}
 
 remediation:

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -52,6 +53,8 @@ type analysis struct {
 	cause     rank.Cause
 	// problem is the one that explains the fault of the cause, or nil.
 	problem *evidence.Problem
+	// errors has the error messages in the evidence of the cause, one per line.
+	errors string
 	// onset is the first sign of the fault.
 	onset evidence.Time
 }
@@ -64,7 +67,7 @@ func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
 		return d
 	}
 
-	a := &analysis{snapshot: s, diagnosis: d, cause: d.Causes[0], onset: d.Window.Fault.Start}
+	a := &analysis{snapshot: s, diagnosis: d, cause: d.Causes[0], errors: errorsOf(d.Causes[0]), onset: d.Window.Fault.Start}
 	if len(s.Edits) > 0 {
 		a.senders = baseline.NewSenders(s)
 	}
@@ -86,6 +89,14 @@ func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
 	d.Causes = slices.Clone(d.Causes)
 	d.Causes[0] = a.tell(guilty)
 	return d.Reassessed()
+}
+
+func errorsOf(c rank.Cause) string {
+	texts := []string{c.ErrorText}
+	for _, o := range c.Evidence {
+		texts = append(texts, o.ErrorText)
+	}
+	return strings.Join(texts, "\n")
 }
 
 // findProblem returns the problem that explains the mechanism of the cause, or nil. Of several, an established
@@ -191,15 +202,15 @@ func (a *analysis) assess(e *evidence.Edit) assessment {
 		out.reason = comparison
 	case !isOwn && !a.isQuotedClient(e, field):
 		out.reason = "The harm does not arise in " + entity.ServiceName(e.Entity) + "."
-	case !canCause:
+	case !canCause, a.problem != nil && !dependsOnProcess(a.problem.Reason):
 		out.reason = "The changed fields do not lead to such a fault."
 	case !isInEffect:
 		out.reason = "No container has started since this change, so it is not in effect."
 	case a.onset <= effects.Start:
 		out.reason = "The fault began before this change took effect."
-	case a.onset > effects.End && !isQuoted(field, a.cause.ErrorText):
+	case a.onset > effects.End && !isQuoted(field, a.errors):
 		out.reason = fmt.Sprintf("%s had no symptoms for %s after this change.", entity.ServiceName(e.Entity), a.onset.Sub(e.At()).Round(time.Second))
-	case isQuoted(field, a.cause.ErrorText):
+	case isQuoted(field, a.errors):
 		out.support = direct
 		out.reason = "The error quotes the changed setting."
 	case effectOf(e.Edit, field) == noReplicas:
@@ -234,12 +245,28 @@ func (a *analysis) fieldOfProblem(e *evidence.Edit) (kube.FieldChange, bool) {
 		return kube.FieldChange{}, false
 	}
 
+	// A new object explains only the problems that it has had from the start.
+	if e.Operation == kube.Created {
+		return kube.FieldChange{}, e.Object == p.Object && p.Range.Start.Sub(e.At()) <= baseline.Propagation
+	}
+
+	var concerned []kube.FieldChange
 	for _, f := range fieldsOf(e.Edit) {
 		if concerns(p, e.Edit, f) {
-			return f, true
+			concerned = append(concerned, f)
 		}
 	}
-	return kube.FieldChange{}, false
+	if len(concerned) == 0 {
+		return kube.FieldChange{}, false
+	}
+
+	// A new probe or reference has several fields.
+	exact := slices.IndexFunc(concerned, func(f kube.FieldChange) bool { return f.Path == p.Field })
+	named := slices.IndexFunc(concerned, func(f kube.FieldChange) bool { return strings.Contains(p.Message, `"`+f.After+`"`) })
+	if exact >= 0 {
+		return concerned[exact], true
+	}
+	return concerned[max(named, 0)], true
 }
 
 // suspectField returns the field of e that is most likely to have caused the fault, and whether it can have.
@@ -250,7 +277,7 @@ func (a *analysis) suspectField(e *evidence.Edit) (suspect kube.FieldChange, can
 	best := -1
 	for _, f := range fieldsOf(e.Edit) {
 		effect := effectOf(e.Edit, f)
-		if effect != none && isQuoted(f, a.cause.ErrorText) {
+		if effect != none && isQuoted(f, a.errors) {
 			return f, true
 		}
 
@@ -279,7 +306,7 @@ func (a *analysis) comparison(e *evidence.Edit) string {
 // client then calls the wrong address, or with the wrong settings.
 func (a *analysis) isQuotedClient(e *evidence.Edit, field kube.FieldChange) bool {
 	isClient := len(a.cause.Path) > 1 && a.cause.Path[1] == e.Entity
-	return isClient && a.problem == nil && effectOf(e.Edit, field) == behavior && isQuoted(field, a.cause.ErrorText)
+	return isClient && a.problem == nil && effectOf(e.Edit, field) == behavior && isQuoted(field, a.errors)
 }
 
 // mostSupported returns the edit with the most support and, among those, the latest. It returns nil if all are cleared.
@@ -296,7 +323,8 @@ func mostSupported(all []assessment) (best *assessment) {
 func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *assessment) (changes []rank.Change) {
 	for _, c := range withoutRepeats(a.diagnosis.Changes) {
 		isStep := c.Edit != nil || rolloutOf(a.snapshot, c.Change) != nil
-		if !isStep && (reach[c.Entity] || c.Implicated) {
+		isSignOfProblem := c.Kind == evidence.Event && a.problem != nil && c.Entity == a.problem.Entity && !c.Implicated
+		if !isStep && !isSignOfProblem && (reach[c.Entity] || c.Implicated) {
 			changes = append(changes, c)
 		}
 	}

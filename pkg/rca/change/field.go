@@ -80,12 +80,22 @@ func ifLowered(f kube.FieldChange, e effect) effect {
 	return e
 }
 
-// fieldsOf returns the fields of e. A created or deleted object may have only one, without a path.
+// fieldsOf returns the fields of e, with the names of list items last. A created or deleted object may have only
+// one field, without a path.
 func fieldsOf(e kube.Edit) []kube.FieldChange {
 	if len(e.Fields) == 0 {
 		return []kube.FieldChange{{}}
 	}
-	return e.Fields
+
+	var values, names []kube.FieldChange
+	for _, f := range e.Fields {
+		if strings.HasSuffix(f.Path, "["+f.Before+f.After+"].name") {
+			names = append(names, f)
+		} else {
+			values = append(values, f)
+		}
+	}
+	return append(values, names...)
 }
 
 // strongestEffect returns the last of the effects of the fields of e, in the order of their constants.
@@ -153,8 +163,8 @@ func overlap(a, b string) bool {
 	return a != "" && b != "" && (isWithin(a, b) || isWithin(b, a))
 }
 
-// word matches the names, addresses and long numbers in a value. Short ones occur in errors by chance.
-var word = regexp.MustCompile(`[A-Za-z][\w.:-]{3,}\w|\d{4,}`)
+// word matches the names, hosts and long numbers in a value. Short ones occur in errors by chance.
+var word = regexp.MustCompile(`[A-Za-z][\w.-]{2,}\w|\d{4,}`)
 
 // isQuoted reports whether an error names the setting of f, or a word that only its new value has.
 func isQuoted(f kube.FieldChange, errorText string) bool {
@@ -165,9 +175,15 @@ func isQuoted(f kube.FieldChange, errorText string) bool {
 		return true
 	}
 
-	quoted := word.FindAllString(errorText, -1)
+	inError := word.FindAllString(errorText, -1)
 	for _, w := range word.FindAllString(f.After, -1) {
-		if w != kube.Mask && !strings.Contains(f.Before, w) && slices.Contains(quoted, w) {
+		if w == kube.Mask || strings.Contains(f.Before, w) || !slices.Contains(inError, w) {
+			continue
+		}
+
+		// A plain word, such as "error", may also be a part of the message.
+		isPlain := !strings.ContainsAny(w, "0123456789_.-")
+		if !isPlain || strings.Contains(errorText, `"`+w+`"`) || strings.Contains(errorText, "'"+w+"'") || strings.Contains(errorText, "lookup "+w) {
 			return true
 		}
 	}

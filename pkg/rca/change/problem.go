@@ -62,6 +62,12 @@ func stopsTraffic(reason kube.Reason) bool {
 	return isRouting(reason) || reason == kube.OOMKilled || reason == kube.CrashLoop
 }
 
+// dependsOnProcess reports whether any edit of the code or the settings of a container can lead to a problem. The
+// other problems follow from certain fields alone.
+func dependsOnProcess(reason kube.Reason) bool {
+	return slices.Contains([]kube.Reason{kube.FailedStart, kube.CrashLoop, kube.FailingProbe, kube.OOMKilled, kube.Evicted}, reason)
+}
+
 func isRouting(reason kube.Reason) bool {
 	return reason == kube.NoMatchingPods || reason == kube.UnservedPort || reason == kube.MissingBackend
 }
@@ -72,7 +78,7 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 	if e.Object == p.Object {
 		// A limit that was raised has not caused the problem of that limit.
 		isRaised := p.Reason == kube.OOMKilled && effectOf(e, f) == none
-		if e.Operation == kube.Created || overlap(f.Path, p.Field) && !isRaised {
+		if overlap(f.Path, p.Field) && !isRaised {
 			return true
 		}
 	}
@@ -90,7 +96,8 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 	case kube.MissingBackend:
 		return e.Object.Kind == "Service" && (e.Operation == kube.Deleted || strings.HasPrefix(f.Path, "spec.ports["))
 	case kube.UnboundClaim:
-		return e.ChangesTemplate() && strings.Contains(f.Path, ".persistentVolumeClaim.")
+		// A new volume is right to use a claim that is itself at fault.
+		return e.ChangesTemplate() && strings.Contains(f.Path, ".persistentVolumeClaim.") && (f.Before != "" || e.Object == p.Object)
 	case kube.FailingProbe:
 		probe, _, found := strings.Cut(p.Field, "Probe")
 		return found && strings.HasPrefix(f.Path, probe+"Probe")

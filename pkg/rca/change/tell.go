@@ -35,7 +35,9 @@ func (a *analysis) tell(guilty *assessment) rank.Cause {
 		isDirect = p.Established || stopsTraffic(p.Reason)
 	}
 
-	if guilty != nil {
+	// The problem of a new object says more than its creation.
+	isNewObject := guilty != nil && a.problem != nil && guilty.edit.Operation == kube.Created && guilty.edit.Object == a.problem.Object
+	if guilty != nil && !isNewObject {
 		a.tellEdit(&c, guilty)
 
 		isDirect = guilty.support == direct
