@@ -43,7 +43,7 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), abnormal)}
 		return answered{f, w, mechanism.Find(mechanism.Input{
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
-			Observations: append(observe(s, prepared, w, m), all.leadingTo(w.Fault).observations()...),
+			Observations: slices.Concat(observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(), series.LastMemoryUsage(prepared, f.Owner, w.Fault)),
 		})}
 	}
 

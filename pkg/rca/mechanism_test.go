@@ -230,3 +230,66 @@ func TestFewFailuresOpenAnIncidentIfTheyBeginWithAnEdit(t *testing.T) {
 	s.Changes = []evidence.Change{deployOf("pay", 119)}
 	assert.Equal(t, []string{"pay bad_deploy"}, causesOf(rca.Analyze(s, rca.Model{})))
 }
+
+func TestStalledClientIsNotMistakenForItsDependency(t *testing.T) {
+	for want, otherClientSeconds := range map[string]float64{"orders cpu": 0, database + " slow_dependency": 0.4} {
+		s := simulate(1,
+			ledgerFault{account: query, from: 120, to: ledgerWindows, addedSeconds: 0.4},
+			ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, addedSeconds: 0.05},
+			ledgerFault{account: callTo("orders"), from: 120, to: ledgerWindows, addedSeconds: 0.1},
+			ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, addedSeconds: otherClientSeconds})
+
+		// The calls to pay become those of a second client of the database.
+		checkout := &s.Entries[1]
+		other := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client != "" })]
+		other.Owner = database
+		other.OwnerKind = evidence.Database
+		other.Part = evidence.PartDependency
+
+		assert.Equal(t, []string{want}, causesOf(rca.Analyze(s, rca.Model{})))
+	}
+}
+
+func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
+	// diagnose lets the calls to pay fail without its spans. value returns a metric of pay, or -1 if it has ended.
+	diagnose := func(name, unit string, value func(window int) float64) rca.Diagnosis {
+		s := simulate(1, ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, failed: 1})
+
+		checkout := &s.Entries[1]
+		call := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client != "" })]
+		call.Part = evidence.PartDependency
+		clear(call.Calls)
+		clear(call.Seconds)
+
+		for _, c := range checkout.Charges {
+			if c.Owner == "pay" && c.Part == evidence.PartSelf {
+				clear(c.FailedCalls)
+			}
+		}
+
+		metric := evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: name, Unit: unit}
+		for w := 0; w < ledgerWindows && value(w) >= 0; w++ {
+			metric.Times = append(metric.Times, windowTime(w))
+			metric.Values = append(metric.Values, value(w))
+		}
+
+		s.Series = append(s.Series, metric)
+		return incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis
+	}
+
+	upUntil := func(end int) func(int) float64 {
+		return func(window int) float64 { return float64(min(1, max(0, end-window))) }
+	}
+
+	assert.Equal(t, rank.Confirmed, diagnose("up", "", upUntil(120)).Verdict)
+	assert.Equal(t, rank.Likely, diagnose("up", "", upUntil(ledgerWindows)).Verdict)
+
+	leak := func(window int) float64 {
+		if window >= 119 {
+			return -1
+		}
+		return 30e6 * float64(max(1, window-113))
+	}
+
+	assert.Contains(t, fmt.Sprint(diagnose("process.memory.usage", "By", leak).Causes[0].Evidence), "from 28.6 MiB to 143 MiB before its reports ended")
+}

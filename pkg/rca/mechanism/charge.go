@@ -33,9 +33,18 @@ func (u usage) hasMoreCalls() bool {
 	return during >= max(minCallFactor*before, before+0.5)
 }
 
-// hasSlowerCalls reports whether calls take several times as long as they did, and long enough to time out.
+// hasSlowerCalls reports whether calls take several times as long as they did, and long enough for a request to
+// time out.
 func (u usage) hasSlowerCalls() bool {
-	return u.during.secondsPerCall() >= max(baseline.GrossFactor*u.before.secondsPerCall(), minTimeoutSeconds)
+	perCall := u.during.secondsPerCall()
+	perRequest := perCall * max(1, u.during.callsPerRequest())
+	return perCall >= baseline.GrossFactor*u.before.secondsPerCall() && perRequest >= minTimeoutSeconds
+}
+
+// isGrosslyDelayed is like hasSlowerCalls, but for any increase that is relevant to a request.
+func (u usage) isGrosslyDelayed() bool {
+	before, during := u.before.secondsPerCall(), u.during.secondsPerCall()
+	return during >= baseline.GrossFactor*before && (during-before)*u.during.callsPerRequest() >= baseline.LatencyIncrease
 }
 
 // usageOf adds up the charges of the main entry that have the owner, part and client of c.

@@ -175,7 +175,7 @@ func (a *analysis) harmsSomeClientInstances(charged symptom.Observation) bool {
 
 func (a *analysis) hasOneHarmedClient() bool {
 	for _, s := range a.Fault.Shares {
-		if s.Owner == a.main.Owner && s.LargestCharge().Client != a.charge.Client {
+		if c := s.LargestCharge(); s.Owner == a.main.Owner && c.Client != "" && c.Client != a.charge.Client {
 			return false
 		}
 	}
@@ -224,4 +224,39 @@ func (a *analysis) starvedClient(charged symptom.Observation) rank.Located {
 		Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o),
 		Doubt: "Check whether {entity} is throttled, or the network delays its calls.",
 	}
+}
+
+// stallsClient reports whether a dependency only appears slow because the process of its client is not scheduled.
+// That also delays the calls to the client and its own work, but not the other clients of the dependency.
+func (a *analysis) stallsClient() bool {
+	c := a.charge
+	if !a.isDelay() || c.Part != evidence.PartDependency || a.hasBadState(c.Owner) {
+		return false
+	}
+
+	var isSlowToAnswer, isSlowToWork, servesOthers bool
+	for _, other := range harm.AllCharges(a.main.Entry) {
+		u := a.usageOf(other)
+
+		switch {
+		case other.Owner == c.Client && other.Part == evidence.PartTransit:
+			isSlowToAnswer = isSlowToAnswer || u.isGrosslyDelayed()
+		case other.Owner == c.Client && other.Part == evidence.PartSelf:
+			isSlowToWork = u.isGrosslyDelayed()
+		case other.Owner == c.Owner && other.Client != c.Client && u.during.calls > 0:
+			if u.isGrosslyDelayed() {
+				return false
+			}
+
+			servesOthers = true
+		}
+	}
+	return isSlowToAnswer && isSlowToWork && servesOthers
+}
+
+func (a *analysis) stalledClient(charged symptom.Observation) rank.Located {
+	cause := a.starvedClient(charged)
+	cause.Share = 1
+	cause.Doubt = "The other clients of " + entity.ServiceName(a.charge.Owner) + " are not delayed. Check whether {entity} is throttled or paused."
+	return cause
 }

@@ -50,6 +50,21 @@ func (a *analysis) stoppedSending(id string) bool {
 	return false
 }
 
+// answersScrapes reports whether an entity was scraped during the fault, always with success, and has no bad state.
+// Other metrics may come from an observer outside its process.
+func (a *analysis) answersScrapes(id string) bool {
+	during := evidence.Range{Start: a.Fault.Range.Start.Add(baseline.Resolution), End: a.Fault.Range.End}
+
+	var results []float64
+	for i := range a.Snapshot.Series {
+		if up := &a.Snapshot.Series[i]; up.Entity == id && up.Signal == "" && up.Name == "up" {
+			from, to := up.Bounds(during)
+			results = append(results, up.Values[from:to]...)
+		}
+	}
+	return len(results) > 0 && !slices.Contains(results, 0) && !a.hasBadState(id)
+}
+
 // changeAtOnset returns a deploy, configuration change or restart of an entity with which the fault began, or
 // nil. The later instances of a rollout are no such change, because the first ones ran without harm.
 func (a *analysis) changeAtOnset(id string) *evidence.Change {

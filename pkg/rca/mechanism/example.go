@@ -216,7 +216,7 @@ func (a *analysis) harmedInstances(id string) []string {
 	}
 
 	// Those of a client include its other calls.
-	if id == a.charge.Client && a.charge.Part == evidence.PartDependency {
+	if id == a.charge.Client && (a.charge.Part == evidence.PartDependency || a.charge.Part == evidence.PartTransit) {
 		return a.harmedCallers()
 	}
 	return nil
@@ -237,7 +237,13 @@ func (a *analysis) harmedCallers() []string {
 			}
 
 			calls[s.Instance]++
-			if a.isDelay() && s.Duration.Seconds() > limit || a.isFailure() && s.Failed {
+
+			charged := s.Duration
+			if a.charge.Part == evidence.PartTransit {
+				charged = s.Critical
+			}
+
+			if a.isDelay() && charged.Seconds() > limit || a.isFailure() && s.Failed {
 				harmed[s.Instance]++
 			}
 		}

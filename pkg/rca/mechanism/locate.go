@@ -34,6 +34,8 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.faultyHost(charged)
 	case a.starvesClient():
 		return a.starvedClient(charged)
+	case a.stallsClient():
+		return a.stalledClient(charged)
 	case a.Fault.Owner == "":
 		return a.untracedCause(a.Fault.Owners(), charged)
 	case a.exhaustsPool():
@@ -89,6 +91,8 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
 	case a.isOwnFailure() && a.wasChangingAtOnset(a.client()) && a.changeAtOnset(c.Owner) == nil:
 		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
+	case charged.Kind == symptom.Unanswered && a.answersScrapes(c.Owner):
+		cause.Doubt = "{entity} still answers scrapes. Check the address that " + entity.ServiceName(a.client()) + " uses, and any proxy between them."
 	case a.rejectedCall() != nil:
 		callee := entity.ServiceName(a.rejectedCall().Peer)
 		cause.Doubt = "Check why " + callee + " rejects the calls from {entity}, and whether it was changed too."

@@ -99,6 +99,20 @@ func TestRequestThatEndsWhenItsCallerGivesUpWaitedForItsCall(t *testing.T) {
 	assert.Equal(t, query, e.origin())
 }
 
+func TestCalleeThatFailsAfterItsCallerGaveUpIsNotTheOrigin(t *testing.T) {
+	var e example
+	entry := e.add(tree.None, 1, 0, 1001, Span{Role: Request, Outcome: Failed})
+	call := e.add(entry, 1, 0, 1000, Span{Role: Wait, Outcome: Failed})
+	callee := e.add(call, 2, 1, 3600, Span{Role: Request, Outcome: Failed})
+	query := e.add(callee, 2, 5, 3590, Span{Role: Wait})
+
+	assert.Equal(t, query, e.origin())
+
+	e.tree[callee].End = e.tree[call].End + millisecond
+	e.tree[query].End = e.tree[call].End - millisecond
+	assert.Equal(t, callee, e.origin(), "the caller has received the error")
+}
+
 func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})

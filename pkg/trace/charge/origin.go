@@ -36,6 +36,10 @@ func (d *Divider) lastWait(i int32, outcome Outcome) int32 {
 // timedOut reports whether span i failed for lack of time. failed is its last failed wait, or tree.None.
 func (d *Divider) timedOut(i, failed int32) bool {
 	if failed != tree.None {
+		// A caller that gives up has not received the error of its callee, which may fail for that reason.
+		if d.spans[i].Role == Wait && d.spans[failed].Role == Request {
+			return d.spans[i].Canceled || d.outlasts(failed, i)
+		}
 		return d.spans[i].Canceled && d.spans[failed].Canceled
 	}
 	if d.spans[i].Canceled {
@@ -50,6 +54,15 @@ func (d *Divider) timedOut(i, failed int32) bool {
 		}
 	}
 	return false
+}
+
+// outlasts reports whether a request ran clearly longer than a call that is long enough to be a timeout. A
+// server may end its span shortly after it has responded.
+func (d *Divider) outlasts(request, call int32) bool {
+	const minTimeoutNanos = 100e6
+
+	waited := d.tree.Duration(call)
+	return waited >= minTimeoutNanos && d.tree.Duration(request) > waited+waited/20
 }
 
 // slowest returns the span with the largest share among span i and those below it.
