@@ -2,6 +2,7 @@ package rca_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -224,8 +225,7 @@ func TestProblemIsNotBlamedOnEditsThatCannotCauseIt(t *testing.T) {
 
 		d := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis
 		assert.Equal(t, probe+"httpGet.path", d.Causes[0].Field, name)
-		require.Len(t, d.Changes, 1, name)
-		assert.Equal(t, test.isImplicated, d.Changes[0].Implicated, name)
+		assert.Equal(t, test.isImplicated, slices.ContainsFunc(d.Changes, func(c rank.Change) bool { return c.Implicated }), name)
 	}
 }
 
@@ -236,4 +236,30 @@ func TestPlainWordInAnErrorDoesNotConfirmAnEdit(t *testing.T) {
 	startInstance(s, "orders", 119)
 
 	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Verdict)
+}
+
+func TestEditsThatTheEvidenceDoesNotDistinguishAreAllNamed(t *testing.T) {
+	s := simulate(1, ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 1})
+
+	before := editOf("Deployment", "orders", 118, appPath+"env[A].value", "1", "2")
+	before.Fields = append(before.Fields, kube.FieldChange{Path: appPath + "env[B].name", After: "B"}, kube.FieldChange{Path: appPath + "env[B].value", After: "1"})
+	after := editOf("Deployment", "orders", 121, appPath+"env[LOG].value", "info", "debug")
+
+	s.Edits = []evidence.Edit{editOf("ConfigMap", "orders", 100, "data.MODE", "a", "b"), before, after}
+	startInstance(s, "orders", 119)
+
+	c := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Causes[0]
+	assert.Equal(t, "Deployment shop/orders has a faulty change of env[A] or env[B]", c.Title)
+	assert.Contains(t, fmt.Sprint(c.NextSteps), "may be the cause instead: ConfigMap shop/orders: data.MODE")
+}
+
+func TestProbeThatTimesOutShowsAProcessThatHangs(t *testing.T) {
+	s := simulate(1)
+	s.Problems = []evidence.Problem{problemOf("pay", kube.FailingProbe, objectOf("Deployment", "pay"), appPath+"readinessProbe", 200, ledgerWindows)}
+	s.Problems[0].Message = "Readiness probe failed: context deadline exceeded"
+
+	c := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Causes[0]
+	assert.EqualValues(t, "down", c.Kind)
+	assert.Empty(t, c.Field)
+	assert.Empty(t, c.Problem, "a problem rules out a restart")
 }

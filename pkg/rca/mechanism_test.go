@@ -252,8 +252,9 @@ func TestStalledClientIsNotMistakenForItsDependency(t *testing.T) {
 
 func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
 	// diagnose lets the calls to pay fail without its spans. value returns a metric of pay, or -1 if it has ended.
-	diagnose := func(name, unit string, value func(window int) float64) rca.Diagnosis {
+	diagnose := func(name, unit string, value func(window int) float64, changes ...evidence.Change) rca.Diagnosis {
 		s := simulate(1, ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, failed: 1})
+		s.Changes = changes
 
 		checkout := &s.Entries[1]
 		call := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client != "" })]
@@ -283,6 +284,9 @@ func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
 
 	assert.Equal(t, rank.Confirmed, diagnose("up", "", upUntil(120)).Verdict)
 	assert.Equal(t, rank.Likely, diagnose("up", "", upUntil(ledgerWindows)).Verdict)
+
+	newClient := evidence.Change{Time: windowTime(119), Kind: evidence.Scale, Entity: "web", Instance: "web-2"}
+	assert.Equal(t, rank.Inconclusive, diagnose("up", "", upUntil(ledgerWindows), newClient).Verdict)
 
 	leak := func(window int) float64 {
 		if window >= 119 {

@@ -164,3 +164,10 @@ func TestRequestsThatStopEndingDoNotResolveTheirFailures(t *testing.T) {
 
 	assert.True(t, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Ongoing)
 }
+
+func TestEntryThatWasDeletedIsNoOutage(t *testing.T) {
+	s := deadEntry.simulate()
+	s.Edits = []evidence.Edit{{Entity: "web", Edit: kube.Edit{Time: windowTime(outageStart - 1).UTC(), Object: objectOf("Deployment", "web"), Operation: kube.Deleted}}}
+
+	assert.Empty(t, causesOf(rca.Analyze(s, rca.Model{})))
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -179,6 +180,10 @@ func followsStop(kind symptom.Kind) bool {
 func (all states) wasStopped(s *evidence.Snapshot, entity string, r evidence.Range) bool {
 	const maxDrain = 10 * time.Minute
 	r.Start = r.Start.Add(-maxDrain)
+	if change.WasDeleted(s, entity, r) {
+		return true
+	}
+
 	return all.has(entity, symptom.Stopped, r) || slices.ContainsFunc(s.Changes, func(c evidence.Change) bool {
 		grows := strings.HasPrefix(c.Description, "Scaled up") || strings.HasSuffix(c.Description, "above target")
 		return c.Entity == entity && c.Kind == evidence.Scale && c.Reason != "" && !grows && r.Contains(c.Time)

@@ -79,7 +79,7 @@ func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
 
 	reach := a.reach()
 	assessed := a.assessEdits(reach)
-	guilty := mostSupported(assessed)
+	guilty := a.mostSupported(assessed)
 
 	d.Changes = a.list(reach, assessed, guilty)
 	if guilty == nil && a.problem == nil {
@@ -87,7 +87,7 @@ func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
 	}
 
 	d.Causes = slices.Clone(d.Causes)
-	d.Causes[0] = a.tell(guilty)
+	d.Causes[0] = a.tell(guilty, assessed)
 	return d.Reassessed()
 }
 
@@ -309,11 +309,19 @@ func (a *analysis) isQuotedClient(e *evidence.Edit, field kube.FieldChange) bool
 	return isClient && a.problem == nil && effectOf(e.Edit, field) == behavior && isQuoted(field, a.errors)
 }
 
-// mostSupported returns the edit with the most support and, among those, the latest. It returns nil if all are cleared.
-func mostSupported(all []assessment) (best *assessment) {
+// mostSupported returns the edit with the most support and, among those, the last before the fault. It returns nil if
+// all are cleared.
+func (a *analysis) mostSupported(all []assessment) (best *assessment) {
 	for i := range all {
-		if all[i].support > cleared && (best == nil || all[i].support >= best.support) {
-			best = &all[i]
+		next := &all[i]
+		if next.support == cleared {
+			continue
+		}
+
+		// The onset is the start of the window in which the harm began.
+		isEarlier := next.edit.At().Sub(a.onset) <= baseline.Resolution
+		if best == nil || next.support > best.support || next.support == best.support && isEarlier {
+			best = next
 		}
 	}
 	return best
@@ -331,6 +339,10 @@ func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *as
 
 	for i := range assessed {
 		e := &assessed[i]
+		if e.support == cleared && e.edit.Operation == kube.Created {
+			continue
+		}
+
 		c := rank.Change{Change: a.changeOf(e), Implicated: e == guilty, Assessment: e.reason}
 		if e.support > cleared && e != guilty {
 			c.Assessment = "This change is close in time, but another one explains the fault better."

@@ -44,7 +44,7 @@ func effectOf(e kube.Edit, f kube.FieldChange) effect {
 	switch o := e.Object; {
 	case e.Operation == kube.Deleted && isWorkload(o):
 		return noReplicas
-	case e.Operation == kube.Created && o.Kind == "Service":
+	case e.Operation == kube.Created && o.Kind == "Service", e.Operation == kube.Deleted && o.Kind == "ConfigMap":
 		return none
 	case o.Kind == "Service", o.Kind == "Ingress", o.Kind == "NetworkPolicy":
 		return routing
@@ -89,13 +89,18 @@ func fieldsOf(e kube.Edit) []kube.FieldChange {
 
 	var values, names []kube.FieldChange
 	for _, f := range e.Fields {
-		if strings.HasSuffix(f.Path, "["+f.Before+f.After+"].name") {
+		if isItemName(f) {
 			names = append(names, f)
 		} else {
 			values = append(values, f)
 		}
 	}
 	return append(values, names...)
+}
+
+// isItemName reports whether f is the name of an item that was added to a list or removed from it.
+func isItemName(f kube.FieldChange) bool {
+	return strings.HasSuffix(f.Path, "["+f.Before+f.After+"].name")
 }
 
 // strongestEffect returns the last of the effects of the fields of e, in the order of their constants.

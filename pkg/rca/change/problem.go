@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // description is the way in which an incident presents a problem.
@@ -17,10 +18,17 @@ type description struct {
 	nextStep string
 }
 
-func describe(reason kube.Reason) description {
+func describe(p *evidence.Problem) description {
 	const config = knowledge.BadConfig
 
-	switch reason {
+	switch {
+	case isHanging(p):
+		return description{knowledge.Down, "does not answer its probe", "Check whether its processes hang or are overloaded, and restart those that hang."}
+	case p.Reason == kube.Unschedulable && p.Object.Kind == "Node":
+		return description{knowledge.Unschedulable, "has a taint that keeps pods from running", "Remove the taint, or let the pods tolerate it."}
+	}
+
+	switch p.Reason {
 	case kube.ExceededQuota:
 		return description{config, "prevents new pods", "Raise the quota, or lower the resources or replicas of the workloads in its namespace."}
 	case kube.MissingServiceAccount:
@@ -40,7 +48,7 @@ func describe(reason kube.Reason) description {
 	case kube.CrashLoop:
 		return description{knowledge.CrashLoop, "is in a crash loop", "Read the last logs with kubectl logs --previous."}
 	case kube.FailingProbe:
-		return description{knowledge.FailingProbe, "fails its probe", "Check the path, port and timeout of the probe, and the dependencies that it tests."}
+		return description{knowledge.FailingProbe, "fails its probe", "Read the logs of the pod, and check the probe and the dependencies that it tests."}
 	case kube.OOMKilled:
 		return description{knowledge.Memory, "is killed at its memory limit", "Compare the limit with the usual memory usage. Raise it, or look for a leak."}
 	case kube.Evicted:
@@ -55,6 +63,11 @@ func describe(reason kube.Reason) description {
 		return description{knowledge.NodeNotReady, "is not ready", "Read the conditions of the node, and check its kubelet and its network."}
 	}
 	return description{knowledge.Unknown, "has a problem", "Read the events of the object with kubectl describe."}
+}
+
+// isHanging reports whether the readiness probe of a running process times out. The kubelet does not restart it.
+func isHanging(p *evidence.Problem) bool {
+	return p.Reason == kube.FailingProbe && strings.HasSuffix(p.Field, "readinessProbe") && symptom.IsTimeout(p.Message)
 }
 
 // stopsTraffic reports whether a problem keeps requests from processes that have served them.

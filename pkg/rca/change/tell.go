@@ -24,7 +24,7 @@ const (
 const maxWhySteps = 5
 
 // tell returns the cause with the problem, if any, and with the guilty edit, which may be nil.
-func (a *analysis) tell(guilty *assessment) rank.Cause {
+func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 	c := a.cause
 	c.NextSteps = nil
 	isDirect := false
@@ -44,6 +44,12 @@ func (a *analysis) tell(guilty *assessment) rank.Cause {
 		if guilty.support == coincident {
 			c.NextSteps = append(c.NextSteps, "Only timing connects this change with the fault. Check that it ends after the revert.")
 		}
+
+		for i := range assessed {
+			if other := &assessed[i]; other != guilty && other.support > cleared && !isDirect {
+				c.NextSteps = append(c.NextSteps, fmt.Sprintf("Another change took effect at the same time, and may be the cause instead: %s.", other.edit.Edit))
+			}
+		}
 	}
 
 	switch {
@@ -61,7 +67,7 @@ func (a *analysis) tell(guilty *assessment) rank.Cause {
 
 func (a *analysis) tellProblem(c *rank.Cause) {
 	p := a.problem
-	d := describe(p.Reason)
+	d := describe(p)
 
 	c.Kind = d.kind
 	c.Object = p.Object
@@ -69,6 +75,14 @@ func (a *analysis) tellProblem(c *rank.Cause) {
 	c.Problem = p.Reason
 	c.Title = p.Object.String() + " " + d.title
 	c.NextSteps = []string{d.nextStep}
+
+	// Without a wrong port or path, the process is at fault, and not the probe.
+	if p.Reason == kube.FailingProbe && strings.HasSuffix(p.Field, "Probe") {
+		c.Field = ""
+	}
+	if isHanging(p) {
+		c.Problem = ""
+	}
 
 	// A state with the same statement is already a part of the story.
 	if strings.Contains(c.Explanation, p.Message) {
@@ -99,6 +113,7 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	case e.Operation != kube.Updated:
 		c.Title = fmt.Sprintf("%s was %s", e.Object, e.Operation)
 		c.Field = ""
+		revert = fmt.Sprintf("Check whether %s was %s on purpose, and undo that if not.", e.Object, e.Operation)
 	case effectOf(e.Edit, field) != code:
 		c.Version = ""
 	case a.cause.Kind == knowledge.BadDeploy && a.problem == nil:
@@ -107,6 +122,11 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 		revert = a.cause.NextSteps[0]
 	default:
 		c.Kind = knowledge.BadDeploy
+	}
+
+	if names := a.candidates(guilty); len(names) > 1 {
+		last := len(names) - 1
+		c.Title = fmt.Sprintf("%s has a faulty change of %s or %s", e.Object, strings.Join(names[:last], ", "), names[last])
 	}
 
 	statement := a.describeEdit(guilty)
@@ -126,11 +146,34 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	addAnswer(c, rank.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
 }
 
+// candidates returns the names of the fields of a guilty edit that the evidence does not distinguish, the suspect first.
+func (a *analysis) candidates(guilty *assessment) []string {
+	const maxNames = 3
+
+	names := []string{shortPath(guilty.field.Path)}
+	for _, f := range guilty.edit.Fields {
+		canCause := effectOf(guilty.edit.Edit, f).canCause(a.cause.Mechanism)
+		if guilty.support != direct && f != guilty.field && canCause && !isItemName(f) {
+			names = append(names, shortPath(f.Path))
+		}
+	}
+
+	if len(names) > maxNames+1 {
+		return append(names[:maxNames], fmt.Sprintf("%d other fields", len(names)-maxNames))
+	}
+	return names
+}
+
 // describeEdit states an edit with its suspect field, its manager and its time.
 func (a *analysis) describeEdit(guilty *assessment) string {
 	e := guilty.edit.Edit
 	if e.Operation == kube.Updated {
-		e.Omitted += len(e.Fields) - 1
+		for _, f := range e.Fields {
+			if f != guilty.field && !isItemName(f) {
+				e.Omitted++
+			}
+		}
+
 		e.Fields = []kube.FieldChange{guilty.field}
 	}
 

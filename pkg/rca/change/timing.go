@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -52,6 +53,16 @@ func firstStart(s *evidence.Snapshot, e *evidence.Edit) *evidence.Change {
 		}
 	}
 	return nil
+}
+
+// WasDeleted reports whether a workload of an entity was deleted in r, and none was created afterward.
+func WasDeleted(s *evidence.Snapshot, entity string, r evidence.Range) (isDeleted bool) {
+	for _, e := range s.Edits {
+		if e.Entity == entity && isWorkload(e.Object) && e.Operation != kube.Updated && r.Contains(e.At()) {
+			isDeleted = e.Operation == kube.Deleted
+		}
+	}
+	return isDeleted
 }
 
 // needsStart reports whether e takes effect only in containers that start after it.

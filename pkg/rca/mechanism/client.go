@@ -134,6 +134,23 @@ func (a *analysis) followsChangeOfOnlyClient() bool {
 	return a.hasOneHarmedClient() && !a.hasBadState(c.Owner) && !a.stoppedSending(c.Owner)
 }
 
+// beganWithNewClientInstance reports whether the calls of one client began to fail when it started an instance
+// without a known change, while nothing else shows a fault of the owner.
+func (a *analysis) beganWithNewClientInstance() bool {
+	owner := a.charge.Owner
+	if a.hasBadState(owner) || a.stoppedSending(owner) || a.changeAtOnset(owner) != nil || !a.hasOneHarmedClient() {
+		return false
+	}
+
+	for _, c := range a.Snapshot.Changes {
+		isNewInstance := c.Entity == a.charge.Client && c.Kind == evidence.Scale && c.Instance != ""
+		if isNewInstance && c.Time.Sub(a.Fault.Range.Start).Abs() <= 2*baseline.Resolution {
+			return true
+		}
+	}
+	return false
+}
+
 // failsRequestsOfNewClient reports whether a service began to fail when its only harmed client was edited, and
 // nothing else shows a fault of that service. It must not fail the requests of older instances of the client.
 func (a *analysis) failsRequestsOfNewClient() bool {

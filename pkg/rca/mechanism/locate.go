@@ -91,6 +91,10 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
 	case a.isOwnFailure() && a.wasChangingAtOnset(a.client()) && a.changeAtOnset(c.Owner) == nil:
 		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
+	case charged.Kind == symptom.Unanswered && a.beganWithNewClientInstance():
+		cause.Share /= 2
+		cause.Doubt = "The failures began with a new instance of " + entity.ServiceName(c.Client) +
+			", which may have read another address, as from a Secret. Check that before you restart {entity}."
 	case charged.Kind == symptom.Unanswered && a.answersScrapes(c.Owner):
 		cause.Doubt = "{entity} still answers scrapes. Check the address that " + entity.ServiceName(a.client()) + " uses, and any proxy between them."
 	case a.rejectedCall() != nil:

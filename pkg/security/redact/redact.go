@@ -27,6 +27,13 @@ var (
 		regexp.MustCompile(`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]{8,}()`),
 		regexp.MustCompile(`()eyJ[\w-]{8,}\.[\w-]{4,}\.[\w-]*()`),
 		regexp.MustCompile(`()\b(?:(?:AKIA|ASIA)[A-Z0-9]{16}|(?:gh[pousr]_|github_pat_|glpat-|xox[a-z]-|[sr]k_(?:live|test)_|sk-|AIza|hvs\.|npm_|whsec_)[\w-]{16,})()`),
+		regexp.MustCompile(`(?i)(\b(?:identified (?:with \w+ )?(?:by|as)|password)\s+['"])[^'"]+(['"])`),                     // SQL
+		regexp.MustCompile(`(?i)((?:passw(?:or)?d|secret|token|key|salt)['"],\s*['"])[^'"]+(['"]\s*\))`),                     // a call with a name and a value
+		regexp.MustCompile(`(?i)(header\s+(?:set\s+)?[\w-]*(?:key|token|auth|secret|cookie)[\w-]*\s+)(?:"[^"]*"|[^\s;]+)()`), // a proxy
+		regexp.MustCompile(`(?i)((?:^|[\s,])x-[\w-]+=)[^\s,]+()`),                                                            // a list of headers
+		regexp.MustCompile(`(\b(?:login|machine)\s+\S+\s+password\s+)\S+()`),                                                 // .netrc
+		regexp.MustCompile(`(?m)^([^:\s]+:(?:\d+|\*):[^:\s]+:[^:\s]+:)\S+()$`),                                               // .pgpass
+		regexp.MustCompile(`(?m)^("[^"\n]+" +")[^"\n]+(")`),                                                                  // the users of PgBouncer
 		regexp.MustCompile(`(hooks\.slack\.com/\w+/)[\w/]+()`),
 		regexp.MustCompile(`(\bmysql\w* (?:.* )?-p|\bredis-cli (?:.* )?-a +|\bcurl (?:.* )?(?:-u|--user) +[^\s:]+:)\S+()`),
 	}
@@ -40,7 +47,7 @@ var (
 
 	word       = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
-		`\b(?:pass|pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds)\b`)
+		`\b(?:pass|pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds|pgpass|netrc|npmrc|userlist|headers)\b`)
 	passwordWord = regexp.MustCompile(`(?i)pass|pw|secret`)
 	// settingWord ends the name of a setting that only concerns a credential, such as TOKEN_URL.
 	settingWord = regexp.MustCompile(`\b(?:file|path|dir|url|uri|addr|address|host|port|endpoint|service|server|name|ref|ttl|timeout|interval|expiry|` +
@@ -50,8 +57,9 @@ var (
 	digestName  = regexp.MustCompile(`(?i)checksum|hash|digest|sha|commit|revision|version`)
 	digest      = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
-	longToken = regexp.MustCompile(`[\w+/-]{20,}={0,2}`)
-	longRun   = regexp.MustCompile(`[A-Za-z0-9]{32,}`)
+	mysqlProgram = regexp.MustCompile(`(?:^|/)(?:mysql|mariadb)[\w-]*$`)
+	longToken    = regexp.MustCompile(`[\w+/-]{20,}={0,2}`)
+	longRun      = regexp.MustCompile(`[A-Za-z0-9]{32,}`)
 )
 
 // Telemetry masks the passwords of URLs and connection strings, and the values of all URL parameters,
@@ -93,8 +101,10 @@ func Args(args []string) []string {
 func isCredentialArg(before []string, arg string) bool {
 	previous := before[len(before)-1]
 	switch {
+	case strings.HasPrefix(arg, "-p") && slices.ContainsFunc(before, mysqlProgram.MatchString):
+		return true
 	case !strings.HasPrefix(previous, "-") || strings.ContainsAny(previous, "= ") || strings.HasPrefix(arg, "--"):
-		return strings.HasPrefix(before[0], "mysql") && strings.HasPrefix(arg, "-p")
+		return false
 	case previous == "-a":
 		return slices.Contains(before, "redis-cli")
 	case previous == "-u" || previous == "--user":
@@ -165,6 +175,8 @@ func valueRange(s string, name, from int) (start, end int) {
 	isBlock := line != "" && strings.Trim(line, "|>+- \r") == ""
 	startsLine := strings.Trim(prefix, " \t-") == "" && s[name] != '-'
 	switch {
+	case strings.HasPrefix(rest, "[") && strings.Contains(rest, "]"):
+		return from, from + strings.Index(rest, "]") + 1
 	case isBlock:
 		return from, from + len(line) + blockLength(rest[len(line):], len(prefix))
 	case startsLine:

@@ -25,6 +25,15 @@ func TestTextMasksCredentials(t *testing.T) {
 		`{"clientSecret": "hun\"ter2", "port": 80}`:             `{"clientSecret": "xxxxx", "port": 80}`,
 		"db.password = hunter2\nAPI_KEY = hunter2":              "db.password = xxxxx\nAPI_KEY = xxxxx",
 		"- name: DB_PASS\n  value: hunter2\n":                   "- name: DB_PASS\n  value: xxxxx\n",
+		"CREATE USER a WITH PASSWORD 'hunter2';":                "CREATE USER a WITH PASSWORD 'xxxxx';",
+		"CREATE USER a IDENTIFIED BY 'hunter2';":                "CREATE USER a IDENTIFIED BY 'xxxxx';",
+		"define('DB_PASSWORD', 'hunter2');":                     "define('DB_PASSWORD', 'xxxxx');",
+		"machine a login b password hunter2":                    "machine a login b password xxxxx",
+		"db:5432:shop:cart:hunter2":                             "db:5432:shop:cart:xxxxx",
+		`proxy_set_header X-Api-Key "hunter2";`:                 "proxy_set_header X-Api-Key xxxxx;",
+		"tokens = [\n \"hunter2\",\n]\nport = 1":                "tokens = xxxxx\nport = 1",
+		`"cart" "hunter2"`:                                      `"cart" "xxxxx"`,
+		"x-vendor-team=hunter2":                                 "x-vendor-team=xxxxx",
 		"<password>hunter2</password>":                          "<password>xxxxx</password>",
 		"port 6379\nrequirepass hunter2\n":                      "port 6379\nrequirepass xxxxx\n",
 		"a\n-----BEGIN TEST-----\nabc\n-----END TEST-----\nb":   "a\nxxxxx\nb",
@@ -55,6 +64,7 @@ func TestValueIsMaskedByName(t *testing.T) {
 		{name: "DB_PASSWORD", value: "1234", want: mask},
 		{name: "stripeKey", value: "hunter2", want: mask},
 		{name: "Authorization", value: "hunter2", want: mask},
+		{name: "OTEL_EXPORTER_OTLP_HEADERS", value: "team=hunter2", want: mask},
 		{name: "SIGNER", value: hex, want: mask},
 		{name: "checksum/secret", value: hex, want: hex},
 		{name: "GIT_COMMIT", value: hex, want: hex},
@@ -69,4 +79,5 @@ func TestValueIsMaskedByName(t *testing.T) {
 func TestArgsMasksValuesOfFlags(t *testing.T) {
 	assert.Equal(t, []string{"--token", mask, "--port", "80", "--password=" + mask, "run"},
 		Args([]string{"--token", "hunter2", "--port", "80", "--password=hunter2", "run"}))
+	assert.Equal(t, []string{"exec", "mysql", "-uroot", mask}, Args([]string{"exec", "mysql", "-uroot", "-phunter2"}))
 }

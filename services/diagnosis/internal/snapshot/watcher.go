@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
@@ -14,6 +15,10 @@ import (
 
 // missedReports is the number of intervals without a report after which a problem is no longer known to last.
 const missedReports = 4
+
+// maxUnreported is the time for which an established problem lasts if its reports end without a resolution. The
+// watcher may have stopped, or lost its access.
+const maxUnreported = 10 * time.Minute
 
 // Watched holds the reports of the Kubernetes watcher, in any order and possibly repeated.
 type Watched struct {
@@ -127,7 +132,8 @@ func (l locator) problems(in *Input) (all []evidence.Problem) {
 		at := evidence.TimeOf(r.Time)
 
 		for _, t := range r.Targets {
-			id := l.find(t, r.cluster, r.Established || r.Reason == kube.OOMKilled)
+			// The problem of a bare pod is never established. It replaces the states that the events of that pod show.
+			id := l.find(t, r.cluster, r.Established || r.Reason == kube.OOMKilled || t.Kind == "Pod")
 			k := key{r.Reason, r.Object, r.Field, id}
 
 			// A problem continues across an outage of the watcher, which still knows when it began.
@@ -156,7 +162,9 @@ func (l locator) problems(in *Input) (all []evidence.Problem) {
 	}
 
 	for i := range all {
-		all[i].Ongoing = !all[i].Resolved && isCurrent(all[i].Range.End, in.Range.End)
+		p := &all[i]
+		mayLast := p.Established && in.Range.End.Sub(p.Range.End) <= maxUnreported
+		p.Ongoing = !p.Resolved && (mayLast || isCurrent(p.Range.End, in.Range.End))
 	}
 
 	slices.SortStableFunc(all, func(a, b evidence.Problem) int { return cmp.Compare(a.Range.Start, b.Range.Start) })

@@ -72,3 +72,17 @@ func TestReportsOfAProblemFormPeriods(t *testing.T) {
 		assert.Equal(t, test.want, periods, name)
 	}
 }
+
+func TestEstablishedProblemOutlastsItsReports(t *testing.T) {
+	target := deployment("shop", "cart-api")
+
+	for age, want := range map[time.Duration]bool{5 * time.Minute: true, 11 * time.Minute: false} {
+		last := evidence.Time(1e8).Add(-age).UTC()
+		report := reportOf(t, kube.Problem{
+			Time: last, Since: last, Reason: kube.CrashLoop, Object: target.Object, Message: "It exits.", Targets: []kube.Target{target}, Established: true,
+		})
+
+		problems := build(t, Input{Series: shop(), Watched: Watched{Problems: []*evidencev1.KubernetesReport{report}}}).Problems
+		assert.Equal(t, want, problems[0].Ongoing, age)
+	}
+}

@@ -17,6 +17,8 @@ const (
 	// The time to an OOM kill varies with the load.
 	lifeFactor             = 3
 	crashMargin, oomMargin = time.Minute, 3 * time.Minute
+	// minInitialCrashes is the number of crashes that shows a loop in a new workload. They take about a minute.
+	minInitialCrashes = 4
 	// eventGap exceeds the 5 minutes for which the kubelet suppresses the repeated events of a pod.
 	eventGap = 15 * time.Minute
 )
@@ -54,6 +56,8 @@ func (e *evaluation) checkRestarts(c container) bool {
 	case f.Reason == kube.FailedStart && status.State.Running == nil:
 	case isBatch(p.workload), !isLoop && !isBackingOff: // a Job has its own limit of retries
 		f.delay = never
+	case f.Reason == kube.CrashLoop && ends < minInitialCrashes && isInitial(p):
+		f.delay = never // the services that it needs may still be starting
 	case life >= stableLife:
 		f.delay = never // the kubelet can report a back-off before the first restart
 	case ends < 2:
@@ -64,6 +68,12 @@ func (e *evaluation) checkRestarts(c container) bool {
 
 	e.addPod(f, p)
 	return true
+}
+
+// isInitial reports whether p was created together with its workload.
+func isInitial(p pod) bool {
+	t := p.workload.Template
+	return t != nil && !t.Created.IsZero() && p.Created.Sub(t.Created).Abs() <= creationTime
 }
 
 // isFailure reports whether the end of c was neither planned nor caused by a restart of the node.

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -27,6 +28,7 @@ var (
 func (e *evaluation) checkScheduling(p pod) {
 	condition := p.Pod.Unschedulable
 	message, _, _ := strings.Cut(condition.Message, " preemption:")
+	message, _, _ = strings.Cut(message, " no new claims to deallocate") // Kubernetes 1.34 adds this for all pods
 	if strings.Contains(strings.ToLower(message), "persistentvolumeclaim") || strings.Contains(message, "persistent volumes to bind") {
 		e.checkClaims(p)
 		return
@@ -38,12 +40,45 @@ func (e *evaluation) checkScheduling(p pod) {
 		f.Message = fmt.Sprintf("No available node has the labels %s: %s", formatLabels(p.Spec.NodeSelector), message)
 	}
 
+	if field == "spec.tolerations" && isDefinite {
+		e.describeTaint(&f, p)
+	}
+
 	isAwaitingNode := p.Pod.NominatedNode != "" || e.ns.LastEvent(p.Object, "TriggeredScaleUp", "") != nil || e.ns.LastEvent(p.Object, "Nominated", "") != nil
 	f.delay = capacityDelay
 	if isDefinite && !isAwaitingNode {
 		f.delay = schedulingDelay
 	}
 	e.addPod(f, p)
+}
+
+// describeTaint adds a taint that repels p to f. If the workload of p has run before, the node is at fault.
+func (e *evaluation) describeTaint(f *finding, p pod) {
+	nodes := e.state.Nodes()
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		n := nodes[name]
+		i := slices.IndexFunc(n.Node.Taints, func(t object.Taint) bool { return repels(t, p.Spec.Tolerations) })
+		if i < 0 || !isSelected(p.Spec, n) || !isAffine(p.Spec, n) {
+			continue
+		}
+
+		taint := n.Node.Taints[i]
+		f.Message += fmt.Sprintf(" The node %s has the taint %s=%s:%s.", name, taint.Key, taint.Value, taint.Effect)
+
+		if e.after.slowestStart[p.workload.Object] > 0 {
+			f.Object = n.Object
+			f.Field = "spec.taints"
+		}
+		return
+	}
+}
+
+func isSelected(spec *object.PodSpec, node *object.Object) bool {
+	return len(spec.NodeSelector) == 0 || cluster.Matches(spec.NodeSelector, node.Labels)
+}
+
+func isAffine(spec *object.PodSpec, node *object.Object) bool {
+	return len(spec.NodeTerms) == 0 || slices.ContainsFunc(spec.NodeTerms, func(t object.NodeTerm) bool { return satisfies(node.Labels, t) })
 }
 
 // unsatisfiedField returns the constraint of a pod that excludes the last nodes, and whether it would
@@ -95,12 +130,12 @@ func hostPortField(spec *object.PodSpec) string {
 func eligibleNodes(spec *object.PodSpec, all map[string]*object.Object) (nodes []*object.Object, field string) {
 	var selected, affine int
 	for _, n := range all {
-		if len(spec.NodeSelector) > 0 && !cluster.Matches(spec.NodeSelector, n.Labels) {
+		if !isSelected(spec, n) {
 			continue
 		}
 
 		selected++
-		if len(spec.NodeTerms) > 0 && !slices.ContainsFunc(spec.NodeTerms, func(t object.NodeTerm) bool { return satisfies(n.Labels, t) }) {
+		if !isAffine(spec, n) {
 			continue
 		}
 

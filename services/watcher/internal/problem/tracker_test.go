@@ -282,3 +282,23 @@ func TestProblemIsNotResolvedWhileItsResourceIsUnavailable(t *testing.T) {
 	f.runUntil(100)
 	require.Len(t, f.reports, 1)
 }
+
+func TestNodeIsAtFaultForATaintThatRepelsAWorkloadThatHasRun(t *testing.T) {
+	f := newFixture(t)
+	f.put(ready("old"), node(`"2"`, "True", "{key: gpu, value: a, effect: NoSchedule}"), pending("", "1 node(s) had untolerated taint(s)"))
+	f.runUntil(30)
+
+	require.Equal(t, []string{"unschedulable Node n1 spec.taints: found at 0", "unschedulable Node n1 spec.taints: established at 30"}, f.history())
+	require.Equal(t, "No node can run the pod: 0/1 nodes are available: 1 node(s) had untolerated taint(s). The node n1 has the taint gpu=a:NoSchedule.",
+		f.reports[0].Message)
+}
+
+func TestNewWorkloadMayCrashWhileItsDependenciesStart(t *testing.T) {
+	for crashes, want := range map[int]bool{3: false, 4: true} {
+		f := newFixture(t)
+		f.put(`Deployment {metadata: {name: cart, creationTimestamp: @0}, spec: {template: {spec: {`+app+`}}}}`, restarted(crashes, 0, "exitCode: 1"))
+		f.runUntil(30)
+
+		require.Equal(t, want, f.reports[len(f.reports)-1].Established, crashes)
+	}
+}

@@ -76,7 +76,11 @@ func (a revertValues) planReload(ctx context.Context, r action.Request, owner ca
 
 	pods = filter(pods, pod.active)
 	step.Target = configMap.target(w.ref())
-	if w.Spec.Template.usageOf(configMap.Name, keys) == readAtStart && needsRestart(pods, r.Edit().GetTime().AsTime()) {
+
+	// A process that has started since the edit may have read a mounted file only then.
+	edited := r.Edit().GetTime().AsTime()
+	mayKeepValues := w.Spec.Template.usageOf(configMap.Name, keys) == readAtStart || slices.ContainsFunc(pods, func(p pod) bool { return p.startedSince(edited) })
+	if mayKeepValues && needsRestart(pods, edited) {
 		return a.planRestart(ctx, r, w, step)
 	}
 
