@@ -104,7 +104,8 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 	running := f.senders.Windows(baseline.Sender{Entity: e.Entity})
 
 	isHarmless := func(g baseline.Gap) bool {
-		isSteady := g.Start.Sub(e.Times[0]) >= steadyTime
+		steadySince := g.Start.Add(-steadyTime)
+		isSteady := e.Sum(e.Requests, evidence.Range{Start: steadySince.Add(-steadyTime), End: steadySince}) > 0
 		wasObserved := g.Length >= minAbsence && 4*g.Length >= 3*g.Duration()
 		return !wasObserved || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
 	}
