@@ -122,6 +122,12 @@ func scenarios() []scenario {
 		},
 		{name: "no-replicas", inject: "kubectl scale deployment api --replicas=0", object: api, field: "spec.replicas"},
 
+		// Several edits at once.
+		{
+			name: "later-edit", object: "Deployment/web", field: "env[CALLS].value",
+			inject: "kubectl set env deployment web CALLS=http://api:81/order; sleep 15; kubectl set env deployment web LOG_LEVEL=debug",
+		},
+
 		// Harmless edits just before a fault that no object causes.
 		{name: "unrelated-edit", inject: `kubectl patch configmap api -p '{"data": {"GREETING": "welcome"}}'
 			kubectl set resources deployment web --limits=memory=200Mi
