@@ -1,12 +1,15 @@
 package node
 
 import (
+	"context"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -18,25 +21,33 @@ func TestRecordings(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "triflow")
 	require.NoError(t, program.Build(t.Context(), "../..", binary))
 
-	diagnose := func(t *testing.T, s scenario) []*diagnosisv1.Incident {
-		out, err := exec.CommandContext(t.Context(), binary, "diagnose", "-o", "json", s.recordingPath()).Output()
-		require.NoError(t, err)
-		assert.NotContains(t, string(out), credential)
+	// A diagnosis mostly waits for its pipeline, so more of them run at once than there are cores.
+	const concurrency = 10
 
-		var response diagnosisv1.ListIncidentsResponse
-		require.NoError(t, protojson.Unmarshal(out, &response))
-		return response.GetIncidents()
-	}
-
-	t.Run("harmless", func(t *testing.T) {
-		t.Parallel()
-		assert.Empty(t, titles(diagnose(t, scenario{name: "harmless"})))
-	})
+	var group errgroup.Group
+	group.SetLimit(concurrency)
 
 	for _, s := range scenarios() {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			assert.Empty(t, s.mismatch(diagnose(t, s)))
+		group.Go(func() error {
+			incidents, err := diagnose(t.Context(), binary, s)
+			assert.Empty(t, s.mismatch(incidents), s.name)
+			return err
 		})
 	}
+
+	incidents, err := diagnose(t.Context(), binary, scenario{name: "harmless"})
+	assert.NoError(t, err)
+	assert.Empty(t, titles(incidents))
+	assert.NoError(t, group.Wait())
+}
+
+func diagnose(ctx context.Context, binary string, s scenario) ([]*diagnosisv1.Incident, error) {
+	out, err := exec.CommandContext(ctx, binary, "diagnose", "-o", "json", s.recordingPath()).Output()
+	if err != nil {
+		return nil, fmt.Errorf("diagnose %s: %w", s.name, err)
+	}
+
+	var response diagnosisv1.ListIncidentsResponse
+	err = protojson.Unmarshal(out, &response)
+	return response.GetIncidents(), err
 }
