@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"cmp"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -91,11 +90,7 @@ func (l locator) known(t kube.Target) string {
 
 // isAddressOf reports whether an endpoint is the DNS name of one of some Services.
 func isAddressOf(endpoint entity.Service, namespace string, services []string) bool {
-	host, _, err := net.SplitHostPort(endpoint.Name)
-	if err != nil {
-		host = endpoint.Name
-	}
-
+	host, _, _ := strings.Cut(endpoint.Name, ":")
 	labels := strings.Split(host, ".")
 	switch {
 	case !slices.Contains(services, labels[0]):
