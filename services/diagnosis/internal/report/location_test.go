@@ -19,3 +19,13 @@ func TestLocationIsThatOfCauseOrSharedByServices(t *testing.T) {
 		assert.Equal(t, want, i.GetNamespace()+"/"+i.GetCluster())
 	}
 }
+
+func TestEnvironmentIsThatOfCauseOrSharedByServices(t *testing.T) {
+	const cart, web = "cart,environment=prod", "web,environment=staging"
+
+	for want, services := range map[string][]string{"prod": {cart, web}, "staging": {"db", web}, "": {"db", cart, web}} {
+		i := &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{ServiceId: services[0]}}, ServiceIds: services}
+		setLocation(i, new(evidence.Snapshot))
+		assert.Equal(t, want, i.GetEnvironment())
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -36,6 +37,8 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	out.Impact.Chart = impactChart(s, in)
+	setWorstOperation(out.GetImpact(), in)
+
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
@@ -171,8 +174,35 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 	i.Services = slices.Sorted(maps.Keys(names))
 }
 
-// setLocation sets the namespace and cluster of i to those of its first cause, or else to those that
-// its services share.
+// setWorstOperation sets the operation of an impact and its failure ratio.
+func setWorstOperation(impact *diagnosisv1.Impact, in rca.Incident) {
+	series := in.Impact.Series
+	if series == nil {
+		return
+	}
+
+	impact.Operation = text(cmp.Or(series.Operation, entity.ServiceName(series.Entity)))
+
+	worst := in.Episodes[0]
+	isSameOperation := worst.Entity == series.Entity && worst.Operation == series.Operation
+	if !isSameOperation || worst.Harm != string(harm.Failed) {
+		return
+	}
+
+	var failed, requests float64
+	from, to := series.Bounds(worst.Range)
+	for i := from; i < to; i++ {
+		failed += series.Values[i] * series.Counts[i]
+		requests += series.Counts[i]
+	}
+
+	if requests > 0 {
+		impact.FailureRatio = failed / requests
+	}
+}
+
+// setLocation sets the environment, namespace and cluster of i to those of its first cause, or else to
+// those that its services share.
 func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 	namespaces, clusters := entity.Unique[bool, string]{}, entity.Unique[bool, string]{} // keyed by isCause
 	for _, e := range s.Entities {
@@ -182,6 +212,14 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 		}
 	}
 
+	environments := entity.Unique[bool, string]{}
+	environments.Add(true, entity.ParseService(FirstCause(i).GetServiceId()).Environment)
+
+	for _, service := range i.GetServiceIds() {
+		environments.Add(false, entity.ParseService(service).Environment)
+	}
+
+	i.Environment = cmp.Or(environments[true], environments[false])
 	i.Namespace = cmp.Or(namespaces[true], FirstCause(i).GetObject().GetNamespace(), namespaces[false])
 	i.Cluster = cmp.Or(clusters[true], clusters[false])
 }

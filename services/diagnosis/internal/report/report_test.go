@@ -5,10 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -53,4 +56,21 @@ func TestTextOmitsSecrets(t *testing.T) {
 	require.Equal(t, "Host=pg;Password=xxxxx; user=app password=xxxxx", text("Host=pg;Password=example; user=app password='an example'"))
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
 	require.Equal(t, "GET http://cart:8080/users/a@b", text("GET http://cart:8080/users/a@b"))
+}
+
+func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
+	var in rca.Incident
+	in.Impact.Series = &evidence.Series{
+		Entity: "web", Operation: "POST /checkout",
+		Times: []evidence.Time{5, 10, 15}, Values: []float64{0, 0.2, 0.6}, Counts: []float64{100, 10, 30},
+	}
+
+	for kind, want := range map[harm.Kind]float64{harm.Failed: 0.5, harm.Degraded: 0, harm.Slow: 0} {
+		in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /checkout", Harm: string(kind), Range: evidence.Range{Start: 5, End: 15}}}
+
+		impact := new(diagnosisv1.Impact)
+		setWorstOperation(impact, in)
+		require.Equal(t, "POST /checkout", impact.GetOperation())
+		require.InDelta(t, want, impact.GetFailureRatio(), 1e-9, kind)
+	}
 }

@@ -671,8 +671,10 @@ type Incident struct {
 	Mute *Mute `protobuf:"bytes,25,opt,name=mute,proto3" json:"mute,omitempty"`
 	// The Kubernetes namespace and cluster of the first cause or, if it has none, those that the affected
 	// services share. Empty if unknown.
-	Namespace     string `protobuf:"bytes,26,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Cluster       string `protobuf:"bytes,27,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Namespace string `protobuf:"bytes,26,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Cluster   string `protobuf:"bytes,27,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// deployment.environment.name, chosen in the same way.
+	Environment   string `protobuf:"bytes,28,opt,name=environment,proto3" json:"environment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +894,13 @@ func (x *Incident) GetNamespace() string {
 func (x *Incident) GetCluster() string {
 	if x != nil {
 		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Incident) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
 	}
 	return ""
 }
@@ -1449,7 +1458,13 @@ type Impact struct {
 	SlowedRequests float64 `protobuf:"fixed64,4,opt,name=slowed_requests,json=slowedRequests,proto3" json:"slowed_requests,omitempty"`
 	// The errors or latency of the worst affected operation or queue or, without requests, the series that
 	// shows the fault. It continues for 3 minutes after the last symptom. Unset if there is no such series.
-	Chart         *Chart `protobuf:"bytes,5,opt,name=chart,proto3" json:"chart,omitempty"`
+	Chart *Chart `protobuf:"bytes,5,opt,name=chart,proto3" json:"chart,omitempty"`
+	// The worst affected operation, such as "POST /checkout", or its service if it has no name. Empty if
+	// no request shows the harm.
+	Operation string `protobuf:"bytes,6,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The share of its requests that failed while it was affected, 0 to 1. It includes the usual failures.
+	// It is 0 if the worst harm is of another kind, such as latency.
+	FailureRatio  float64 `protobuf:"fixed64,7,opt,name=failure_ratio,json=failureRatio,proto3" json:"failure_ratio,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1517,6 +1532,20 @@ func (x *Impact) GetChart() *Chart {
 		return x.Chart
 	}
 	return nil
+}
+
+func (x *Impact) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *Impact) GetFailureRatio() float64 {
+	if x != nil {
+		return x.FailureRatio
+	}
+	return 0
 }
 
 // TimelineEvent is an event in the history of an incident.
@@ -4790,7 +4819,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xa4\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xc6\n" +
 	"\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -4823,7 +4852,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\brestored\x18\x18 \x01(\bR\brestored\x12.\n" +
 	"\x04mute\x18\x19 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\x12\x1c\n" +
 	"\tnamespace\x18\x1a \x01(\tR\tnamespace\x12\x18\n" +
-	"\acluster\x18\x1b \x01(\tR\acluster\"\xf0\x01\n" +
+	"\acluster\x18\x1b \x01(\tR\acluster\x12 \n" +
+	"\venvironment\x18\x1c \x01(\tR\venvironment\"\xf0\x01\n" +
 	"\x04Mute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
@@ -4855,13 +4885,15 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"UserAction\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
-	"\acomment\x18\x03 \x01(\tR\acomment\"\xc3\x01\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\"\x86\x02\n" +
 	"\x06Impact\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x01R\brequests\x12'\n" +
 	"\x0ffailed_requests\x18\x03 \x01(\x01R\x0efailedRequests\x12'\n" +
 	"\x0fslowed_requests\x18\x04 \x01(\x01R\x0eslowedRequests\x121\n" +
-	"\x05chart\x18\x05 \x01(\v2\x1b.triflow.diagnosis.v1.ChartR\x05chart\"\x9e\x01\n" +
+	"\x05chart\x18\x05 \x01(\v2\x1b.triflow.diagnosis.v1.ChartR\x05chart\x12\x1c\n" +
+	"\toperation\x18\x06 \x01(\tR\toperation\x12#\n" +
+	"\rfailure_ratio\x18\a \x01(\x01R\ffailureRatio\"\x9e\x01\n" +
 	"\rTimelineEvent\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12;\n" +
 	"\x04kind\x18\x02 \x01(\x0e2'.triflow.diagnosis.v1.TimelineEventKindR\x04kind\x12 \n" +
