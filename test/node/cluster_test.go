@@ -77,7 +77,7 @@ func install(t *testing.T, namespaces []string) *cluster {
 		"remediation": map[string]any{"namespaces": namespaces},
 		"env": map[string]string{
 			"TRIFLOW_INGESTION_ROUTES":                  "/etc/routes/routes.yaml",
-			"TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK":        c.sink.webhookURL,
+			"TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK":        c.sink.webhookURL + "#min-severity=info",
 			"TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK_SECRET": "the signatures are not checked by this test",
 		},
 		"extraVolumes":      []any{map[string]any{"name": "routes", "configMap": map[string]string{"name": "routes"}}},

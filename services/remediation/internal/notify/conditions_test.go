@@ -19,7 +19,7 @@ func (f *fixture) setConditions(d time.Duration, conditions ...event.Condition) 
 
 func TestConditionIsReportedOnceAndResolved(t *testing.T) {
 	full := event.Condition{Name: "TriflowFull", Severity: "critical", Summary: "The disk is full"}
-	withNotifier(t, Config{Slack: URLs{"http://slack", "acme=http://tenant"}, Alertmanager: URLs{"http://alerts"}}, func(_ *testing.T, f *fixture) {
+	withNotifier(t, Config{Slack: URLs{"http://slack#namespace=shop", "acme=http://tenant"}, Alertmanager: URLs{"http://alerts#namespace=shop"}}, func(_ *testing.T, f *fixture) {
 		f.respondWith(http.StatusBadGateway)
 		f.setConditions(checkInterval, full)
 		f.respondWith(http.StatusOK)

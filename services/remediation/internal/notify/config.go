@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -14,9 +15,9 @@ import (
 
 // Config configures notifications.
 type Config struct {
-	Alertmanager  URLs            `name:"alertmanager" placeholder:"URL" help:"Alertmanager URLs, one for each replica. TENANT=URL limits a receiver to one tenant."`
-	Slack         URLs            `name:"slack" placeholder:"URL" help:"URLs of Slack-compatible incoming webhooks. TENANT=URL limits a receiver to one tenant."`
-	Webhook       URLs            `name:"webhook" placeholder:"URL" help:"URLs that receive signed JSON notifications. TENANT=URL limits a receiver to one tenant."`
+	Alertmanager  URLs            `name:"alertmanager" placeholder:"URL" help:"Alertmanager URLs, one for each replica. TENANT=URL limits a receiver to one tenant. URL#min-severity=info&namespace=NAME selects its incidents; the default is warning and above."`
+	Slack         URLs            `name:"slack" placeholder:"URL" help:"URLs of Slack-compatible incoming webhooks. TENANT=URL limits a receiver to one tenant. URL#min-severity=info&namespace=NAME selects its incidents; the default is warning and above."`
+	Webhook       URLs            `name:"webhook" placeholder:"URL" help:"URLs that receive signed JSON notifications. TENANT=URL limits a receiver to one tenant. URL#min-severity=info&namespace=NAME selects its incidents; the default is warning and above."`
 	WebhookSecret settings.Secret `name:"webhook-secret" help:"Secret that signs notification webhooks in the Standard Webhooks format."`
 	Heartbeat     bool            `name:"heartbeat" help:"Send the alert TriflowHeartbeat to Alertmanagers and generic webhooks every minute, for a dead man's switch."`
 	Namespace     string          `name:"namespace" help:"Label namespace of the alerts about Triflow itself, and of incidents that have no namespace. Set it to the namespace of Triflow."`
@@ -24,7 +25,7 @@ type Config struct {
 	ExternalURL   string          `name:"external-url" placeholder:"URL" help:"URL of the web UI for links in notifications. Defaults to the gateway's address in a single process, and otherwise to http://127.0.0.1:8080."`
 }
 
-// URLs lists receivers in the form URL or TENANT=URL.
+// URLs lists receivers in the form [TENANT=]URL[#SELECTOR]. A fragment is never part of a request.
 type URLs []settings.Secret
 
 // String returns a redacted, comma-separated list.
@@ -67,10 +68,29 @@ func (c Config) receivers() ([]receiver.Receiver, error) {
 				return nil, fmt.Errorf("remediation.notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
 			}
 
+			r.Selector, err = c.selector(r.URL)
+			if err != nil {
+				return nil, fmt.Errorf("remediation.notify-%s: entry %d: %w", list.kind, i+1, err)
+			}
+
 			all = append(all, r)
 		}
 	}
 	return all, nil
+}
+
+// selector parses the fragment of a receiver's URL.
+func (c Config) selector(u *url.URL) (receiver.Selector, error) {
+	s, err := receiver.ParseSelector(u.EscapedFragment())
+	if err != nil {
+		return receiver.Selector{}, err
+	}
+
+	// Incidents without a namespace belong to the default one, as their alerts do.
+	if slices.Contains(s.Namespaces, c.Namespace) {
+		s.Namespaces = append(s.Namespaces, "")
+	}
+	return s, nil
 }
 
 // parseHTTP returns nil unless s is an absolute HTTP or HTTPS URL.

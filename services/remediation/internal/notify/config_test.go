@@ -25,6 +25,9 @@ func TestValidateNamesSettingButNotValue(t *testing.T) {
 	for want, cfg := range map[string]Config{
 		"notify-slack: entry 2":        {Slack: URLs{"http://a", "http://a/%hunter2"}},
 		"notify-alertmanager: entry 1": {Alertmanager: URLs{"hunter2:9093"}},
+		"entry 1: min-severity must":   {Slack: URLs{"http://a#min-severity=hunter2"}},
+		"entry 1: namespace must":      {Slack: URLs{"http://hunter2#namespace="}},
+		"entry 1: selector must":       {Slack: URLs{"http://a#hunter2"}},
 		"notify-webhook-secret":        {Webhook: URLs{"http://hunter2"}},
 		"notify-external-url":          {ExternalURL: "http://user:hunter2@a"},
 	} {

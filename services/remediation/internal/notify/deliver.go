@@ -19,6 +19,9 @@ const (
 	resendInterval = time.Minute
 	// idleInterval is how often an idle worker checks for alerts to repeat.
 	idleInterval = 10 * time.Second
+	// planWait is how long the first Slack message of an incident waits for a plan, which usually
+	// follows 500 ms after the incident (docs/benchmarks.md).
+	planWait = 3 * time.Second
 )
 
 // deliver serves one receiver until ctx is done. Each round makes at most one request per tenant,
@@ -72,30 +75,33 @@ func (n *Notifier) isDue(r receiver.Receiver, o *outbox) bool {
 	}
 
 	state, version := o.state()
-	return version > 0 && len(state.Alerts) > 0 && n.deps.Now().Sub(s.lastSuccess) >= resendInterval
+	hasAlerts := len(r.Selector.FilterAlerts(state.Alerts)) > 0
+	return version > 0 && hasAlerts && n.deps.Now().Sub(s.lastSuccess) >= resendInterval
 }
 
 func (n *Notifier) sendAlerts(ctx context.Context, r receiver.Receiver, o *outbox) error {
 	state, version := o.state()
-	err := n.client.SendAlerts(ctx, r, state.Alerts)
+	err := n.client.SendAlerts(ctx, r, r.Selector.FilterAlerts(state.Alerts))
 	o.recordAttempt(r.Name, version, n.deps.Now(), err)
 	n.metrics.countRequest(ctx, r.Name, err)
 	return err
 }
 
-// sendEvent delivers or drops the oldest undelivered event.
+// sendEvent delivers, skips or drops the oldest undelivered event.
 func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox) error {
 	e, sequence, err := o.peek(r.Name)
 	if err != nil {
 		return err
 	}
-	if n.deps.Now().Sub(e.Time) > event.MaxAge {
+
+	e, isSelected := o.filter(r, e)
+
+	switch {
+	case !isSelected:
+	case n.deps.Now().Sub(e.Time) > event.MaxAge:
 		n.reportDropped(ctx, r, "expired", 1)
-	} else {
-		err := n.client.Send(ctx, r, e)
-		o.recordAttempt(r.Name, 0, n.deps.Now(), err)
-		n.metrics.countRequest(ctx, r.Name, err)
-		if receiver.IsRejected(err) {
+	default:
+		if err := n.post(ctx, r, o, e); receiver.IsRejected(err) {
 			n.reportDropped(ctx, r, "rejected", 1)
 		} else if err != nil {
 			return err
@@ -107,6 +113,32 @@ func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox
 		n.reportDropped(ctx, r, "overflow", evicted)
 	}
 	return err
+}
+
+// post makes one attempt to deliver e, and records the result.
+func (n *Notifier) post(ctx context.Context, r receiver.Receiver, o *outbox, e event.Event) error {
+	if r.Kind == receiver.Slack && e.Type == event.Opened {
+		// The wait counts from the event, so the waits of simultaneous incidents do not add up.
+		age := max(0, n.deps.Now().Sub(e.Time))
+		if err := ctxtime.Sleep(ctx, planWait-age); err != nil {
+			return err
+		}
+
+		state, _ := o.state()
+		if latest, ok := state.Reported(e.Incident.ID); ok && r.Selector.MatchesIncident(latest) {
+			e.Incident = latest
+		}
+	}
+
+	err := n.client.Send(ctx, r, e)
+	o.recordAttempt(r.Name, 0, n.deps.Now(), err)
+	n.metrics.countRequest(ctx, r.Name, err)
+	if err != nil {
+		return err
+	}
+
+	o.recordSent(r.Name, e)
+	return nil
 }
 
 func (n *Notifier) reportDropped(ctx context.Context, r receiver.Receiver, reason string, count int64) {

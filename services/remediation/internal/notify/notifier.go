@@ -2,8 +2,8 @@
 //
 // Observe compares the state of a tenant with a durable record and appends the differences to the
 // tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
-// at least once. An Alertmanager instead receives all current alerts after each change and every
-// minute, because it loses its alerts on restart.
+// at least once. It skips the events of incidents that it has not selected. An Alertmanager instead
+// receives its current alerts after each change and every minute, because it loses them on restart.
 package notify
 
 import (

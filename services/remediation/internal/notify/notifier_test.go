@@ -100,7 +100,7 @@ func (f *fixture) respondWith(code int) {
 func (f *fixture) observe(tenantID string, count int) {
 	var incidents []*diagnosisv1.Incident
 	for i := count; i > 0; i-- {
-		incidents = append(incidents, &diagnosisv1.Incident{Id: fmt.Sprint("i", i), Live: true})
+		incidents = append(incidents, &diagnosisv1.Incident{Id: fmt.Sprint("i", i), Live: true, Severity: warning})
 	}
 	require.NoError(f.t, f.Observe(tenant.NewContext(f.t.Context(), tenantID), incidents, nil))
 	synctest.Wait()
@@ -150,12 +150,12 @@ func TestRetryHonorsRetryAfter(t *testing.T) {
 	withNotifier(t, Config{Slack: URLs{"http://slack"}}, func(t *testing.T, f *fixture) {
 		f.respondWith(http.StatusTooManyRequests)
 		f.observe("acme", 1)
-		time.Sleep(119 * time.Second)
+		time.Sleep(planWait + 119*time.Second)
 		f.observe("acme", 2)
 		f.expect("slack", "i1")
 		require.Equal(t, "HTTP 429 Too Many Requests", f.list("acme")[0].GetError())
 		f.respondWith(http.StatusOK)
-		time.Sleep(time.Second)
+		time.Sleep(planWait)
 		f.expect("slack", "i1", "i2")
 		require.Empty(t, f.list("acme")[0].GetError())
 	})

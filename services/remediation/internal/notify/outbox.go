@@ -29,12 +29,16 @@ type checkpoint struct {
 	Next int64
 	// Cursors has the first undelivered event of each receiver other than an Alertmanager.
 	Cursors map[string]int64
+	// Subscriptions has the same keys as Cursors.
+	Subscriptions map[string]subscriptions
 }
 
 // outbox is the event log and alert set of one tenant. It is safe for concurrent use.
 type outbox struct {
 	tenant string
 	table  *table.Table[row]
+	// selectors has the same keys as checkpoint.Cursors.
+	selectors map[string]receiver.Selector
 
 	mu      sync.Mutex // guards the fields below and orders commits
 	current checkpoint
@@ -54,7 +58,7 @@ type deliveryStatus struct {
 
 // loadOutbox reads a tenant's checkpoint. A new receiver starts at the end of the log.
 func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Receiver) (*outbox, error) {
-	o := &outbox{tenant: tenantID, table: t, statuses: map[string]deliveryStatus{}}
+	o := &outbox{tenant: tenantID, table: t, selectors: map[string]receiver.Selector{}, statuses: map[string]deliveryStatus{}}
 	data, err := t.Checkpoint(tenantID)
 	if err == nil && data != nil {
 		err = json.Unmarshal(data, &o.current)
@@ -63,18 +67,37 @@ func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Recei
 		return nil, fmt.Errorf("load notifications of tenant %s: %w", tenantID, err)
 	}
 
-	cursors := map[string]int64{}
+	stored := o.current
+	o.current.Cursors = map[string]int64{}
+	o.current.Subscriptions = map[string]subscriptions{}
+
 	for _, r := range receivers {
 		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager {
-			cursors[r.Name] = o.current.Next
-			if stored, ok := o.current.Cursors[r.Name]; ok {
-				cursors[r.Name] = stored
-			}
+			o.selectors[r.Name] = r.Selector
+			o.current.Cursors[r.Name], o.current.Subscriptions[r.Name] = stored.position(r.Name)
 		}
 	}
-
-	o.current.Cursors = cursors
 	return o, nil
+}
+
+// position returns the cursor and the subscriptions with which a receiver resumes.
+func (c checkpoint) position(name string) (int64, subscriptions) {
+	cursor, isKnown := c.Cursors[name]
+	if !isKnown {
+		return c.Next, subscriptions{}
+	}
+	if stored := c.Subscriptions[name]; stored != nil {
+		return cursor, stored
+	}
+
+	// The checkpoint is from a version in which each receiver got all incidents.
+	all := subscriptions{}
+	for id, r := range c.State.Records {
+		if !r.Held {
+			all[id] = subscription{}
+		}
+	}
+	return cursor, all
 }
 
 // state returns the current state and its version.
@@ -95,6 +118,8 @@ func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
 		return nil
 	}
 
+	o.subscribeRestored(t.Restored)
+
 	next, rows := o.current, map[string]row{}
 	next.State = t.State
 	for _, e := range t.Events {
@@ -114,6 +139,38 @@ func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
 	o.current = next
 	o.version++
 	return nil
+}
+
+// subscribeRestored assumes that the receivers that select an incident were sent it before the
+// backup. The caller must hold o.mu.
+func (o *outbox) subscribeRestored(incidents []event.Incident) {
+	for name, selector := range o.selectors {
+		for _, in := range incidents {
+			if selector.MatchesIncident(in) {
+				o.current.Subscriptions[name][in.ID] = newSubscription(in)
+			}
+		}
+	}
+}
+
+// filter returns the event that r gets in place of e, or false if it gets none.
+func (o *outbox) filter(r receiver.Receiver, e event.Event) (event.Event, bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	all := o.current.Subscriptions[r.Name]
+	if e.Type == event.Opened { // a reopened incident is selected anew
+		delete(all, e.Incident.ID)
+	}
+	return all.filter(r, e)
+}
+
+// recordSent records that a receiver has accepted e. The next call of advance stores that.
+func (o *outbox) recordSent(name string, e event.Event) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.current.Subscriptions[name].record(e)
 }
 
 // peek returns a receiver's oldest undelivered event and its sequence number. One must be pending.
@@ -146,7 +203,21 @@ func (o *outbox) advance(name string, sequence int64) (evicted int64, err error)
 
 	evicted = sequence - o.current.Cursors[name]
 	o.current.Cursors[name] = sequence + 1
+	o.pruneSubscriptions(name)
 	return evicted, o.commit(nil, o.current)
+}
+
+// pruneSubscriptions removes the subscriptions for which no event can follow. The caller must hold o.mu.
+func (o *outbox) pruneSubscriptions(name string) {
+	if o.current.Cursors[name] < o.current.Next {
+		return
+	}
+
+	for id := range o.current.Subscriptions[name] {
+		if _, ok := o.current.State.Records[id]; !ok {
+			delete(o.current.Subscriptions[name], id)
+		}
+	}
 }
 
 func (o *outbox) commit(rows map[string]row, c checkpoint) error {
@@ -183,7 +254,7 @@ func (o *outbox) status(r receiver.Receiver) (s deliveryStatus, pending int64) {
 	if r.Kind != receiver.Alertmanager {
 		pending = o.current.Next - o.first(r.Name)
 	} else if s.version != o.version || s.err != nil {
-		pending = int64(len(o.current.State.Alerts))
+		pending = int64(len(r.Selector.FilterAlerts(o.current.State.Alerts)))
 	}
 	return s, pending
 }

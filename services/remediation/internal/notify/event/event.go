@@ -4,6 +4,7 @@ package event
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 // Type is the type of an Event.
@@ -30,6 +32,8 @@ const (
 	Recovered        Type = "triflow.recovered"
 	Heartbeat        Type = "triflow.heartbeat"
 	Test             Type = "test"
+	// Located reports a new namespace. It is never sent, but may make a receiver select the incident.
+	Located Type = "incident.located"
 )
 
 // maxTextBytes limits each string that may derive from telemetry.
@@ -65,7 +69,13 @@ type Incident struct {
 	Severity string `json:"severity"`
 	Verdict  string `json:"verdict"`
 	Impact   string `json:"impact"`
-	Cause    Cause  `json:"cause,omitzero"`
+	// Operation is the worst affected operation, and FailureRatio the share of its requests that failed.
+	Operation    string  `json:"operation,omitempty"`
+	FailureRatio float64 `json:"failureRatio,omitempty"`
+	Cause        Cause   `json:"cause,omitzero"`
+	// Fix is the latest fix that awaits approval, is running or has succeeded.
+	Fix         Plan   `json:"fix,omitzero"`
+	Environment string `json:"environment,omitempty"`
 	Location
 	StartTime time.Time `json:"startTime"`
 	EndTime   time.Time `json:"endTime,omitzero"`
@@ -97,6 +107,10 @@ type Cause struct {
 	Explanation string  `json:"explanation"`
 	Confidence  float64 `json:"confidence"`
 	Tied        bool    `json:"tied,omitempty"`
+	ErrorText   string  `json:"errorText,omitempty"`
+	// Change describes the implicated change.
+	Change   string `json:"change,omitempty"`
+	NextStep string `json:"nextStep,omitempty"`
 }
 
 // Plan summarizes a plan. It omits step parameters, which may contain internal addresses.
@@ -111,24 +125,56 @@ type Plan struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
+// IsPending reports whether p has not been approved yet.
+func (p Plan) IsPending() bool { return p.State == plan.Name(plan.Planned) }
+
+// IsApplied reports whether all steps of a fix have run and none was undone.
+func (p Plan) IsApplied() bool {
+	return p.State == plan.Name(plan.Verifying) || p.State == plan.Name(plan.Recovered)
+}
+
+// IsSuccessful reports whether p has ended as intended.
+func (p Plan) IsSuccessful() bool {
+	return p.State == plan.Name(plan.Recovered) || p.State == plan.Name(plan.Completed)
+}
+
+// SeverityRank returns 1 for "info", 2 for "warning", 3 for "critical" and 0 for any other string.
+func SeverityRank(severity string) int {
+	return slices.Index([]string{"info", "warning", "critical"}, severity) + 1
+}
+
 func summarizeIncident(in *diagnosisv1.Incident) Incident {
 	out := Incident{
 		ID: in.GetId(), Title: clip(in.GetTitle()), Impact: clip(in.GetImpact().GetSummary()),
 		Severity: enumWord(in.GetSeverity(), "SEVERITY_"), Verdict: enumWord(in.GetVerdict(), "VERDICT_"),
-		Location:  Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
-		StartTime: in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
+		Operation: clip(in.GetImpact().GetOperation()), FailureRatio: in.GetImpact().GetFailureRatio(),
+		Environment: clip(in.GetEnvironment()),
+		Location:    Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
+		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
 	}
 	if in.GetFeedback() != nil {
 		out.Verdict = "confirmed"
 	}
 	if c := playbook.CauseOf(in); c != nil {
-		out.Cause = Cause{Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied()}
+		out.Cause = summarizeCause(in, c)
 	}
 	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
 		out.EndTime, out.Resolution = in.GetEndTime().AsTime(), "automatic"
 		if manual := in.GetManualResolution(); manual != nil {
 			out.Resolution, out.ResolvedBy = "manual", clip(manual.GetActor())
 		}
+	}
+	return out
+}
+
+func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {
+	out := Cause{
+		Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
+		ErrorText: clip(c.GetErrorText()), Change: clip(implicatedChange(in, c)),
+	}
+
+	if steps := c.GetNextSteps(); len(steps) > 0 {
+		out.NextStep = clip(steps[0])
 	}
 	return out
 }
@@ -152,6 +198,26 @@ func summarizePlan(p *remediationv1.Remediation) Plan {
 		}
 	}
 	return out
+}
+
+// summarizeFix returns Incident.Fix, given the plans of the incident, oldest first.
+func summarizeFix(plans []*remediationv1.Remediation) Plan {
+	for _, p := range slices.Backward(plans) {
+		if p.GetVerification() == nil { // it only collects evidence
+			continue
+		}
+
+		switch p.GetState() {
+		case plan.Planned:
+			if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
+				return summarizePlan(p)
+			}
+		case plan.Approved, plan.Executing, plan.Verifying, plan.Recovered:
+			return summarizePlan(p)
+		default:
+		}
+	}
+	return Plan{}
 }
 
 func clip(s string) string { return truncate.Valid(s, maxTextBytes) }

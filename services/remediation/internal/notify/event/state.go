@@ -40,6 +40,8 @@ type record struct {
 	// Location is that of the alerts. It was determined for the entity LocatedID.
 	Location  Location
 	LocatedID string
+	// ReportedNamespace is the namespace of the last Opened or Located event.
+	ReportedNamespace string
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
 	// Held is true if a mute has prevented the report that the incident opened.
@@ -62,6 +64,8 @@ type Transition struct {
 	State State
 	// Events lists the new events in order, without IDs.
 	Events []Event
+	// Restored lists the new incidents that were reported before a backup.
+	Restored []Incident
 	// Changed reports whether there are events or an alert started or ended. Otherwise State need
 	// not be stored.
 	Changed bool
@@ -79,6 +83,13 @@ func (s State) OpenIncidents() []string {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// Reported returns the latest state of an incident. It returns false unless the incident is open
+// and its first cause is the reported one.
+func (s State) Reported(id string) (Incident, bool) {
+	r := s.Records[id]
+	return r.Incident, r.isReportedOpen() && r.Incident.Cause.Fault == r.Reported
 }
 
 // Next compares a snapshot with s. Incidents that are not live are ignored, as are their plans.
@@ -121,6 +132,8 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	}
 
 	r.Incident = summarizeIncident(in)
+	r.Incident.Fix = summarizeFix(plans)
+
 	isCurrent := in.GetLive() && !t.isExpired(r.Incident)
 	if isNew && !isCurrent {
 		return
@@ -134,6 +147,10 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	t.Changed = t.Changed || held != r.Held
 	r.Held = held
 
+	if isNew && in.GetRestored() && !held {
+		t.Restored = append(t.Restored, r.Incident)
+	}
+
 	escalated := !muted && in.GetSeverity() > r.PeakSeverity
 	if escalated {
 		r.PeakSeverity = in.GetSeverity()
@@ -142,17 +159,24 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	switch {
 	case muted: // its end is reported if its start was, and so are the plans that have started
 	case isNew, open && !wasOpen:
+		r.PeakSeverity = in.GetSeverity() // receivers select a reopened incident anew
 		r.Reported = r.Incident.Cause.Fault
 		r.Candidate = r.Incident.Cause.Fault
+		r.ReportedNamespace = r.Incident.Namespace
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
+		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
 		if escalated {
 			t.emit(Escalated, r.Incident, Plan{})
+			hold = 0 // the escalation has already named the first cause
 		}
-		t.updateCause(&r, in)
+		t.updateCause(&r, in, hold)
 	}
 
 	r.updateLocation()
+	if open && !muted {
+		t.reportNamespace(&r)
+	}
 	t.updatePlans(&r, plans)
 
 	isEndUnreported := isNew || wasOpen
@@ -165,7 +189,9 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 // updateUnlisted handles a recorded incident that is not in the snapshot.
 func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation) {
+	r.Incident.Fix = summarizeFix(plans)
 	t.updatePlans(&r, plans)
+
 	isRetained := !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords
 	if r.Incident.isOpen() || isRetained {
 		t.State.Records[r.Incident.ID] = r
@@ -176,7 +202,23 @@ func (t *Transition) isExpired(in Incident) bool {
 	return !in.isOpen() && t.now.Sub(in.EndTime) > MaxAge
 }
 
-func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident) {
+// reportNamespace emits Located if the incident has moved to the namespace of its alerts.
+func (t *Transition) reportNamespace(r *record) {
+	namespace := r.Location.Namespace
+	if namespace == r.ReportedNamespace || namespace != r.Incident.Namespace {
+		return
+	}
+
+	r.ReportedNamespace = namespace
+
+	// A return to the peak causes no event, so receivers must select by the peak.
+	located := r.Incident
+	located.Severity = enumWord(r.PeakSeverity, "SEVERITY_")
+	t.emit(Located, located, Plan{})
+}
+
+// updateCause reports a cause that has ranked first for the hold time, or that a user stated.
+func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident, hold time.Duration) {
 	first := r.Incident.Cause.Fault
 	stated := in.GetFeedback() != nil
 	isTiedWithReported := func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }
@@ -191,7 +233,6 @@ func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident) {
 		return
 	}
 
-	hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
 	if stated || t.now.Sub(r.CandidateSince) >= hold {
 		r.Reported = first
 		r.CauseChanges++

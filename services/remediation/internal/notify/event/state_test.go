@@ -122,7 +122,7 @@ func TestMuteHoldsUpdatesOfReportedIncident(t *testing.T) {
 	require.Empty(t, h.after(time.Hour))
 	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing(), "the end of an alert would report a recovery")
 	h.incident.Mute = nil
-	require.Equal(t, []Type{Escalated}, h.after(time.Second))
+	require.Equal(t, []Type{Escalated, CauseChanged}, h.after(time.Second))
 	h.incident.Mute = new(diagnosisv1.Mute)
 	h.resolve()
 	require.Equal(t, []Type{Resolved}, h.after(time.Second))

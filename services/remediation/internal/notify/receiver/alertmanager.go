@@ -56,6 +56,16 @@ func (c Client) postAlerts(ctx context.Context, r Receiver, batch []postableAler
 func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 	m := c.newMessage(ctx, a.Event)
 	l := a.Labels
+
+	description := m.details()
+	if m.Incident.ID != "" {
+		m.Incident.Severity = l.Severity
+		description = slices.Insert(description, 0, m.headline())
+	}
+	if m.Type == event.Opened {
+		m.Summary = m.headline()
+	}
+
 	now := c.Now().UTC()
 	end := now.Add(event.AlertTTL)
 	if !a.EndTime.IsZero() {
@@ -74,7 +84,7 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 			"namespace": namespace, "cluster": cluster,
 		}),
 		Annotations: withoutEmpty(map[string]string{
-			"summary": m.Summary, "description": strings.Join(m.details(), "\n"), "cause": m.cause(), "impact": m.Incident.Impact,
+			"summary": m.Summary, "description": strings.Join(description, "\n"), "cause": m.cause(), "impact": m.Incident.Impact,
 		}),
 		StartsAt: start, EndsAt: end, GeneratorURL: m.URL,
 	}

@@ -103,7 +103,7 @@ func TestIntegrationAlertFiresAndResolves(t *testing.T) {
 	require.Equal(t, "https://triflow.example/incidents/i%201%25", got[0].GeneratorURL)
 	require.Equal(t, alert.Event.Time, got[0].StartsAt)
 	require.True(t, got[0].EndsAt.After(time.Now()), "resolve_timeout must not apply")
-	a.expect("firing Incident: cart is down") // the start is older than group_wait
+	a.expect("firing WARNING · cart is down") // the start is older than group_wait
 
 	alert.Event.Incident.Impact = "20 requests failed"
 	got = a.send(alert)
@@ -112,7 +112,7 @@ func TestIntegrationAlertFiresAndResolves(t *testing.T) {
 
 	alert.EndTime = time.Now().Add(2 * time.Second) // the sender's clock is ahead
 	require.Empty(t, a.send(alert))
-	a.expect("resolved Incident: cart is down") // the new annotation caused no notification
+	a.expect("resolved WARNING · cart is down") // the new annotation caused no notification
 }
 
 func TestIntegrationChangedLabelsRequireResolution(t *testing.T) {
@@ -147,7 +147,7 @@ func TestIntegrationShortAlertWithFutureStart(t *testing.T) {
 func TestIntegrationResendRestoresAlertAfterRestart(t *testing.T) {
 	a := startAlertmanager(t)
 	a.send(incidentAlert())
-	a.expect("firing Incident: cart is down")
+	a.expect("firing WARNING · cart is down")
 	a.stop()
 	a.start()
 	require.Empty(t, a.send())

@@ -1,9 +1,11 @@
 package receiver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,23 +13,40 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 )
 
+// separator separates the parts of a line.
+const separator = " · "
+
 // message is the body of a generic webhook and the source of the other formats.
 type message struct {
 	event.Event
 	Tenant  string `json:"tenant"`
 	Summary string `json:"summary"`
 	URL     string `json:"url"`
+
+	// incidentURL is the page of the incident, or the home page if there is none.
+	incidentURL string
+	// cluster is that of the incident, or else the default.
+	cluster string
 }
 
 func (c Client) newMessage(ctx context.Context, e event.Event) message {
-	m := message{Event: e, Tenant: tenant.FromContext(ctx), Summary: summary(e), URL: strings.TrimRight(c.ExternalURL(), "/") + "/"}
-	if e.Plan.ID != "" {
-		m.URL += "remediations/" + url.PathEscape(e.Plan.ID)
-	} else if e.Incident.ID != "" {
-		m.URL += "incidents/" + url.PathEscape(e.Incident.ID)
-	}
+	m := message{Event: e, Tenant: tenant.FromContext(ctx), Summary: summary(e)}
+	m.cluster = cmp.Or(e.Incident.Cluster, c.Location.Cluster)
+
+	base := strings.TrimRight(c.ExternalURL(), "/") + "/"
+	query := ""
 	if m.Tenant != tenant.Default {
-		m.URL += "?tenant=" + url.QueryEscape(m.Tenant)
+		query = "?tenant=" + url.QueryEscape(m.Tenant)
+	}
+
+	m.incidentURL = base + query
+	if e.Incident.ID != "" {
+		m.incidentURL = base + "incidents/" + url.PathEscape(e.Incident.ID) + query
+	}
+
+	m.URL = m.incidentURL
+	if e.Plan.ID != "" {
+		m.URL = base + "remediations/" + url.PathEscape(e.Plan.ID) + query
 	}
 	return m
 }
@@ -68,50 +87,122 @@ func (m message) cause() string {
 		return ""
 	}
 
-	verdict := m.Incident.Verdict
-	if c.Tied {
-		verdict += ", tied with another cause"
-	}
-	return fmt.Sprintf("%s, %s (%.0f%%, %s). %s", c.Service, strings.ReplaceAll(c.FaultType, "_", " "), 100*c.Confidence, verdict, c.Explanation)
+	return fmt.Sprintf("%s, %s (%.0f%%, %s). %s", c.Service, strings.ReplaceAll(c.FaultType, "_", " "), 100*c.Confidence, m.verdict(), c.Explanation)
 }
 
-// details returns a line of text for each field that is set.
+// headline returns the severity, the environment and the harm of the incident.
+func (m message) headline() string {
+	return strings.Join(nonEmpty(strings.ToUpper(m.Incident.Severity), m.place(), m.harm()), separator)
+}
+
+// place returns the environment, cluster, namespace and tenant, as far as they are set.
+func (m message) place() string {
+	parts := nonEmpty(m.Incident.Environment)
+	if m.cluster != "" {
+		parts = append(parts, "cluster "+m.cluster)
+	}
+	if m.Incident.Namespace != "" {
+		parts = append(parts, "namespace "+m.Incident.Namespace)
+	}
+	if m.Tenant != tenant.Default {
+		parts = append(parts, "tenant "+m.Tenant)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// harm describes the effect on the worst operation. It returns the title if no request shows the harm.
+func (m message) harm() string {
+	in := m.Incident
+
+	switch {
+	case in.FailureRatio >= 0.01:
+		return fmt.Sprintf("%s: %.0f %% fail", in.Operation, 100*in.FailureRatio)
+	case in.Operation != "":
+		return in.Impact
+	default:
+		return in.Title
+	}
+}
+
+// details returns the lines that follow the headline.
 func (m message) details() []string {
-	var lines []string
-	add := func(name, value string) {
-		if value != "" {
-			lines = append(lines, name+": "+value)
-		}
-	}
-	add("Cause", m.cause())
-	add("Impact", m.Incident.Impact)
-	add("Severity", m.Incident.Severity)
-	add("Plan status", m.Plan.Reason)
+	in := m.Incident
 
-	for _, warning := range m.Plan.Warnings {
-		add("Warning", warning)
+	p := m.Plan
+	if p.ID == "" && !in.Fix.IsSuccessful() {
+		p = in.Fix
 	}
-	if m.Type == event.ApprovalRequired {
-		add("Expires", m.Plan.ExpireTime.Format(time.RFC3339))
+
+	lines := []string{
+		labeled("Cause", m.diagnosis()),
+		labeled("Error", in.Cause.ErrorText),
+		labeled("Change", in.Cause.Change),
+		labeled("Action", m.action()),
+		labeled("Plan status", p.Reason),
 	}
-	add("Acknowledged by", m.Incident.AcknowledgedBy)
-	add("Resolved by", m.Incident.ResolvedBy)
-	add("Tenant", m.Tenant)
-	return lines
+
+	for _, warning := range p.Warnings {
+		lines = append(lines, labeled("Warning", warning))
+	}
+	if p.IsPending() {
+		lines = append(lines, labeled("Expires", p.ExpireTime.Format(time.RFC3339)))
+	}
+	if m.harm() != in.Impact {
+		lines = append(lines, labeled("Impact", in.Impact))
+	}
+
+	lines = append(lines, labeled("Acknowledged by", in.AcknowledgedBy))
+	return nonEmpty(lines...)
 }
 
-// slack returns the body of an incoming webhook. It uses only the text field, which compatible
-// services also support.
-func (m message) slack() map[string]any {
-	// Telemetry must not inject mentions, links or lines. Some services also parse @name and
-	// Markdown links, which a zero-width space prevents.
-	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\n", " ", "\r", " ",
-		"@", "@\u200b", "](", "]\u200b(", "://", ":\u200b//").Replace
-	lines := []string{"*" + escape(m.Summary) + "*"}
-	for _, line := range m.details() {
-		lines = append(lines, escape(line))
-	}
+// diagnosis describes the cause with its verdict, without repeating the headline.
+func (m message) diagnosis() string {
+	in := m.Incident
+	isTitleInHeadline := m.harm() == in.Title
 
-	lines = append(lines, "<"+m.URL+"|Open in Triflow>")
-	return map[string]any{"text": strings.Join(lines, "\n"), "unfurl_links": false}
+	switch {
+	case in.ID == "":
+		return ""
+	case in.Cause.Service == "" && isTitleInHeadline:
+		return "unknown"
+	case in.Cause.Service == "":
+		return "unknown. " + in.Title
+	case isTitleInHeadline:
+		return fmt.Sprintf("%s (%s)", cmp.Or(in.Cause.Explanation, in.Title), m.verdict())
+	default:
+		return fmt.Sprintf("%s (%s)", in.Title, m.verdict())
+	}
+}
+
+func (m message) verdict() string {
+	if m.Incident.Cause.Tied {
+		return m.Incident.Verdict + ", tied with another cause"
+	}
+	return m.Incident.Verdict
+}
+
+// action returns the fix that is waiting or running, or else the first next step.
+func (m message) action() string {
+	fix := m.Incident.Fix
+
+	switch {
+	case fix.IsPending():
+		return fix.Title + " (requires approval)"
+	case fix.ID != "" && !fix.IsSuccessful():
+		return fix.Title + " (in progress)"
+	default:
+		return m.Incident.Cause.NextStep
+	}
+}
+
+// labeled returns "name: value", or "" if value is empty.
+func labeled(name, value string) string {
+	if value == "" {
+		return ""
+	}
+	return name + ": " + value
+}
+
+func nonEmpty(texts ...string) []string {
+	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
 }

@@ -39,8 +39,9 @@ type Receiver struct {
 	Name string
 	Kind Kind
 	// Tenant restricts the receiver to one tenant, unless it is empty.
-	Tenant string
-	URL    *url.URL
+	Tenant   string
+	Selector Selector
+	URL      *url.URL
 	// Key signs the requests to a Webhook.
 	Key signature.Key
 }

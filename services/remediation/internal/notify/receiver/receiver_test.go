@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
 
@@ -48,21 +47,8 @@ func TestWebhookIsSigned(t *testing.T) {
 	require.NoError(t, client.Send(tenant.NewContext(t.Context(), "acme"), newReceiver(t, Webhook, server.URL), opened()))
 }
 
-func TestSlackEscapesTelemetry(t *testing.T) {
-	e := opened()
-	e.Incident.Title, e.Incident.Impact = "<!channel> &\n@all", "[fix](http://evil)"
-	require.Equal(t, []string{
-		"*Incident: &lt;!channel&gt; &amp; @\u200ball*",
-		"Cause: cart, down (80%, likely). No spans.",
-		"Impact: [fix]\u200b(http:\u200b//evil)",
-		"Severity: warning",
-		"Tenant: default",
-		"<https://triflow.example/incidents/i1|Open in Triflow>",
-	}, strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n"))
-}
-
 func TestMessageIncludesWarningsOfPlan(t *testing.T) {
-	e := event.Event{Type: event.ApprovalRequired, Plan: event.Plan{Warnings: []string{"Prefer helm rollback."}}}
+	e := event.Event{Type: event.ApprovalRequired, Plan: event.Plan{ID: "p1", Warnings: []string{"Prefer helm rollback."}}}
 	require.Contains(t, client.newMessage(t.Context(), e).details(), "Warning: Prefer helm rollback.")
 }
 

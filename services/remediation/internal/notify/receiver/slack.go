@@ -1,0 +1,61 @@
+package receiver
+
+import (
+	"strings"
+
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+)
+
+// slackEscaper keeps telemetry from injecting mentions, links or lines. Some services also parse @name
+// and Markdown links, which a zero-width space prevents.
+var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
+	"\n", " ", "\r", " ", "\u2028", " ", "\u2029", " ",
+	"@", "@\u200b", "](", "]\u200b(", "://", ":\u200b//")
+
+// slack returns the body of an incoming webhook. It uses only the text field, which compatible
+// services also support.
+func (m message) slack() map[string]any {
+	// The page of an incident also shows its plan, next to the evidence.
+	link := "<" + m.incidentURL + "|Open in Triflow>"
+
+	var text string
+	if m.Type == event.Opened {
+		text = "*" + slackEscaper.Replace(m.headline()) + "*\n"
+		for _, line := range m.details() {
+			text += slackEscaper.Replace(line) + "\n"
+		}
+	} else {
+		text = slackEscaper.Replace(m.update()) + separator
+	}
+	return map[string]any{"text": text + link, "unfurl_links": false}
+}
+
+// update returns the single line of an event other than the opening of an incident.
+func (m message) update() string {
+	in := m.Incident
+	parts := []string{m.Summary, m.place()}
+
+	switch m.Type {
+	case event.Escalated:
+		if in.Operation != "" {
+			parts = append(parts, m.harm())
+		}
+	case event.CauseChanged:
+		parts = append(parts, labeled("Error", in.Cause.ErrorText))
+	case event.Resolved:
+		parts = append(parts, labeled("Resolved by", in.ResolvedBy))
+		if in.Fix.IsApplied() {
+			parts = append(parts, labeled("Fix", in.Fix.Title))
+		}
+	case event.ApprovalRequired:
+		if len(m.Plan.Warnings) > 0 {
+			parts = append(parts, labeled("Warning", m.Plan.Warnings[0]))
+		}
+	case event.PlanWorsened, event.PlanFinished:
+		parts = append(parts, m.Plan.Reason)
+	case event.Failing:
+		parts = append(parts, labeled("Severity", m.Condition.Severity))
+	default:
+	}
+	return strings.Join(nonEmpty(parts...), separator)
+}

@@ -1,0 +1,101 @@
+package receiver
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+)
+
+const incidentLink = "<https://triflow.example/incidents/i1|Open in Triflow>"
+
+func badDeploy() event.Event {
+	return event.Event{Type: event.Opened, Incident: event.Incident{
+		ID: "i1", Title: "Version 2 of checkout is faulty", Severity: "critical", Verdict: "likely",
+		Environment: "prod", Location: event.Location{Cluster: "eu-1", Namespace: "shop"},
+		Operation: "POST /checkout", FailureRatio: 0.504, Impact: "60 of 119 requests to web (POST /checkout) failed.",
+		Cause: event.Cause{
+			Fault: event.Fault{Service: "checkout"}, ErrorText: "currency is missing",
+			Change: "Deploy of checkout from 1 to 2", NextStep: "Compare the versions.",
+		},
+		Fix: event.Plan{ID: "p1", Title: "Roll back checkout", State: "planned", ExpireTime: time.Date(2025, 1, 2, 4, 0, 0, 0, time.UTC)},
+	}}
+}
+
+func slackLines(t *testing.T, e event.Event) []string {
+	return strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n")
+}
+
+func TestFirstMessageHasAllAnswers(t *testing.T) {
+	const headline = "CRITICAL · prod, cluster eu-1, namespace shop · POST /checkout: 50 % fail"
+
+	details := `Cause: Version 2 of checkout is faulty (likely)
+Error: currency is missing
+Change: Deploy of checkout from 1 to 2
+Action: Roll back checkout (requires approval)
+Expires: 2025-01-02T04:00:00Z
+Impact: 60 of 119 requests to web (POST /checkout) failed.`
+	require.Equal(t, "*"+headline+"*\n"+details+"\n"+incidentLink, strings.Join(slackLines(t, badDeploy()), "\n"))
+
+	alert := client.newAlert(t.Context(), event.Alert{Labels: event.Labels{Severity: "critical"}, Event: badDeploy()})
+	require.Equal(t, headline, alert.Annotations["summary"])
+	require.Equal(t, headline+"\n"+details, alert.Annotations["description"])
+}
+
+func TestFirstMessageWithoutFailuresOrFix(t *testing.T) {
+	e := badDeploy()
+	e.Incident.Fix = event.Plan{}
+	e.Incident.FailureRatio = 0
+	e.Incident.Impact = "Requests took 2 s."
+	require.Subset(t, slackLines(t, e), []string{
+		"*CRITICAL · prod, cluster eu-1, namespace shop · Requests took 2 s.*", "Action: Compare the versions.",
+	})
+
+	e.Incident = event.Incident{ID: "i1", Severity: "warning", Title: "No telemetry from cart"}
+	require.Equal(t, []string{"*WARNING · No telemetry from cart*", "Cause: unknown", incidentLink}, slackLines(t, e))
+}
+
+func TestUpdatesAreOneLine(t *testing.T) {
+	const title, place = "Version 2 of checkout is faulty", " · prod, cluster eu-1, namespace shop"
+
+	e := badDeploy()
+	e.Incident.Fix.State = "verifying"
+	e.Plan = event.Plan{ID: "p2", Title: "Restart", State: "not_recovered", Reason: "errors continue", Warnings: []string{"No undo."}}
+
+	for typ, want := range map[event.Type]string{
+		event.Escalated:        "Now critical: " + title + place + " · POST /checkout: 50 % fail",
+		event.CauseChanged:     "Cause changed: " + title + place + " · Error: currency is missing",
+		event.ApprovalRequired: "Approval required: Restart" + place + " · Warning: No undo.",
+		event.PlanFinished:     "Plan finished (not recovered): Restart" + place + " · errors continue",
+		event.Resolved:         "Resolved: " + title + place + " · Fix: Roll back checkout",
+	} {
+		e.Type = typ
+		assert.Equal(t, []string{want + " · " + incidentLink}, slackLines(t, e))
+	}
+}
+
+func TestSlackNamesTenant(t *testing.T) {
+	text := client.newMessage(tenant.NewContext(t.Context(), "acme"), opened()).slack()["text"]
+	require.Contains(t, text, "WARNING · tenant acme")
+	require.Contains(t, text, "/incidents/i1?tenant=acme|")
+}
+
+func TestSlackEscapesTelemetry(t *testing.T) {
+	const (
+		hostile = "<!channel> &\n@all [fix](http://evil)"
+		escaped = "&lt;!channel&gt; &amp; @\u200ball [fix]\u200b(http:\u200b//evil)"
+	)
+
+	e := opened()
+	e.Incident.Title = hostile
+	e.Incident.Cause.ErrorText = hostile
+	require.Subset(t, slackLines(t, e), []string{"*WARNING · " + escaped + "*", "Error: " + escaped})
+
+	e.Type = event.Resolved
+	require.Equal(t, []string{"Resolved: " + escaped + " · " + incidentLink}, slackLines(t, e))
+}
