@@ -37,7 +37,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	out.Impact.Chart = impactChart(s, in)
-	setWorstOperation(out.GetImpact(), in)
+	setWorstOperation(out.GetImpact(), s, in)
 
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
@@ -175,30 +175,40 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 }
 
 // setWorstOperation sets the operation of an impact and its failure ratio.
-func setWorstOperation(impact *diagnosisv1.Impact, in rca.Incident) {
+func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.Incident) {
 	series := in.Impact.Series
 	if series == nil {
 		return
 	}
 
 	impact.Operation = text(cmp.Or(series.Operation, entity.ServiceName(series.Entity)))
-
-	worst := in.Episodes[0]
-	isSameOperation := worst.Entity == series.Entity && worst.Operation == series.Operation
-	if !isSameOperation || worst.Harm != string(harm.Failed) {
+	if series.Signal != evidence.Errors {
 		return
 	}
 
+	for _, e := range in.Episodes {
+		isSameOperation := e.Entity == series.Entity && e.Operation == series.Operation
+		if isSameOperation && e.Harm == string(harm.Failed) {
+			impact.FailureRatio = max(impact.GetFailureRatio(), failureRatio(s, e))
+		}
+	}
+}
+
+// failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
+func failureRatio(s *evidence.Snapshot, e symptom.Episode) float64 {
 	var failed, requests float64
-	from, to := series.Bounds(worst.Range)
-	for i := from; i < to; i++ {
-		failed += series.Values[i] * series.Counts[i]
-		requests += series.Counts[i]
+	for i := range s.Entries {
+		entry := &s.Entries[i]
+		if entry.Entity == e.Entity && entry.Operation == e.Operation {
+			failed += entry.Sum(harm.Column(entry, harm.Failed, harm.AllCharges(entry)), e.Range)
+			requests += entry.Sum(entry.Requests, e.Range)
+		}
 	}
 
-	if requests > 0 {
-		impact.FailureRatio = failed / requests
+	if requests == 0 {
+		return 0
 	}
+	return min(failed/requests, 1)
 }
 
 // setLocation sets the environment, namespace and cluster of i to those of its first cause, or else to

@@ -59,18 +59,32 @@ func TestTextOmitsSecrets(t *testing.T) {
 }
 
 func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
-	var in rca.Incident
-	in.Impact.Series = &evidence.Series{
-		Entity: "web", Operation: "POST /checkout",
-		Times: []evidence.Time{5, 10, 15}, Values: []float64{0, 0.2, 0.6}, Counts: []float64{100, 10, 30},
-	}
+	const operation = "POST /checkout"
 
-	for kind, want := range map[harm.Kind]float64{harm.Failed: 0.5, harm.Degraded: 0, harm.Slow: 0} {
-		in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /checkout", Harm: string(kind), Range: evidence.Range{Start: 5, End: 15}}}
+	s := &evidence.Snapshot{Entries: []evidence.Entry{{
+		Entity: "web", Operation: operation, Times: []evidence.Time{5, 10, 15}, Requests: []float64{100, 10, 30},
+		Charges: []evidence.Charge{{Failed: []float64{1, 2, 18}}},
+	}}}
+
+	for _, test := range []struct {
+		worst evidence.Signal
+		kind  harm.Kind
+		want  float64
+	}{
+		{worst: evidence.Errors, kind: harm.Failed, want: 0.5},
+		{worst: evidence.Errors, kind: harm.Degraded},
+		{worst: evidence.Latency, kind: harm.Failed},
+	} {
+		var in rca.Incident
+		in.Impact.Series = &evidence.Series{Entity: "web", Operation: operation, Signal: test.worst}
+		in.Episodes = []symptom.Episode{
+			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{End: 5}},
+			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{Start: 5, End: 15}},
+		}
 
 		impact := new(diagnosisv1.Impact)
-		setWorstOperation(impact, in)
-		require.Equal(t, "POST /checkout", impact.GetOperation())
-		require.InDelta(t, want, impact.GetFailureRatio(), 1e-9, kind)
+		setWorstOperation(impact, s, in)
+		require.Equal(t, operation, impact.GetOperation())
+		require.InDelta(t, test.want, impact.GetFailureRatio(), 1e-9, test)
 	}
 }

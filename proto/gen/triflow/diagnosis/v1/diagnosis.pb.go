@@ -1463,7 +1463,7 @@ type Impact struct {
 	// no request shows the harm.
 	Operation string `protobuf:"bytes,6,opt,name=operation,proto3" json:"operation,omitempty"`
 	// The share of its requests that failed while it was affected, 0 to 1. It includes the usual failures.
-	// It is 0 if the worst harm is of another kind, such as latency.
+	// It is 0 if the harm is of another kind, such as latency, or is known only from metrics.
 	FailureRatio  float64 `protobuf:"fixed64,7,opt,name=failure_ratio,json=failureRatio,proto3" json:"failure_ratio,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -538,7 +538,7 @@ export type Impact = Message<"triflow.diagnosis.v1.Impact"> & {
 
   /**
    * The share of its requests that failed while it was affected, 0 to 1. It includes the usual failures.
-   * It is 0 if the worst harm is of another kind, such as latency.
+   * It is 0 if the harm is of another kind, such as latency, or is known only from metrics.
    *
    * @generated from field: double failure_ratio = 7;
    */
