@@ -168,6 +168,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
 		if escalated {
 			t.emit(Escalated, r.Incident, Plan{})
+
 			hold = 0 // the escalation has already named the first cause
 		}
 		t.updateCause(&r, in, hold)
