@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -36,6 +37,8 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	out.Impact.Chart = impactChart(s, in)
+	setWorstOperation(out.GetImpact(), s, in)
+
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
@@ -171,8 +174,45 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 	i.Services = slices.Sorted(maps.Keys(names))
 }
 
-// setLocation sets the namespace and cluster of i to those of its first cause, or else to those that
-// its services share.
+// setWorstOperation sets the operation of an impact and its failure ratio.
+func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.Incident) {
+	series := in.Impact.Series
+	if series == nil {
+		return
+	}
+
+	impact.Operation = text(cmp.Or(series.Operation, entity.ServiceName(series.Entity)))
+	if series.Signal != evidence.Errors {
+		return
+	}
+
+	for _, e := range in.Episodes {
+		isSameOperation := e.Entity == series.Entity && e.Operation == series.Operation
+		if isSameOperation && e.Harm == string(harm.Failed) {
+			impact.FailureRatio = max(impact.GetFailureRatio(), failureRatio(s, e))
+		}
+	}
+}
+
+// failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
+func failureRatio(s *evidence.Snapshot, e symptom.Episode) float64 {
+	var failed, requests float64
+	for i := range s.Entries {
+		entry := &s.Entries[i]
+		if entry.Entity == e.Entity && entry.Operation == e.Operation {
+			failed += entry.Sum(harm.Column(entry, harm.Failed, harm.AllCharges(entry)), e.Range)
+			requests += entry.Sum(entry.Requests, e.Range)
+		}
+	}
+
+	if requests == 0 {
+		return 0
+	}
+	return min(failed/requests, 1)
+}
+
+// setLocation sets the environment, namespace and cluster of i to those of its first cause, or else to
+// those that its services share.
 func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 	namespaces, clusters := entity.Unique[bool, string]{}, entity.Unique[bool, string]{} // keyed by isCause
 	for _, e := range s.Entities {
@@ -182,6 +222,14 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 		}
 	}
 
+	environments := entity.Unique[bool, string]{}
+	environments.Add(true, entity.ParseService(FirstCause(i).GetServiceId()).Environment)
+
+	for _, service := range i.GetServiceIds() {
+		environments.Add(false, entity.ParseService(service).Environment)
+	}
+
+	i.Environment = cmp.Or(environments[true], environments[false])
 	i.Namespace = cmp.Or(namespaces[true], FirstCause(i).GetObject().GetNamespace(), namespaces[false])
 	i.Cluster = cmp.Or(clusters[true], clusters[false])
 }

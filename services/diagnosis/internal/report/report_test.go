@@ -5,10 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -53,4 +56,35 @@ func TestTextOmitsSecrets(t *testing.T) {
 	require.Equal(t, "Host=pg;Password=xxxxx; user=app password=xxxxx", text("Host=pg;Password=example; user=app password='an example'"))
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
 	require.Equal(t, "GET http://cart:8080/users/a@b", text("GET http://cart:8080/users/a@b"))
+}
+
+func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
+	const operation = "POST /checkout"
+
+	s := &evidence.Snapshot{Entries: []evidence.Entry{{
+		Entity: "web", Operation: operation, Times: []evidence.Time{5, 10, 15}, Requests: []float64{100, 10, 30},
+		Charges: []evidence.Charge{{Failed: []float64{1, 2, 18}}},
+	}}}
+
+	for _, test := range []struct {
+		worst evidence.Signal
+		kind  harm.Kind
+		want  float64
+	}{
+		{worst: evidence.Errors, kind: harm.Failed, want: 0.5},
+		{worst: evidence.Errors, kind: harm.Degraded},
+		{worst: evidence.Latency, kind: harm.Failed},
+	} {
+		var in rca.Incident
+		in.Impact.Series = &evidence.Series{Entity: "web", Operation: operation, Signal: test.worst}
+		in.Episodes = []symptom.Episode{
+			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{End: 5}},
+			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{Start: 5, End: 15}},
+		}
+
+		impact := new(diagnosisv1.Impact)
+		setWorstOperation(impact, s, in)
+		require.Equal(t, operation, impact.GetOperation())
+		require.InDelta(t, test.want, impact.GetFailureRatio(), 1e-9, test)
+	}
 }
