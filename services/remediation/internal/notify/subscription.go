@@ -33,6 +33,15 @@ func (all subscriptions) filter(r receiver.Receiver, e event.Event) (event.Event
 	switch {
 	case e.Type == event.Opened:
 		return e, r.Selector.MatchesIncident(e.Incident)
+	case !isSubscribed && e.Type == event.PlanStarted:
+		// A change that nobody has approved matters as much as a warning.
+		selected := e.Incident
+		if selected.Severity == "info" {
+			selected.Severity = "warning"
+		}
+
+		e.Type = event.Opened
+		return e, r.Selector.MatchesIncident(selected)
 	case !isSubscribed:
 		mayBecomeSelected := e.Type == event.Escalated || e.Type == event.CauseChanged || e.Type == event.Located
 		e.Type = event.Opened

@@ -167,6 +167,22 @@ func TestReceiversSelectBySeverity(t *testing.T) {
 	})
 }
 
+func TestAutomaticFixOfAnInfoIncidentIsReported(t *testing.T) {
+	withNotifier(t, Config{Webhook: URLs{"http://default", "http://pager#min-severity=critical"}}, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.open(info, time.Second)
+		s.propose("Restart")
+
+		s.plans[0].Mode = remediationv1.Mode_MODE_AUTOMATIC
+		s.plans[0].StartTime = timestamppb.Now()
+		s.run(plan.Executing, plan.Recovered)
+		s.resolve()
+
+		f.expect("default", `opened.*"fix":.*Restart`, "plan.finished", "resolved")
+		f.expect("pager")
+	})
+}
+
 func TestReceiversSelectByNamespace(t *testing.T) {
 	cfg := Config{
 		Namespace: "triflow",
