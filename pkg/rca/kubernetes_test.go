@@ -263,3 +263,42 @@ func TestProbeThatTimesOutShowsAProcessThatHangs(t *testing.T) {
 	assert.Empty(t, c.Field)
 	assert.Empty(t, c.Problem, "a problem rules out a restart")
 }
+
+func TestFaultsWithTheirOwnEditsAreNotJoined(t *testing.T) {
+	var faults []ledgerFault
+	for _, service := range []string{"ads", "orders", "pay"} {
+		faults = append(faults, ledgerFault{account: callTo(service), from: 120, to: ledgerWindows, failed: 0.3})
+	}
+
+	s := simulate(1, faults...)
+	assert.Equal(t, []string{"unknown"}, causesOf(rca.Analyze(s, rca.Model{})))
+
+	// Each callee gets a client of its own, which was edited.
+	for i := range s.Entries {
+		for j := range s.Entries[i].Charges {
+			if c := &s.Entries[i].Charges[j]; c.Part == evidence.PartTransit && c.Owner != "search" {
+				c.Client = c.Owner + "-client"
+				s.Entities = append(s.Entities, evidence.Entity{ID: c.Client, Kind: evidence.Service})
+				s.Changes = append(s.Changes, evidence.Change{Time: windowTime(119), Kind: evidence.Config, Entity: c.Client})
+			}
+		}
+	}
+
+	assert.Len(t, rca.Analyze(s, rca.Model{}), 3)
+}
+
+func TestProblemOfAnotherApplicationDoesNotExplainAFault(t *testing.T) {
+	for namespace, want := range map[string]int{"shop": 1, "other": 2} {
+		s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.3})
+		s.Entities = append(s.Entities, evidence.Entity{ID: "cache", Kind: evidence.Service})
+		s.Entities[slices.IndexFunc(s.Entities, func(e evidence.Entity) bool { return e.ID == "pay" })].Namespace = "shop"
+		s.Problems = []evidence.Problem{problemOf("cache", kube.CrashLoop, kube.Object{Kind: "Deployment", Namespace: namespace, Name: "cache"}, "", 119, ledgerWindows)}
+
+		incidents := rca.Analyze(s, rca.Model{})
+		require.Len(t, incidents, want, namespace)
+
+		if want == 1 {
+			assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
+		}
+	}
+}

@@ -318,13 +318,16 @@ func (a *analysis) mostSupported(all []assessment) (best *assessment) {
 			continue
 		}
 
-		// The onset is the start of the window in which the harm began.
-		isEarlier := next.edit.At().Sub(a.onset) <= baseline.Resolution
-		if best == nil || next.support > best.support || next.support == best.support && isEarlier {
+		if best == nil || next.support > best.support || next.support == best.support && a.precedesFault(next.edit) {
 			best = next
 		}
 	}
 	return best
+}
+
+// precedesFault reports whether e was made before the end of the window in which the harm began.
+func (a *analysis) precedesFault(e *evidence.Edit) bool {
+	return e.At().Sub(a.onset) <= baseline.Resolution
 }
 
 // list returns the changes that can reach the cause, by time.
@@ -345,7 +348,7 @@ func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *as
 
 		c := rank.Change{Change: a.changeOf(e), Implicated: e == guilty, Assessment: e.reason}
 		if e.support > cleared && e != guilty {
-			c.Assessment = "This change is close in time, but another one explains the fault better."
+			c.Assessment = "This change is also close in time."
 		}
 
 		changes = append(changes, c)

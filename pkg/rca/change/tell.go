@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -46,13 +47,16 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 		}
 
 		for i := range assessed {
-			if other := &assessed[i]; other != guilty && other.support > cleared && !isDirect {
+			if other := &assessed[i]; other != guilty && other.support > cleared && !isDirect && a.precedesFault(other.edit) {
 				c.NextSteps = append(c.NextSteps, fmt.Sprintf("Another change took effect at the same time, and may be the cause instead: %s.", other.edit.Edit))
 			}
 		}
 	}
 
 	switch {
+	case !a.isInCallGraph():
+		c.Confidence = min(c.Confidence, rank.CircumstantialConfidence)
+		c.NextSteps = append(c.NextSteps, "Only timing connects "+entity.ServiceName(c.Entity)+" with the harmed requests.")
 	case isDirect && a.diagnosis.Verdict != rank.Inconclusive:
 		c.Confidence = max(c.Confidence, rank.DirectConfidence)
 	case isDirect:
@@ -63,6 +67,23 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 
 	c.Tied = c.Tied && !isDirect
 	return c
+}
+
+// isInCallGraph reports whether the cause is the harmed entity itself, a host, or has calls.
+func (a *analysis) isInCallGraph() bool {
+	id := entity.Identified(a.cause.Entity)
+	for _, e := range a.snapshot.Edges {
+		if e.Caller == id || e.Callee == id {
+			return true
+		}
+	}
+
+	for _, e := range a.snapshot.Entries {
+		if slices.ContainsFunc(e.Charges, func(c evidence.Charge) bool { return c.Owner == id }) {
+			return true
+		}
+	}
+	return len(a.cause.Path) < 2 || a.problem != nil && a.problem.Object.Kind == "Node"
 }
 
 func (a *analysis) tellProblem(c *rank.Cause) {

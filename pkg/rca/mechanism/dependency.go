@@ -1,6 +1,7 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -122,6 +123,27 @@ func (a *analysis) unreachableDependency(charged symptom.Observation, text strin
 	}
 }
 
+// isOtherApplication reports whether an entity runs in another Kubernetes namespace than an owner, and is no part of
+// the cluster itself. Some workload of a cluster is always in a bad state.
+func (a *analysis) isOtherApplication(id, owner string) bool {
+	namespaces := map[string]string{}
+	for _, e := range a.Snapshot.Entities {
+		if e.Kind == evidence.Service {
+			namespaces[e.ID] = e.Namespace
+		}
+	}
+
+	// A workload without telemetry is known only from its problems.
+	for _, p := range a.Snapshot.Problems {
+		if p.Entity == id {
+			namespaces[id] = cmp.Or(namespaces[id], p.Object.Namespace)
+		}
+	}
+
+	own, other := namespaces[owner], namespaces[id]
+	return own != "" && other != "" && own != other && other != "kube-system"
+}
+
 // untracedCause returns the host of the owners, or a system that no span names, whose metrics show a
 // fault that began with the harm. The result has no entity if there is none.
 func (a *analysis) untracedCause(owners []string, charged symptom.Observation) rank.Located {
@@ -129,7 +151,7 @@ func (a *analysis) untracedCause(owners []string, charged symptom.Observation) r
 	for i := range a.Observations {
 		o := &a.Observations[i]
 		beganWithHarm := o.Onset.Sub(a.Fault.Range.Start).Abs() <= baseline.Smoothing
-		if o.Strength < present || !beganWithHarm || !a.mayDelay(o, owners) {
+		if o.Strength < present || !beganWithHarm || !a.mayDelay(o, owners) || a.isOtherApplication(o.Entity, charged.Entity) {
 			continue
 		}
 		if best == nil || o.Score > best.Score {

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func join(s *evidence.Snapshot, faults []Fault) []Fault {
 		together = joinStalls(together)
 		together = joinSlowdowns(together)
 		together = joinAll(together, minConsumers, (*Fault).isStoppedConsumer)
-		together = joinAll(together, minShared, func(f *Fault) bool { return f.isUnreachable() && !f.hasOwnReason(s) })
+		together = joinUnreachable(s, together)
 		joined = append(joined, together...)
 	}
 
@@ -271,16 +272,34 @@ func (f *Fault) isUnreachable() bool {
 	return f.Size(harm.Failed, "")+f.Size(harm.Degraded, "") > 0 && f.isBacklog()
 }
 
-// hasOwnReason reports whether f began with an edit or a problem of its owner. It then needs no cause in common
-// with other faults.
-func (f *Fault) hasOwnReason(s *evidence.Snapshot) bool {
+// joinUnreachable joins the owners that became unreachable together, for the same known reason or for none.
+func joinUnreachable(s *evidence.Snapshot, together []Fault) []Fault {
+	reasons := map[string]bool{}
+	for i := range together {
+		reasons[together[i].editedEntity(s)] = true
+	}
+
+	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
+		together = joinAll(together, minShared, func(f *Fault) bool { return f.isUnreachable() && f.editedEntity(s) == reason })
+	}
+	return together
+}
+
+// editedEntity returns the owner of f or its client if f began with an edit or a problem of it, and otherwise "".
+func (f *Fault) editedEntity(s *evidence.Snapshot) string {
 	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Propagation)}
 	for _, p := range s.Problems {
 		if p.Entity == f.Owner && p.Object.Kind != "Node" && onset.Contains(p.Range.Start) {
-			return true
+			return f.Owner
 		}
 	}
-	return isEdited(s, f.Owner, onset)
+
+	for _, id := range []string{f.Owner, f.Shares[0].LargestCharge().Client} {
+		if isEdited(s, id, onset) {
+			return id
+		}
+	}
+	return ""
 }
 
 func merge(owner string, faults []Fault) Fault {

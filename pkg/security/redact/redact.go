@@ -34,6 +34,11 @@ var (
 		regexp.MustCompile(`(\b(?:login|machine)\s+\S+\s+password\s+)\S+()`),                                                 // .netrc
 		regexp.MustCompile(`(?m)^([^:\s]+:(?:\d+|\*):[^:\s]+:[^:\s]+:)\S+()$`),                                               // .pgpass
 		regexp.MustCompile(`(?m)^("[^"\n]+" +")[^"\n]+(")`),                                                                  // the users of PgBouncer
+		regexp.MustCompile(`(\bsshpass +-p *|\bsqlcmd (?:.* )?-P *|\bstats auth [^\s:]+:|\buser \S+ on (?:.* )?>)\S+()`),
+		regexp.MustCompile(`(\becho +)\S+( *\|.*--password-stdin)`),
+		regexp.MustCompile(`(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
+		regexp.MustCompile(`(?i)(<\w*(?:password|secret|token)>\s+)[^\s<]+()`),
+		regexp.MustCompile(`(?i)(\bvalue: *)\S.*(\n\s*name: *"?\w*(?:pass|secret|token|key))`),
 		regexp.MustCompile(`(hooks\.slack\.com/\w+/)[\w/]+()`),
 		regexp.MustCompile(`(\bmysql\w* (?:.* )?-p|\bredis-cli (?:.* )?-a +|\bcurl (?:.* )?(?:-u|--user) +[^\s:]+:)\S+()`),
 	}
@@ -41,12 +46,12 @@ var (
 	// Each of these matches a name, as its first group, up to the start of the value.
 	assignment = regexp.MustCompile(`([\w.-]+)\\?["']?[ \t]*(?:=>|[:=])[ \t]*`)
 	flag       = regexp.MustCompile(`\B(--?[A-Za-z][\w.-]*)(?:[ \t]+|["'],\s*)`)
-	directive  = regexp.MustCompile(`(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
+	directive  = regexp.MustCompile(`(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|passwd|bindpw|rootpw|community|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
 	element    = regexp.MustCompile(`<([\w.-]+)>`)
 	namedValue = regexp.MustCompile(`(?:name|key)"?[:=] *"?([\w.-]+)"?,?\s+"?value"?[:=] *`)
 
 	word       = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
-	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
+	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|bindpw|rootpw|r[ow]community|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
 		`\b(?:pass|pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds|pgpass|netrc|npmrc|userlist|headers)\b`)
 	passwordWord = regexp.MustCompile(`(?i)pass|pw|secret`)
 	// settingWord ends the name of a setting that only concerns a credential, such as TOKEN_URL.
@@ -141,7 +146,7 @@ func maskNamed(s string, names *regexp.Regexp) string {
 	done := 0
 	for _, m := range names.FindAllStringSubmatchIndex(s, -1) {
 		name, separator := s[m[2]:m[3]], s[m[3]:m[1]]
-		isAddress := separator == ":" && !passwordWord.MatchString(name) // or an image
+		isAddress := separator == ":" && !passwordWord.MatchString(name) && !strings.HasPrefix(s[m[1]:], "\n") // or an image
 		isMapKey := name == "key" && strings.Contains(separator, ":")
 		if m[2] < done || isAddress || isMapKey {
 			continue
@@ -173,10 +178,13 @@ func valueRange(s string, name, from int) (start, end int) {
 	}
 
 	isBlock := line != "" && strings.Trim(line, "|>+- \r") == ""
+	isList := strings.TrimSpace(line) == "" && strings.HasPrefix(strings.TrimSpace(rest), "- ")
 	startsLine := strings.Trim(prefix, " \t-") == "" && s[name] != '-'
 	switch {
 	case strings.HasPrefix(rest, "[") && strings.Contains(rest, "]"):
 		return from, from + strings.Index(rest, "]") + 1
+	case isList:
+		return from, from + len(line) + listLength(rest[len(line):])
 	case isBlock:
 		return from, from + len(line) + blockLength(rest[len(line):], len(prefix))
 	case startsLine:
@@ -214,6 +222,21 @@ func blockLength(s string, indent int) (length int) {
 		}
 
 		length = read - len(line) + len(strings.TrimRight(line, "\n"))
+	}
+	return length
+}
+
+// listLength returns the length of the first lines of s that are blank or items of a YAML list.
+func listLength(s string) (length int) {
+	read := 0
+	for line := range strings.Lines(s) {
+		read += len(line)
+
+		if item := strings.TrimSpace(line); strings.HasPrefix(item, "- ") {
+			length = read - len(line) + len(strings.TrimRight(line, "\n"))
+		} else if item != "" {
+			break
+		}
 	}
 	return length
 }
