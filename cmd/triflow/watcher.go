@@ -12,7 +12,7 @@ import (
 )
 
 // watcherGCPercent trades CPU for memory. With the default, 5,000 pods need 112 MiB.
-const watcherGCPercent = 10
+const watcherGCPercent = 25
 
 // watcherCmd runs the watcher, which has no storage and calls no other service.
 type watcherCmd struct {
