@@ -109,6 +109,8 @@ type featureStats struct {
 	// Trace count and sum of trace hashes. Both are equal for features that always co-occur.
 	traces, hash uint64
 	last         int
+	// isCondition is true for a feature that is only the parent of others, and is not tested.
+	isCondition bool
 }
 
 // operationStats holds an operation's self time and call count per trace.
@@ -199,6 +201,9 @@ func (c *Contrast) groupFeatures() []group {
 	var groups []group
 	for i := range c.features {
 		f, population := &c.features[i], all
+		if f.isCondition {
+			continue
+		}
 		if f.parent != none {
 			population = fingerprint{c.features[f.parent].traces, c.features[f.parent].hash}
 		}

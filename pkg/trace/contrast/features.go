@@ -93,6 +93,24 @@ func (c *Contrast) Add(set Set, t Trace) {
 	}
 }
 
+// AddValues adds a trace that consists only of attribute values, given by their Kind, Service, Name
+// and Value. The frequency of a value is conditional on its key, whose own frequency is not tested.
+// A Contrast takes either Add or AddValues, not both.
+func (c *Contrast) AddValues(set Set, weight float64, values []Feature) {
+	c.begin(set, weight)
+
+	for _, v := range values {
+		name := []byte(v.Name)
+		key, _ := c.record(none, v.Kind, v.Service, name)
+		if key == none {
+			continue
+		}
+
+		c.features[key].isCondition = true
+		c.record(key, v.Kind, v.Service, name, []byte(v.Value))
+	}
+}
+
 // path is the feature index and length of a call path.
 type path struct {
 	feature int32

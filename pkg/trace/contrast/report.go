@@ -98,8 +98,10 @@ func (c *Contrast) Report(rate float64) Report {
 		}
 	}
 
-	p, _ := c.durations.rank().test()
-	r.Duration = c.durations.shift(p, math.Sqrt2*math.Erfcinv(rate))
+	if hasDurations := c.durations.size(Selected).weight > 0; hasDurations {
+		p, _ := c.durations.rank().test()
+		r.Duration = c.durations.shift(p, math.Sqrt2*math.Erfcinv(rate))
+	}
 
 	slices.SortStableFunc(r.Findings, compareFindings)
 	r.Findings = collapseValues(r.Findings)
