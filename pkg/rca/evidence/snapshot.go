@@ -191,6 +191,19 @@ type Span struct {
 	Orphan bool `json:"orphan,omitempty"`
 	// Marks is zero for ordinary work. Excluded and abandoned spans are never Failed.
 	Marks spanclass.Marks `json:"marks,omitempty"`
+	// Attributes has those that may define a cohort. They are read only while requests are harmed.
+	Attributes []Attribute `json:"attributes,omitempty"`
+}
+
+// FlagPrefix precedes the name of a feature flag in Attribute.Key. The value is then the variant.
+const FlagPrefix = "feature_flag."
+
+// Attribute is an attribute of a span, of its events or of its resource.
+type Attribute struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	// Resource is true for a resource attribute. Only the span that enters a process has those.
+	Resource bool `json:"resource,omitempty"`
 }
 
 // Log is a log record of a trace.

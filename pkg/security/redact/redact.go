@@ -126,10 +126,15 @@ func Text(s string) string {
 	return maskRandom(s)
 }
 
+// IsCredentialName reports whether the name of a setting or an attribute suggests a credential.
+func IsCredentialName(name string) bool {
+	words := strings.ToLower(strings.Join(word.FindAllString(name, -1), " "))
+	return secretWord.MatchString(words) && !settingWord.MatchString(words)
+}
+
 // isCredential reports whether the name of a value shows that it is a credential.
 func isCredential(name, value string) bool {
-	words := strings.ToLower(strings.Join(word.FindAllString(name, -1), " "))
-	if !secretWord.MatchString(words) || settingWord.MatchString(words) || placeholder.MatchString(value) {
+	if !IsCredentialName(name) || placeholder.MatchString(value) {
 		return false
 	}
 	return passwordWord.MatchString(name) || !ordinary.MatchString(value)

@@ -35,8 +35,14 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	}
 
 	resp := &evidencev1.SampleTracesResponse{More: more}
+	attributes := tracesample.NewAttributeReader()
 	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
-		resp.Traces = append(resp.Traces, tracesample.Convert(selected[i].ID, selected[i].Weight, tv, srv.facts))
+		trace := tracesample.Convert(selected[i].ID, selected[i].Weight, tv, srv.facts)
+		if req.GetWithAttributes() {
+			attributes.AddTo(trace, tv)
+		}
+
+		resp.Traces = append(resp.Traces, trace)
 	})
 	if err != nil {
 		return nil, toStatus(err)

@@ -46,12 +46,10 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
 	position := make([]int32, len(t.Spans))
 	classes, nodes := make([]spanclass.Class, len(t.Spans)), make([]spanclass.Node, len(t.Spans))
-	topDown := slices.Clone(t.Tops)
-	for next := 0; next < len(topDown); next++ {
-		i := topDown[next]
+	topDown := breadthFirst(t)
+	for _, i := range topDown {
 		classes[i] = tv.Class(i)
 		nodes[i] = spanclass.NewNode(tv.Operation(i), &classes[i])
-		topDown = append(topDown, t.Children(i)...)
 	}
 	spanclass.Mark(t, topDown, nodes, &history{facts: facts, view: tv, classes: classes})
 
@@ -75,6 +73,14 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 		}
 	}
 	return out
+}
+
+func breadthFirst(t *tree.Tree) []int32 {
+	order := slices.Clone(t.Tops)
+	for next := 0; next < len(order); next++ {
+		order = append(order, t.Children(order[next])...)
+	}
+	return order
 }
 
 func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spanclass.Node) *evidencev1.Span {

@@ -59,6 +59,8 @@ type Request struct {
 	// OnlySeries omits history, traces and events. Series derived from spans and logs are then limited
 	// to Services.
 	OnlySeries bool
+	// WithAttributes adds the attributes of the sampled traces. Without it, only cached traces may have them.
+	WithAttributes bool
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
 }

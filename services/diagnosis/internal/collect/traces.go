@@ -28,6 +28,8 @@ const (
 type stratum struct {
 	traces []snapshot.Trace
 	quota  int
+	// hasAttributes is true if the attributes of the traces were requested.
+	hasAttributes bool
 	// logRange is the range that was searched for the logs of the traces.
 	logRange evidence.Range
 }
@@ -78,7 +80,8 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace {
 	entry := s.cache.get(cacheKey{s.tenant, "traces", r.Start})
 	st, _ := entry.value.(stratum)
-	if st.quota != s.quota ||
+	lacksAttributes := s.WithAttributes && !st.hasAttributes
+	if st.quota != s.quota || lacksAttributes ||
 		s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) ||
 		s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) {
 		st = s.read(ctx, r)
@@ -99,7 +102,8 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace
 func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	var sample *evidencev1.SampleTracesResponse
 	if s.traceErr == nil {
-		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota)})
+		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: s.WithAttributes}
+		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
 	}
 
 	req, end := &evidencev1.ReadTraceLogsRequest{OthersRange: toProto(r)}, r.End
@@ -119,5 +123,5 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	if hasLogs := s.changed(evidencev1.Source_SOURCE_LOGS, logRange, 0); hasLogs && s.logErr == nil {
 		logs, s.logErr = call(ctx, "read trace logs", s.clients.Logs.ReadTraceLogs, req)
 	}
-	return stratum{snapshot.NewTraces(sample.GetTraces(), logs), s.quota, logRange}
+	return stratum{traces: snapshot.NewTraces(sample.GetTraces(), logs), quota: s.quota, hasAttributes: s.WithAttributes, logRange: logRange}
 }

@@ -74,6 +74,15 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		return outcome, err
 	}
 
+	// The first analysis that finds harmed requests is repeated with attributes, so that a new incident
+	// has its cohort.
+	hadAttributes := state.needsAttributes
+	state.needsAttributes = hasHarmedRequests(found)
+
+	if state.needsAttributes && !hadAttributes {
+		return m.analyze(ctx, task)
+	}
+
 	stored, err := m.storedNear(task.Tenant, s.Range, found)
 	if err != nil {
 		return outcome, err
@@ -108,6 +117,18 @@ func hasActiveIncident(incidents []rca.Incident) bool {
 	for _, i := range incidents {
 		if i.Ongoing && len(i.Window.Baseline) > 0 {
 			return true
+		}
+	}
+	return false
+}
+
+// hasHarmedRequests reports whether the request ledger shows harm in any incident.
+func hasHarmedRequests(incidents []rca.Incident) bool {
+	for _, i := range incidents {
+		for _, e := range i.Episodes {
+			if e.Harm != "" && e.Peer != "" {
+				return true
+			}
 		}
 	}
 	return false

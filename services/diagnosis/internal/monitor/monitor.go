@@ -89,6 +89,8 @@ type tenantState struct {
 	invalidated []evidence.Time
 	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
 	usual []incident.Incident
+	// needsAttributes is true if the last analysis found harmed requests.
+	needsAttributes bool
 }
 
 // following returns the first data after t, unless it has future timestamps.

@@ -18,7 +18,7 @@ const maxUsual = 8
 // input returns the input for r. It includes the baseline of each usual deviation that continues in r,
 // which would otherwise become normal and could then last for any time.
 func (m *Monitor) input(ctx context.Context, state *tenantState, r evidence.Range, view store.View) (analysis.Input, error) {
-	req := collect.Request{Range: r}
+	req := collect.Request{Range: r, WithAttributes: state.needsAttributes}
 	var known []incident.Known
 	for _, u := range state.usual {
 		if u.Window.Fault.Start < r.Start && u.Window.Fault.Overlaps(r) {

@@ -32,8 +32,13 @@ type response struct {
 
 // SizeBytes estimates the memory that t uses.
 func (t *Trace) SizeBytes() int {
-	const traceBytes, spanBytes, logBytes = 192, 160, 40
-	return traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs)
+	const traceBytes, spanBytes, attributeBytes, logBytes = 192, 184, 48, 40
+
+	size := traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs)
+	for i := range t.Spans {
+		size += attributeBytes * len(t.Spans[i].Attributes)
+	}
+	return size
 }
 
 // interner deduplicates strings.
@@ -81,7 +86,7 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(peer),
 			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
 			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
-			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(),
+			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Attributes: newAttributes(s.GetAttributes(), texts),
 		}
 		if s.GetUnidentified() {
 			t.unidentified = append(t.unidentified, len(t.Spans))
@@ -101,6 +106,14 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 		})
 	}
 	return t
+}
+
+func newAttributes(in []*evidencev1.Attribute, texts interner) []evidence.Attribute {
+	out := slices.Grow([]evidence.Attribute(nil), len(in))
+	for _, a := range in {
+		out = append(out, evidence.Attribute{Key: texts.intern(a.GetKey()), Value: texts.intern(a.GetValue()), Resource: a.GetResource()})
+	}
+	return out
 }
 
 // spanIndex returns the index of the span with the given ID, or -1.

@@ -58,7 +58,7 @@ func New(c Collector, db *store.Store, files []knowledge.File, aliases map[strin
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
 func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
-	req := collect.Request{Range: r, Fresh: true}
+	req := collect.Request{Range: r, WithAttributes: true, Fresh: true}
 	if service != "" {
 		req.Services = []string{service}
 	}

@@ -1058,9 +1058,11 @@ type SampleTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Range *Range                 `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
 	// Maximum number of traces, 1 to 500.
-	Limit         int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Whether to set Span.attributes.
+	WithAttributes bool `protobuf:"varint,3,opt,name=with_attributes,json=withAttributes,proto3" json:"with_attributes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SampleTracesRequest) Reset() {
@@ -1105,6 +1107,13 @@ func (x *SampleTracesRequest) GetLimit() int32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *SampleTracesRequest) GetWithAttributes() bool {
+	if x != nil {
+		return x.WithAttributes
+	}
+	return false
 }
 
 // SampleTracesResponse contains the sample.
@@ -1252,8 +1261,10 @@ type Span struct {
 	// Bits of spanclass.Marks: 1 excluded, 2 abandoned, 4 long-running.
 	Marks uint32 `protobuf:"varint,16,opt,name=marks,proto3" json:"marks,omitempty"`
 	// The span is a call without an address and without children.
-	Unidentified  bool `protobuf:"varint,17,opt,name=unidentified,proto3" json:"unidentified,omitempty"`
-	Orphan        bool `protobuf:"varint,18,opt,name=orphan,proto3" json:"orphan,omitempty"`
+	Unidentified bool `protobuf:"varint,17,opt,name=unidentified,proto3" json:"unidentified,omitempty"`
+	Orphan       bool `protobuf:"varint,18,opt,name=orphan,proto3" json:"orphan,omitempty"`
+	// The attributes that may define a cohort. A trace has at most 256.
+	Attributes    []*Attribute `protobuf:"bytes,19,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1414,6 +1425,76 @@ func (x *Span) GetOrphan() bool {
 	return false
 }
 
+func (x *Span) GetAttributes() []*Attribute {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+// Attribute is an attribute of a span, of its events or of its resource.
+type Attribute struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 128 bytes each. A flag evaluation has the key "feature_flag.NAME" and its variant as the value.
+	Key   string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// Whether the attribute belongs to the resource.
+	Resource      bool `protobuf:"varint,3,opt,name=resource,proto3" json:"resource,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attribute) Reset() {
+	*x = Attribute{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attribute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attribute) ProtoMessage() {}
+
+func (x *Attribute) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
+func (*Attribute) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Attribute) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Attribute) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *Attribute) GetResource() bool {
+	if x != nil {
+		return x.Resource
+	}
+	return false
+}
+
 // ReadTraceLogsRequest selects records with a trace ID.
 type ReadTraceLogsRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1429,7 +1510,7 @@ type ReadTraceLogsRequest struct {
 
 func (x *ReadTraceLogsRequest) Reset() {
 	*x = ReadTraceLogsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1522,7 @@ func (x *ReadTraceLogsRequest) String() string {
 func (*ReadTraceLogsRequest) ProtoMessage() {}
 
 func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1535,7 @@ func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadTraceLogsRequest) GetRange() *Range {
@@ -1497,7 +1578,7 @@ type ReadTraceLogsResponse struct {
 
 func (x *ReadTraceLogsResponse) Reset() {
 	*x = ReadTraceLogsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1590,7 @@ func (x *ReadTraceLogsResponse) String() string {
 func (*ReadTraceLogsResponse) ProtoMessage() {}
 
 func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1603,7 @@ func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadTraceLogsResponse) GetTraces() []*TraceLogs {
@@ -1550,7 +1631,7 @@ type TraceLogs struct {
 
 func (x *TraceLogs) Reset() {
 	*x = TraceLogs{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1643,7 @@ func (x *TraceLogs) String() string {
 func (*TraceLogs) ProtoMessage() {}
 
 func (x *TraceLogs) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1656,7 @@ func (x *TraceLogs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceLogs.ProtoReflect.Descriptor instead.
 func (*TraceLogs) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TraceLogs) GetTraceId() []byte {
@@ -1605,7 +1686,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1698,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1711,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Log) GetTemplateId() string {
@@ -1664,7 +1745,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1757,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1770,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -1714,7 +1795,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1807,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1820,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -1790,7 +1871,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1883,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1896,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -1852,7 +1933,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1945,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +1958,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2024,10 +2105,11 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
 	"\x19ReportStoredTracesRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"\x1c\n" +
-	"\x1aReportStoredTracesResponse\"]\n" +
+	"\x1aReportStoredTracesResponse\"\x86\x01\n" +
 	"\x13SampleTracesRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"^\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
+	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\"^\n" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"v\n" +
@@ -2035,7 +2117,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06weight\x18\x03 \x01(\x01R\x06weight\x12/\n" +
-	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\"\xbc\x03\n" +
+	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\"\xfc\x03\n" +
 	"\x04Span\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x11R\x06parent\x12\x16\n" +
@@ -2055,7 +2137,14 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x05query\x18\x0f \x01(\tR\x05query\x12\x14\n" +
 	"\x05marks\x18\x10 \x01(\rR\x05marks\x12\"\n" +
 	"\funidentified\x18\x11 \x01(\bR\funidentified\x12\x16\n" +
-	"\x06orphan\x18\x12 \x01(\bR\x06orphan\"\xc3\x01\n" +
+	"\x06orphan\x18\x12 \x01(\bR\x06orphan\x12>\n" +
+	"\n" +
+	"attributes\x18\x13 \x03(\v2\x1e.triflow.evidence.v1.AttributeR\n" +
+	"attributes\"O\n" +
+	"\tAttribute\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1a\n" +
+	"\bresource\x18\x03 \x01(\bR\bresource\"\xc3\x01\n" +
 	"\x14ReadTraceLogsRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x1b\n" +
 	"\ttrace_ids\x18\x02 \x03(\fR\btraceIds\x12\x1d\n" +
@@ -2125,7 +2214,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(*Range)(nil),                        // 1: triflow.evidence.v1.Range
@@ -2145,15 +2234,16 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*SampleTracesResponse)(nil),         // 15: triflow.evidence.v1.SampleTracesResponse
 	(*Trace)(nil),                        // 16: triflow.evidence.v1.Trace
 	(*Span)(nil),                         // 17: triflow.evidence.v1.Span
-	(*ReadTraceLogsRequest)(nil),         // 18: triflow.evidence.v1.ReadTraceLogsRequest
-	(*ReadTraceLogsResponse)(nil),        // 19: triflow.evidence.v1.ReadTraceLogsResponse
-	(*TraceLogs)(nil),                    // 20: triflow.evidence.v1.TraceLogs
-	(*Log)(nil),                          // 21: triflow.evidence.v1.Log
-	(*ListKubernetesEventsRequest)(nil),  // 22: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 23: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 24: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 25: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 26: triflow.evidence.v1.Series.AttributesEntry
+	(*Attribute)(nil),                    // 18: triflow.evidence.v1.Attribute
+	(*ReadTraceLogsRequest)(nil),         // 19: triflow.evidence.v1.ReadTraceLogsRequest
+	(*ReadTraceLogsResponse)(nil),        // 20: triflow.evidence.v1.ReadTraceLogsResponse
+	(*TraceLogs)(nil),                    // 21: triflow.evidence.v1.TraceLogs
+	(*Log)(nil),                          // 22: triflow.evidence.v1.Log
+	(*ListKubernetesEventsRequest)(nil),  // 23: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 24: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 25: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 26: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 27: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2161,7 +2251,7 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	5,  // 2: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	4,  // 3: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	4,  // 4: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	26, // 5: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	27, // 5: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	8,  // 6: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
 	11, // 7: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
 	0,  // 8: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
@@ -2170,33 +2260,34 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	1,  // 11: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
 	16, // 12: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
 	17, // 13: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	1,  // 14: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
-	1,  // 15: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
-	20, // 16: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
-	21, // 17: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
-	1,  // 18: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	25, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	24, // 20: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	24, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	2,  // 22: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	6,  // 23: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	9,  // 24: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	12, // 25: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	14, // 26: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	18, // 27: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	22, // 28: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	3,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	7,  // 30: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	10, // 31: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	13, // 32: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	15, // 33: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	19, // 34: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	23, // 35: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	29, // [29:36] is the sub-list for method output_type
-	22, // [22:29] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	18, // 14: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	1,  // 15: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
+	1,  // 16: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
+	21, // 17: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
+	22, // 18: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
+	1,  // 19: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	26, // 20: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	25, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	25, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	2,  // 23: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	6,  // 24: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	9,  // 25: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	12, // 26: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	14, // 27: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	19, // 28: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
+	23, // 29: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	3,  // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	7,  // 31: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	10, // 32: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	13, // 33: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	15, // 34: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	20, // 35: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
+	24, // 36: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	30, // [30:37] is the sub-list for method output_type
+	23, // [23:30] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2211,7 +2302,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
