@@ -8,7 +8,8 @@
 //	harm, series, flow, knowledge             who is harmed; what series and traces show
 //	owner, incident, rank, episode, silence,  where; severity and impact; the fault type; the harm in metrics;
 //	state                                     why telemetry stopped; bad states
-//	mechanism, change, fallback, recovery     how; what changed; incidents without a ledger; the end of the harm
+//	mechanism, cohort, change, fallback,      how; which requests; what changed; incidents without a ledger;
+//	recovery                                  the end of the harm
 //	rca                                       incidents and their story
 package rca
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -57,6 +58,8 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 	var incidents []Incident
 	for _, a := range joinByCause(answers, answer) {
 		found := Incident{Incident: incidentOf(a.fault, a.window, a.Path), Diagnosis: tell(s, a.window, a.fault, a.Result, m)}
+		found.Diagnosis = cohort.Explain(s, a.fault, found.Diagnosis)
+
 		for i := range found.Diagnosis.Causes {
 			found.Diagnosis.Causes[i].Affected = found.Impact.Entities
 		}

@@ -112,6 +112,18 @@ type Cause struct {
 	Affected []string
 	// NextSteps suggests checks and mitigations.
 	NextSteps []string
+	// Cohort is set if the harm is confined to the requests with one attribute value.
+	Cohort *Cohort `json:",omitempty"`
+}
+
+// Cohort is the set of requests in which a service has one attribute value.
+type Cohort struct {
+	Entity, Key, Value string
+	// The counts are estimated from sampled traces. The other requests are those of the same entry.
+	Harmed, Requests           float64
+	OtherHarmed, OtherRequests float64
+	// Statement has the counts in one sentence.
+	Statement string
 }
 
 // Step is one level of a 5-Why chain. No two steps of a chain have the same evidence.

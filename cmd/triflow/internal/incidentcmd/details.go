@@ -49,6 +49,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Cause:", "none identified")
 	} else {
 		t.Field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
+		t.Field("Cohort:", first.GetCohort().GetStatement())
 		t.Field("Verdict:", incidentreport.EnumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
 	}
 	if f := i.GetFeedback(); f != nil {

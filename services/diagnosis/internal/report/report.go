@@ -114,6 +114,17 @@ func object(o kube.Object) *diagnosisv1.KubernetesObject {
 	return &diagnosisv1.KubernetesObject{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name}
 }
 
+// cohort returns nil if c is nil.
+func cohort(c *rank.Cohort) *diagnosisv1.Cohort {
+	if c == nil {
+		return nil
+	}
+	return &diagnosisv1.Cohort{
+		Key: c.Key, Value: c.Value, ServiceId: c.Entity, Statement: text(c.Statement),
+		HarmedRequests: c.Harmed, Requests: c.Requests, OtherHarmedRequests: c.OtherHarmed, OtherRequests: c.OtherRequests,
+	}
+}
+
 func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	// Clients look up and route by the service, which an unidentified dependency is not.
 	service := entity.Identified(c.Entity)
@@ -122,7 +133,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,
-		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem),
+		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
 	}
 	for _, o := range c.Evidence {
 		out.Evidence = append(out.Evidence, v.observation(o))
@@ -207,6 +218,7 @@ func Redact(i *diagnosisv1.Incident) {
 		c.Explanation = c.GetTitle()
 		c.ErrorText = ""
 		c.WhyChain = nil
+		c.Cohort = nil
 		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
 	}
 
@@ -217,6 +229,10 @@ func Redact(i *diagnosisv1.Incident) {
 		}
 		if c.GetObject() != nil {
 			c.Assessment = ""
+		}
+
+		if isFlagFromSpans := c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_FLAG && c.GetActor() == ""; isFlagFromSpans {
+			c.Description = ""
 		}
 	}
 

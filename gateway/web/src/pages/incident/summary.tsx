@@ -111,6 +111,11 @@ function RootCause({ cause, incident }: { cause: Cause; incident: Incident }) {
     <>
       <PropagationPath cause={cause} incident={incident} />
       {summary && <p>{summary}</p>}
+      {cause.cohort && (
+        <p class="name">
+          <strong>Affected requests:</strong> {cause.cohort.statement}
+        </p>
+      )}
       {ties.length > 0 && (
         <p>
           <StatusIcon tone="warn" /> Tied with <strong>{ties.map(causeLabel).join("; ")}</strong>. The evidence does not

@@ -1,0 +1,78 @@
+// Package cohort answers the fourth question of a diagnosis: which requests are harmed?
+//
+// It compares the attributes of the harmed and the unharmed sampled requests of the most harmed entry, and
+// names the value to which the harm is confined. It also finds a feature flag variant that began with the
+// harm. The harm, the owner and the mechanism stay as they are. All functions are deterministic and safe for
+// concurrent use.
+package cohort
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// cohortSymptom is the symptom of the evidence for a cohort.
+	cohortSymptom symptom.Kind = "cohort"
+	// earlierSteps is the number of questions before this one in a why-chain.
+	earlierSteps = 3
+)
+
+// outcomes has the kinds of harm that a trace shows, each with the predicate of a harmed request.
+var outcomes = map[harm.Kind]string{
+	harm.Failed:   "failed",
+	harm.Degraded: "had a failed call",
+	harm.Rejected: "were rejected",
+	harm.Slow:     "were slow",
+}
+
+// Explain returns d, the diagnosis of f, with the cohort and the flag change of its first cause. It returns d
+// unchanged if there is neither. It does not modify its arguments.
+func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagnosis {
+	worst := f.Harms()[0]
+	if len(d.Causes) == 0 || outcomes[worst.Kind] == "" {
+		return d
+	}
+
+	requests := newSample(s, worst, f.Owners())
+	found := requests.findCohort()
+	if found != nil {
+		d.Causes = slices.Clone(d.Causes)
+		tellCohort(&d.Causes[0], found, worst)
+	}
+
+	if flag := requests.findFlag(found); flag != nil {
+		d = withFlag(d, flag)
+	}
+	return d
+}
+
+func tellCohort(c *rank.Cause, p *partition, h harm.Harm) {
+	c.Cohort = &rank.Cohort{
+		Entity: p.entity, Key: p.key, Value: p.value, Statement: p.describe(h),
+		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
+	}
+
+	step := rank.Step{
+		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s=%s.", p.key, p.value), Entity: p.entity,
+		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
+	}
+	c.Why = slices.Insert(slices.Clone(c.Why), min(earlierSteps, len(c.Why)), step)
+}
+
+// describe states the counts of p in one sentence.
+func (p *partition) describe(h harm.Harm) string {
+	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s=%s %s, compared with %.0f of %.0f other requests",
+		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.key, p.value, outcomes[h.Kind], p.rest.harmed, p.rest.requests)
+
+	if all := p.cohort.plus(p.rest); all.requests > float64(all.sampled) {
+		return fmt.Sprintf("%s (estimated from a sample of %d).", statement, all.sampled)
+	}
+	return statement + "."
+}

@@ -1,0 +1,161 @@
+package cohort
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// flagSymptom is the symptom of the evidence for a flag change.
+	flagSymptom symptom.Kind = "new_config"
+	// maxWhySteps is the length of a 5-Why chain.
+	maxWhySteps = 5
+)
+
+// flagChange is a variant of a feature flag that began with the harm.
+type flagChange struct {
+	attribute
+	// time is the end of the first sampled request with the variant.
+	time evidence.Time
+	// isCohort is true if the harm is confined to the variant. Otherwise only timing connects the two.
+	isCohort bool
+}
+
+// findFlag returns the flag change that explains the harm, or nil. A cohort, which may be nil, rules out all
+// other variants.
+func (s *sample) findFlag(cohort *partition) *flagChange {
+	if cohort != nil {
+		start, began := s.beganWithHarm(cohort.attribute)
+		if !began {
+			return nil
+		}
+		return &flagChange{attribute: cohort.attribute, time: start, isCohort: true}
+	}
+
+	// A variant that all requests get has no controls during the harm.
+	for _, a := range s.newVariants() {
+		p := divide(s.during, a)
+		hasHarm := p.cohort.sampledHarmed >= minSampled && p.cohort.harmed >= minCoverage*(p.cohort.harmed+p.rest.harmed)
+		if !hasHarm || p.cohort.rate() < minRiskRatio*p.controls.rate() || isSensitive(a) {
+			continue
+		}
+
+		start, began := s.beganWithHarm(a)
+		if began && start.Sub(s.harm.Window.Fault.Start) <= baseline.Propagation {
+			return &flagChange{attribute: a, time: start}
+		}
+	}
+	return nil
+}
+
+// newVariants returns the first variants of harmed requests that the early baseline lacks.
+func (s *sample) newVariants() (variants []attribute) {
+	isKnown := map[attribute]bool{}
+	for _, r := range s.earlyBaseline() {
+		for a := range r.attributes() {
+			if a.isFlag() {
+				isKnown[a] = true
+			}
+		}
+	}
+
+	for _, r := range s.during {
+		for a := range r.attributes() {
+			if r.isHarmed && a.isFlag() && !isKnown[a] && len(variants) < maxCandidates {
+				isKnown[a] = true
+				variants = append(variants, a)
+			}
+		}
+	}
+	return variants
+}
+
+// earlyBaseline returns the requests that are too early to be affected by a change that caused the harm.
+func (s *sample) earlyBaseline() []request {
+	for i := range s.before {
+		if s.harm.Window.Fault.Start.Sub(s.before[i].end) <= baseline.Propagation {
+			return s.before[:i]
+		}
+	}
+	return s.before
+}
+
+// beganWithHarm reports whether a is a variant of a flag that had only other variants until shortly before
+// the harm. It also returns the time of its first request.
+func (s *sample) beganWithHarm(a attribute) (start evidence.Time, began bool) {
+	// minExpected sampled requests are all absent by chance with a probability of less than 1%.
+	const minExpected = 5
+
+	if !a.isFlag() {
+		return 0, false
+	}
+
+	early := divide(s.earlyBaseline(), a)
+	if early.cohort.sampled > 0 || early.controls.sampled < minSampled {
+		return 0, false
+	}
+	if expected := divide(s.during, a).share() * early.controls.effectiveSize(); expected < minExpected {
+		return 0, false
+	}
+
+	for _, r := range slices.Concat(s.before, s.during) {
+		if r.valueOf(a.dimension) == a.value {
+			return r.end, true
+		}
+	}
+	return 0, false
+}
+
+// withFlag returns d with an implicated flag change.
+func withFlag(d rank.Diagnosis, f *flagChange) rank.Diagnosis {
+	name, service := strings.TrimPrefix(f.key, evidence.FlagPrefix), entity.ServiceName(f.entity)
+	hasOtherChange := slices.ContainsFunc(d.Changes, func(c rank.Change) bool { return c.Implicated })
+
+	change := rank.Change{
+		Change:     evidence.Change{Time: f.time, Kind: evidence.Flag, Entity: f.entity, Description: fmt.Sprintf("%s began to evaluate to %s", name, f.value)},
+		Implicated: true,
+		Assessment: "The harm began with this variant. No other evidence connects them.",
+	}
+	if f.isCohort {
+		change.Assessment = "The harm began with this variant, and is confined to its requests."
+	}
+
+	later := slices.IndexFunc(d.Changes, func(c rank.Change) bool { return c.Time > f.time })
+	if later < 0 {
+		later = len(d.Changes)
+	}
+
+	d.Changes = slices.Insert(slices.Clone(d.Changes), later, change)
+	d.Causes = slices.Clone(d.Causes)
+	c := &d.Causes[0]
+	revert := fmt.Sprintf("Revert the change of the feature flag %s.", name)
+
+	if hasOtherChange {
+		c.NextSteps = append(slices.Clone(c.NextSteps), revert)
+		return d
+	}
+
+	c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, revert)
+	if len(c.Why) < maxWhySteps {
+		statement := fmt.Sprintf("In %s, %s when the harm began.", service, change.Description)
+		c.Why = append(slices.Clone(c.Why), rank.Step{
+			Question: "What changed?", Answer: fmt.Sprintf("The feature flag %s.", name), Entity: f.entity,
+			Evidence: symptom.Observation{Kind: flagSymptom, Entity: f.entity, Strength: 1, Onset: f.time, Statement: statement},
+		})
+	}
+
+	// A trigger becomes the reported type, unless the cause already has one.
+	if f.isCohort && f.entity == c.Entity && c.Kind == c.Mechanism {
+		c.Kind = knowledge.BadConfig
+		c.Title = fmt.Sprintf("The feature flag %s of %s is faulty", name, service)
+	}
+	return d
+}
