@@ -42,7 +42,7 @@ const (
 // demoFlags configures the demo shop in "triflow all".
 type demoFlags struct {
 	Demo        bool   `name:"demo" help:"Also run the demo shop, inject a fault into it and load its playbooks. Relaxes the default remediation cooldown and rate limit." group:"demo"`
-	DemoFault   string `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
+	DemoFault   string `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm,one-customer" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context, retry-storm or one-customer." group:"demo"`
 	DemoControl string `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the shop's control API." group:"demo"`
 
 	controlURL string // set by addDemo

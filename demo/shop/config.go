@@ -23,7 +23,7 @@ type Config struct {
 	ControlAddress string          `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Listen address of the control API for faults and operations. Port 0 selects a free port."`
 	AllowedHosts   []string        `name:"allowed-hosts" placeholder:"HOST" help:"Host names, besides localhost, that requests to the control API on a loopback address may use. * allows all."`
 	Rate           float64         `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
-	Fault          string          `name:"fault" default:"" help:"Fault to inject: bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
+	Fault          string          `name:"fault" default:"" help:"Fault to inject: bad-deploy, slow-leaf, failing-service, saturation, lost-context, retry-storm or one-customer. Empty disables injection."`
 	FaultTarget    string          `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
 	FaultAfter     time.Duration   `name:"fault-after" default:"1m" help:"Delay before injecting the fault, 0s to 24h."`
 	WebhookSecret  settings.Secret `name:"webhook-secret" help:"Secret that verifies remediation webhooks. Without it, they are rejected."`

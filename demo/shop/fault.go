@@ -19,14 +19,16 @@ const (
 	Saturation     Kind = "saturation"
 	LostContext    Kind = "lost-context"
 	RetryStorm     Kind = "retry-storm"
+	OneCustomer    Kind = "one-customer"
 )
 
 // Fault parameters.
 const (
-	slowLeafDelay = 400 * time.Millisecond // median delay added by slow-leaf
-	failureRatio  = 0.5                    // fraction of requests that fail under bad-deploy and failing-service
-	stormAttempts = 7                      // short attempts under retry-storm, before one with the normal timeout
-	stormTimeout  = 3 * time.Millisecond   // shorter than almost all calls
+	slowLeafDelay  = 400 * time.Millisecond // median delay added by slow-leaf
+	failureRatio   = 0.5                    // fraction of requests that fail under bad-deploy and failing-service
+	stormAttempts  = 7                      // short attempts under retry-storm, before one with the normal timeout
+	stormTimeout   = 3 * time.Millisecond   // shorter than almost all calls
+	faultyCustomer = "initech"              // the customer whose requests fail under one-customer
 )
 
 // Fault describes a fault kind and the services it can target.
@@ -45,9 +47,13 @@ func Faults() []Fault {
 		{Saturation, "background load saturates the CPU of a single replica, so requests queue", "pricing", namesWhere(func(spec) bool { return true })},
 		{LostContext, "outgoing calls and messages carry no trace context", "checkout", namesWhere(propagatesContext)},
 		{RetryStorm, "calls time out after 3 ms and are tried up to 8 times", "cart", namesWhere(makesCalls)},
+		{OneCustomer, "an invalid account record fails all requests of one customer", "payment", namesWhere(servesHTTP)},
 		{BadDeploy, "a new version fails half of its requests", "checkout", namesWhere(func(spec) bool { return true })},
 	}
 }
+
+// servesHTTP reports whether the service has HTTP routes.
+func servesHTTP(sp spec) bool { return len(sp.routes) > 0 }
 
 // propagatesContext reports whether the service makes calls or publishes messages.
 func propagatesContext(sp spec) bool {

@@ -50,6 +50,19 @@ func TestFailingServicePropagatesErrors(t *testing.T) {
 	require.Empty(t, r.where(func(s span) bool { return s.failed() && (s.service == "stock" || s.service == "pricing") }))
 }
 
+func TestOneCustomerFailsOnlyItsRequests(t *testing.T) {
+	r := runShop(t, OneCustomer, 40)
+
+	served := r.where(servedBy("payment"))
+	require.NotEmpty(t, served)
+
+	for _, s := range served {
+		customer := attributeMap(s.Attributes)["customer.id"]
+		require.NotEmpty(t, customer)
+		require.Equal(t, customer == faultyCustomer, s.failed(), customer)
+	}
+}
+
 func TestSaturationRaisesLatencyAndCPU(t *testing.T) {
 	r := runShop(t, Saturation, 15)
 

@@ -9,9 +9,13 @@ import (
 	"strings"
 
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
+	"go.opentelemetry.io/otel/attribute"
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 	"go.opentelemetry.io/otel/trace"
 )
+
+// customerHeader passes the customer of a request to the called service.
+const customerHeader = "Customer-Id"
 
 // upstreamError is an HTTP error status returned by a dependency.
 type upstreamError struct {
@@ -39,10 +43,12 @@ func (r *replica) newHandler() http.Handler {
 func (r *replica) serve(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		ctx := req.Context()
-		j := job{id: req.PathValue("id")}
+		j := job{id: req.PathValue("id"), customer: req.Header.Get(customerHeader)}
 		if j.id == "" {
 			j.id = newOrder(r.rand)
 		}
+
+		trace.SpanFromContext(ctx).SetAttributes(attribute.String("customer.id", j.customer))
 
 		err := r.runSteps(ctx, rt.steps, j)
 		if err == nil {
@@ -94,6 +100,7 @@ func send(ctx context.Context, client *http.Client, to, pattern string, j job) e
 		return fmt.Errorf("request to %s: %w", to, err)
 	}
 	req.Header.Set("User-Agent", "shop-http/1.4")
+	req.Header.Set(customerHeader, j.customer)
 	return roundTrip(client, to, req)
 }
 

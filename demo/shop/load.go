@@ -35,6 +35,12 @@ func scenarios() []scenario {
 	}
 }
 
+// newCustomer returns one of the customers, which send equal shares of the traffic.
+func newCustomer(r *random) string {
+	customers := []string{"acme", "globex", "hooli", faultyCustomer, "umbrella"}
+	return customers[r.intN(len(customers))]
+}
+
 // loadGenerator is open-loop: the request rate does not depend on response times, which avoids
 // coordinated omission.
 type loadGenerator struct {
@@ -85,7 +91,7 @@ func (l *loadGenerator) sendRequest(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	_ = send(ctx, l.client, storefront, j.pattern, job{id: j.newID(l.rand)})
+	_ = send(ctx, l.client, storefront, j.pattern, job{id: j.newID(l.rand), customer: newCustomer(l.rand)})
 }
 
 func (l *loadGenerator) choose() scenario {

@@ -96,6 +96,9 @@ func (r *replica) runSteps(ctx context.Context, steps []step, j job) error {
 	if r.corrupt() && r.rand.chance(failureRatio) {
 		return r.fail(ctx, internalError("ledger entry "+j.id+": checksum mismatch"))
 	}
+	if j.customer == faultyCustomer && r.faults.affects(OneCustomer, r.name) {
+		return r.fail(ctx, internalError("load account for "+j.id+": billing address is invalid"))
+	}
 
 	for _, st := range steps {
 		if err := st.do(ctx, r, j); err != nil {

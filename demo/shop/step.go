@@ -15,6 +15,8 @@ type step interface {
 // job identifies the product or order that a request, query or message refers to.
 type job struct {
 	id string
+	// customer is empty in database statements and message handlers.
+	customer string
 }
 
 // work simulates CPU time by occupying a worker for a random duration.
