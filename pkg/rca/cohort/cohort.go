@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/owner"
@@ -64,6 +65,11 @@ func tellCohort(c *rank.Cause, p *partition, h harm.Harm) {
 		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
 	}
 	c.Why = slices.Insert(slices.Clone(c.Why), min(earlierSteps, len(c.Why)), step)
+
+	if slices.Contains(semconv.AvailabilityZone.Keys(), p.key) {
+		check := fmt.Sprintf("Check the status of the zone %s, and move traffic to other zones.", p.value)
+		c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, check)
+	}
 }
 
 // describe states the counts of p in one sentence.
@@ -71,8 +77,12 @@ func (p *partition) describe(h harm.Harm) string {
 	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s=%s %s, compared with %.0f of %.0f other requests",
 		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.key, p.value, outcomes[h.Kind], p.rest.harmed, p.rest.requests)
 
-	if all := p.cohort.plus(p.rest); all.requests > float64(all.sampled) {
+	// The ledger also counts requests whose traces are not stored yet.
+	switch all := p.cohort.plus(p.rest); {
+	case all.requests > float64(all.sampled):
 		return fmt.Sprintf("%s (estimated from a sample of %d).", statement, all.sampled)
+	case all.requests < h.Requests:
+		return fmt.Sprintf("%s (in a sample of %d).", statement, all.sampled)
 	}
 	return statement + "."
 }

@@ -23,7 +23,7 @@ const (
 // flagChange is a variant of a feature flag that began with the harm.
 type flagChange struct {
 	attribute
-	// time is the end of the first sampled request with the variant.
+	// time is the onset of the harm. Unlike the first request with the variant, it does not depend on the sample.
 	time evidence.Time
 	// isCohort is true if the harm is confined to the variant. Otherwise only timing connects the two.
 	isCohort bool
@@ -32,12 +32,12 @@ type flagChange struct {
 // findFlag returns the flag change that explains the harm, or nil. A cohort, which may be nil, rules out all
 // other variants.
 func (s *sample) findFlag(cohort *partition) *flagChange {
+	onset := s.harm.Window.Fault.Start
 	if cohort != nil {
-		start, began := s.beganWithHarm(cohort.attribute)
-		if !began {
+		if !s.isNewVariant(cohort) {
 			return nil
 		}
-		return &flagChange{attribute: cohort.attribute, time: start, isCohort: true}
+		return &flagChange{attribute: cohort.attribute, time: onset, isCohort: true}
 	}
 
 	// A variant that all requests get has no controls during the harm.
@@ -48,9 +48,8 @@ func (s *sample) findFlag(cohort *partition) *flagChange {
 			continue
 		}
 
-		start, began := s.beganWithHarm(a)
-		if began && start.Sub(s.harm.Window.Fault.Start) <= baseline.Propagation {
-			return &flagChange{attribute: a, time: start}
+		if s.isNewVariant(p) && s.occursBy(a, onset.Add(baseline.Propagation)) {
+			return &flagChange{attribute: a, time: onset}
 		}
 	}
 	return nil
@@ -88,30 +87,22 @@ func (s *sample) earlyBaseline() []request {
 	return s.before
 }
 
-// beganWithHarm reports whether a is a variant of a flag that had only other variants until shortly before
-// the harm. It also returns the time of its first request.
-func (s *sample) beganWithHarm(a attribute) (start evidence.Time, began bool) {
+// isNewVariant reports whether p selects a variant of a flag that had only other variants until shortly
+// before the harm. p divides the requests during the harm.
+func (s *sample) isNewVariant(p *partition) bool {
 	// minExpected sampled requests are all absent by chance with a probability of less than 1%.
 	const minExpected = 5
 
-	if !a.isFlag() {
-		return 0, false
+	early := divide(s.earlyBaseline(), p.attribute)
+	if !p.isFlag() || early.cohort.sampled > 0 || early.controls.sampled < minSampled {
+		return false
 	}
+	return p.share()*early.controls.effectiveSize() >= minExpected
+}
 
-	early := divide(s.earlyBaseline(), a)
-	if early.cohort.sampled > 0 || early.controls.sampled < minSampled {
-		return 0, false
-	}
-	if expected := divide(s.during, a).share() * early.controls.effectiveSize(); expected < minExpected {
-		return 0, false
-	}
-
-	for _, r := range slices.Concat(s.before, s.during) {
-		if r.valueOf(a.dimension) == a.value {
-			return r.end, true
-		}
-	}
-	return 0, false
+// occursBy reports whether a request during the harm has an attribute and ends by the given time.
+func (s *sample) occursBy(a attribute, t evidence.Time) bool {
+	return slices.ContainsFunc(s.during, func(r request) bool { return r.end <= t && r.valueOf(a.dimension) == a.value })
 }
 
 // withFlag returns d with an implicated flag change.

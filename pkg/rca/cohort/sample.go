@@ -94,7 +94,7 @@ type sample struct {
 	before, during []request
 }
 
-// newSample returns the sampled requests of the entry of h. Only what owners are responsible for counts as harm.
+// newSample returns the sampled requests of the entry of h. Only failures and delays in owners count as harm.
 func newSample(s *evidence.Snapshot, h harm.Harm, owners []string) *sample {
 	out := &sample{harm: h}
 	for i := range s.Traces {

@@ -47,6 +47,7 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 	position := make([]int32, len(t.Spans))
 	classes, nodes := make([]spanclass.Class, len(t.Spans)), make([]spanclass.Node, len(t.Spans))
 	topDown := breadthFirst(t)
+
 	for _, i := range topDown {
 		classes[i] = tv.Class(i)
 		nodes[i] = spanclass.NewNode(tv.Operation(i), &classes[i])
