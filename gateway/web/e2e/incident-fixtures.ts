@@ -31,6 +31,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     confidence: 0.45,
     tied: true,
     explanation: `Only version 2.0 of cart is slow. ${latency.statement}`,
+    cohort: { statement: "40 of 40 requests with customer.id=acme were slow, compared with 0 of 160 other requests." },
     errorText: `lock wait timeout${"\n    at query (db.js:10)".repeat(40)}`,
     evidence: [
       latency,

@@ -41,7 +41,7 @@ test("summarizes an incident on the first screen", async () => {
   const answers = {
     Impact: /750 requests.*frontend: latency.*Baseline 20 ms.*Deploy: cart 2.0/s,
     "Possible cause":
-      /cartbad deploy · version 2.0.*frontend.*Tied with cart-db, slow dependency.*lock wait timeout.*1.9 → 2.0/s,
+      /cartbad deploy · version 2.0.*frontend.*customer.id=acme.*Tied with cart-db, slow dependency.*lock wait timeout.*1.9 → 2.0/s,
     "Next steps": /Roll back cart/,
   };
 

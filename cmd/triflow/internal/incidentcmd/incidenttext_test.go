@@ -18,6 +18,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann"},
 		"causes": [
 			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
+			 "cohort": {"statement": "9 of 9 requests with zone=b failed."},
 			 "errorText": "timeout\n\tat db.js\u001b[2J", "nextSteps": ["Read the logs.", "Roll back."],
 			 "whyChain": [{"question": "Why?", "answer": "Calls fail.", "evidence": {"statement": "Calls fail."}}],
 			 "evidence": [{"statement": "Errors rose.", "trace": {"traceId": "0af7"}}]},
@@ -38,6 +39,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   Duration:    ongoing
   Severity:    warning
   Cause:       cart (errors)
+  Cohort:      9 of 9 requests with zone=b failed.
   Verdict:     inconclusive, confidence 45% (tied)
   Feedback:    corrected to db (disk) by ann
   Error:       timeout at db.js\x1b[2J

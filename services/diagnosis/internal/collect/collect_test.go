@@ -95,8 +95,13 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 
 	out := new(evidencev1.SampleTracesResponse)
 	for _, t := range f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
+		span := &evidencev1.Span{Parent: -1, Entity: tenant.FromContext(ctx)}
+		if in.GetWithAttributes() {
+			span.Attributes = []*evidencev1.Attribute{{Key: "customer.id", Value: tenant.FromContext(ctx)}}
+		}
+
 		out.Traces = append(out.Traces, &evidencev1.Trace{
-			Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{{Parent: -1, Entity: tenant.FromContext(ctx)}},
+			Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{span},
 		})
 	}
 	return out, nil
@@ -217,4 +222,27 @@ func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
 	now = now.Add(2 * maxCacheIdle)
 	c.expire()
 	require.Zero(t, c.sizeBytes)
+}
+
+func TestAttributesAreReadOnRequestAndPerTenant(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(1, spans, traces)
+
+	attributes := func(name string, req Request) []evidence.Attribute {
+		req.Range = windows(0, 2)
+		s, err := c.Collect(tenant.NewContext(t.Context(), name), req)
+		require.NoError(t, err)
+		require.Len(t, s.Traces, 1)
+		return s.Traces[0].Spans[0].Attributes
+	}
+
+	require.Empty(t, attributes("a", Request{}))
+
+	for _, name := range []string{"a", "b"} {
+		require.Equal(t, []evidence.Attribute{{Key: "customer.id", Value: name}}, attributes(name, Request{WithAttributes: true}))
+	}
+
+	read := f.strata
+	attributes("a", Request{WithAttributes: true})
+	require.Equal(t, read, f.strata, "attributes are cached")
 }

@@ -54,3 +54,14 @@ func TestTextOmitsSecrets(t *testing.T) {
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
 	require.Equal(t, "GET http://cart:8080/users/a@b", text("GET http://cart:8080/users/a@b"))
 }
+
+func TestRedactRemovesAttributeValues(t *testing.T) {
+	i := Diagnosis(&evidence.Snapshot{}, rank.Diagnosis{
+		Causes:  []rank.Cause{{Entity: "cart", Cohort: &rank.Cohort{Key: "customer.id", Value: "acme"}}},
+		Changes: []rank.Change{{Change: evidence.Change{Kind: evidence.Flag, Description: "plan began to evaluate to acme"}}},
+	})
+	require.Equal(t, "acme", FirstCause(i).GetCohort().GetValue())
+
+	Redact(i)
+	require.NotContains(t, i.String(), "acme")
+}

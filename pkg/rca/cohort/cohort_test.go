@@ -1,0 +1,216 @@
+package cohort_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+)
+
+// trial returns one of a mix of failures and delays. In a third of them, only every fifth unharmed request is stored.
+func trial(n int) scenario {
+	sc := scenario{seed: uint64(n), kind: []harm.Kind{harm.Failed, harm.Slow}[n%2]}
+	if n%3 == 0 {
+		sc.requests = 1000
+		sc.successWeight = 5
+	}
+	return sc
+}
+
+func TestUniformFaultsHaveNoCohort(t *testing.T) {
+	for n := range 100 {
+		sc, rate := trial(n), []float64{0.03, 0.1, 0.3, 0.6, 0.95}[n%5]
+		sc.fill = func(c *call) {
+			c.addIrrelevant()
+			c.set("customer.id", c.IntN(10))
+			c.harmIf(c.chance(rate), sc.kind)
+			c.set("order.state", c.failsIn)
+		}
+
+		assert.Empty(t, cohortOf(sc.diagnose()), "trial %d", n)
+	}
+}
+
+func TestPlantedCohortsAreFound(t *testing.T) {
+	const trials, minFound = 100, 95
+
+	found := 0
+	for n := range trials {
+		sc, share, rate := trial(n), []float64{0.08, 0.15, 0.3, 0.5, 0.65}[n%5], []float64{1, 0.8, 0.5}[n/5%3]
+		sc.fill = func(c *call) {
+			c.addIrrelevant()
+
+			value := "planted"
+			if !c.chance(share) {
+				value = fmt.Sprint(c.IntN([]int{1, 8, 5000, 3}[n%4]))
+			}
+
+			c.set("plan", value)
+			c.harmIf(value == "planted" && c.chance(rate), sc.kind)
+
+			if c.chance(0.005) {
+				c.failsIn = "orders"
+			}
+		}
+
+		if got := cohortOf(sc.diagnose()); got != "" {
+			require.Equal(t, "plan=planted", got, "trial %d", n)
+
+			found++
+		}
+	}
+
+	t.Logf("found %d of %d", found, trials)
+	assert.GreaterOrEqual(t, found, minFound)
+}
+
+func TestCohortExplainsRelatedAttributes(t *testing.T) {
+	for want, isFaulty := range map[string]func(node int) bool{
+		"k8s.node.name=0":           func(node int) bool { return node == 0 },
+		"cloud.availability_zone=0": func(node int) bool { return node < 2 },
+		"cloud.region=0":            func(node int) bool { return node < 4 },
+	} {
+		d := scenario{fill: func(c *call) {
+			node := c.IntN(8)
+			c.setResource("cloud.region", node/4)
+			c.setResource("cloud.availability_zone", node/2)
+			c.setResource("host.id", node)
+			c.setResource("k8s.node.name", node)
+			c.harmIf(isFaulty(node), harm.Failed)
+		}}.diagnose()
+
+		assert.Equal(t, want, cohortOf(d))
+	}
+}
+
+func TestMisleadingAttributesAreNoCohort(t *testing.T) {
+	for name, sc := range map[string]scenario{
+		"set by the failure": {fill: func(c *call) {
+			c.harmIf(c.chance(0.3), harm.Failed)
+			c.set("committed", c.failsIn == "")
+		}},
+		"more frequent because of the failure": {requests: 1000, fill: func(c *call) {
+			c.harmIf(c.chance(0.4), harm.Failed)
+			c.set("cache.hit", c.failsIn == "" && c.chance(0.5))
+		}},
+		"only in harmed requests": {fill: func(c *call) {
+			c.harmIf(c.chance(0.3), harm.Failed)
+
+			if c.failsIn != "" {
+				c.setResource("k8s.pod.name", fmt.Sprint("error-page-", c.chance(0.9)))
+			}
+		}},
+		"pod that is replaced when the fault ends": {fill: func(c *call) {
+			isReplaced := c.time > end.Add(-100*time.Second)
+			c.setResource("k8s.pod.name", isReplaced)
+			c.harmIf(!isReplaced, harm.Failed)
+		}},
+		"customer that always fails": {fill: func(c *call) {
+			customer := c.IntN(5)
+			c.set("customer.id", customer)
+			c.harmIf(c.chance(0.03), harm.Failed)
+
+			if customer == 0 {
+				c.failsIn = "orders"
+			}
+		}},
+		"slowest customer while all slow down": {kind: harm.Slow, fill: func(c *call) {
+			customer := c.IntN(5)
+			c.set("customer.id", customer)
+
+			if customer == 0 {
+				c.duration *= 10
+			}
+			if c.inFault() {
+				c.duration *= 4
+			}
+		}},
+		"cohort of another owner": {fill: func(c *call) {
+			customer := c.IntN(3)
+			c.set("customer.id", customer)
+			c.harmIf(c.chance(0.05), harm.Failed)
+
+			if customer == 0 && c.inFault() {
+				c.failsIn = "web"
+			}
+		}},
+		"hashed value": {fill: func(c *call) {
+			customer := c.IntN(5)
+			c.set("customer.id", strings.Repeat(fmt.Sprint("a", customer), 32))
+			c.harmIf(customer == 0, harm.Failed)
+		}},
+	} {
+		assert.Empty(t, cohortOf(sc.diagnose()), name)
+	}
+}
+
+func TestCountsAreWeighted(t *testing.T) {
+	sc := scenario{requests: 4000, successWeight: 10, fill: func(c *call) {
+		customer := c.IntN(4)
+		c.set("customer.id", customer)
+		c.harmIf(customer == 0 && c.chance(0.3), harm.Failed)
+	}}
+
+	cause := sc.diagnose().Causes[0]
+	require.NotNil(t, cause.Cohort)
+	assert.InEpsilon(t, 300, cause.Cohort.Harmed, 0.2)
+	assert.InEpsilon(t, 1000, cause.Cohort.Requests, 0.2)
+	assert.InEpsilon(t, 3000, cause.Cohort.OtherRequests, 0.2)
+	assert.Regexp(t, `^\d+ of \d+ requests to web \(GET /\) with customer.id=0 failed, compared with 0 of \d+ other requests \(estimated from a sample of \d+\)\.$`,
+		cause.Cohort.Statement)
+	assert.Equal(t, "Which requests?", cause.Why[3].Question)
+}
+
+func TestFlagVariantThatBeganWithTheHarmIsImplicated(t *testing.T) {
+	for name, want := range map[string]struct {
+		// The variant has the given share of the requests from the given time.
+		from  evidence.Time
+		share float64
+		// isUnrelated makes the fault harm half of the requests, whatever their variant.
+		isUnrelated bool
+
+		cohort       string
+		isImplicated bool
+		kind         knowledge.Kind
+	}{
+		"partial rollout":         {from: onset, share: 0.3, cohort: "feature_flag.tax=true", isImplicated: true, kind: knowledge.BadConfig},
+		"full rollout":            {from: onset, share: 1, isImplicated: true, kind: "errors"},
+		"older variant":           {from: 0, share: 0.3, cohort: "feature_flag.tax=true", kind: "errors"},
+		"earlier full rollout":    {from: onset.Add(-2 * time.Minute), share: 1, kind: "errors"},
+		"unrelated rollout":       {from: onset, share: 0.9, isUnrelated: true, kind: "errors"},
+		"response to an incident": {from: onset.Add(15 * time.Second), share: 1, isUnrelated: true, kind: "errors"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := scenario{fill: func(c *call) {
+				isOn := c.time > want.from && c.chance(want.share)
+				c.set(evidence.FlagPrefix+"tax", isOn)
+
+				if want.isUnrelated {
+					c.harmIf(c.chance(0.5), harm.Failed)
+				} else {
+					c.harmIf(isOn, harm.Failed)
+				}
+			}}.diagnose()
+
+			assert.Equal(t, want.cohort, cohortOf(d))
+			assert.Equal(t, want.kind, d.Causes[0].Kind)
+			assert.Equal(t, knowledge.Kind("errors"), d.Causes[0].Mechanism)
+
+			if !want.isImplicated {
+				assert.Empty(t, d.Changes)
+				return
+			}
+
+			require.Len(t, d.Changes, 1)
+			assert.Equal(t, evidence.Change{Time: onset, Kind: evidence.Flag, Entity: "orders", Description: "tax began to evaluate to true"}, d.Changes[0].Change)
+			assert.True(t, d.Changes[0].Implicated)
+		})
+	}
+}
