@@ -90,6 +90,11 @@ const (
 	MessageID
 	BatchMessageCount
 
+	FlagKey
+	FlagVariant
+	FlagValue
+	FlagReason
+
 	ErrorType
 	ExceptionType
 	ExceptionMessage
@@ -192,6 +197,12 @@ var spellings = [...][]string{
 	MessagingOperationName: {"messaging.operation.name"},
 	MessageID:              {"messaging.message.id", "messaging.message_id"},
 	BatchMessageCount:      {"messaging.batch.message_count"},
+
+	// Feature flags.
+	FlagKey:     {"feature_flag.key"},
+	FlagVariant: {"feature_flag.result.variant", "feature_flag.variant"},
+	FlagValue:   {"feature_flag.result.value"},
+	FlagReason:  {"feature_flag.result.reason", "feature_flag.evaluation.reason"},
 
 	// Errors.
 	ErrorType:           {"error.type"},

@@ -124,14 +124,14 @@ func isEligibleKey(key []byte) bool {
 func appendFlag(out []*evidencev1.Attribute, all iter.Seq2[[]byte, otlp.Value]) []*evidencev1.Attribute {
 	var name, variant, result string
 	for key, value := range all {
-		switch string(key) {
-		case "feature_flag.key":
+		switch attribute, _ := semconv.Lookup(key); attribute {
+		case semconv.FlagKey:
 			name = categoryText(value)
-		case "feature_flag.result.variant", "feature_flag.variant":
+		case semconv.FlagVariant:
 			variant = categoryText(value)
-		case "feature_flag.result.value":
+		case semconv.FlagValue:
 			result = categoryText(value)
-		case "feature_flag.result.reason", "feature_flag.evaluation.reason":
+		case semconv.FlagReason:
 			if strings.EqualFold(value.Text(), "error") {
 				return out
 			}
