@@ -88,3 +88,14 @@ func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
 		require.InDelta(t, test.want, impact.GetFailureRatio(), 1e-9, test)
 	}
 }
+
+func TestRedactRemovesAttributeValues(t *testing.T) {
+	i := Diagnosis(&evidence.Snapshot{}, rank.Diagnosis{
+		Causes:  []rank.Cause{{Entity: "cart", Cohort: &rank.Cohort{Key: "customer.id", Value: "acme"}}},
+		Changes: []rank.Change{{Change: evidence.Change{Kind: evidence.Flag, Description: "plan began to evaluate to acme"}}},
+	})
+	require.Equal(t, "acme", FirstCause(i).GetCohort().GetValue())
+
+	Redact(i)
+	require.NotContains(t, i.String(), "acme")
+}
