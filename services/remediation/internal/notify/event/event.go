@@ -108,6 +108,8 @@ type Cause struct {
 	Confidence  float64 `json:"confidence"`
 	Tied        bool    `json:"tied,omitempty"`
 	ErrorText   string  `json:"errorText,omitempty"`
+	// Cohort describes the requests to which the harm is confined.
+	Cohort string `json:"cohort,omitempty"`
 	// Change describes the implicated change.
 	Change   string `json:"change,omitempty"`
 	NextStep string `json:"nextStep,omitempty"`
@@ -170,7 +172,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {
 	out := Cause{
 		Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
-		ErrorText: clip(c.GetErrorText()), Change: clip(implicatedChange(in, c)),
+		ErrorText: clip(c.GetErrorText()), Cohort: clip(c.GetCohort().GetStatement()), Change: clip(implicatedChange(in, c)),
 	}
 
 	if steps := c.GetNextSteps(); len(steps) > 0 {

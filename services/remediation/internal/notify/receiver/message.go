@@ -135,6 +135,7 @@ func (m message) details() []string {
 
 	lines := []string{
 		labeled("Cause", m.diagnosis()),
+		labeled("Requests", in.Cause.Cohort),
 		labeled("Error", in.Cause.ErrorText),
 		labeled("Change", in.Cause.Change),
 		labeled("Action", m.action()),

@@ -20,7 +20,7 @@ func badDeploy() event.Event {
 		Environment: "prod", Location: event.Location{Cluster: "eu-1", Namespace: "shop"},
 		Operation: "POST /checkout", FailureRatio: 0.504, Impact: "60 of 119 requests to web (POST /checkout) failed.",
 		Cause: event.Cause{
-			Fault: event.Fault{Service: "checkout"}, ErrorText: "currency is missing",
+			Fault: event.Fault{Service: "checkout"}, ErrorText: "currency is missing", Cohort: "Those of one customer.",
 			Change: "Deploy of checkout from 1 to 2", NextStep: "Compare the versions.",
 		},
 		Fix: event.Plan{ID: "p1", Title: "Roll back checkout", State: "planned", ExpireTime: time.Date(2025, 1, 2, 4, 0, 0, 0, time.UTC)},
@@ -35,6 +35,7 @@ func TestFirstMessageHasAllAnswers(t *testing.T) {
 	const headline = "CRITICAL · prod, cluster eu-1, namespace shop · POST /checkout: 50 % fail"
 
 	details := `Cause: Version 2 of checkout is faulty (likely)
+Requests: Those of one customer.
 Error: currency is missing
 Change: Deploy of checkout from 1 to 2
 Action: Roll back checkout (requires approval)
