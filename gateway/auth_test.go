@@ -92,9 +92,9 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"AcknowledgeIncident", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
+	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
 	"RejectRemediation", "ReportChange",
-	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
+	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
 	"UpdateStopSwitch", "UpdateVoters",
 }
 

@@ -25,6 +25,7 @@ var source string
 
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
+	"disposition": DispositionPhrase, "nextSteps": NextSteps,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"percent": func(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) },
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {
@@ -60,6 +61,31 @@ func withoutEvidence(evidence []*diagnosisv1.Evidence, text string) string {
 // escape returns s as one line of literal text.
 func escape(s string) string {
 	return markup.ReplaceAllString(strings.TrimSpace(invisible.ReplaceAllString(s, " ")), `\$0`)
+}
+
+// DispositionPhrase returns "a false alarm" or "a duplicate of ID", or "" if d is nil.
+func DispositionPhrase(d *diagnosisv1.Disposition) string {
+	switch d.GetKind() {
+	case diagnosisv1.DispositionKind_DISPOSITION_KIND_FALSE_ALARM:
+		return "a false alarm"
+	case diagnosisv1.DispositionKind_DISPOSITION_KIND_DUPLICATE:
+		return "a duplicate of " + d.GetDuplicateOf()
+	default:
+		return ""
+	}
+}
+
+// NextSteps returns the checks and mitigations for the cause that a user stated, or else for the first cause.
+func NextSteps(i *diagnosisv1.Incident) (steps []string) {
+	isCorrected := i.GetFeedback() != nil && !i.GetFeedback().GetConfirmed()
+	if !isCorrected && len(i.GetCauses()) > 0 {
+		return i.GetCauses()[0].GetNextSteps()
+	}
+
+	for _, step := range i.GetFeedback().GetSteps() {
+		steps = append(steps, step.GetText())
+	}
+	return steps
 }
 
 // FormatTime formats t in UTC and RFC 3339 format.

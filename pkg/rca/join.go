@@ -40,6 +40,7 @@ func merge(earlier, later Incident) Incident {
 		out.Severity = severity
 		out.Impact.Summary = other.Impact.Summary
 		out.Impact.Series = other.Impact.Series
+		out.Impact.Worst = other.Impact.Worst
 	}
 
 	// The harms of two periods concern different requests.

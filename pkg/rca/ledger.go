@@ -163,6 +163,7 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	d := rank.Explain(s, w, answer.Cause, m)
 	c := &d.Causes[0]
 	c.Path = answer.Path
+	c.HarmShare = answer.Share
 	if !strings.Contains(c.Explanation, answer.Charged.Statement) {
 		c.Explanation += " " + answer.Charged.Statement
 	}

@@ -44,7 +44,29 @@ func TestUnrelatedFaultChangesNeitherCauseNorImpact(t *testing.T) {
 		require.Equal(t, causeOf(want), causeOf(got))
 		require.Equal(t, want.Window.Fault, got.Window.Fault)
 		require.Equal(t, want.Severity, got.Severity)
+
+		// The harm refers to the ledger, which has both faults.
+		want.Impact.Worst = nil
+		got.Impact.Worst = nil
 		require.Equal(t, want.Impact, got.Impact)
+	})
+}
+
+func TestPartsOfTheOwnersAddUpToTheChart(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		fault := drawFault(t, "pay")
+		found := incidentIn(t, rca.Analyze(simulate(rapid.Uint64().Draw(t, "seed"), fault, drawFault(t, "orders")), rca.Model{}), "pay")
+		total, parts := found.Impact.Series, found.Impact.Worst.SeriesByOwner()
+		require.Contains(t, parts, "pay")
+
+		for i, want := range total.Values {
+			var sum float64
+			for _, part := range parts {
+				sum += part.Values[i]
+			}
+
+			require.InDelta(t, want, sum, 1e-9)
+		}
 	})
 }
 

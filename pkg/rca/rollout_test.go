@@ -95,7 +95,7 @@ func TestOnlyAComparisonIsDirectEvidenceOfADeploy(t *testing.T) {
 		f.roll("pay", interval, defect{errors: 0.4})
 		d := rca.Analyze(f.snapshot(5), rca.Model{})[0].Diagnosis
 		require.Equal(t, "2", d.Causes[0].Version)
-		require.Equal(t, isDoubted, strings.Contains(strings.Join(d.Causes[0].NextSteps, " "), "Only timing connects"))
+		require.Equal(t, isDoubted, strings.Contains(fmt.Sprint(d.Causes[0].NextSteps), "Only timing connects"))
 	}
 }
 

@@ -1,6 +1,7 @@
 package rca
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -267,6 +268,6 @@ func TestRankingConfirmsNothingAndDoubtsGuessedMeanings(t *testing.T) {
 
 		d := Analyze(s, Model{})[0].Diagnosis
 		require.Equal(t, rank.Likely, d.Verdict, name)
-		require.Equal(t, isGuessed, strings.Contains(strings.Join(d.Causes[0].NextSteps, " "), "is a guess"), name)
+		require.Equal(t, isGuessed, strings.Contains(fmt.Sprint(d.Causes[0].NextSteps), "is a guess"), name)
 	}
 }

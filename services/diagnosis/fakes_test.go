@@ -40,9 +40,11 @@ func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(
 type fakeCollector struct {
 	written []evidence.Range
 	// slow has the time in which each service is slow.
-	slow    map[string]evidence.Range
-	expired evidence.Time
-	err     error
+	slow map[string]evidence.Range
+	// addedSeconds, if set, replaces the default delay of a slow service.
+	addedSeconds float64
+	expired      evidence.Time
+	err          error
 	// collectErr fails only Collect, and collected counts its calls.
 	collectErr error
 	collected  int
@@ -91,7 +93,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 
 			seconds := 0.02 + 0.001*rand.New(rand.NewPCG(uint64(n), uint64(t))).Float64()
 			if contains(f.slow[service]) {
-				seconds += 0.5
+				seconds += cmp.Or(f.addedSeconds, 0.5)
 			}
 
 			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)

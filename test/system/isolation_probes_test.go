@@ -87,6 +87,8 @@ var methodProbes = map[string]probe{
 	"DiagnosisService/ListServiceStates":   {},
 	"DiagnosisService/ReportChange":        {kind: probeWrite, request: `{"service":"api","kind":"CHANGE_KIND_DEPLOY"}`},
 	"DiagnosisService/ResolveIncident":     {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
+	"DiagnosisService/AddNote":             {kind: probeWrite, request: `{"id":"$INCIDENT","comment":"test"}`},
+	"DiagnosisService/SetDisposition":      {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/SubmitFeedback":      {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 
 	"DocumentService/DeleteDocument":       {kind: probeWrite, request: `{"name":"agent.delete","etag":"$ETAG_delete"}`},

@@ -43,12 +43,12 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 
 		isDirect = guilty.support == direct
 		if guilty.support == coincident {
-			c.NextSteps = append(c.NextSteps, "Only timing connects this change with the fault. Check that it ends after the revert.")
+			c.NextSteps = append(c.NextSteps, signalsStep("Only timing connects this change with the fault. Check that it ends after the revert."))
 		}
 
 		for i := range assessed {
 			if other := &assessed[i]; other != guilty && other.support > cleared && !isDirect && a.precedesFault(other.edit) {
-				c.NextSteps = append(c.NextSteps, fmt.Sprintf("Another change took effect at the same time, and may be the cause instead: %s.", other.edit.Edit))
+				c.NextSteps = append(c.NextSteps, signalsStep(fmt.Sprintf("Another change took effect at the same time, and may be the cause instead: %s.", other.edit.Edit)))
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 	switch {
 	case !a.isInCallGraph():
 		c.Confidence = min(c.Confidence, rank.CircumstantialConfidence)
-		c.NextSteps = append(c.NextSteps, "Only timing connects "+entity.ServiceName(c.Entity)+" with the harmed requests.")
+		c.NextSteps = append(c.NextSteps, signalsStep("Only timing connects "+entity.ServiceName(c.Entity)+" with the harmed requests."))
 	case isDirect && a.diagnosis.Verdict != rank.Inconclusive:
 		c.Confidence = max(c.Confidence, rank.DirectConfidence)
 	case isDirect:
@@ -67,6 +67,11 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 
 	c.Tied = c.Tied && !isDirect
 	return c
+}
+
+// signalsStep returns a step that needs the signals and changes of the affected services.
+func signalsStep(text string) knowledge.Step {
+	return knowledge.Step{View: knowledge.SignalsView, Text: text}
 }
 
 // isInCallGraph reports whether the cause is the harmed entity itself, a host, or has calls.
@@ -95,7 +100,7 @@ func (a *analysis) tellProblem(c *rank.Cause) {
 	c.Field = p.Field
 	c.Problem = p.Reason
 	c.Title = p.Object.String() + " " + d.title
-	c.NextSteps = []string{d.nextStep}
+	c.NextSteps = []knowledge.Step{{View: knowledge.LogsView, Text: d.nextStep}}
 
 	// Without a wrong port or path, the process is at fault, and not the probe.
 	if p.Reason == kube.FailingProbe && strings.HasSuffix(p.Field, "Probe") {
@@ -140,7 +145,7 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	case a.cause.Kind == knowledge.BadDeploy && a.problem == nil:
 		c.Kind = knowledge.BadDeploy
 		c.Title = a.cause.Title
-		revert = a.cause.NextSteps[0]
+		revert = a.cause.NextSteps[0].Text
 	default:
 		c.Kind = knowledge.BadDeploy
 	}
@@ -157,7 +162,7 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	}
 
 	c.Explanation = statement + " " + consequence
-	c.NextSteps = slices.Insert(c.NextSteps, 0, revert)
+	c.NextSteps = slices.Insert(c.NextSteps, 0, signalsStep(revert))
 
 	o := symptom.Observation{Kind: editSymptom, Entity: c.Entity, Strength: 1, Onset: e.At(), Statement: statement}
 	answer := fmt.Sprintf("The configuration of %s.", entity.ServiceName(c.Entity))

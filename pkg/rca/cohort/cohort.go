@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -68,7 +69,7 @@ func tellCohort(c *rank.Cause, p *partition, h harm.Harm) {
 
 	if slices.Contains(semconv.AvailabilityZone.Keys(), p.key) {
 		check := fmt.Sprintf("Check the status of the zone %s, and move traffic to other zones.", p.value)
-		c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, check)
+		c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, knowledge.Step{View: knowledge.ComparisonView, Text: check})
 	}
 }
 

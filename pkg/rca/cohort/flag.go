@@ -127,7 +127,7 @@ func withFlag(d rank.Diagnosis, f *flagChange) rank.Diagnosis {
 	d.Changes = slices.Insert(slices.Clone(d.Changes), later, change)
 	d.Causes = slices.Clone(d.Causes)
 	c := &d.Causes[0]
-	revert := fmt.Sprintf("Revert the change of the feature flag %s.", name)
+	revert := knowledge.Step{View: knowledge.ComparisonView, Text: fmt.Sprintf("Revert the change of the feature flag %s.", name)}
 
 	if hasOtherChange {
 		c.NextSteps = append(slices.Clone(c.NextSteps), revert)

@@ -240,6 +240,31 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 	return out
 }
 
+// SeriesByOwner divides h.Series(h.Charges()) among the IDs of the owners. All results have its times, and
+// add up to its values. It returns nil unless h is read from the request ledger.
+func (h Harm) SeriesByOwner() map[string]*evidence.Series {
+	total := h.Series(h.Charges())
+	if total == nil || h.Metric != nil {
+		return nil
+	}
+
+	all := Column(h.Entry, h.Kind, h.Charges())
+	byOwner := map[string]*evidence.Series{}
+	for _, c := range h.Charges() {
+		if byOwner[c.Owner] == nil {
+			part := *total
+			part.Values = make([]float64, len(total.Times))
+			byOwner[c.Owner] = &part
+		}
+
+		for i, t := range total.Times {
+			window, _ := slices.BinarySearch(h.Entry.Times, t)
+			byOwner[c.Owner].Values[i] += total.Values[i] * ratio(amount(h.Entry, h.Kind, c, window), all[window])
+		}
+	}
+	return byOwner
+}
+
 // isMasked reports whether all requests of a window failed before they reached some charges. Such a window
 // shows neither harm nor recovery in them.
 func isMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {

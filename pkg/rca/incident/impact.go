@@ -25,6 +25,8 @@ type Impact struct {
 	// Series is the error ratio or the latency of the worst harmed entry operation. It may be nil, and must
 	// not be modified.
 	Series *evidence.Series `json:"-"`
+	// Worst is the harm to that operation. It may be nil, and is set without Series for missing requests.
+	Worst *harm.Harm `json:"-"`
 }
 
 // Of returns the severity and the impact of some harms, of which the first is the worst. Harms of one kind
@@ -61,6 +63,7 @@ func Of(harms []harm.Harm) Incident {
 	if len(measured) > 0 {
 		impact.Summary = summarize(measured)
 		impact.Series = measured[0].Series(measured[0].Charges())
+		impact.Worst = &measured[0]
 	}
 	return Incident{Severity: SeverityOf(harms), Impact: impact}
 }

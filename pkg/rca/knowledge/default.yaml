@@ -35,7 +35,7 @@ symptoms:
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
-    next_steps: ['Read the error message, and compare the schema, data and permissions of {entity} with what its client expects.']
+    next_steps: [logs: 'Read the error message, and compare the schema, data and permissions of {entity} with what its client expects.']
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}
@@ -62,17 +62,17 @@ symptoms:
   - name: connection_limit
     description: connections that are refused because of a limit
     title: '{entity} refuses connections because it has reached a limit'
-    next_steps: ['Compare the connection limit of {entity} with the pool sizes and the replicas of its clients.']
+    next_steps: [signals: 'Compare the connection limit of {entity} with the pool sizes and the replicas of its clients.']
     text: '(?i)too many (clients|connections)|max(imum)? number of clients|remaining connection slots|max_user_connections|max_client_conn'
   - name: memory_limit
     description: writes that are refused because of a memory limit
     title: '{entity} refuses writes because it has reached its memory limit'
-    next_steps: ['Free memory in {entity}, raise its limit, or set an eviction policy.']
+    next_steps: [signals: 'Free memory in {entity}, raise its limit, or set an eviction policy.']
     text: 'OOM command not allowed|out of memory storing object'
   - name: read_only
     description: writes that are refused by a read-only server
     title: '{entity} is read-only'
-    next_steps: ['Check whether {entity} has become a replica after a failover, or protects a full disk.']
+    next_steps: [logs: 'Check whether {entity} has become a replica after a failover, or protects a full disk.']
     text: '(?i)in a read.only transaction|running with the --(super-)?read-only|READONLY You can|readonly database|NotWritablePrimary|database is read.only'
   - name: dns_errors
     description: failed DNS lookups
@@ -91,13 +91,13 @@ symptoms:
     weight: 3
     severity: warning
     title: '{entity} is repeatedly killed for lack of memory'
-    next_steps: ['Compare the memory limit of {entity} with its usage before each termination.']
+    next_steps: [signals: 'Compare the memory limit of {entity} with its usage before each termination.']
   - name: oom_kill
     description: a termination for lack of memory
     weight: 1.5
     severity: info
     title: '{entity} was killed for lack of memory'
-    next_steps: ['Compare the memory limit of {entity} with its usage before the termination.']
+    next_steps: [signals: 'Compare the memory limit of {entity} with its usage before the termination.']
   - {name: memory_near_limit, description: memory usage that approaches its limit, weight: 1, severity: info, title: '{entity} is about to reach its memory limit'}
   - {name: failed_job, description: a failed run without a later success, weight: 3, severity: warning, for: 15m}
   - name: missed_job
@@ -105,7 +105,7 @@ symptoms:
     weight: 3
     severity: warning
     title: CronJob {entity} missed its schedule
-    next_steps: ['Check whether an earlier Job of {entity} is still running, and whether its starting deadline has passed.']
+    next_steps: [logs: 'Check whether an earlier Job of {entity} is still running, and whether its starting deadline has passed.']
   - {name: replication_lag, description: replication that has fallen behind, weight: 1.5, severity: warning, induced_by: [load]}
   - {name: broken_replication, description: replication that is not running, weight: 3, severity: warning, title: 'Replication of {entity} is not running'}
   - name: image_pull
@@ -137,13 +137,13 @@ symptoms:
     weight: 3
     severity: warning
     title: '{entity} blocks publishers because of a memory alarm'
-    next_steps: ['Drain or purge the longest queues of {entity}, or raise its memory watermark.']
+    next_steps: [signals: 'Drain or purge the longest queues of {entity}, or raise its memory watermark.']
   - name: disk_alarm
     description: a disk alarm
     weight: 3
     severity: warning
     title: '{entity} blocks publishers because of a disk alarm'
-    next_steps: ['Drain or purge the longest queues of {entity}, or enlarge its disk.']
+    next_steps: [signals: 'Drain or purge the longest queues of {entity}, or enlarge its disk.']
   # States that only qualify others.
   - {name: restart, description: a restart}
   - {name: restarts, description: restarts}
@@ -155,7 +155,7 @@ faults:
     title: '{entity} has a fault of unknown type'
     why: The fault is in {entity} or in a dependency that sends no telemetry. No fault type has its defining evidence.
     next_steps:
-      - Compare the logs and resource usage of {entity} with the time before the incident.
+      - signals: Compare the logs and resource usage of {entity} with the time before the incident.
       - Send traces and runtime metrics from {entity} so that the fault type can be determined.
 
   - kind: down
@@ -167,7 +167,7 @@ faults:
     contradicting: [traffic_up]
     why: '{entity} has stopped or is unreachable.'
     next_steps:
-      - Check whether the processes of {entity} are running, and read their last logs and exit status.
+      - logs: Check whether the processes of {entity} are running, and read their last logs and exit status.
       - Restart {entity} or route traffic to healthy instances.
 
   - kind: errors
@@ -177,8 +177,8 @@ faults:
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:
-      - Read the error message and the stack trace of a failed request to {entity}.
-      - Check whether the failed requests have an operation or input in common.
+      - traces: Read the error message and the stack trace of a failed request to {entity}.
+      - comparison: Check whether the failed requests have an operation or input in common.
 
   - kind: slow_code
     title: '{entity} is slow'
@@ -201,8 +201,8 @@ faults:
       code_path: 0.2
     why: '{entity} spends the additional time in its own code or in calls that are not traced.'
     next_steps:
-      - Compare the flame graphs of {entity} before and during the incident.
-      - Look for lock contention and for blocking calls without spans.
+      - flame_graph: Compare the flame graphs of {entity} before and during the incident.
+      - flame_graph: Look for lock contention and for blocking calls without spans.
 
   - kind: cpu
     title: '{entity} is short of CPU'
@@ -211,7 +211,7 @@ faults:
     induces: stall
     why: Requests to {entity} wait for CPU time.
     next_steps:
-      - Take a CPU profile of {entity}, and check for throttling and competing processes.
+      - signals: Take a CPU profile of {entity}, and check for throttling and competing processes.
       - Raise the CPU limit of {entity} or add replicas.
 
   - kind: memory
@@ -221,7 +221,7 @@ faults:
     induces: stall
     why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
     next_steps:
-      - Take a heap profile of {entity} and look for a leak or an unbounded cache.
+      - signals: Take a heap profile of {entity} and look for a leak or an unbounded cache.
       - Restart {entity} or raise its memory limit as a temporary measure.
 
   - kind: disk
@@ -231,8 +231,8 @@ faults:
     expected: {<<: *slow, disk: 0.95, cpu: 0.4, memory: 0.3}
     why: '{entity} waits for its disk or cannot write to it.'
     next_steps:
-      - Check the free space and I/O limits of the volumes of {entity}.
-      - If space is short, find the files that grow, and delete them or enlarge the volume.
+      - signals: Check the free space and I/O limits of the volumes of {entity}.
+      - signals: If space is short, find the files that grow, and delete them or enlarge the volume.
 
   - kind: pool_exhaustion
     title: A connection pool of {entity} is exhausted
@@ -242,8 +242,8 @@ faults:
     expected: {<<: *slow, pool_wait: 0.95, self_time: 0.3, errors: 0.6, call_errors: 0.6, error_logs: 0.6}
     why: Requests in {entity} wait for a free connection to {peer}.
     next_steps:
-      - Check {entity} for connections that are not released.
-      - Check {peer} for blocked or long transactions that hold connections.
+      - signals: Check {entity} for connections that are not released.
+      - traces: Check {peer} for blocked or long transactions that hold connections.
       - Restart {entity} or enlarge the pool as a temporary measure.
 
   - kind: queueing
@@ -253,8 +253,8 @@ faults:
     induces: stall
     why: The additional time passes before {entity} starts a request or after it responds.
     next_steps:
-      - Check the accept queue and the worker limit of {entity}.
-      - Check proxies, packet loss and round-trip time between {entity} and its callers.
+      - signals: Check the accept queue and the worker limit of {entity}.
+      - map: Check proxies, packet loss and round-trip time between {entity} and its callers.
 
   - kind: slow_dependency
     title: '{entity} responds slowly'
@@ -263,7 +263,7 @@ faults:
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
-      - Check {entity} for locks, slow queries and resource limits.
+      - flame_graph: Check {entity} for locks, slow queries and resource limits.
 
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
@@ -272,7 +272,7 @@ faults:
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: '{entity} rejects calls or does not respond to them.'
     next_steps:
-      - Check that {entity} is running, is reachable and accepts the credentials of its callers.
+      - traces: Check that {entity} is running, is reachable and accepts the credentials of its callers.
       - Fail over to a replica if there is one.
 
   - kind: consumer_lag
@@ -281,7 +281,7 @@ faults:
     expected: {lag: 0.95, latency: 0.5, self_time: 0.5, critical_path: 0.5, traffic_down: 0.4}
     why: Messages arrive faster than they are consumed.
     next_steps:
-      - Check for stalled consumers and for a message that fails repeatedly.
+      - logs: Check for stalled consumers and for a message that fails repeatedly.
       - Add consumers or partitions.
 
   - kind: overload
@@ -292,7 +292,7 @@ faults:
     why: '{entity} receives more requests than it can process.'
     next_steps:
       - Add replicas of {entity} or limit the request rate.
-      - Identify the source of the additional traffic.
+      - map: Identify the source of the additional traffic.
 
   - kind: retry_storm
     title: '{entity} overloads {peer} with retries'
@@ -302,8 +302,8 @@ faults:
     induces: load
     why: The retries of {entity} multiply the load on {peer}, so that more calls time out.
     next_steps:
-      - Limit the retries of {entity}, and add exponential backoff with jitter.
-      - Check that the timeout in {entity} exceeds the normal latency of {peer}.
+      - traces: Limit the retries of {entity}, and add exponential backoff with jitter.
+      - traces: Check that the timeout in {entity} exceeds the normal latency of {peer}.
 
   - kind: changed_code_path
     title: Requests take a different code path in {entity}
@@ -313,8 +313,8 @@ faults:
     contradicting: [lost_context, cpu]
     why: '{entity} skips or adds steps compared with its usual requests.'
     next_steps:
-      - Compare a trace of {entity} with one from before the incident.
-      - Check feature flags, early returns and handled exceptions where the traces diverge.
+      - comparison: Compare a trace of {entity} with one from before the incident.
+      - traces: Check feature flags, early returns and handled exceptions where the traces diverge.
 
   - kind: lost_context
     title: '{entity} does not propagate trace context'
@@ -324,7 +324,7 @@ faults:
     induces: load
     why: The calls of {entity} have no trace context, so its callees start new traces.
     next_steps:
-      - Check the propagators of {entity} and any proxy that could remove the traceparent header.
+      - traces: Check the propagators of {entity} and any proxy that could remove the traceparent header.
 
   - kind: dns_failure
     title: 'DNS lookups fail: {entity}'
@@ -332,22 +332,22 @@ faults:
     contradicting: [silence] # service discovery removes the name of a stopped service
     why: DNS lookups fail, so the calls are never sent.
     next_steps:
-      - Check that the resolver is running and reachable, and whether it answers for other names.
-      - Check that the name is spelled correctly and that its record exists.
+      - logs: Check that the resolver is running and reachable, and whether it answers for other names.
+      - traces: Check that the name is spelled correctly and that its record exists.
 
   - kind: tls_failure
     title: TLS connections to {entity} fail
     required: [[expired_certificate, tls_errors]]
     why: The TLS handshake fails, so the calls are never sent.
     next_steps:
-      - Check the expiry, names and issuer of the certificate, and the trust store of the caller.
+      - logs: Check the expiry, names and issuer of the certificate, and the trust store of the caller.
 
   - kind: rate_limited
     title: Calls to {entity} are rate limited
     required: [[rate_limit_errors]]
     why: Calls are rejected because they exceed a rate limit or a quota.
     next_steps:
-      - Check whether the callers send more than before or the limit was lowered.
+      - signals: Check whether the callers send more than before or the limit was lowered.
       - Make the callers back off, or raise the limit.
 
   # A state that explains another contradicts it, so that the most specific one is reported.
@@ -357,23 +357,23 @@ faults:
     contradicting: [oom_kills, out_of_memory, full_disk, disk_full, failed_probes]
     why: The containers of {entity} exit and are restarted repeatedly.
     next_steps:
-      - Read the exit code with kubectl describe pod, and the last logs with kubectl logs --previous.
-      - Check the latest changes to the image, configuration and secrets of {entity}.
+      - logs: Read the exit code with kubectl describe pod, and the last logs with kubectl logs --previous.
+      - signals: Check the latest changes to the image, configuration and secrets of {entity}.
 
   - kind: image_pull
     title: The image of {entity} cannot be pulled
     required: [[image_pull]]
     why: Pods of {entity} do not start because their image is unavailable.
     next_steps:
-      - Check that the image and its tag exist, and that the pull secret is valid for the registry.
+      - logs: Check that the image and its tag exist, and that the pull secret is valid for the registry.
 
   - kind: unschedulable
     title: Pods of {entity} cannot be scheduled
     required: [[unschedulable]]
     why: No node satisfies the requirements of the pods of {entity}.
     next_steps:
-      - Compare the requests, affinities, tolerations and volume claims of {entity} with the nodes.
-      - Check whether the cluster autoscaler has reached a limit.
+      - logs: Compare the requests, affinities, tolerations and volume claims of {entity} with the nodes.
+      - logs: Check whether the cluster autoscaler has reached a limit.
 
   - kind: failing_probe
     title: The health probes of {entity} fail
@@ -381,7 +381,7 @@ faults:
     contradicting: [oom_kills, out_of_memory, full_disk]
     why: Kubernetes sends no traffic to pods that fail their probes, or restarts them.
     next_steps:
-      - Check the path, port and timeout of the probe, and the dependencies that it tests.
+      - logs: Check the path, port and timeout of the probe, and the dependencies that it tests.
 
   - kind: missing_replicas
     title: Replicas of {entity} are missing
@@ -389,15 +389,15 @@ faults:
     contradicting: [crash_loop, oom_kills, image_pull, unschedulable, failed_probes, full_disk]
     why: '{entity} has fewer available replicas than it should have.'
     next_steps:
-      - Read the events of {entity} and of its pods with kubectl describe.
-      - Check for an exhausted resource quota, a missing volume or secret, and a stalled rollout.
+      - logs: Read the events of {entity} and of its pods with kubectl describe.
+      - logs: Check for an exhausted resource quota, a missing volume or secret, and a stalled rollout.
 
   - kind: node_not_ready
     title: Node {entity} is not ready
     required: [[node_not_ready]]
     why: The kubelet of {entity} reports a fault or has stopped reporting.
     next_steps:
-      - Read the conditions with kubectl describe node {entity}, and check its kubelet, container runtime and network.
+      - logs: Read the conditions with kubectl describe node {entity}, and check its kubelet, container runtime and network.
       - Drain and replace {entity} if it does not recover.
 
   - kind: failed_job
@@ -406,7 +406,7 @@ faults:
     contradicting: [oom_kills, image_pull, unschedulable]
     why: The last scheduled run of {entity} did not succeed.
     next_steps:
-      - Read the events of {entity} with kubectl describe cronjob, and the logs of its last Job.
+      - logs: Read the events of {entity} with kubectl describe cronjob, and the logs of its last Job.
 
   - kind: replication_lag
     title: Replication of {entity} has fallen behind
@@ -414,8 +414,8 @@ faults:
     contradicting: [unreachable, full_disk, lock_errors]
     why: A replica does not apply the changes of its primary in time. Its reads are stale, and a failover may lose data.
     next_steps:
-      - Read the replication status and the log of the replica.
-      - Check for bulk writes on the primary, and for long queries or a slow disk on the replica.
+      - logs: Read the replication status and the log of the replica.
+      - signals: Check for bulk writes on the primary, and for long queries or a slow disk on the replica.
 
   - kind: failing_check
     title: The uptime check of {entity} fails
@@ -434,7 +434,7 @@ faults:
     expected: {some_instances: 0.5, new_config: 0.5}
     why: The fault is in version {version} of {entity}.
     next_steps:
-      - Roll back {entity} and review the changes in version {version}.
+      - signals: Roll back {entity} and review the changes in version {version}.
 
   - kind: bad_config
     title: A configuration change of {entity} is faulty
@@ -443,7 +443,7 @@ faults:
     expected: {some_instances: 0.3}
     why: The fault came with a change to the configuration or feature flags of {entity}.
     next_steps:
-      - Revert the configuration or flag change of {entity}.
+      - signals: Revert the configuration or flag change of {entity}.
 
   - kind: bad_instance
     title: Instance {instance} of {entity} is {condition}
@@ -461,4 +461,4 @@ faults:
     expected: {some_instances: 0.7}
     why: The affected instances all run on {node}.
     next_steps:
-      - Cordon and drain {node}, then check its CPU, memory, disk and network.
+      - signals: Cordon and drain {node}, then check its CPU, memory, disk and network.

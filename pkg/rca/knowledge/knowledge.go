@@ -95,8 +95,8 @@ type Symptom struct {
 	// Every, if set, is the longest mean time between the occurrences of such an event.
 	Every time.Duration `yaml:"every"`
 	// Title and NextSteps, if set, refine those of the fault type that the symptom defines.
-	Title     string   `yaml:"title"`
-	NextSteps []string `yaml:"next_steps"`
+	Title     string `yaml:"title"`
+	NextSteps []Step `yaml:"next_steps"`
 }
 
 // Fault is a fault type. In its texts, {entity} stands for the name of the entity, and {peer},
@@ -120,8 +120,8 @@ type Fault struct {
 	// Induces is the effect on callees, if any.
 	Induces Effect `yaml:"induces"`
 	// Why is the answer with which the type ends a 5-Why chain.
-	Why       string   `yaml:"why"`
-	NextSteps []string `yaml:"next_steps"`
+	Why       string `yaml:"why"`
+	NextSteps []Step `yaml:"next_steps"`
 }
 
 // AppliesTo reports whether an entity of the given kind can have the fault.

@@ -39,12 +39,13 @@ func TestLoadExtendsAndReplaces(t *testing.T) {
 symptoms: [{name: expired, text: expired}]
 ---
 faults:
-  - {kind: certificate, title: Expired, required: [[expired]]}
+  - {kind: certificate, title: Expired, required: [[expired]], next_steps: [Renew it., logs: Read the log.]}
   - {kind: cpu, title: Busy, required: [[cpu]]}
 `})
 	require.NoError(t, err)
 	require.Len(t, b.Faults, len(Default().Faults)+1)
 	require.Equal(t, requiredProbability, b.Fault("certificate").Expected["expired"])
+	require.Equal(t, []Step{{ServiceView, "Renew it."}, {LogsView, "Read the log."}}, b.Fault("certificate").NextSteps)
 	require.Equal(t, "Busy", b.Fault(CPU).Title)
 	require.NotEqual(t, "Busy", Default().Fault(CPU).Title)
 }
@@ -73,6 +74,7 @@ func TestLoadReportsFileAndLine(t *testing.T) {
 		valid + "  title: B":                                      "line 5: title: must be set only once",
 		valid + "  steps: []":                                     "line 5: steps: unknown field",
 		valid + "  expected: {cpu: 1}":                            "line 5: expected: cpu must be above 0 and below 1, got 1",
+		valid + "  next_steps: [profile: Take one.]":              "line 5: next_steps: must be a text, or map one of [service traces",
 		valid + "  prior: .nan":                                   "line 5: prior: must be between 0 and 100",
 		valid + "  entities: [pod]":                               "line 5: entities: must be one of",
 		valid + "  induces: heat":                                 "line 5: induces: must be load or stall",

@@ -38,7 +38,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 		c.Confidence = min(c.Confidence, limit, a.confidenceLimit(h.node))
 		if check := a.decidingCheck(h.node); check != "" {
 			c.Confidence = min(c.Confidence, CircumstantialConfidence)
-			c.NextSteps = append(c.NextSteps, h.expand(check))
+			c.NextSteps = append(c.NextSteps, knowledge.Step{View: knowledge.SignalsView, Text: h.expand(check)})
 		}
 
 		limit = c.Confidence
@@ -100,11 +100,12 @@ func (a *analysis) cause(h hypothesis) Cause {
 		c.NextSteps = append(c.NextSteps, h.mechanism.fault.NextSteps...)
 	}
 	if h.coincident {
-		c.NextSteps = append(c.NextSteps, "Review the configuration or flag change of {entity} that coincides with the fault.")
+		const review = "Review the configuration or flag change of {entity} that coincides with the fault."
+		c.NextSteps = append(c.NextSteps, knowledge.Step{View: knowledge.SignalsView, Text: review})
 	}
 
 	for i, step := range c.NextSteps {
-		c.NextSteps[i] = h.expand(step)
+		c.NextSteps[i].Text = h.expand(step.Text)
 	}
 	return c
 }

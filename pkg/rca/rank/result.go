@@ -111,7 +111,9 @@ type Cause struct {
 	// Affected lists the entities whose symptoms the cause explains, including Entity, sorted.
 	Affected []string
 	// NextSteps suggests checks and mitigations.
-	NextSteps []string
+	NextSteps []knowledge.Step
+	// HarmShare states the part of the harm that the request ledger charges to its owner, if it does.
+	HarmShare string `json:",omitempty"`
 	// Cohort is set if the harm is confined to the requests with one attribute value.
 	Cohort *Cohort `json:",omitempty"`
 }

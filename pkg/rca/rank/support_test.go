@@ -57,6 +57,6 @@ func TestOnlyDirectEvidenceConfirms(t *testing.T) {
 	} {
 		d := s.rank()
 		require.Equal(t, Likely, d.Verdict, check)
-		require.Contains(t, d.Causes[0].NextSteps[len(d.Causes[0].NextSteps)-1], check)
+		require.Contains(t, d.Causes[0].NextSteps[len(d.Causes[0].NextSteps)-1].Text, check)
 	}
 }

@@ -3,6 +3,7 @@ package playbook
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -24,7 +25,7 @@ func CauseOf(incident *diagnosisv1.Incident) *diagnosisv1.Cause {
 	}
 	return &diagnosisv1.Cause{
 		Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind(), Mechanism: f.GetKind(), FaultType: f.GetFaultType(),
-		Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.",
+		Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.", NextSteps: incidentreport.NextSteps(incident),
 	}
 }
 

@@ -226,8 +226,12 @@ func outages(incidents []*diagnosisv1.Incident, span period) map[string][]outage
 }
 
 // rootCauseServices returns the ID of the service that a user named as the cause of an incident, or
-// else of those tied for the most probable cause. Lost trace context is not an outage.
+// else of those tied for the most probable cause. Lost trace context and a false alarm are not outages.
 func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
+	if i.GetDisposition().GetKind() == diagnosisv1.DispositionKind_DISPOSITION_KIND_FALSE_ALARM {
+		return nil
+	}
+
 	causes := i.GetCauses()
 	if f := i.GetFeedback(); f != nil {
 		causes = []*diagnosisv1.Cause{{Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind()}}

@@ -17,6 +17,7 @@ func FormatIncident(i *diagnosisv1.Incident) string {
 	}
 	return cli.Join("\n",
 		cli.Section(i.GetTitle(), summary(i, first)),
+		cli.Section("Earlier incidents", earlierIncidents(i.GetHistory())),
 		cli.Section("Why-chain", whyChain(first)),
 		cli.Section("Evidence", evidence(first)),
 		cli.Section("Ranked causes", ranked(i.GetCauses())),
@@ -42,7 +43,13 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	if m := i.GetMute(); m != nil {
 		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
 	}
+	t.Field("Marked as:", formatDisposition(i.GetDisposition()))
 	t.Field("Severity:", incidentreport.EnumWord(i.GetSeverity()))
+	if d := i.GetDowngrade(); d != nil {
+		t.Field("Lowered:", "from "+incidentreport.EnumWord(d.GetOriginalSeverity())+", because an identical incident was a false alarm",
+			"To reverse this, run: triflow incidents mark "+d.GetFalseAlarmId()+" --remove")
+	}
+	t.Field("Environment:", i.GetEnvironment())
 	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
 	t.Field("Impact:", i.GetImpact().GetSummary())
 	if first == nil {
@@ -71,7 +78,8 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		subject := fmt.Sprintf("%s %s (%s)", incidentreport.FormatTime(c.GetTime()), cli.ServiceLabel(c.GetServiceId()), incidentreport.EnumWord(c.GetKind()))
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
-	t.Field("Next steps:", first.GetNextSteps()...)
+	t.Field("Next steps:", incidentreport.NextSteps(i)...)
+	t.Field("History:", i.GetHistory().GetSummary())
 	t.Field("Warnings:", i.GetWarnings()...)
 	return t
 }

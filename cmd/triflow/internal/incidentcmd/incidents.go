@@ -30,6 +30,8 @@ type Incidents struct {
 	Resolve  resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
 	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
 	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
+	Note     noteIncidentCmd    `cmd:"" help:"Add a note, which later incidents with the same cause show."`
+	Mark     markIncidentCmd    `cmd:"" help:"Mark an incident as a false alarm or a duplicate, or remove the mark."`
 	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
 	Diagnose diagnoseRangeCmd   `cmd:"" help:"Diagnose a service and time range, whether or not it has an incident."`
 }
@@ -153,7 +155,7 @@ func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 
 type correctIncidentCmd struct {
 	updateArgs
-	Service string `help:"Name or ID of the entity at fault. Defaults to that of the first cause."`
+	Service string `help:"Name or ID of the entity at fault. Defaults to that of the first cause. One without telemetry requires --type."`
 	Type    string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
 }
 

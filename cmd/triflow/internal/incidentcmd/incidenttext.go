@@ -66,7 +66,12 @@ func formatFeedback(f *diagnosisv1.Feedback) string {
 	if f.GetConfirmed() {
 		action = "confirmed as "
 	}
-	return cli.SingleLine(cli.Join(" by ", action+causeName(f.GetServiceId(), f.GetFaultType()), f.GetActor()))
+
+	text := cli.Join(" by ", action+causeName(f.GetServiceId(), f.GetFaultType()), f.GetActor())
+	if f.GetWithoutTelemetry() {
+		text += "; " + f.GetService() + " sent no telemetry"
+	}
+	return cli.SingleLine(text)
 }
 
 // changeDetails returns the description of a change, followed by the details that it does not mention.
@@ -120,6 +125,12 @@ func state(i *diagnosisv1.Incident) string {
 	}
 	if i.GetMute() != nil {
 		text += " (muted)"
+	}
+	if d := i.GetDisposition(); d != nil {
+		text += " (" + strings.ReplaceAll(incidentreport.EnumWord(d.GetKind()), "_", " ") + ")"
+	}
+	if i.GetDowngrade() != nil {
+		text += " (lowered)"
 	}
 	return text
 }

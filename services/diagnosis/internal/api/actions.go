@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,7 +15,11 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
+
+// maxNotes limits the notes of an incident.
+const maxNotes = 100
 
 // errUnchanged ends an edit that has already been applied.
 var errUnchanged = errors.New("incident is unchanged")
@@ -24,7 +30,7 @@ func (srv *server) AcknowledgeIncident(ctx context.Context, in *diagnosisv1.Ackn
 			return status.Errorf(codes.FailedPrecondition, "incident %q is already resolved", in.GetId())
 		}
 		if r.GetIncident().GetAcknowledgement() != nil {
-			return errUnchanged
+			return keepComment(r, a, r.GetIncident().GetAcknowledgement())
 		}
 
 		r.Incident.Acknowledgement = a
@@ -39,7 +45,7 @@ func (srv *server) AcknowledgeIncident(ctx context.Context, in *diagnosisv1.Ackn
 func (srv *server) ResolveIncident(ctx context.Context, in *diagnosisv1.ResolveIncidentRequest) (*diagnosisv1.ResolveIncidentResponse, error) {
 	i, err := srv.applyUserAction(ctx, in.GetId(), in.GetComment(), func(r *diagnosisv1.IncidentRecord, a *diagnosisv1.UserAction) error {
 		if !report.IsOpen(report.Public(r)) {
-			return errUnchanged
+			return keepComment(r, a, r.GetIncident().GetManualResolution())
 		}
 
 		r.Incident.ManualResolution, r.ManualEnd = a, int64(report.Fault(r.GetIncident()).End)
@@ -49,6 +55,96 @@ func (srv *server) ResolveIncident(ctx context.Context, in *diagnosisv1.ResolveI
 		return nil, err
 	}
 	return &diagnosisv1.ResolveIncidentResponse{Incident: i}, nil
+}
+
+func (srv *server) AddNote(ctx context.Context, in *diagnosisv1.AddNoteRequest) (*diagnosisv1.AddNoteResponse, error) {
+	if strings.TrimSpace(in.GetComment()) == "" {
+		return nil, rpc.InvalidArgument("comment", "is required")
+	}
+
+	i, err := srv.applyUserAction(ctx, in.GetId(), in.GetComment(), addNote)
+	if err != nil {
+		return nil, err
+	}
+	return &diagnosisv1.AddNoteResponse{Incident: i}, nil
+}
+
+// addNote ignores a repetition of the last note, so that a call can be retried.
+func addNote(r *diagnosisv1.IncidentRecord, note *diagnosisv1.UserAction) error {
+	notes := r.GetIncident().GetNotes()
+	if len(notes) > 0 {
+		last := notes[len(notes)-1]
+		if last.GetActor() == note.GetActor() && last.GetComment() == note.GetComment() {
+			return errUnchanged
+		}
+	}
+
+	if len(notes) >= maxNotes {
+		return status.Errorf(codes.ResourceExhausted, "incident %q already has the maximum of %d notes", r.GetIncident().GetId(), maxNotes)
+	}
+
+	r.Incident.Notes = append(notes, note)
+	return nil
+}
+
+// keepComment stores the comment of a repeated action as a note, unless the first action has it.
+func keepComment(r *diagnosisv1.IncidentRecord, repeated, first *diagnosisv1.UserAction) error {
+	if repeated.GetComment() == "" || repeated.GetComment() == first.GetComment() {
+		return errUnchanged
+	}
+	return addNote(r, repeated)
+}
+
+func (srv *server) SetDisposition(ctx context.Context, in *diagnosisv1.SetDispositionRequest) (*diagnosisv1.SetDispositionResponse, error) {
+	if err := srv.validateDisposition(ctx, in); err != nil {
+		return nil, err
+	}
+
+	i, err := srv.applyUserAction(ctx, in.GetId(), in.GetComment(), func(r *diagnosisv1.IncidentRecord, a *diagnosisv1.UserAction) error {
+		current := r.GetIncident().GetDisposition()
+		if current.GetKind() == in.GetKind() && current.GetDuplicateOf() == in.GetDuplicateOf() {
+			return keepComment(r, a, current.GetAction())
+		}
+
+		report.SetDisposition(r, &diagnosisv1.Disposition{Kind: in.GetKind(), DuplicateOf: in.GetDuplicateOf(), Action: a})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &diagnosisv1.SetDispositionResponse{Incident: i}, nil
+}
+
+func (srv *server) validateDisposition(ctx context.Context, in *diagnosisv1.SetDispositionRequest) error {
+	const duplicate = diagnosisv1.DispositionKind_DISPOSITION_KIND_DUPLICATE
+
+	if _, known := diagnosisv1.DispositionKind_name[int32(in.GetKind())]; !known {
+		return rpc.InvalidArgument("kind", fmt.Sprintf("unknown DispositionKind %d", in.GetKind()))
+	}
+
+	switch other := in.GetDuplicateOf(); {
+	case in.GetKind() != duplicate && other == "":
+		return nil
+	case in.GetKind() != duplicate:
+		return rpc.InvalidArgument("duplicate_of", "is allowed only with the kind DISPOSITION_KIND_DUPLICATE")
+	case other == "":
+		return rpc.InvalidArgument("duplicate_of", "is required for a duplicate")
+	case other == in.GetId():
+		return rpc.InvalidArgument("duplicate_of", "must be another incident")
+	}
+
+	other, err := srv.Store.Get(tenant.FromContext(ctx), in.GetDuplicateOf())
+	if errors.Is(err, store.ErrNotFound) {
+		return rpc.InvalidArgument("duplicate_of", fmt.Sprintf("incident %q does not exist", in.GetDuplicateOf()))
+	}
+	if err != nil {
+		return writeError(err)
+	}
+
+	if d := other.GetIncident().GetDisposition(); d.GetKind() == duplicate {
+		return rpc.InvalidArgument("duplicate_of", fmt.Sprintf("incident %q is itself a duplicate of %q", in.GetDuplicateOf(), d.GetDuplicateOf()))
+	}
+	return nil
 }
 
 // applyUserAction edits an incident on behalf of the caller and returns the result.

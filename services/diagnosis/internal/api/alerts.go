@@ -98,9 +98,10 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 		return nil, writeError(err)
 	}
 
+	precedents := view.Precedents()
 	for _, a := range page {
 		if record, err := srv.Store.Get(name, alerts.MatchIncident(view, a)); err == nil {
-			a.Diagnosis, a.Reason = report.Summary(report.Public(record)), ""
+			a.Diagnosis, a.Reason = summarize(record, precedents), ""
 		} else if !errors.Is(err, store.ErrNotFound) {
 			return nil, writeError(err)
 		}

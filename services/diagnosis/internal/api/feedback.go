@@ -15,6 +15,8 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
+var errNoTelemetry = errors.New("had no telemetry at the time of the incident; give the fault type to record it nevertheless")
+
 func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFeedbackRequest) (*diagnosisv1.SubmitFeedbackResponse, error) {
 	kind, err := srv.validateFeedback(in)
 	if err != nil {
@@ -22,8 +24,13 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	}
 
 	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
-		service, err := resolveEntity(r, in.GetService())
-		if err != nil {
+		service, err := resolveEntity(r, strings.TrimSpace(in.GetService()))
+
+		// A name alone is more likely to be mistyped.
+		isWithoutTelemetry := errors.Is(err, errNoTelemetry) && kind != ""
+		if isWithoutTelemetry {
+			service = strings.TrimSpace(in.GetService())
+		} else if err != nil {
 			return rpc.InvalidArgument("service", err.Error())
 		}
 
@@ -34,11 +41,16 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 		}
 
 		first := report.FirstCause(i)
-		report.SetFeedback(i, &diagnosisv1.Feedback{
+		f := &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
 			Service:   entity.ServiceName(service), ServiceId: service, Kind: report.CauseKind(kind), FaultType: string(kind),
-			Comment: in.GetComment(), CreateTime: i.GetUpdateTime(), Actor: auth.Actor(ctx),
-		})
+			Comment: in.GetComment(), CreateTime: i.GetUpdateTime(), Actor: auth.Actor(ctx), WithoutTelemetry: isWithoutTelemetry,
+		}
+		if !f.GetConfirmed() {
+			f.Steps = stepsFor(i, f, srv.Knowledge)
+		}
+
+		report.SetFeedback(i, f)
 		return nil
 	})
 	if err != nil {
@@ -55,6 +67,7 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 // validateFeedback returns the fault type that a request names, or "" if it names none.
 func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (knowledge.Kind, error) {
 	var violations rpc.Violations
+	violations.Check("service", checkLength(in.GetService()))
 	violations.Check("comment", checkLength(in.GetComment()))
 
 	kind := knowledge.Kind(in.GetFaultType())
@@ -96,7 +109,7 @@ func resolveEntity(r *diagnosisv1.IncidentRecord, service string) (string, error
 	case slices.Contains(ids, service):
 		return service, nil
 	case len(ids) == 0:
-		return "", fmt.Errorf("%q had no telemetry at the time of the incident", service)
+		return "", fmt.Errorf("%q %w", service, errNoTelemetry)
 	case len(ids) > 1:
 		return "", fmt.Errorf("%q is ambiguous: use one of the IDs %q", service, ids)
 	}
@@ -110,4 +123,27 @@ func diagnosedType(i *diagnosisv1.Incident, service string) knowledge.Kind {
 		}
 	}
 	return knowledge.Unknown
+}
+
+// stepsFor returns the next steps for the cause that a user stated.
+func stepsFor(i *diagnosisv1.Incident, f *diagnosisv1.Feedback, base *knowledge.Base) (steps []*diagnosisv1.NextStep) {
+	for _, c := range i.GetCauses() {
+		if c.GetServiceId() == f.GetServiceId() && c.GetFaultType() == f.GetFaultType() && len(c.GetSteps()) > 0 {
+			return c.GetSteps()
+		}
+	}
+
+	fault := base.Fault(knowledge.Kind(f.GetFaultType()))
+	if fault == nil {
+		return nil
+	}
+
+	placeholders := strings.NewReplacer(
+		"{entity}", f.GetService(), "{peer}", "its dependency", "{instance}", "the faulty instance", "{node}", "the faulty node",
+		"version {version}", "the new version", "{version}", "unknown", "{condition}", "faulty",
+	)
+	for _, step := range fault.NextSteps {
+		steps = append(steps, &diagnosisv1.NextStep{Text: placeholders.Replace(step.Text), View: string(step.View)})
+	}
+	return steps
 }

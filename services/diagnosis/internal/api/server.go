@@ -23,6 +23,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
@@ -101,10 +102,18 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		out.NextPageToken = pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
 
+	precedents := srv.Store.View(name).Precedents()
 	for _, r := range records {
-		out.Incidents = append(out.Incidents, report.Summary(report.Public(r)))
+		out.Incidents = append(out.Incidents, summarize(r, precedents))
 	}
 	return out, srv.setMutes(ctx, out.GetIncidents()...)
+}
+
+// summarize returns an incident in the form that lists have.
+func summarize(record *diagnosisv1.IncidentRecord, precedents []*history.Precedent) *diagnosisv1.Incident {
+	i := report.Public(record)
+	history.Apply(i, record, precedents)
+	return report.Summary(i)
 }
 
 // interval is the time range [start, end) of a list request.
@@ -148,12 +157,31 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	}
 
 	i := report.Public(record)
+	if err := srv.addHistory(tenant.FromContext(ctx), i, record); err != nil {
+		return nil, writeError(err)
+	}
 	if err := anomalies.Refresh(ctx, srv.Anomaly, srv.Knowledge, i); err != nil {
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)
 	srv.addAlerts(tenant.FromContext(ctx), i)
 	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
+}
+
+// addHistory adds what earlier incidents show to i, the public form of record.
+func (srv *server) addHistory(name string, i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord) error {
+	for _, id := range history.Apply(i, record, srv.Store.View(name).Precedents()) {
+		earlier, err := srv.Store.Get(name, id)
+		if errors.Is(err, store.ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		i.History.Incidents = append(i.History.Incidents, history.Describe(earlier))
+	}
+	return nil
 }
 
 func (srv *server) GetIncidentReport(ctx context.Context, in *diagnosisv1.GetIncidentReportRequest) (*diagnosisv1.GetIncidentReportResponse, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -157,7 +158,7 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 		after.Id = before.GetId()
 		after.Anomalies = before.GetAnomalies()
 		next.CreateTime = old.GetCreateTime()
-		after.Acknowledgement = before.GetAcknowledgement()
+		report.KeepUserInput(after, before)
 		if !r.isRewritten(old) || r.Provisional || r.isEstablished(old) {
 			report.RecordRevisions(after, before) // omitted for the intermediate results of a replay
 		}
@@ -195,6 +196,10 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 		report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
 	}
 
+	if reason := history.Intensified(i, old.GetAtDisposition()); i.GetDisposition() != nil && reason != "" {
+		report.VoidDisposition(next, reason)
+	}
+
 	next.DisputeTime = nil
 	r.put(Update{Old: old, New: next})
 }
@@ -216,7 +221,8 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
 	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
 	withdraw := false
-	if r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil {
+	isHandled := old.GetIncident().GetAcknowledgement() != nil || len(old.GetIncident().GetNotes()) > 0
+	if r.isRevisable(old) && !isHandled {
 		withdraw = tentative || r.isRefuted(old) || r.isRewritten(old)
 	}
 
@@ -285,7 +291,8 @@ func (r *reconciler) put(u Update) {
 
 // isRevisable reports whether the pass may replace the diagnosis of an incident.
 func (r *reconciler) isRevisable(old *diagnosisv1.IncidentRecord) bool {
-	pinned := old.GetIncident().GetFeedback() != nil || old.GetManualEnd() != 0 || len(old.GetRemediations()) > 0
+	isReviewed := old.GetIncident().GetFeedback() != nil || old.GetIncident().GetDisposition() != nil
+	pinned := isReviewed || old.GetManualEnd() != 0 || len(old.GetRemediations()) > 0
 	return !pinned && r.coversStart(old) && hasSupport(r.Snapshot, old.GetSupport())
 }
 

@@ -56,6 +56,10 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 // Known returns what later analyses need to know about a stored incident.
 func Known(record *diagnosisv1.IncidentRecord) incident.Known {
 	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
+	if harm := record.GetAtDisposition(); harm != nil && k.Dismissed == 0 {
+		k.Dismissed = report.Fault(harm).End
+	}
+
 	for _, r := range record.GetBaseline() {
 		k.Window.Baseline = append(k.Window.Baseline, fromProto(r))
 	}

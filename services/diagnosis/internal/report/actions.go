@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -14,27 +15,88 @@ import (
 func Public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 	i := proto.CloneOf(record.GetIncident())
 	if a := i.GetAcknowledgement(); a != nil {
-		setUserEvent(i, acknowledged, "Acknowledged", a)
+		setEvents(i, acknowledged, userEvent(acknowledged, "Acknowledged", a))
+	}
+	if i.GetDisposition() != nil && IsOpen(i) {
+		SetEnd(i, Fault(record.GetAtDisposition()).End, false)
+		setEvents(i, resolved) // the symptoms have not ended
 	}
 	if a := i.GetManualResolution(); a != nil {
 		SetEnd(i, evidence.Time(record.GetManualEnd()), false)
-		setUserEvent(i, resolved, "Resolved", a)
+		setEvents(i, resolved, userEvent(resolved, "Resolved", a))
+	}
+
+	if len(i.GetNotes()) > 0 {
+		var events []*diagnosisv1.TimelineEvent
+		for _, note := range i.GetNotes() {
+			events = append(events, userEvent(noted, "Note", note))
+		}
+
+		setEvents(i, noted, events...)
 	}
 	return i
 }
 
-func setUserEvent(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind, verb string, a *diagnosisv1.UserAction) {
+// SetDisposition sets the disposition of an incident, or removes it if d has no kind. It adds an event.
+func SetDisposition(record *diagnosisv1.IncidentRecord, d *diagnosisv1.Disposition) {
+	i := record.GetIncident()
+	if d.GetKind() == diagnosisv1.DispositionKind_DISPOSITION_KIND_UNSPECIFIED {
+		addEvent(i, userEvent(disposed, "Mark as "+incidentreport.DispositionPhrase(i.GetDisposition())+" removed", d.GetAction()))
+		i.Disposition = nil
+		record.AtDisposition = nil
+		return
+	}
+
+	addEvent(i, userEvent(disposed, "Marked as "+incidentreport.DispositionPhrase(d), d.GetAction()))
+	i.Disposition = d
+	record.AtDisposition = Harm(i)
+}
+
+// Harm returns an incident that has only the severity, the times and the counts of i.
+func Harm(i *diagnosisv1.Incident) *diagnosisv1.Incident {
+	impact := i.GetImpact()
+
+	return &diagnosisv1.Incident{
+		Severity: i.GetSeverity(), StartTime: i.GetStartTime(), LastTime: i.GetLastTime(),
+		Impact: &diagnosisv1.Impact{
+			Requests: impact.GetRequests(), FailedRequests: impact.GetFailedRequests(), SlowedRequests: impact.GetSlowedRequests(),
+			FailureRatio: impact.GetFailureRatio(), Harm: impact.GetHarm(), Delay: impact.GetDelay(),
+		},
+	}
+}
+
+// VoidDisposition removes the disposition of an incident whose harm has grown. reason says how.
+func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
+	i := record.GetIncident()
+	addEvent(i, event(Fault(i).End, disposed, "No longer marked as "+incidentreport.DispositionPhrase(i.GetDisposition())+", because "+reason))
+	i.Disposition = nil
+	record.AtDisposition = nil
+}
+
+// KeepUserInput copies what users added to previous to a new diagnosis of the same incident.
+func KeepUserInput(i, previous *diagnosisv1.Incident) {
+	i.Acknowledgement = previous.GetAcknowledgement()
+	i.Notes = previous.GetNotes()
+	setEvents(i, disposed, eventsOf(previous, disposed)...)
+}
+
+func userEvent(kind diagnosisv1.TimelineEventKind, verb string, a *diagnosisv1.UserAction) *diagnosisv1.TimelineEvent {
 	description := verb + " by " + a.GetActor()
 	if a.GetComment() != "" {
 		description += ": " + a.GetComment()
 	}
-	setEvents(i, kind, &diagnosisv1.TimelineEvent{Time: a.GetTime(), Kind: kind, Description: description})
+	return &diagnosisv1.TimelineEvent{Time: a.GetTime(), Kind: kind, Description: description}
 }
 
 // AddRemediationEvent adds an event to the timeline of i, which keeps the latest ones.
 func AddRemediationEvent(i *diagnosisv1.Incident, now time.Time, description string) {
-	events := append(eventsOf(i, remediated), event(evidence.TimeOf(now), remediated, text(description)))
-	setEvents(i, remediated, events[max(0, len(events)-maxEventsPerKind):]...)
+	addEvent(i, event(evidence.TimeOf(now), remediated, text(description)))
+}
+
+// addEvent adds an event to the timeline of i, which keeps the latest ones of its kind.
+func addEvent(i *diagnosisv1.Incident, e *diagnosisv1.TimelineEvent) {
+	events := append(eventsOf(i, e.GetKind()), e)
+	setEvents(i, e.GetKind(), events[max(0, len(events)-maxEventsPerKind):]...)
 }
 
 func eventsOf(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind) []*diagnosisv1.TimelineEvent {

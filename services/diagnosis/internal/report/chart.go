@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ import (
 
 // A chart has up to this many points from before and during the fault.
 const baselinePoints, faultPoints = 60, 60
+
+// maxOwners limits the parts of the chart of the impact.
+const maxOwners = 5
 
 // recoveryTime is how long the chart of the impact continues after the last symptom.
 const recoveryTime = 3 * time.Minute
@@ -98,7 +102,13 @@ func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
 		return nil
 	}
 
-	out := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)}).chart(harm)
+	v := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)})
+	out := v.chart(harm)
+
+	if in.Impact.Series != nil && in.Impact.Worst != nil {
+		v.addOwners(out, in.Impact.Worst.SeriesByOwner())
+	}
+
 	var sum, n float64
 	for _, p := range out.GetPoints() {
 		if in.Window.InBaseline(evidence.TimeOf(p.GetTime().AsTime())) {
@@ -110,6 +120,35 @@ func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
 		out.Baseline = proto.Float64(sum / n)
 	}
 	return out
+}
+
+// addOwners adds the largest parts of a chart to its points. Each part has the times of the chart's series.
+func (v converter) addOwners(chart *diagnosisv1.Chart, parts map[string]*evidence.Series) {
+	sums := map[string]float64{}
+	for id, part := range parts {
+		from, to := part.Bounds(v.fault)
+		for _, value := range part.Values[from:to] {
+			sums[id] += value
+		}
+	}
+
+	owners := slices.Sorted(maps.Keys(parts))
+	slices.SortStableFunc(owners, func(a, b string) int { return cmp.Compare(sums[b], sums[a]) })
+
+	for _, id := range owners[:min(len(owners), maxOwners)] {
+		for i, p := range v.chart(parts[id]).GetPoints() {
+			if p.GetValue() <= 0 {
+				continue
+			}
+
+			point := chart.GetPoints()[i]
+			if point.GetOwners() == nil {
+				point.Owners = map[string]float64{}
+			}
+
+			point.Owners[id] = p.GetValue()
+		}
+	}
 }
 
 // symptomSeries returns a series that shows an incident without harmed requests: the main evidence for

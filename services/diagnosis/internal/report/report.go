@@ -7,7 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -135,9 +137,14 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 		Service: entity.ServiceName(service), ServiceId: service, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
-		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,
+		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
 	}
+	for _, step := range c.NextSteps {
+		out.NextSteps = append(out.NextSteps, step.Text)
+		out.Steps = append(out.Steps, &diagnosisv1.NextStep{Text: step.Text, View: string(step.View)})
+	}
+
 	for _, o := range c.Evidence {
 		out.Evidence = append(out.Evidence, v.observation(o))
 	}
@@ -185,8 +192,17 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 	i.Services = slices.Sorted(maps.Keys(names))
 }
 
-// setWorstOperation sets the operation of an impact and its failure ratio.
+// setWorstOperation sets the fields of an impact that describe its worst operation.
 func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.Incident) {
+	if worst := in.Impact.Worst; worst != nil {
+		impact.ServiceId = worst.Entry.Entity
+		impact.Harm = string(worst.Kind)
+
+		if worst.Kind == harm.Slow && worst.Requests > 0 {
+			impact.Delay = durationpb.New(time.Duration(worst.AddedSeconds / worst.Requests * float64(time.Second)))
+		}
+	}
+
 	series := in.Impact.Series
 	if series == nil {
 		return
@@ -250,6 +266,7 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.Anomalies = nil
 	i.RejectedCauses = nil
 	i.Timeline = nil
+	i.Notes = nil
 	if i.GetImpact() != nil {
 		i.Impact.Chart = nil
 	}

@@ -23,14 +23,33 @@ const (
 	acknowledged = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ACKNOWLEDGED
 	remediated   = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION
 	alerted      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ALERT
+	noted        = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_NOTE
+	disposed     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_DISPOSITION
 )
 
 // maxEventsPerKind limits the symptoms, revisions, remediation events and alerts in a timeline.
 const maxEventsPerKind = 10
 
-var changeNames = map[evidence.ChangeKind]string{
-	evidence.Deploy: "Deploy", evidence.Config: "Configuration change", evidence.Flag: "Feature flag change",
-	evidence.Restart: "Restart", evidence.Scale: "Scaling", evidence.Event: "Kubernetes event",
+var changeNames = map[diagnosisv1.ChangeKind]string{
+	diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY:  "Deploy",
+	diagnosisv1.ChangeKind_CHANGE_KIND_CONFIG:  "Configuration change",
+	diagnosisv1.ChangeKind_CHANGE_KIND_FLAG:    "Feature flag change",
+	diagnosisv1.ChangeKind_CHANGE_KIND_RESTART: "Restart",
+	diagnosisv1.ChangeKind_CHANGE_KIND_SCALE:   "Scaling",
+	diagnosisv1.ChangeKind_CHANGE_KIND_EVENT:   "Kubernetes event",
+}
+
+// DescribeChange returns a phrase such as "Deploy of cart (2.0)".
+func DescribeChange(c *diagnosisv1.Change) string {
+	if c.GetObject() != nil && c.GetDescription() != "" {
+		return c.GetDescription()
+	}
+
+	description := changeNames[c.GetKind()] + " of " + c.GetService()
+	if detail := cmp.Or(c.GetVersion(), c.GetReason()); detail != "" {
+		description += " (" + detail + ")"
+	}
+	return description
 }
 
 // timeline returns the unsorted events that follow from the telemetry, except for the end.
@@ -40,14 +59,7 @@ func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 
 	listed := map[string]*diagnosisv1.TimelineEvent{}
 	for _, c := range in.Diagnosis.Changes {
-		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
-		if c.Edit != nil {
-			description = text(c.Description)
-		} else if c.Version != "" {
-			description += " (" + c.Version + ")"
-		} else if c.Reason != "" {
-			description += " (" + c.Reason + ")"
-		}
+		description := DescribeChange(change(c))
 		if (c.Implicated || c.Time >= start) && listed[description] == nil {
 			listed[description] = event(c.Time, changed, description)
 			events = append(events, listed[description])

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -42,10 +43,11 @@ type Entry struct {
 	Cause    string
 	Live     bool
 	Updated  time.Time
-	// Example is set if the incident has feedback.
+	// Example is set if the incident has feedback that names an entity with telemetry.
 	Example *rank.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
-	Outcomes []rank.Outcome
+	Outcomes  []rank.Outcome
+	Precedent *history.Precedent
 }
 
 // View is an immutable index of the incidents of a tenant.
@@ -124,14 +126,17 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	i := r.GetIncident()
 	e := Entry{
 		Known: reconcile.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
-		Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(),
+		Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 	}
-	if f := i.GetFeedback(); f != nil {
+
+	switch f := i.GetFeedback(); {
+	case i.GetDisposition() != nil, f.GetWithoutTelemetry():
+	case f != nil:
 		e.Example = &rank.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
 		for kind, strength := range r.GetSymptoms()[f.GetServiceId()].GetStrengths() {
 			e.Example.Symptoms[symptom.Kind(kind)] = strength
 		}
-	} else {
+	default:
 		e.Outcomes = outcomes(r)
 	}
 	return e
@@ -171,6 +176,15 @@ func (v View) Known() []incident.Known {
 		known[i] = e.Known
 	}
 	return known
+}
+
+// Precedents returns what later incidents show of each incident, sorted by ID.
+func (v View) Precedents() []*history.Precedent {
+	precedents := make([]*history.Precedent, len(v.Entries))
+	for i, e := range v.Entries {
+		precedents[i] = e.Precedent
+	}
+	return precedents
 }
 
 func (v View) conflicts(base View) bool {

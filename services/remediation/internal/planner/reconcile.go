@@ -114,6 +114,8 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 		return "the incident has ended"
 	case incident.GetMute() != nil:
 		return "the incident is muted until " + incident.GetMute().GetEndTime().AsTime().Format(time.RFC3339)
+	case incident.GetDowngrade() != nil:
+		return "an identical incident was marked as a false alarm"
 	case pl.deps.Store.AwaitsRestore():
 		return "remediation is stopped until a backup is restored or it is resumed"
 	case !incident.GetLive():

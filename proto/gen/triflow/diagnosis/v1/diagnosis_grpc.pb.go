@@ -28,6 +28,8 @@ const (
 	DiagnosisService_SubmitFeedback_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
 	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
 	DiagnosisService_ResolveIncident_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
+	DiagnosisService_AddNote_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/AddNote"
+	DiagnosisService_SetDisposition_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SetDisposition"
 	DiagnosisService_CheckRecovery_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
 	DiagnosisService_ReportAction_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportAction"
 	DiagnosisService_ReportOutcome_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
@@ -66,6 +68,12 @@ type DiagnosisServiceClient interface {
 	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
 	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ResolveIncident(ctx context.Context, in *ResolveIncidentRequest, opts ...grpc.CallOption) (*ResolveIncidentResponse, error)
+	// AddNote adds a note to an incident. Later incidents with the same cause show it. Errors:
+	// INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED if the incident has 100 notes.
+	AddNote(ctx context.Context, in *AddNoteRequest, opts ...grpc.CallOption) (*AddNoteResponse, error)
+	// SetDisposition marks an incident as a false alarm or a duplicate, or removes that mark. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SetDisposition(ctx context.Context, in *SetDispositionRequest, opts ...grpc.CallOption) (*SetDispositionResponse, error)
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(ctx context.Context, in *CheckRecoveryRequest, opts ...grpc.CallOption) (*CheckRecoveryResponse, error)
@@ -172,6 +180,26 @@ func (c *diagnosisServiceClient) ResolveIncident(ctx context.Context, in *Resolv
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResolveIncidentResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_ResolveIncident_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) AddNote(ctx context.Context, in *AddNoteRequest, opts ...grpc.CallOption) (*AddNoteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddNoteResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_AddNote_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) SetDisposition(ctx context.Context, in *SetDispositionRequest, opts ...grpc.CallOption) (*SetDispositionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetDispositionResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_SetDisposition_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -313,6 +341,12 @@ type DiagnosisServiceServer interface {
 	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
 	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ResolveIncident(context.Context, *ResolveIncidentRequest) (*ResolveIncidentResponse, error)
+	// AddNote adds a note to an incident. Later incidents with the same cause show it. Errors:
+	// INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED if the incident has 100 notes.
+	AddNote(context.Context, *AddNoteRequest) (*AddNoteResponse, error)
+	// SetDisposition marks an incident as a false alarm or a duplicate, or removes that mark. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SetDisposition(context.Context, *SetDispositionRequest) (*SetDispositionResponse, error)
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error)
@@ -375,6 +409,12 @@ func (UnimplementedDiagnosisServiceServer) AcknowledgeIncident(context.Context, 
 }
 func (UnimplementedDiagnosisServiceServer) ResolveIncident(context.Context, *ResolveIncidentRequest) (*ResolveIncidentResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResolveIncident not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) AddNote(context.Context, *AddNoteRequest) (*AddNoteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddNote not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) SetDisposition(context.Context, *SetDispositionRequest) (*SetDispositionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetDisposition not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckRecovery not implemented")
@@ -552,6 +592,42 @@ func _DiagnosisService_ResolveIncident_Handler(srv interface{}, ctx context.Cont
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DiagnosisServiceServer).ResolveIncident(ctx, req.(*ResolveIncidentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_AddNote_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddNoteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).AddNote(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_AddNote_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).AddNote(ctx, req.(*AddNoteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_SetDisposition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetDispositionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).SetDisposition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_SetDisposition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).SetDisposition(ctx, req.(*SetDispositionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -788,6 +864,14 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResolveIncident",
 			Handler:    _DiagnosisService_ResolveIncident_Handler,
+		},
+		{
+			MethodName: "AddNote",
+			Handler:    _DiagnosisService_AddNote_Handler,
+		},
+		{
+			MethodName: "SetDisposition",
+			Handler:    _DiagnosisService_SetDisposition_Handler,
 		},
 		{
 			MethodName: "CheckRecovery",

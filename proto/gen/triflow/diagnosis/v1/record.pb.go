@@ -42,7 +42,9 @@ type IncidentRecord struct {
 	// Oldest first.
 	Remediations []*IncidentRecord_Remediation `protobuf:"bytes,8,rep,name=remediations,proto3" json:"remediations,omitempty"`
 	// The latest symptom when a user resolved the incident, in Unix milliseconds.
-	ManualEnd     int64 `protobuf:"varint,9,opt,name=manual_end,json=manualEnd,proto3" json:"manual_end,omitempty"`
+	ManualEnd int64 `protobuf:"varint,9,opt,name=manual_end,json=manualEnd,proto3" json:"manual_end,omitempty"`
+	// The severity, impact and latest symptom when the disposition was set. The other fields are unset.
+	AtDisposition *Incident `protobuf:"bytes,10,opt,name=at_disposition,json=atDisposition,proto3" json:"at_disposition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,13 @@ func (x *IncidentRecord) GetManualEnd() int64 {
 		return x.ManualEnd
 	}
 	return 0
+}
+
+func (x *IncidentRecord) GetAtDisposition() *Incident {
+	if x != nil {
+		return x.AtDisposition
+	}
+	return nil
 }
 
 // Range is (start, end] in Unix milliseconds.
@@ -443,7 +452,7 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\x99\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xe0\n" +
 	"\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
@@ -456,7 +465,9 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\asignals\x18\a \x03(\v2+.triflow.diagnosis.v1.IncidentRecord.SignalR\asignals\x12T\n" +
 	"\fremediations\x18\b \x03(\v20.triflow.diagnosis.v1.IncidentRecord.RemediationR\fremediations\x12\x1d\n" +
 	"\n" +
-	"manual_end\x18\t \x01(\x03R\tmanualEnd\x1a/\n" +
+	"manual_end\x18\t \x01(\x03R\tmanualEnd\x12E\n" +
+	"\x0eat_disposition\x18\n" +
+	" \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\ratDisposition\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
@@ -519,15 +530,16 @@ var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
 	9,  // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
 	4,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
 	5,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
-	7,  // 8: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	1,  // 9: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	10, // 10: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
-	2,  // 11: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	8,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.Incident
+	7,  // 9: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	1,  // 10: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	10, // 11: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
+	2,  // 12: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_record_proto_init() }

@@ -3,11 +3,13 @@
 package event
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -83,6 +85,10 @@ type Incident struct {
 	Resolution     string `json:"resolution,omitempty"`
 	ResolvedBy     string `json:"resolvedBy,omitempty"`
 	AcknowledgedBy string `json:"acknowledgedBy,omitempty"`
+	// Disposition is "a false alarm" or "a duplicate of ID" if a user resolved the incident as one.
+	Disposition string `json:"disposition,omitempty"`
+	// History summarizes the earlier incidents with the same cause.
+	History string `json:"history,omitempty"`
 }
 
 // Location is the place of an incident in Kubernetes. Unknown fields are empty.
@@ -153,6 +159,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Environment: clip(in.GetEnvironment()),
 		Location:    Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
 		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
+		Disposition: incidentreport.DispositionPhrase(in.GetDisposition()), History: clip(in.GetHistory().GetSummary()),
 	}
 	if in.GetFeedback() != nil {
 		out.Verdict = "confirmed"
@@ -162,7 +169,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 	}
 	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
 		out.EndTime, out.Resolution = in.GetEndTime().AsTime(), "automatic"
-		if manual := in.GetManualResolution(); manual != nil {
+		if manual := cmp.Or(in.GetManualResolution(), in.GetDisposition().GetAction()); manual != nil {
 			out.Resolution, out.ResolvedBy = "manual", clip(manual.GetActor())
 		}
 	}

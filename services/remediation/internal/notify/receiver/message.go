@@ -63,6 +63,9 @@ func summary(e event.Event) string {
 		if e.Incident.Resolution == event.Withdrawn {
 			return "Withdrawn after further analysis: " + e.Incident.Title
 		}
+		if e.Incident.Disposition != "" {
+			return "Resolved as " + e.Incident.Disposition + ": " + e.Incident.Title
+		}
 		return "Resolved: " + e.Incident.Title
 	case event.ApprovalRequired:
 		return "Approval required: " + e.Plan.Title
@@ -140,6 +143,7 @@ func (m message) details() []string {
 		labeled("Change", in.Cause.Change),
 		labeled("Action", m.action()),
 		labeled("Plan status", p.Reason),
+		labeled("History", in.History),
 	}
 
 	for _, warning := range p.Warnings {

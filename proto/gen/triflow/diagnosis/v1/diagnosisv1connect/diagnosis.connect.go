@@ -55,6 +55,12 @@ const (
 	// DiagnosisServiceResolveIncidentProcedure is the fully-qualified name of the DiagnosisService's
 	// ResolveIncident RPC.
 	DiagnosisServiceResolveIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
+	// DiagnosisServiceAddNoteProcedure is the fully-qualified name of the DiagnosisService's AddNote
+	// RPC.
+	DiagnosisServiceAddNoteProcedure = "/triflow.diagnosis.v1.DiagnosisService/AddNote"
+	// DiagnosisServiceSetDispositionProcedure is the fully-qualified name of the DiagnosisService's
+	// SetDisposition RPC.
+	DiagnosisServiceSetDispositionProcedure = "/triflow.diagnosis.v1.DiagnosisService/SetDisposition"
 	// DiagnosisServiceCheckRecoveryProcedure is the fully-qualified name of the DiagnosisService's
 	// CheckRecovery RPC.
 	DiagnosisServiceCheckRecoveryProcedure = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
@@ -110,6 +116,12 @@ type DiagnosisServiceClient interface {
 	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
 	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error)
+	// AddNote adds a note to an incident. Later incidents with the same cause show it. Errors:
+	// INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED if the incident has 100 notes.
+	AddNote(context.Context, *connect.Request[v1.AddNoteRequest]) (*connect.Response[v1.AddNoteResponse], error)
+	// SetDisposition marks an incident as a false alarm or a duplicate, or removes that mark. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SetDisposition(context.Context, *connect.Request[v1.SetDispositionRequest]) (*connect.Response[v1.SetDispositionResponse], error)
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
@@ -197,6 +209,18 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("ResolveIncident")),
 			connect.WithClientOptions(opts...),
 		),
+		addNote: connect.NewClient[v1.AddNoteRequest, v1.AddNoteResponse](
+			httpClient,
+			baseURL+DiagnosisServiceAddNoteProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("AddNote")),
+			connect.WithClientOptions(opts...),
+		),
+		setDisposition: connect.NewClient[v1.SetDispositionRequest, v1.SetDispositionResponse](
+			httpClient,
+			baseURL+DiagnosisServiceSetDispositionProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("SetDisposition")),
+			connect.WithClientOptions(opts...),
+		),
 		checkRecovery: connect.NewClient[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse](
 			httpClient,
 			baseURL+DiagnosisServiceCheckRecoveryProcedure,
@@ -275,6 +299,8 @@ type diagnosisServiceClient struct {
 	submitFeedback      *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
 	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
 	resolveIncident     *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
+	addNote             *connect.Client[v1.AddNoteRequest, v1.AddNoteResponse]
+	setDisposition      *connect.Client[v1.SetDispositionRequest, v1.SetDispositionResponse]
 	checkRecovery       *connect.Client[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse]
 	reportAction        *connect.Client[v1.ReportActionRequest, v1.ReportActionResponse]
 	reportOutcome       *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
@@ -321,6 +347,16 @@ func (c *diagnosisServiceClient) AcknowledgeIncident(ctx context.Context, req *c
 // ResolveIncident calls triflow.diagnosis.v1.DiagnosisService.ResolveIncident.
 func (c *diagnosisServiceClient) ResolveIncident(ctx context.Context, req *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error) {
 	return c.resolveIncident.CallUnary(ctx, req)
+}
+
+// AddNote calls triflow.diagnosis.v1.DiagnosisService.AddNote.
+func (c *diagnosisServiceClient) AddNote(ctx context.Context, req *connect.Request[v1.AddNoteRequest]) (*connect.Response[v1.AddNoteResponse], error) {
+	return c.addNote.CallUnary(ctx, req)
+}
+
+// SetDisposition calls triflow.diagnosis.v1.DiagnosisService.SetDisposition.
+func (c *diagnosisServiceClient) SetDisposition(ctx context.Context, req *connect.Request[v1.SetDispositionRequest]) (*connect.Response[v1.SetDispositionResponse], error) {
+	return c.setDisposition.CallUnary(ctx, req)
 }
 
 // CheckRecovery calls triflow.diagnosis.v1.DiagnosisService.CheckRecovery.
@@ -399,6 +435,12 @@ type DiagnosisServiceHandler interface {
 	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
 	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error)
+	// AddNote adds a note to an incident. Later incidents with the same cause show it. Errors:
+	// INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED if the incident has 100 notes.
+	AddNote(context.Context, *connect.Request[v1.AddNoteRequest]) (*connect.Response[v1.AddNoteResponse], error)
+	// SetDisposition marks an incident as a false alarm or a duplicate, or removes that mark. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SetDisposition(context.Context, *connect.Request[v1.SetDispositionRequest]) (*connect.Response[v1.SetDispositionResponse], error)
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
@@ -480,6 +522,18 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		DiagnosisServiceResolveIncidentProcedure,
 		svc.ResolveIncident,
 		connect.WithSchema(diagnosisServiceMethods.ByName("ResolveIncident")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceAddNoteHandler := connect.NewUnaryHandler(
+		DiagnosisServiceAddNoteProcedure,
+		svc.AddNote,
+		connect.WithSchema(diagnosisServiceMethods.ByName("AddNote")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceSetDispositionHandler := connect.NewUnaryHandler(
+		DiagnosisServiceSetDispositionProcedure,
+		svc.SetDisposition,
+		connect.WithSchema(diagnosisServiceMethods.ByName("SetDisposition")),
 		connect.WithHandlerOptions(opts...),
 	)
 	diagnosisServiceCheckRecoveryHandler := connect.NewUnaryHandler(
@@ -564,6 +618,10 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceAcknowledgeIncidentHandler.ServeHTTP(w, r)
 		case DiagnosisServiceResolveIncidentProcedure:
 			diagnosisServiceResolveIncidentHandler.ServeHTTP(w, r)
+		case DiagnosisServiceAddNoteProcedure:
+			diagnosisServiceAddNoteHandler.ServeHTTP(w, r)
+		case DiagnosisServiceSetDispositionProcedure:
+			diagnosisServiceSetDispositionHandler.ServeHTTP(w, r)
 		case DiagnosisServiceCheckRecoveryProcedure:
 			diagnosisServiceCheckRecoveryHandler.ServeHTTP(w, r)
 		case DiagnosisServiceReportActionProcedure:
@@ -621,6 +679,14 @@ func (UnimplementedDiagnosisServiceHandler) AcknowledgeIncident(context.Context,
 
 func (UnimplementedDiagnosisServiceHandler) ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ResolveIncident is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) AddNote(context.Context, *connect.Request[v1.AddNoteRequest]) (*connect.Response[v1.AddNoteResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.AddNote is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) SetDisposition(context.Context, *connect.Request[v1.SetDispositionRequest]) (*connect.Response[v1.SetDispositionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.SetDisposition is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error) {
