@@ -6,6 +6,7 @@ import {
   type CreateMuteRequest,
   type DiagnoseRequest,
   IncidentState,
+  type SetDispositionRequest,
   Severity,
   type SubmitFeedbackRequest,
   Verdict,
@@ -18,6 +19,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
 
   const latency = {
     statement: "Latency rose from 20 ms to 200 ms.",
+    serviceId: "cart",
     series: anomaly,
     trace: { traceId },
     chart: { title: "cart: Latency", unit: "s", points },
@@ -31,7 +33,13 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     confidence: 0.45,
     tied: true,
     explanation: `Only version 2.0 of cart is slow. ${latency.statement}`,
-    cohort: { statement: "40 of 40 requests with customer.id=acme were slow, compared with 0 of 160 other requests." },
+    harmShare: "cart is charged for 96% of the added time.",
+    cohort: {
+      key: "customer.id",
+      value: "acme",
+      serviceId: "cart",
+      statement: "40 of 40 requests with customer.id=acme were slow, compared with 0 of 160 other requests.",
+    },
     errorText: `lock wait timeout${"\n    at query (db.js:10)".repeat(40)}`,
     evidence: [
       latency,
@@ -42,7 +50,10 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       { question: "Why is cart slow?", answer: "Its new version is." },
     ],
     propagationPath: ["cart", "frontend"],
-    nextSteps: ["Roll back cart to 1.9."],
+    steps: [
+      { text: "Roll back cart to 1.9.", view: "signals" },
+      { text: "Look for lock contention.", view: "flame_graph" },
+    ],
   };
 
   const diagnosis = {
@@ -77,7 +88,35 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     namespace: "shop",
     impact: {
       summary: "750 requests were slow.",
-      chart: { title: "frontend: latency", unit: "s", points, baseline: 0.02 },
+      serviceId: "frontend",
+      operation: "GET /cart",
+      harm: "slow",
+      delay: { nanos: 180_000_000 },
+      chart: {
+        title: "frontend: latency",
+        unit: "s",
+        points: points.map((p) => ({ ...p, owners: { cart: p.value - 0.01, frontend: 0.01 } })),
+        baseline: 0.02,
+      },
+    },
+    history: {
+      count: 2,
+      incidents: [
+        {
+          id: "h2",
+          startTime: at(-3600),
+          endTime: at(-3300),
+          feedback: { serviceId: "cart-db", kind: CauseKind.DISK, actor: "bo" },
+        },
+        {
+          id: "h1",
+          startTime: at(-7200),
+          endTime: at(-7000),
+          fix: "Roll back cart",
+          fixVerified: true,
+          notes: [{ actor: "bo", comment: "Check the volume first" }],
+        },
+      ],
     },
     timeline: [{ time: at(20), description: "The incident started." }],
     anomalies: [anomaly],
@@ -112,6 +151,14 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     "DiagnosisService/ResolveIncident": (request) => ({
       incident: Object.assign(incident, { state: IncidentState.RESOLVED, manualResolution: userAction(request) }),
     }),
+    "DiagnosisService/AddNote": (request) => ({ incident: Object.assign(incident, { notes: [userAction(request)] }) }),
+    "DiagnosisService/SetDisposition": (request) => {
+      const { kind } = request as SetDispositionRequest;
+
+      return {
+        incident: Object.assign(incident, { disposition: kind ? { kind, action: userAction(request) } : undefined }),
+      };
+    },
     "DiagnosisService/Diagnose": (request) => ({
       diagnosis: {
         ...diagnosis,
@@ -122,7 +169,14 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     "DiagnosisService/SubmitFeedback": (request) => {
       const { service, kind, comment } = request as SubmitFeedbackRequest;
       const confirmed = service === cause.serviceId;
-      feedback = { confirmed, serviceId: service, kind: kind || cause.kind, comment, actor: "ann" };
+      feedback = {
+        confirmed,
+        serviceId: service,
+        kind: kind || cause.kind,
+        comment,
+        actor: "ann",
+        steps: [{ text: "Enlarge the volume.", view: "signals" }],
+      };
       return {};
     },
   };

@@ -16,11 +16,7 @@ export async function openIncident(page: Page, timeout: number, title = ""): Pro
   const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").filter({ hasText: title }).first();
   await row.waitFor({ timeout });
   await row.click();
-  await page
-    .getByRole("region", { name: /^(Root|Possible) cause$/ })
-    .getByRole("link")
-    .first()
-    .waitFor({ timeout });
+  await page.getByRole("region", { name: "Where?" }).getByRole("link").first().waitFor({ timeout });
 }
 
 async function openExampleTrace(page: Page, timeout: number): Promise<void> {

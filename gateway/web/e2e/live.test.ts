@@ -25,7 +25,7 @@ test("bad-deploy: an approved rollback resolves the incident", () =>
     await expectInPlan(page, "Recovered");
     await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
     await page
-      .getByRole("region", { name: "Impact" })
+      .getByRole("region", { name: "Who is harmed?" })
       .getByText(/^Fix: Roll back checkout/)
       .waitFor({ timeout });
   }));

@@ -39,9 +39,12 @@ test("summarizes an incident on the first screen", async () => {
   await page.getByText("No plan: No playbook matches.").waitFor();
 
   const answers = {
-    Impact: /750 requests.*frontend: latency.*Baseline 20 ms.*Deploy: cart 2.0/s,
-    "Possible cause":
-      /cartbad deploy · version 2.0.*frontend.*customer.id=acme.*Tied with cart-db, slow dependency.*lock wait timeout.*1.9 → 2.0/s,
+    "Who is harmed?": /750 requests.*frontend: latency, by owner:cartfrontend.*Deploy: cart 2.0/s,
+    "Where?":
+      /Possible cause.*cartbad deploy · version 2.0.*frontend.*charged for 96%.*Tied with cart-db, slow dependency/s,
+    "How?": /Only version 2.0.*lock wait timeout.*Example trace/s,
+    "Which requests?": /customer.id=acme.*0 of 160 other/s,
+    "What changed?": /1.9 → 2.0/,
     "Next steps": /Roll back cart/,
   };
 
@@ -62,6 +65,49 @@ test("summarizes an incident on the first screen", async () => {
   await page.getByText("The incident started.").waitFor();
   expect(await page.getByText("Latency rose from 20 ms to 200 ms.").count()).toBe(1);
   await expectAccessible(page);
+});
+
+test("has the action on the first screen of a phone", async () => {
+  const page = await open("/incidents/i1");
+  await page.setViewportSize({ width: 390, height: 664 });
+
+  const approve = page.getByRole("button", { name: "Approve plan" });
+  expect(await approve.evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(664);
+});
+
+test("links each step to a prepared view", async () => {
+  const page = await open("/incidents/i1");
+  const steps = page.getByRole("region", { name: "Next steps" });
+
+  const flame = new URL((await steps.getByRole("link", { name: "Flame graph" }).getAttribute("href"))!, mock.url);
+  expect(flame.searchParams.get("q")).toBe('service=frontend operation="GET /cart" span.duration>=110ms');
+  expect(flame.searchParams.get("view")).toBe("flame");
+
+  await steps.getByRole("link", { name: "Signals and changes" }).click();
+  await page.getByRole("img", { name: "cart: Latency" }).waitFor();
+  await page.getByRole("img", { name: "Error rate" }).waitFor();
+  expect(await page.getByRole("region", { name: "Changes" }).getByRole("listitem").count()).toBe(6);
+  await expectAccessible(page);
+});
+
+test("shows earlier incidents, and records a note and a false alarm", async () => {
+  const page = await open("/incidents/i1");
+  expect(await page.getByRole("region", { name: "Seen twice before" }).textContent()).toMatch(
+    /Corrected to cart-db, disk pressure by bo.*Fixed by: Roll back cart.*bo: Check the volume first/s,
+  );
+
+  await page.getByRole("button", { name: "Add note" }).click();
+  await page.getByLabel("Note", { exact: true }).fill("Asked the team");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText(/Note by ada.*Asked the team/).waitFor();
+
+  await submitComment(page, "False alarm", "Load test");
+  const mark = page.getByText("False alarm, marked by ada");
+  await mark.waitFor();
+  await expectAccessible(page);
+
+  await submitComment(page, "Remove mark", "");
+  await mark.waitFor({ state: "hidden" });
 });
 
 test("mutes the namespace of an incident and ends the mute", async () => {
@@ -125,7 +171,10 @@ test("confirms and corrects a cause", async () => {
   await expectAccessible(page);
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText(/Corrected by ann.*cart-db, disk pressure.*Volume full/).waitFor();
-  await page.getByRole("region", { name: "Original diagnosis" }).waitFor();
+  await page.getByRole("region", { name: "Where?" }).getByText("Original diagnosis").waitFor();
+  expect(await page.getByRole("region", { name: "Next steps" }).textContent()).toMatch(
+    /^Next stepsEnlarge the volume. Signals and changes$/,
+  );
   expect(errors).toEqual([]);
 });
 
@@ -136,7 +185,7 @@ test("diagnoses a service and time range on demand", async () => {
   await page.goto("/services/cart");
   await page.getByText("80 % failing, 20 % degraded").waitFor();
   await page.getByRole("link", { name: "Diagnose" }).click();
-  await page.getByRole("region", { name: "Possible cause" }).waitFor();
+  await page.getByRole("region", { name: "Where?" }).waitFor();
   expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
 
   const from = "2026-01-02T10:00:20";
@@ -244,5 +293,9 @@ test("hides incident actions from the read role", async () => {
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
   await page.getByRole("button", { name: "Export" }).waitFor();
-  await expect.poll(() => page.getByRole("button", { name: /Acknowledge|Resolve|Mute|Co\w+ cause/ }).count()).toBe(0);
+  await expect
+    .poll(() =>
+      page.getByRole("button", { name: /Acknowledge|Resolve|Mute|Co\w+ cause|note|False alarm|Duplicate/ }).count(),
+    )
+    .toBe(0);
 });

@@ -465,7 +465,7 @@ test("supports keyboard-only navigation", async () => {
   await page.getByRole("table", { name: "Incidents" }).waitFor();
   await page.keyboard.press("j");
   await page.keyboard.press("Enter");
-  await page.getByRole("region", { name: "Possible cause" }).waitFor();
+  await page.getByRole("region", { name: "Where?" }).waitFor();
   await page.getByRole("button", { name: "Approve plan" }).waitFor();
   await page.keyboard.press("a");
   await page.getByRole("dialog", { name: "Approve this plan?" }).waitFor();

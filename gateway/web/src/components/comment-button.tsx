@@ -6,11 +6,13 @@ import { FormDialog } from "./form-dialog";
 export function CommentButton({
   label,
   title,
+  small = false,
   onSubmit,
   children,
 }: {
   label: string;
   title: string;
+  small?: boolean;
   onSubmit: (comment: string) => Promise<void>;
   children: ComponentChildren;
 }) {
@@ -18,7 +20,7 @@ export function CommentButton({
 
   return (
     <>
-      <button type="button" class="button" onClick={() => setOpen(true)}>
+      <button type="button" class={small ? "button is-small" : "button"} onClick={() => setOpen(true)}>
         {label}
       </button>
       {open && (

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { absolute, type Bounds } from "../model/range";
-import { chartData, type Line, type Samples, valueRange } from "../model/series";
+import { chartData, type Line, type Samples, stack, valueRange } from "../model/series";
 import { formatTime, formatTimeMillis, formatTimestamp } from "../model/time";
 import { zoomTo } from "../range";
 import { href } from "../router";
@@ -53,6 +53,8 @@ export interface ChartProps {
   bounds?: Bounds;
   /** If set, each sample is a bar of this width in milliseconds. Later lines cover earlier ones. */
   barMillis?: number;
+  /** Draws the lines as areas on top of each other, the first at the bottom. They must have the same times. */
+  stacked?: boolean;
   /** Periods to shade as anomalous. */
   periods?: Bounds[];
   /** Events such as deploys. */
@@ -66,7 +68,7 @@ const minDrag = 5;
 
 /** A chart that shows values on hover, zooms on drag, and links to the traces and logs of its range. */
 export function Chart(props: ChartProps) {
-  const { label, lines, bounds, barMillis, periods, markers, related } = props;
+  const { label, lines, bounds, barMillis, stacked, periods, markers, related } = props;
   const [readout, setReadout] = useState("");
   const [zoom, setZoom] = useState<Bounds>();
   // The plot outlives renders, so its callbacks read the latest props.
@@ -82,13 +84,21 @@ export function Chart(props: ChartProps) {
 
   const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
   const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
-  const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
+  const drawn = stacked ? stack(lines) : lines;
+  const columns = drawn.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
   const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
 
   const ref = usePlot(
     data,
     {
-      series: [{}, ...lines.map((_, i) => seriesStyle(() => latest.current.lines[i], barMillis))],
+      series: [
+        {},
+        ...lines.map((_, i) =>
+          stacked
+            ? areaStyle(() => latest.current.lines.at(-1 - i))
+            : seriesStyle(() => latest.current.lines[i], barMillis),
+        ),
+      ],
       axes: [
         { ...axis, size: 22, space: 100, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
         {
@@ -110,12 +120,12 @@ export function Chart(props: ChartProps) {
       },
       cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } },
       hooks: {
-        setCursor: [(u) => setReadout(nearestValue(u, latest.current))],
+        setCursor: [(u) => setReadout((stacked ? stackedValue : nearestValue)(u, latest.current))],
         setSelect: [onSelect],
         drawAxes: [(u) => drawClipped(u, drawBackground), (u) => drawClipped(u, drawMarkers)],
       },
     },
-    `${lines.length} ${barMillis}`,
+    `${lines.length} ${barMillis} ${stacked}`,
     [lines, bounds, zoom, periods, markers],
   );
 
@@ -163,6 +173,30 @@ function seriesStyle(line: () => Line | undefined, barMillis: number | undefined
   const starts = (u: uPlot) => Array.from(u.data[0], (t) => t - width(u)[0]! / 2);
   const paths = uPlot.paths.bars!({ disp: { x0: { unit: 1, values: starts }, size: { unit: 1, values: width } } });
   return { fill: color, width: 0, points: { show: false }, paths };
+}
+
+function areaStyle(line: () => Line | undefined): uPlot.Series {
+  const color = (u: uPlot) => cssValue(u, line()?.color ?? "color");
+  return { fill: color, width: 0, points: { size: 4, fill: color, show: false, filter: isolated } };
+}
+
+/** Describes the part of a stacked chart that is under the cursor, or the total if there is none. */
+function stackedValue(u: uPlot, { lines, format }: ChartProps): string {
+  const index = u.cursor.idx ?? -1;
+  const total = u.data[1]?.[index];
+  if (total == null) return "";
+
+  const time = formatTimestamp(u.data[0][index]!).slice(5, 19);
+  const pointed = u.posToVal(u.cursor.top ?? 0, "y");
+  let bottom = 0;
+
+  for (const [i, line] of lines.entries()) {
+    const top = u.data[lines.length - i]?.[index] ?? bottom;
+    if (pointed <= top) return `${format(top - bottom)} of ${format(total)} at ${time}, ${line.label}`;
+    bottom = top;
+  }
+
+  return `${format(total)} at ${time}`;
 }
 
 /** Returns the indexes of the values without neighbors, which a line would not show. */
@@ -243,7 +277,8 @@ function yRange(min: number, max: number, lines: Line[]): [number, number] {
 
 /** Leaves room above the lines for the labels of markers. */
 function withHeadroom([low, high]: [number, number], { markers = [] }: ChartProps): [number, number] {
-  return [low, high + 0.18 * Math.min(markers.length, markerRows) * (high - low)];
+  const labels = markers.filter((m) => m.label).length;
+  return [low, high + 0.18 * Math.min(labels, markerRows) * (high - low)];
 }
 
 function cssValue(u: uPlot, property: string): string {
@@ -301,14 +336,14 @@ function drawMarkers(u: uPlot, { markers = [] }: ChartProps): void {
     const x = u.valToPos(time, "x", true);
     const width = ctx.measureText(label).width + 2 * gap;
     const left = x + width > bbox.left + bbox.width ? Math.max(bbox.left, x - width) : x;
-    const row = rowEnds.findIndex((end) => end <= left);
+    const row = label ? rowEnds.findIndex((end) => end <= left) : 0;
     // Each line starts at its own label, so that it does not cross those of earlier markers.
     const top = bbox.top + (row < 0 ? markerRows : row) * rowHeight;
     ctx.beginPath();
     ctx.moveTo(x, top);
     ctx.lineTo(x, bbox.top + bbox.height);
     ctx.stroke();
-    if (row < 0) continue;
+    if (row < 0 || !label) continue;
     rowEnds[row] = left + width;
     ctx.fillStyle = cssValue(u, "--line");
     ctx.fillRect(left, top, width, rowHeight - uPlot.pxRatio);

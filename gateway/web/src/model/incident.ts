@@ -6,8 +6,11 @@ import {
   type Change,
   ChangeKind,
   type Chart,
+  type Disposition,
+  DispositionKind,
   type Incident,
   type Mute,
+  type NextStep,
   type StatePosterior,
   TimelineEventKind,
   Verdict,
@@ -15,7 +18,7 @@ import {
 import type { Link } from "./graph";
 import { causeLabels, changeLabels } from "./labels";
 import { formatPercent } from "./number";
-import { type Line, toLine } from "./series";
+import { colorCount, type Line, toLine } from "./series";
 import { parseServiceId, serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
@@ -72,6 +75,57 @@ export function impactLine({ points, baseline }: Chart, end: number): Line {
   return { samples: { times, values }, band };
 }
 
+/** The share of a chart below which the owners that it does not list are not drawn. */
+const minOtherShare = 0.01;
+
+/** Returns the parts of a chart by owner, largest first, followed by the rest. It returns none without traces. */
+export function ownerLines({ points }: Chart): Line[] {
+  const sums = new Map<string, number>();
+  for (const { owners } of points) {
+    for (const [id, value] of Object.entries(owners)) sums.set(id, (sums.get(id) ?? 0) + value);
+  }
+
+  const lines: Line[] = [...sums]
+    .sort((a, b) => b[1] - a[1])
+    .map(([id], i) => ({
+      ...toLine(points.map((p) => ({ time: p.time, value: p.owners[id] ?? 0 }))),
+      label: parseServiceId(id).name,
+      color: `--series-${i % colorCount}`,
+    }));
+
+  const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
+  const rest = points.map((p) => ({ time: p.time, value: Math.max(0, p.value - sum(Object.values(p.owners))) }));
+  const hasRest = sum(rest.map((p) => p.value)) > minOtherShare * sum(points.map((p) => p.value));
+  if (lines.length > 0 && hasRest) lines.push({ ...toLine(rest), label: "others", color: "--line-strong" });
+
+  return lines;
+}
+
+/** Returns the answer to the first question in one sentence. */
+export function harmSummary({ impact, telemetryLost, causes: [cause] }: Incident): string {
+  // The summary of lost telemetry is advice, which is shown as the next step.
+  if (telemetryLost) return "Unknown. No failed requests were observed.";
+  return impact?.summary || (cause?.whyChain[0]?.evidence?.statement ?? cause?.evidence[0]?.statement ?? "Unknown.");
+}
+
+/** Returns the steps for the cause that a user stated, or else for the first cause. Older incidents have no views. */
+export function nextSteps({ feedback, causes: [cause] }: Incident): Pick<NextStep, "text" | "view">[] {
+  if (feedback && !feedback.confirmed) return feedback.steps;
+  if (cause?.steps.length) return cause.steps;
+  return cause?.nextSteps.map((text) => ({ text, view: "service" })) ?? [];
+}
+
+/** Returns the environment, cluster and namespace of an incident, as far as they are known. */
+export function incidentPlace({ environment, cluster, namespace }: Incident): string {
+  return [environment, cluster && `cluster ${cluster}`, namespace && `namespace ${namespace}`]
+    .filter(Boolean)
+    .join(", ");
+}
+
+export function dispositionLabel({ kind }: Disposition): string {
+  return kind === DispositionKind.FALSE_ALARM ? "False alarm" : "Duplicate";
+}
+
 const fixPrefix = "Remediation started: ";
 
 /** Returns the events to mark in a chart: implicated changes, later deliberate changes of the cause, and fixes. */
@@ -82,18 +136,23 @@ export function incidentMarkers(incident: Incident): { time: number; label: stri
   const isAttempt = (c: Change) =>
     c.serviceId === cause && deliberate.includes(c.kind) && millis(c.time) > millis(incident.startTime);
 
-  const changes = rankChanges(incident)
-    .filter((c) => c.implicated || isAttempt(c))
-    .map((c) => ({
-      time: millis(c.time),
-      label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
-    }));
+  const changes = rankChanges(incident).filter((c) => c.implicated || isAttempt(c));
+  return [...changes.map(changeMarker), ...fixMarkers(incident)];
+}
 
-  const fixes = incident.timeline
+/** Returns the marker of a change in a chart. */
+export function changeMarker(c: Change): { time: number; label: string } {
+  return {
+    time: millis(c.time),
+    label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
+  };
+}
+
+/** Returns the markers of the remediations of an incident. */
+export function fixMarkers({ timeline }: Incident): { time: number; label: string }[] {
+  return timeline
     .filter((e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith(fixPrefix))
     .map((e) => ({ time: millis(e.time), label: `Fix: ${e.description.slice(fixPrefix.length)}` }));
-
-  return [...changes, ...fixes];
 }
 
 /** Returns the URL of the commit of a change, or "". It comes from telemetry, so other schemes are dropped. */
@@ -130,7 +189,7 @@ export function causeScope({ version, node, instances }: Cause): string {
     .join(" · ");
 }
 
-export function incidentDuration({ startTime, endTime }: Incident): string {
+export function incidentDuration({ startTime, endTime }: Pick<Incident, "startTime" | "endTime">): string {
   return endTime ? formatDuration(millis(endTime) - millis(startTime)) : "Ongoing";
 }
 

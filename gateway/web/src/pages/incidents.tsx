@@ -7,7 +7,7 @@ import { Table } from "../components/table";
 import { SearchAllTime, TimeRangePicker } from "../components/time-range";
 import { type Incident, IncidentState, type Severity } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { causeLabel, incidentDuration } from "../model/incident";
+import { causeLabel, dispositionLabel, incidentDuration } from "../model/incident";
 import { incidentSeverityLabels, verdictLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
 import { allTime } from "../model/range";
@@ -149,9 +149,22 @@ export function IncidentStatus({ state }: { state: IncidentState }) {
   return state === IncidentState.OPEN ? <Status tone="bad">Open</Status> : <Status tone="good">Resolved</Status>;
 }
 
-export function IncidentBadges({ incident: { state, acknowledgement, live, mute } }: { incident: Incident }) {
+export function IncidentBadges({ incident }: { incident: Incident }) {
+  const { state, acknowledgement, live, mute, disposition, downgrade, history } = incident;
+
   return (
     <>
+      {disposition && (
+        <Status tone="off" soft>
+          {dispositionLabel(disposition)}
+        </Status>
+      )}
+      {downgrade && (
+        <Status tone="off" soft>
+          Lowered
+        </Status>
+      )}
+      {history && <span class="muted">{`Seen ${history.count}× before`}</span>}
       {acknowledgement && state === IncidentState.OPEN && (
         <Status tone="busy" soft>
           Acknowledged

@@ -10,6 +10,7 @@ import { useTimeRange } from "../../range";
 import { setQuery, useRoute, withQuery } from "../../router";
 import { Reasoning } from "./reasoning";
 import { ServiceInput } from "./service-input";
+import { Signals } from "./signals";
 import { NextSteps, Summary, Warnings } from "./summary";
 
 const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
@@ -58,6 +59,8 @@ export function DiagnosePage() {
 }
 
 function Result({ incident }: { incident: Incident }) {
+  if (useRoute().query.get("view") === "signals") return <Signals incident={incident} />;
+
   if (incident.causes.length === 0) {
     return (
       <Empty title={incident.title}>
@@ -72,11 +75,14 @@ function Result({ incident }: { incident: Incident }) {
   return (
     <>
       <h2 class="diagnosis-title">{incident.title}</h2>
-      <Summary incident={incident}>
-        <Section title="Next steps">
-          <NextSteps incident={incident} />
-        </Section>
-      </Summary>
+      <Summary
+        incident={incident}
+        action={
+          <Section title="Next steps">
+            <NextSteps incident={incident} />
+          </Section>
+        }
+      />
       <div class="folds">
         <Reasoning incident={incident} />
       </div>

@@ -33,7 +33,7 @@ export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; inc
   );
 }
 
-export function EvidenceLinks({
+function EvidenceLinks({
   evidence: { trace, logTemplate, series },
   incident,
 }: {

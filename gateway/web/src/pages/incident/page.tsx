@@ -5,20 +5,26 @@ import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
+import { nextSteps } from "../../model/incident";
 import { pluralize } from "../../model/labels";
 import { currentPlan, isPending, isRunning } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
+import { useRoute } from "../../router";
 import { AnomalyTable } from "../anomalies";
 import { MuteButton } from "../mutes";
 import { PlanTable } from "../remediation/list";
 import { Plan } from "../remediation/plan";
 import { ExportButton } from "./export";
+import { History } from "./history";
+import { incidentHref, viewHref } from "./links";
 import { Reasoning } from "./reasoning";
+import { Review } from "./review";
+import { Signals } from "./signals";
 import { StateButtons } from "./state";
 import { NextSteps, Summary } from "./summary";
 
-/** An incident: its impact, cause and action, followed by the folded reasoning and timeline. */
+/** An incident: its five answers, action and history, followed by the folded reasoning and timeline. */
 export function IncidentPage({ id }: { id: string }) {
   const result = useQuery(
     `incident ${id}`,
@@ -27,9 +33,13 @@ export function IncidentPage({ id }: { id: string }) {
   );
 
   const readOnly = useReadOnly();
+  const isSignals = useRoute().query.get("view") === "signals";
 
   const actions = result.data && (
     <div class="incident-actions">
+      <a class="button" href={isSignals ? incidentHref(id) : viewHref(result.data, "signals")}>
+        {isSignals ? "Diagnosis" : "All signals"}
+      </a>
       {!readOnly && <StateButtons incident={result.data} />}
       {!(result.data.mute && result.data.state === IncidentState.OPEN) && <MuteButton incident={result.data} />}
       <ExportButton id={id} />
@@ -42,7 +52,9 @@ export function IncidentPage({ id }: { id: string }) {
       breadcrumb={{ href: "/incidents", label: "Incidents" }}
       actions={actions}
     >
-      <QueryView query={result}>{(incident) => <Content incident={incident} />}</QueryView>
+      <QueryView query={result}>
+        {(incident) => (isSignals ? <Signals incident={incident} /> : <Content incident={incident} />)}
+      </QueryView>
     </Page>
   );
 }
@@ -57,47 +69,52 @@ function Content({ incident }: { incident: Incident }) {
   const { remediations = [], noPlanReason = "" } = plans.data ?? {};
   const current = currentPlan(remediations);
   const earlier = remediations.filter((p) => p !== current);
-  const stepCount = incident.causes[0]?.nextSteps.length ?? 0;
-  // A plan replaces the next steps, unless it has ended and no other one follows.
-  const showSteps = !current || noPlanReason !== "";
   const isInactive = current && !isPending(current) && !isRunning(current);
-  const hasEnded = showSteps && isInactive;
   // The key closes the approval dialog of a plan that is replaced.
   const plan = current && <Plan key={current.id} id={current.id} compact />;
 
+  const steps = (
+    <Section title="Next steps">
+      <div class="incident-stack">
+        {incident.telemetryLost && <p>{incident.impact?.summary}</p>}
+        {!incident.telemetryLost && nextSteps(incident).length === 0 && (
+          <p>
+            Compare the affected services. <a href={viewHref(incident, "signals")}>Signals and changes</a>
+          </p>
+        )}
+        <NextSteps incident={incident} />
+        <QueryView query={plans} rows={1}>
+          {() =>
+            noPlanReason && (
+              <p class="muted">
+                {current ? "No further plan:" : "No plan:"} {noPlanReason}
+              </p>
+            )
+          }
+        </QueryView>
+      </div>
+    </Section>
+  );
+
+  // A plan comes first, unless it has ended without resolving the incident.
+  const isSuperseded = isInactive && incident.state === IncidentState.OPEN;
+
+  const action = (
+    <>
+      {!isSuperseded && plan}
+      {steps}
+      {isSuperseded && plan}
+    </>
+  );
+
   return (
     <>
-      <Summary incident={incident}>
-        {!hasEnded && plan}
-        {showSteps && (
-          <Section title="Next steps">
-            <div class="incident-stack is-loose">
-              {incident.telemetryLost && <p>{incident.impact?.summary}</p>}
-              {!incident.telemetryLost && incident.causes.length === 0 && (
-                <p>Inspect the affected services and the anomalies in the timeline.</p>
-              )}
-              <NextSteps incident={incident} />
-              <QueryView query={plans} rows={1}>
-                {() =>
-                  noPlanReason && (
-                    <p class="muted">
-                      {current ? "No further plan:" : "No plan:"} {noPlanReason}
-                    </p>
-                  )
-                }
-              </QueryView>
-            </div>
-          </Section>
-        )}
-        {hasEnded && plan}
+      <Summary incident={incident} action={action}>
+        {incident.history && <History history={incident.history} />}
+        <Review incident={incident} />
       </Summary>
       <div class="folds">
         <Reasoning incident={incident} />
-        {!showSteps && stepCount > 0 && (
-          <Fold title="Next steps" count={stepCount}>
-            <NextSteps incident={incident} />
-          </Fold>
-        )}
         {earlier.length > 0 && (
           <Fold title="Earlier plans" count={earlier.length}>
             <PlanTable label="Earlier plans" rows={earlier} />

@@ -1,15 +1,10 @@
 import { Fold } from "../../components/page";
 import { Confidence } from "../../components/status";
-import {
-  CauseKind,
-  type Incident,
-  type RejectedCause,
-  type WhyStep,
-} from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { CauseKind, type Incident, type RejectedCause } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { causeLabel, rankChanges } from "../../model/incident";
 import { serviceLabel } from "../../model/service";
 import { ChangeLine } from "./changes";
-import { EvidenceLinks, EvidenceList } from "./evidence";
+import { EvidenceList } from "./evidence";
 import { PropagationMap } from "./propagation";
 
 /** The folded support for the first cause, and the alternatives to it. It omits what the summary shows. */
@@ -25,11 +20,6 @@ export function Reasoning({ incident }: { incident: Incident }) {
       {cause.evidence.length > 0 && (
         <Fold title="Evidence" count={cause.evidence.length}>
           <EvidenceList evidence={cause.evidence} incident={incident} />
-        </Fold>
-      )}
-      {cause.whyChain.length > 1 && (
-        <Fold title="Why-chain" count={cause.whyChain.length}>
-          <WhyChain steps={cause.whyChain} stated={stated} incident={incident} />
         </Fold>
       )}
       <Fold title="Alternatives">
@@ -56,25 +46,6 @@ export function Reasoning({ incident }: { incident: Incident }) {
         </Fold>
       )}
     </>
-  );
-}
-
-/** stated has the statements that the list of evidence shows. */
-function WhyChain({ steps, stated, incident }: { steps: WhyStep[]; stated: Set<string>; incident: Incident }) {
-  return (
-    <ol class="incident-numbered">
-      {steps.map(({ question, answer, evidence }, i) => (
-        <li key={i}>
-          <strong>{question}</strong> {answer}
-          {evidence && !stated.has(evidence.statement) && (
-            <div class="links">
-              {!answer.includes(evidence.statement) && <p class="muted">{evidence.statement}</p>}
-              <EvidenceLinks evidence={evidence} incident={incident} />
-            </div>
-          )}
-        </li>
-      ))}
-    </ol>
   );
 }
 

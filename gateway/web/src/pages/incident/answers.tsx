@@ -1,0 +1,150 @@
+import type { ComponentChildren } from "preact";
+import { StatusIcon } from "../../components/status";
+import type { Cause, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { causeHeading, causeLabel, causeScope, causeSummary, rankChanges } from "../../model/incident";
+import { harmedQuery } from "../../model/investigation";
+import { pluralize } from "../../model/labels";
+import { attributeCondition, condition } from "../../model/search";
+import { ChangeLine } from "./changes";
+import { ErrorText } from "./evidence";
+import { Example } from "./example";
+import { Impact } from "./impact";
+import { hrefDuring, viewHref } from "./links";
+import { AffectedServices, PropagationPath } from "./propagation";
+
+/** The five answers of a diagnosis, in order. Each says so if it is unknown. */
+export function Answers({ incident }: { incident: Incident }) {
+  const [cause] = incident.causes;
+
+  return (
+    <div class="answers">
+      <Answer question="Who is harmed?">
+        <Impact incident={incident} />
+      </Answer>
+      <Answer question="Where?" note={causeHeading(incident)}>
+        {cause ? <Where cause={cause} incident={incident} /> : <NoCause incident={incident} />}
+        <AffectedServices incident={incident} />
+      </Answer>
+      <Answer question="How?">{cause ? <How cause={cause} incident={incident} /> : <Unknown />}</Answer>
+      <Answer question="Which requests?">{cause ? <Which cause={cause} incident={incident} /> : <Unknown />}</Answer>
+      <Answer question="What changed?">
+        <Changed incident={incident} />
+      </Answer>
+    </div>
+  );
+}
+
+function Answer({ question, note, children }: { question: string; note?: string; children: ComponentChildren }) {
+  return (
+    <section class="answer" aria-label={question}>
+      <div>
+        <h2>{question}</h2>
+        {note && <p class="section-note">{note}</p>}
+      </div>
+      <div class="incident-stack">{children}</div>
+    </section>
+  );
+}
+
+function Unknown() {
+  return <p class="muted">Unknown.</p>;
+}
+
+function NoCause({ incident }: { incident: Incident }) {
+  return (
+    <p>
+      {incident.telemetryLost
+        ? "Without telemetry, the state of these services is unknown."
+        : "The evidence does not point to any service or dependency."}
+    </p>
+  );
+}
+
+function Where({ cause, incident }: { cause: Cause; incident: Incident }) {
+  const ties = incident.causes.slice(1).filter((c) => c.tied);
+
+  return (
+    <>
+      <PropagationPath cause={cause} incident={incident} />
+      {cause.harmShare && <p>{cause.harmShare}</p>}
+      {ties.length > 0 && (
+        <p>
+          <StatusIcon tone="warn" /> Tied with <strong>{ties.map(causeLabel).join("; ")}</strong>. The evidence does not
+          distinguish these causes.
+        </p>
+      )}
+    </>
+  );
+}
+
+function How({ cause, incident }: { cause: Cause; incident: Incident }) {
+  return (
+    <>
+      <p>{causeSummary(cause) || cause.title}</p>
+      <ErrorText text={cause.errorText} />
+      <Example incident={incident} />
+    </>
+  );
+}
+
+function Which({ cause, incident }: { cause: Cause; incident: Incident }) {
+  const { cohort } = cause;
+  const scope = causeScope(cause);
+  const compare = <a href={viewHref(incident, "comparison")}>Compare the harmed requests with the others</a>;
+
+  if (cohort) {
+    // The search has no field for the variant of a flag.
+    const isSearchable = !cohort.key.startsWith("feature_flag.");
+    const query = `${condition("service", cohort.serviceId)} ${attributeCondition(cohort.key, cohort.value)}`;
+
+    return (
+      <>
+        <p>
+          Those with{" "}
+          <strong>
+            {cohort.key}={cohort.value}
+          </strong>
+          . {cohort.statement}
+        </p>
+        <p class="links">
+          {isSearchable && <a href={hrefDuring(incident, "/traces", { q: query })}>Their traces</a>}
+          {compare}
+        </p>
+      </>
+    );
+  }
+
+  if (scope) {
+    return (
+      <p>
+        Those that reach <strong>{scope}</strong>.
+      </p>
+    );
+  }
+
+  if (!cause.harmShare || !harmedQuery(incident)) {
+    return <p class="muted">Unknown. This needs traces of harmed requests.</p>;
+  }
+
+  return (
+    <p>
+      <span class="muted">No customer, zone, flag or other attribute stands out.</span> {compare}
+    </p>
+  );
+}
+
+function Changed({ incident }: { incident: Incident }) {
+  const changes = rankChanges(incident);
+  const [change] = changes;
+  if (change?.implicated) return <ChangeLine change={change} incident={incident} />;
+
+  const text = change
+    ? `The evidence implicates no change. ${pluralize(changes.length, "change")} happened near the start.`
+    : "No deploy, edit or reported change is known near the start.";
+
+  return (
+    <p>
+      <span class="muted">{text}</span> {change && <a href={viewHref(incident, "signals")}>Show changes</a>}
+    </p>
+  );
+}
