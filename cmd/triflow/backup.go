@@ -47,7 +47,7 @@ func (c backupCmd) Run(ctx context.Context, out io.Writer) error {
 // restoreCmd restores the control state.
 type restoreCmd struct {
 	cli.ClientFlags
-	File string `arg:"" type:"path" help:"File that \"triflow backup\" wrote."`
+	File string `arg:"" type:"path" help:"File that \"triflow tools backup\" wrote."`
 }
 
 // Run sends the file to the server, which verifies it. It fails if a document was not restored.

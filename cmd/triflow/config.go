@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -142,7 +143,7 @@ func (r yamlResolver) flatten(prefix string, tree map[string]any) {
 // Validate implements kong.Resolver. It rejects keys that match no flag of any command.
 func (r yamlResolver) Validate(app *kong.Application) error {
 	known := map[string]*kong.Flag{}
-	for _, command := range app.Children {
+	for _, command := range cli.TopLevelCommands(app) {
 		for _, flag := range command.Flags {
 			known[flag.Name] = flag
 		}

@@ -110,9 +110,9 @@ func TestDefaultConfigChangesNoServerCommand(t *testing.T) {
 	var printed map[string]any
 	require.NoError(t, yaml.Unmarshal([]byte(config), &printed))
 
-	for _, command := range append(serviceNames(), "gateway", "all") {
-		want := flagValues(resolve(t, "", command))
-		require.Equal(t, want, flagValues(resolve(t, config, command)), command)
+	for _, command := range serverCommands() {
+		want := flagValues(resolve(t, "", strings.Fields(command)...))
+		require.Equal(t, want, flagValues(resolve(t, config, strings.Fields(command)...)), command)
 
 		for name := range want {
 			require.Contains(t, printed, name, "triflow config omits a setting of %s", command)

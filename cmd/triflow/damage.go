@@ -114,7 +114,7 @@ func (p *process) checkStore(service string, kind storeKind, path string) error 
 	salvage := kind.salvage && errors.Is(damage, pebbledb.ErrLostWrites)
 	if kind.control && !salvage {
 		return fmt.Errorf(`%s is damaged: %w; move it away, which discards %s; to restore a backup, `+
-			`start with an empty remediation directory too and run "triflow restore"`, path, damage, kind.contents)
+			`start with an empty remediation directory too and run "triflow tools restore"`, path, damage, kind.contents)
 	}
 
 	path = filepath.Join(path, kind.unit)

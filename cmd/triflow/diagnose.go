@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"time"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
@@ -23,18 +23,54 @@ import (
 	"github.com/triflow/triflow/services/diagnosis"
 )
 
-// diagnoseCmd finds incidents and their causes in files.
+// diagnoseRange is unexported so that Kong does not validate it when embedded. With files, an invalid
+// TRIFLOW_SERVER is irrelevant.
+type diagnoseRange = incidentcmd.DiagnoseRange
+
+// diagnoseCmd finds incidents and their causes in files or, without files, on a server.
 type diagnoseCmd struct {
-	cli.OutputFlags
-	Paths     []string         `arg:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf, optionally gzip or zstd), directories of them, or one evidence bundle."`
-	Service   string           `help:"Name or ID of an affected service. Selects the incidents that involve it or, with --start or --end, puts its fault first."`
-	Start     time.Time        `placeholder:"TIME" help:"Explain the time range that starts at this RFC 3339 time, instead of searching for incidents."`
-	End       time.Time        `placeholder:"TIME" help:"End of the time range to explain. Defaults to the end of the data."`
+	diagnoseRange
+	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf, optionally gzip or zstd), directories of them, or one evidence bundle."`
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
+}
+
+// Help returns the long help text.
+func (*diagnoseCmd) Help() string {
+	return `Without files, the server explains the time range, whether or not it has an incident.
+
+With files, no server is needed. The command prints the incidents that involve --service. With --start or --end, it explains that time range instead.`
+}
+
+// Validate rejects the flags that would be ignored. It allows them in the environment and the
+// configuration file, which other commands share.
+func (c *diagnoseCmd) Validate(k *kong.Context) error {
+	hasFiles := len(c.Paths) > 0
+	for _, p := range k.Path {
+		if p.Flag == nil || p.Resolved {
+			continue
+		}
+
+		name := p.Flag.Name
+		if hasFiles && slices.Contains([]string{"server", "token-file", "tenant", "ca-file"}, name) {
+			return fmt.Errorf("--%s cannot be combined with files", name)
+		}
+		if !hasFiles && strings.HasPrefix(name, "diagnosis-") {
+			return fmt.Errorf("--%s requires files", name)
+		}
+	}
+
+	if hasFiles {
+		return nil
+	}
+	return c.ClientFlags.Validate()
 }
 
 // Run prints the result to standard output and warnings to standard error.
 func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
+	if len(c.Paths) == 0 {
+		return c.diagnoseRange.Run(ctx, out)
+	}
+
 	in, err := offline.Read(c.Paths)
 	if err != nil {
 		return err
@@ -60,17 +96,11 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	return errors.Join(err, writeErr)
 }
 
-// request returns nil unless a time range is given.
-func (c *diagnoseCmd) request() *diagnosisv1.DiagnoseRequest {
-	if c.Start.IsZero() && c.End.IsZero() {
-		return nil
-	}
-	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
-}
+func (c *diagnoseCmd) hasRange() bool { return !c.Start.IsZero() || !c.End.IsZero() }
 
 func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
-	if req := c.request(); req != nil {
-		resp, err := diagnosis.DiagnoseBundle(c.Diagnosis, bundle, req)
+	if c.hasRange() {
+		resp, err := diagnosis.DiagnoseBundle(c.Diagnosis, bundle, c.Request())
 		if err != nil {
 			return err
 		}
@@ -89,8 +119,8 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	if err := offline.AwaitAnalysis(ctx, client); err != nil {
 		return err
 	}
-	if req := c.request(); req != nil {
-		resp, err := client.Diagnose(ctx, connect.NewRequest(req))
+	if c.hasRange() {
+		resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}

@@ -9,9 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 	"github.com/triflow/triflow/internal/testenv"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 var recordingStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -107,4 +112,23 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		require.Equal(t, "No incidents.\n", out)
 		require.Empty(t, warnings)
 	})
+}
+
+func TestDiagnoseWithoutFilesAsksTheServer(t *testing.T) {
+	server := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		in, _ := request.(*diagnosisv1.DiagnoseRequest)
+		return connect.NewResponse(&diagnosisv1.DiagnoseResponse{Diagnosis: &diagnosisv1.Incident{Title: in.GetService() + " is down"}})
+	})
+
+	code, stdout, stderr := triflow("diagnose", "--server", server, "--service", "cart")
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "cart is down")
+}
+
+func TestDiagnoseWithFilesIgnoresTheServerVariable(t *testing.T) {
+	t.Setenv("TRIFLOW_SERVER", "not a URL")
+
+	code, _, stderr := triflow("diagnose", "--config", writeConfig(t, "tenant: shop"), "missing.json")
+	require.Equal(t, cli.ExitFailed, code, stderr)
+	require.Contains(t, stderr, "missing.json")
 }

@@ -21,10 +21,12 @@ func (c samplingCmd) PrimaryFlags() []string {
 // commandGroups returns the sections of "triflow --help".
 func commandGroups() kong.Groups {
 	return kong.Groups{
-		"server":  "Server commands:",
-		"client":  "Commands for a running server (see their --server flag):",
-		"offline": "Commands for files:",
-		"other":   "Other commands:",
+		"incidents": "Incidents:",
+		"services":  "Services:",
+		"telemetry": "Traces, logs and metrics:",
+		"settings":  "Settings:",
+		"server":    "Running a server:",
+		"other":     "Other commands:",
 	}
 }
 

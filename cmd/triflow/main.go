@@ -24,61 +24,89 @@ import (
 // version is set by the linker.
 var version = "unversioned"
 
-// commands defines the command line. Kong calls the Run method of the selected command.
+// commands defines the command line. Kong calls the Run method of the selected command. The
+// subcommands of a command with the tag "shortcuts" also work without its name.
 type commands struct {
 	Config kong.ConfigFlag `help:"YAML configuration file. Flags and environment variables override it." placeholder:"FILE" env:"TRIFLOW_CONFIG"`
 
-	All            allCmd                       `cmd:"" group:"server" help:"Run all services in one process."`
-	Ingestion      ingestionCmd                 `cmd:"" group:"server" set:"port_suffix=01" help:"Run the ingestion service, which receives and routes OTLP."`
-	Sampling       samplingCmd                  `cmd:"" group:"server" set:"port_suffix=02" help:"Run the sampling service, which replicates tail sampling decisions."`
-	Assembly       assemblyCmd                  `cmd:"" group:"server" set:"port_suffix=03" help:"Run the assembly service, which assembles and stores traces."`
-	Logs           logsGroup                    `cmd:"" group:"server" set:"port_suffix=04" help:"Run the logs service, or analyze logs."`
-	Anomaly        anomalyCmd                   `cmd:"" group:"server" set:"port_suffix=05" help:"Run the anomaly service, which stores metrics and detects anomalies."`
-	Diagnosis      diagnosisCmd                 `cmd:"" group:"server" set:"port_suffix=06" help:"Run the diagnosis service, which finds the root causes of incidents."`
-	Remediation    remediationCmd               `cmd:"" group:"server" set:"port_suffix=07" help:"Run the remediation service, which plans and executes approved actions."`
-	Gateway        gatewayCmd                   `cmd:"" group:"server" help:"Run the gateway, which serves REST, Connect, gRPC and the web UI."`
-	Watcher        watcherCmd                   `cmd:"" group:"server" help:"Run the watcher, which reports the edits, problems and events of a Kubernetes cluster."`
-	Shop           shopCmd                      `cmd:"" group:"server" help:"Run the demo shop, which generates telemetry for twelve services."`
-	Policies       samplingcmd.Policies         `cmd:"" group:"client" help:"Import, validate, test and apply sampling policies."`
-	Documents      samplingcmd.Documents        `cmd:"" group:"client" help:"Manage versioned documents, such as policies and agent configuration."`
-	Services       servicecmd.Services          `cmd:"" group:"client" help:"Print request statistics of all services, or the details of one."`
-	Graph          servicecmd.Graph             `cmd:"" group:"client" help:"Print the calls between services and to their dependencies."`
-	Charges        servicecmd.Charges           `cmd:"" group:"client" help:"Print the services and dependencies in which requests spend their time and fail."`
-	Entities       servicecmd.Entities          `cmd:"" group:"client" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
-	Search         searchcmd.Search             `cmd:"" group:"client" help:"Search traces or logs, or follow logs."`
-	Anomalies      anomalycmd.Anomalies         `cmd:"" group:"client" help:"List anomalies by entity, or show and localize one."`
-	Incidents      incidentcmd.Incidents        `cmd:"" group:"client" help:"List, inspect, acknowledge, resolve and export incidents, and confirm or correct their causes."`
-	Alerts         incidentcmd.Alerts           `cmd:"" group:"client" help:"List the alerts received from Alertmanager, with their diagnoses."`
-	Notifications  remediationcmd.Notifications `cmd:"" group:"client" help:"List and test the receivers of notifications."`
-	Playbook       remediationcmd.Playbook      `cmd:"" group:"client" help:"List, validate and test remediation playbooks."`
-	Plans          remediationcmd.Plans         `cmd:"" group:"client" help:"Review, approve and reject remediation plans, or stop all remediation."`
-	Audit          remediationcmd.Audit         `cmd:"" group:"client" help:"List and verify the audit log of remediations."`
-	Backup         backupCmd                    `cmd:"" group:"client" help:"Save the incidents, mutes, plans, audit logs and documents of all tenants to a file."`
-	Restore        restoreCmd                   `cmd:"" group:"client" help:"Restore a backup to an instance that has no audit log, and stop remediation."`
-	Mutes          incidentcmd.Mutes            `cmd:"" group:"client" help:"Hold the notifications and plans of a service or namespace for a time."`
-	Changes        incidentcmd.Changes          `cmd:"" group:"client" help:"Report and list deploys, configuration changes and feature flag changes."`
-	Metrics        servicecmd.Metrics           `cmd:"" group:"client" help:"Show how diagnosis understands metrics, and which are unmapped."`
-	Diagnose       diagnoseCmd                  `cmd:"" group:"offline" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
-	Ledger         servicecmd.Ledger            `cmd:"" group:"client" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
-	Trace          tracecmd.Trace               `cmd:"" group:"offline" help:"Analyze trace files or trace IDs: span tree, critical path, flame graph and warnings."`
-	Detect         anomalycmd.Detect            `cmd:"" group:"offline" help:"Detect anomalies in a CSV file of one or more time series."`
-	Localize       anomalycmd.Localize          `cmd:"" group:"offline" help:"Find the attribute combinations that account for an anomaly."`
-	Availability   incidentcmd.Availability     `cmd:"" group:"client" help:"Print the observed availability of services, or calculate it from an assumed MTBF and MTTR."`
-	AttestationKey attestationKeyCmd            `cmd:"" group:"other" help:"Print an ingestion instance's public attestation key, generating it if needed."`
-	Settings       configCmd                    `cmd:"" group:"other" name:"config" help:"Print the effective configuration as a file for --config."`
-	Docs           docsCmd                      `cmd:"" group:"other" hidden:"" help:"Generate the CLI reference."`
-	Version        versionCmd                   `cmd:"" group:"other" help:"Print the version (also --version)."`
-	Completion     cli.Completion               `cmd:"" group:"other" help:"Print the completion script for bash, zsh or fish."`
-	Complete       cli.Complete                 `cmd:"" group:"other" name:"__complete" hidden:"" help:"Print completion candidates."`
+	Incidents incidentcmd.Incidents `cmd:"" group:"incidents" help:"List, inspect, acknowledge and resolve incidents."`
+	Diagnose  diagnoseCmd           `cmd:"" group:"incidents" help:"Find root causes in a time range of a server, or in files."`
+	Plans     remediationcmd.Plans  `cmd:"" group:"incidents" help:"Review, approve and reject remediation plans."`
+	Alerts    incidentcmd.Alerts    `cmd:"" group:"incidents" help:"List the alerts of Alertmanager with their diagnoses."`
+	Mutes     incidentcmd.Mutes     `cmd:"" group:"incidents" help:"Hold notifications and plans for a time."`
+
+	Services servicesGroup       `cmd:"" group:"services" shortcuts:"" help:"Print requests, dependencies, instances and availability."`
+	Changes  incidentcmd.Changes `cmd:"" group:"services" help:"List and report deploys and other changes."`
+
+	Search    searchcmd.Search     `cmd:"" group:"telemetry" help:"Search traces or logs, or follow logs."`
+	Trace     tracecmd.Trace       `cmd:"" group:"telemetry" help:"Analyze traces by ID or in files."`
+	Logs      logsGroup            `cmd:"" group:"telemetry" set:"port_suffix=04" help:"Analyze log templates and the logs of a trace."`
+	Metrics   servicecmd.Metrics   `cmd:"" group:"telemetry" help:"Show how diagnosis understands metrics."`
+	Anomalies anomalycmd.Anomalies `cmd:"" group:"telemetry" help:"List anomalies, or show and localize one."`
+
+	Settings    settingsGroup `cmd:"" group:"settings" shortcuts:"" help:"Manage sampling policies, notifications and playbooks."`
+	PrintConfig configCmd     `cmd:"" group:"settings" name:"config" help:"Print the effective configuration as a file for --config."`
+
+	All   allCmd     `cmd:"" group:"server" help:"Run all services in one process."`
+	Serve serveGroup `cmd:"" group:"server" shortcuts:"" help:"Run one service, the Kubernetes watcher or the demo shop."`
+
+	Tools      toolsGroup     `cmd:"" group:"other" shortcuts:"" help:"Back up and inspect a server, or analyze CSV files."`
+	Version    versionCmd     `cmd:"" group:"other" help:"Print the version (also --version)."`
+	Completion cli.Completion `cmd:"" group:"other" help:"Print the completion script for bash, zsh or fish."`
+	Complete   cli.Complete   `cmd:"" group:"other" name:"__complete" hidden:"" help:"Print completion candidates."`
+	Docs       docsCmd        `cmd:"" group:"other" hidden:"" help:"Generate the CLI reference."`
 }
 
-// logsGroup holds the log commands. Without a subcommand, it runs the service.
+type servicesGroup struct {
+	Show         servicecmd.Services      `cmd:"" default:"withargs" help:"Print request statistics of all services, or the details of one (default)."`
+	Graph        servicecmd.Graph         `cmd:"" help:"Print the calls between services and to their dependencies."`
+	Charges      servicecmd.Charges       `cmd:"" help:"Print the services and dependencies in which requests spend their time and fail."`
+	Entities     servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
+	Availability incidentcmd.Availability `cmd:"" help:"Print the observed availability of services, or calculate it from an assumed MTBF and MTTR."`
+}
+
+type settingsGroup struct {
+	Policies      samplingcmd.Policies         `cmd:"" help:"Import, validate, test and apply sampling policies."`
+	Notifications remediationcmd.Notifications `cmd:"" help:"List and test the receivers of notifications."`
+	Playbook      remediationcmd.Playbook      `cmd:"" help:"List, validate and test remediation playbooks."`
+	Audit         remediationcmd.Audit         `cmd:"" help:"List and verify the audit log of remediations."`
+}
+
+type serveGroup struct {
+	Ingestion   ingestionCmd   `cmd:"" set:"port_suffix=01" help:"Run the ingestion service, which receives and routes OTLP."`
+	Sampling    samplingCmd    `cmd:"" set:"port_suffix=02" help:"Run the sampling service, which replicates tail sampling decisions."`
+	Assembly    assemblyCmd    `cmd:"" set:"port_suffix=03" help:"Run the assembly service, which assembles and stores traces."`
+	Logs        logsCmd        `cmd:"" set:"port_suffix=04" help:"Run the logs service, which stores logs and mines templates."`
+	Anomaly     anomalyCmd     `cmd:"" set:"port_suffix=05" help:"Run the anomaly service, which stores metrics and detects anomalies."`
+	Diagnosis   diagnosisCmd   `cmd:"" set:"port_suffix=06" help:"Run the diagnosis service, which finds the root causes of incidents."`
+	Remediation remediationCmd `cmd:"" set:"port_suffix=07" help:"Run the remediation service, which plans and executes approved actions."`
+	Gateway     gatewayCmd     `cmd:"" help:"Run the gateway, which serves REST, Connect, gRPC and the web UI."`
+	Watcher     watcherCmd     `cmd:"" help:"Run the watcher, which reports the edits, problems and events of a Kubernetes cluster."`
+	Shop        shopCmd        `cmd:"" help:"Run the demo shop, which generates telemetry for twelve services."`
+}
+
+type toolsGroup struct {
+	Backup         backupCmd             `cmd:"" help:"Save the incidents, mutes, plans, audit logs and documents of all tenants to a file."`
+	Restore        restoreCmd            `cmd:"" help:"Restore a backup to an instance that has no audit log, and stop remediation."`
+	Documents      samplingcmd.Documents `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
+	Ledger         servicecmd.Ledger     `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
+	Detect         anomalycmd.Detect     `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`
+	Localize       anomalycmd.Localize   `cmd:"" help:"Find the attribute combinations that account for an anomaly."`
+	AttestationKey attestationKeyCmd     `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`
+}
+
+// logsGroup holds the log commands. Without a subcommand, it is the shortcut for "serve logs".
 type logsGroup struct {
-	Serve      logsCmd            `cmd:"" default:"withargs" help:"Run the logs service, which stores logs and mines templates (default)."`
+	Serve      logsCmd            `cmd:"" default:"withargs" hidden:"" help:"Run the logs service."`
 	Parse      logscmd.Parse      `cmd:"" help:"Mine templates from log files and print them with their counts."`
 	Sequences  logscmd.Sequences  `cmd:"" help:"List frequent sequences of log templates in traces or sessions."`
 	Parameters logscmd.Parameters `cmd:"" help:"List the most frequent parameter values of a log template."`
 	Trace      logscmd.Trace      `cmd:"" help:"List the log records of a trace, including likely ones without a trace ID."`
+}
+
+// Help returns the long help text.
+func (logsGroup) Help() string {
+	return `Without a command, "triflow logs" is short for "triflow serve logs". To search logs, use "triflow search logs".`
 }
 
 func main() {

@@ -29,8 +29,8 @@ type Config struct {
 	WALBytes         int64    `name:"wal-bytes" type:"bytes" default:"4GiB" help:"Maximum WAL size per signal. At least four times max-bytes."`
 	Durability       string   `name:"durability" default:"always" enum:"always,interval,none" help:"WAL fsync policy: always (before acknowledging a request), interval (within one second) or none."`
 	TenantHeader     string   `name:"tenant-header" default:"x-scope-orgid" help:"Header that carries the tenant ID. Requests without it belong to the tenant 'default'."`
-	Limits           string   `name:"limits" help:"Per-tenant limits: a YAML or JSON file, or document:NAME (see 'triflow documents'). Reloaded on change. Unlimited by default."`
-	Routes           string   `name:"routes" help:"Pipelines and external OTLP destinations: a YAML file, or document:NAME (see 'triflow documents'). Reloaded on change."`
+	Limits           string   `name:"limits" help:"Per-tenant limits: a YAML or JSON file, or document:NAME (see 'triflow tools documents'). Reloaded on change. Unlimited by default."`
+	Routes           string   `name:"routes" help:"Pipelines and external OTLP destinations: a YAML file, or document:NAME (see 'triflow tools documents'). Reloaded on change."`
 	AttestationPeers string   `name:"attestation-peers" help:"YAML file listing the ingestion instances that compare signed receipts. Attestation is disabled without it." type:"path"`
 	AttestationKey   string   `name:"attestation-key" help:"Key file for signing receipts, created if missing. Defaults to attestation.key in the service's data directory." type:"path"`
 	CORSOrigins      []string `name:"cors-origins" help:"Allowed CORS origins for OTLP/HTTP, such as https://shop.example. Each may contain one * wildcard."`

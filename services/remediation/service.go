@@ -122,7 +122,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		return nil, errors.Join(err, s.notifier.Close(), s.store.Close())
 	}
 	if len(damage) > 0 {
-		deps.Log.Error(`stopped remediation because control state is damaged; run "triflow restore", or review the plans and run "triflow plans resume"`, "damage", damage)
+		deps.Log.Error(`stopped remediation because control state is damaged; run "triflow tools restore", or review the plans and run "triflow plans resume"`, "damage", damage)
 	}
 	return s, nil
 }

@@ -198,7 +198,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 	if s.rest == "" {
 		output := s.gateway.output.String()
 		require.NotEmpty(t, control, "damaged telemetry must not prevent the start:\n%s", output)
-		require.Regexp(t, regexp.QuoteMeta(filepath.Join(dir, control))+`.* away, which discards .*"triflow restore"`, output)
+		require.Regexp(t, regexp.QuoteMeta(filepath.Join(dir, control))+`.* away, which discards .*"triflow tools restore"`, output)
 		require.Equal(t, 1, s.gateway.cmd.ProcessState.ExitCode(), output)
 		return "exited"
 	}

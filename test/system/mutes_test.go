@@ -84,7 +84,7 @@ func TestMuteDoesNotHideSimultaneousFault(t *testing.T) {
 	})
 
 	diagnose := func(service string) string {
-		return s.mustRun("incidents", "diagnose", "--service", service, "--start", start.Add(seededLength-seededFault).Format(time.RFC3339))
+		return s.mustRun("diagnose", "--service", service, "--start", start.Add(seededLength-seededFault).Format(time.RFC3339))
 	}
 	require.Regexp(t, `^(No symptoms found|No effect on mail)`, diagnose("mail"))
 	require.NotContains(t, diagnose("search"), "No effect")

@@ -62,7 +62,7 @@ func stream(method multivariate.Method, train, test [][]float64) (out output) {
 }
 
 // Run returns a Markdown section, or "" if dataDir has neither data set. It calls the package behind
-// `triflow detect` directly, because the command's CSV output has no contributions.
+// `triflow tools detect` directly, because the command's CSV output has no contributions.
 func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 	smd, err := scoreSet(ctx, filepath.Join(dataDir, "anomaly", "smd"), 24*60)
 	if err != nil {

@@ -29,7 +29,7 @@ An event is found if an alert is raised during it. All other alerts are false. T
 `
 
 // Run returns a Markdown section, or "" if dataDir has neither data set. It calls the package behind
-// `triflow detect` with the same options.
+// `triflow tools detect` with the same options.
 func Run(ctx context.Context, dataDir, _ string) (markdown string, err error) {
 	var tables strings.Builder
 	for _, set := range []struct {

@@ -122,7 +122,12 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 	line := commandLine{command: app.Node}
 	isValue := false
 	for i, arg := range args {
-		switch child := findChild(line.command, arg); {
+		commands := line.command.Children
+		if line.command == app.Node {
+			commands = TopLevelCommands(app)
+		}
+
+		switch child := findCommand(commands, arg); {
 		case arg != "--" && arg != "-" && strings.HasPrefix(arg, "-"):
 			// A short flag can include its value, as in -ojson.
 			isShortWithValue := arg[1] != '-' && len(arg) > 2
@@ -132,9 +137,12 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 		case isValue:
 			line.rest = append(line.rest, arg)
 			isValue = false
-		case child != nil:
+		case child != nil && child.Parent == line.command:
 			line.command = child
 			line.names = append(line.names, arg)
+		case child != nil && child != child.Parent.DefaultCmd: // a shortcut
+			line.command = child
+			line.names = append(line.names, child.Parent.Name, arg)
 		default:
 			line.rest = append(line.rest, args[i:]...)
 			line.positional = arg
@@ -144,10 +152,23 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 	return line
 }
 
-func findChild(node *kong.Node, name string) *kong.Node {
-	for _, child := range node.Children {
-		if child.Name == name {
-			return child
+// TopLevelCommands returns the children of the root, followed by those of the commands with the tag
+// "shortcuts". The name of such a command can be omitted: "gateway" is short for "serve gateway".
+func TopLevelCommands(app *kong.Application) []*kong.Node {
+	commands := slices.Clone(app.Children)
+	for _, child := range app.Children {
+		if child.Tag.Has("shortcuts") {
+			commands = append(commands, child.Children...)
+		}
+	}
+	return commands
+}
+
+// findCommand returns the first command with a name, or nil.
+func findCommand(commands []*kong.Node, name string) *kong.Node {
+	for _, command := range commands {
+		if command.Name == name {
+			return command
 		}
 	}
 	return nil
@@ -164,7 +185,9 @@ func (l commandLine) explain(err error) string {
 	}
 	var names []string
 	for _, child := range l.command.Children {
-		names = append(names, child.Name)
+		if !child.Hidden {
+			names = append(names, child.Name)
+		}
 	}
 	return fmt.Sprintf("unknown command %q, expected one of %s", l.positional, strings.Join(names, ", "))
 }

@@ -13,15 +13,21 @@ type ShortHelper interface {
 	PrimaryFlags() []string
 }
 
-// primaryFlags returns nil if the help of a command lists all flags.
+// primaryFlags returns nil if the help of a command lists all flags. A hidden default subcommand
+// has no primary flags.
 func primaryFlags(command *kong.Node) []string {
 	if command.DefaultCmd != nil {
 		command = command.DefaultCmd
 	}
-	if h, ok := command.Target.Interface().(ShortHelper); ok {
-		return h.PrimaryFlags()
+
+	h, ok := command.Target.Interface().(ShortHelper)
+	if !ok {
+		return nil
 	}
-	return nil
+	if command.Hidden {
+		return []string{}
+	}
+	return h.PrimaryFlags()
 }
 
 type helpFlags struct {
@@ -55,7 +61,10 @@ func prepareHelp(ctx *kong.Context) *kong.Node {
 		command = ctx.Model.Node
 	}
 
-	command.Group = nil // subcommands would inherit its title
+	for node := command; node != nil; node = node.Parent {
+		node.Group = nil // subcommands would inherit its title
+	}
+
 	if command.DefaultCmd != nil {
 		command.Flags = slices.Concat(command.Flags, command.DefaultCmd.Flags)
 	}

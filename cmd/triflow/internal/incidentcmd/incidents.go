@@ -31,7 +31,7 @@ type Incidents struct {
 	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
 	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
 	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
-	Diagnose diagnoseRangeCmd   `cmd:"" help:"Diagnose a service and time range, whether or not it has an incident."`
+	Diagnose DiagnoseRange      `cmd:"" hidden:"" help:"Diagnose a service and time range, whether or not it has an incident."`
 }
 
 type listIncidentsCmd struct {
@@ -185,7 +185,8 @@ func (c exportIncidentCmd) Run(ctx context.Context) error {
 	return os.WriteFile(c.File, resp.Msg.GetBundle(), 0o600)
 }
 
-type diagnoseRangeCmd struct {
+// DiagnoseRange diagnoses a time range on a server. It is "triflow diagnose" without files.
+type DiagnoseRange struct {
 	cli.ClientFlags
 	cli.OutputFlags
 	Service string    `help:"Name or ID of an affected service. Defaults to all services."`
@@ -193,10 +194,14 @@ type diagnoseRangeCmd struct {
 	End     time.Time `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to the end of the data."`
 }
 
+// Request returns the request that the flags describe.
+func (c DiagnoseRange) Request() *diagnosisv1.DiagnoseRequest {
+	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
+}
+
 // Run prints the diagnosis.
-func (c diagnoseRangeCmd) Run(ctx context.Context, out io.Writer) error {
-	req := &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
-	resp, err := c.Diagnosis().Diagnose(ctx, connect.NewRequest(req))
+func (c DiagnoseRange) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().Diagnose(ctx, connect.NewRequest(c.Request()))
 	if err != nil {
 		return fmt.Errorf("diagnose: %w", err)
 	}

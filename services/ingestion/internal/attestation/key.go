@@ -67,7 +67,7 @@ func readKey(path string) ([]byte, error) {
 	block, _ := pem.Decode(text)
 	switch {
 	case block == nil || block.Type != keyType:
-		return nil, fmt.Errorf("key file %s: no %s block; create one with `triflow attestation-key`", path, keyType)
+		return nil, fmt.Errorf("key file %s: no %s block; create one with `triflow tools attestation-key`", path, keyType)
 	case len(block.Bytes) != ed25519.SeedSize:
 		return nil, fmt.Errorf("key file %s: key must be %d bytes, got %d", path, ed25519.SeedSize, len(block.Bytes))
 	}

@@ -127,7 +127,7 @@ func decode(file []byte) (*backupv1.Backup, error) {
 	var sum []byte
 	line, body, _ := bytes.Cut(file, []byte("\n"))
 	if _, err := fmt.Sscanf(string(line), header, &number, &sum); err != nil {
-		return nil, errors.New(`the file was not written by "triflow backup"`)
+		return nil, errors.New(`the file was not written by "triflow tools backup"`)
 	}
 	if err := format.Check("the file", number); err != nil {
 		return nil, err

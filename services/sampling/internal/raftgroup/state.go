@@ -43,7 +43,7 @@ func (r *Replica) Open(previous error) error {
 		err = r.openState(previous)
 	} else if errors.Is(err, raftlog.ErrCorrupt) {
 		return fmt.Errorf(`%w; move %s away, which discards sampling policies and documents; to restore a backup, `+
-			`start with an empty remediation directory too and run "triflow restore"`, err, filepath.Dir(r.dir))
+			`start with an empty remediation directory too and run "triflow tools restore"`, err, filepath.Dir(r.dir))
 	}
 	return err
 }
