@@ -98,8 +98,8 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     "DiagnosisService/GetIncidentReport": () => ({ markdown: "# cart is slow\n\n100 % → café\n" }),
     "DiagnosisService/ListMutes": () => ({ mutes: mute ? [mute] : [] }),
     "DiagnosisService/CreateMute": (request) => {
-      const { service, namespace, reason, endTime } = request as CreateMuteRequest;
-      mute = { id: "m1", service, namespace, reason, endTime, actor: "ada" };
+      const { service, namespace, environment, reason, endTime } = request as CreateMuteRequest;
+      mute = { id: "m1", service, namespace, environment, reason, endTime, actor: "ada" };
       return { mute };
     },
     "DiagnosisService/EndMute": () => {

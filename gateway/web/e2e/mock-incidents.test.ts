@@ -84,9 +84,10 @@ test("mutes the namespace of an incident and ends the mute", async () => {
 
   await page.getByRole("button", { name: "Mute", exact: true }).click();
   await dialog.getByLabel("Service").fill("ads");
+  await dialog.getByLabel("Environment").fill("staging");
   await dialog.getByLabel("Reason").fill("Migration");
   await dialog.getByRole("button", { name: "Mute" }).click();
-  await page.getByRole("row", { name: /Service ads Migration/ }).waitFor();
+  await page.getByRole("row", { name: /Service ads in environment staging Migration/ }).waitFor();
 });
 
 test("copies and downloads the report", async () => {

@@ -23,6 +23,7 @@ var triflow = clitest.Run[struct {
 	Incidents    Incidents    `cmd:""`
 	Changes      Changes      `cmd:""`
 	Availability Availability `cmd:""`
+	Mutes        Mutes        `cmd:""`
 }]
 
 // runAgainst runs a command against an API that responds with handle, and returns its output.
@@ -50,6 +51,17 @@ func TestIncidentAndChangeRequests(t *testing.T) {
 		})
 		require.JSONEq(t, want, <-requests, args)
 	}
+}
+
+func TestMuteSelectsEnvironment(t *testing.T) {
+	out := runAgainst(t, "mutes create --environment staging --for 1h --reason load", func(request proto.Message) connect.AnyResponse {
+		in, ok := request.(*diagnosisv1.CreateMuteRequest)
+		if !ok {
+			return nil
+		}
+		return connect.NewResponse(&diagnosisv1.CreateMuteResponse{Mute: &diagnosisv1.Mute{Id: "m1", Environment: in.GetEnvironment()}})
+	})
+	require.Regexp(t, `m1 +\* +\* +staging`, out)
 }
 
 func TestIncidentsJSONIncludesAllPages(t *testing.T) {

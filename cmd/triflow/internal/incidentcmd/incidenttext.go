@@ -51,11 +51,12 @@ func formatMutes(mutes ...*diagnosisv1.Mute) string {
 		return "No active mutes.\n"
 	}
 
-	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "UNTIL", "BY", "REASON"}}
+	t := cli.Table{{"ID", "SERVICE", "NAMESPACE", "ENVIRONMENT", "UNTIL", "BY", "REASON"}}
 	for _, m := range mutes {
 		service := cmp.Or(m.GetService(), "*")
 		namespace := cmp.Or(m.GetNamespace(), "*")
-		t.Row(m.GetId(), service, namespace, incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
+		environment := cmp.Or(m.GetEnvironment(), "*")
+		t.Row(m.GetId(), service, namespace, environment, incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason())
 	}
 	return t.Format("")
 }
@@ -116,7 +117,7 @@ func state(i *diagnosisv1.Incident) string {
 		text = "acknowledged"
 	}
 	if text != "" && !i.GetLive() {
-		text += " (replayed)"
+		text += " (historical)"
 	}
 	if i.GetMute() != nil {
 		text += " (muted)"

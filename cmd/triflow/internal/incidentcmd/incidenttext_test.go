@@ -27,8 +27,8 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 }
 
 func TestListShowsTiesAndCorrections(t *testing.T) {
-	require.Equal(t, `ID  START                 DURATION  STATE            SEVERITY  VERDICT       CONFIDENCE  TITLE
-i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  warning   inconclusive  45% (tied)  cart is failing
+	require.Equal(t, `ID  START                 DURATION  STATE              SEVERITY  VERDICT       CONFIDENCE  TITLE
+i1  2026-01-02T10:00:00Z  ongoing   open (historical)  warning   inconclusive  45% (tied)  cart is failing
 `, FormatIncidents([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 

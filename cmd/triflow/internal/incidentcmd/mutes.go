@@ -17,7 +17,7 @@ import (
 // Mutes holds the mute commands. Without a subcommand, it lists mutes.
 type Mutes struct {
 	List   listMutesCmd  `cmd:"" default:"withargs" help:"List the active mutes (default)."`
-	Create createMuteCmd `cmd:"" help:"Mute the incidents that a service or namespace causes."`
+	Create createMuteCmd `cmd:"" help:"Mute the incidents that a service, namespace or environment causes."`
 	End    endMuteCmd    `cmd:"" help:"End a mute now."`
 }
 
@@ -38,11 +38,12 @@ func (c listMutesCmd) Run(ctx context.Context, out io.Writer) error {
 type createMuteCmd struct {
 	cli.ClientFlags
 	cli.OutputFlags
-	Service   string        `env:"-" help:"Name or ID of the service."`
-	Namespace string        `env:"-" help:"Kubernetes namespace or service.namespace."`
-	For       time.Duration `env:"-" required:"" xor:"end" help:"Duration of the mute, at most 30d."`
-	Until     time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute in RFC 3339 format."`
-	Reason    string        `env:"-" required:"" help:"Reason for the mute, which incidents show."`
+	Service     string        `env:"-" help:"Name or ID of the service."`
+	Namespace   string        `env:"-" help:"Kubernetes namespace or service.namespace."`
+	Environment string        `env:"-" help:"Value of deployment.environment.name."`
+	For         time.Duration `env:"-" required:"" xor:"end" help:"Duration of the mute, at most 30d."`
+	Until       time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute in RFC 3339 format."`
+	Reason      string        `env:"-" required:"" help:"Reason for the mute, which incidents show."`
 }
 
 // Run creates the mute and prints it.
@@ -52,7 +53,8 @@ func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 	}
 
 	resp, err := c.Diagnosis().CreateMute(ctx, connect.NewRequest(&diagnosisv1.CreateMuteRequest{
-		Service: c.Service, Namespace: c.Namespace, Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until),
+		Service: c.Service, Namespace: c.Namespace, Environment: c.Environment,
+		Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until),
 	}))
 	if err != nil {
 		return fmt.Errorf("create mute: %w", err)

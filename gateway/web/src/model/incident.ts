@@ -101,22 +101,30 @@ export function commitUrl({ url }: Change): string {
   return /^https?:\/\//i.test(url) ? url : "";
 }
 
-export type MuteScope = Pick<Mute, "service" | "namespace">;
+export type MuteScope = Pick<Mute, "service" | "namespace" | "environment">;
 
 /** Returns the scopes of the mutes that would match an incident, narrowest first. */
-export function muteScopes({ causes, serviceIds, namespace }: Incident): MuteScope[] {
+export function muteScopes({ causes, serviceIds, namespace, environment }: Incident): MuteScope[] {
   const service = causes[0]?.serviceId ?? (serviceIds.length === 1 ? serviceIds[0]! : "");
 
   return [
-    { service, namespace: "" },
-    { service: "", namespace },
-  ].filter((scope) => scope.service || scope.namespace);
+    { service, namespace: "", environment: "" },
+    { service: "", namespace, environment: namespace && environment },
+    { service: "", namespace: "", environment },
+  ].filter((scope) => scope.service || scope.namespace || scope.environment);
 }
 
 /** Describes the scope of a mute: "Service cart in namespace shop". */
-export function muteLabel({ service, namespace }: MuteScope): string {
-  if (!service) return `Namespace ${namespace}`;
-  return `Service ${serviceLabel(service)}${namespace && ` in namespace ${namespace}`}`;
+export function muteLabel({ service, namespace, environment }: MuteScope): string {
+  const label = [
+    service && `service ${serviceLabel(service)}`,
+    namespace && `namespace ${namespace}`,
+    environment && `environment ${environment}`,
+  ]
+    .filter(Boolean)
+    .join(" in ");
+
+  return label.charAt(0).toUpperCase() + label.slice(1);
 }
 
 /** Describes the version, node and instances to which a fault is confined, or returns "". */

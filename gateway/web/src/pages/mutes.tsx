@@ -35,8 +35,9 @@ export function MuteButton({ incident }: { incident?: Incident }) {
 function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
   const submit = async (form: FormData) => {
     const field = (name: string) => String(form.get(name) ?? "").trim();
+    const entered = { service: field("service"), namespace: field("namespace"), environment: field("environment") };
     await diagnosis.createMute({
-      ...(scopes[Number(field("scope"))] ?? { service: field("service"), namespace: field("namespace") }),
+      ...(scopes[Number(field("scope"))] ?? entered),
       reason: field("reason"),
       endTime: timestamp(Date.now() + Number(field("hours")) * 3_600_000),
     });
@@ -59,10 +60,14 @@ function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => v
         </label>
       ) : (
         <>
-          <ServiceInput defaultValue="" placeholder="All services in the namespace" />
+          <ServiceInput defaultValue="" placeholder="All services" />
           <label class="field">
             Namespace
-            <input name="namespace" autocomplete="off" placeholder="All namespaces of the service" />
+            <input name="namespace" autocomplete="off" placeholder="All namespaces" />
+          </label>
+          <label class="field">
+            Environment
+            <input name="environment" autocomplete="off" placeholder="All environments" />
           </label>
         </>
       )}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -27,7 +28,8 @@ func (srv *server) CreateMute(ctx context.Context, in *diagnosisv1.CreateMuteReq
 	now := srv.Now()
 	m := &diagnosisv1.Mute{
 		Id: id.New(now, rand.Uint32()), Service: strings.TrimSpace(in.GetService()), Namespace: strings.TrimSpace(in.GetNamespace()),
-		Reason: strings.TrimSpace(in.GetReason()), CreateTime: timestamppb.New(now), EndTime: in.GetEndTime(), Actor: auth.Actor(ctx),
+		Environment: strings.TrimSpace(in.GetEnvironment()),
+		Reason:      strings.TrimSpace(in.GetReason()), CreateTime: timestamppb.New(now), EndTime: in.GetEndTime(), Actor: auth.Actor(ctx),
 	}
 	if err := validateMute(m, now); err != nil {
 		return nil, err
@@ -40,8 +42,8 @@ func (srv *server) CreateMute(ctx context.Context, in *diagnosisv1.CreateMuteReq
 
 func validateMute(m *diagnosisv1.Mute, now time.Time) error {
 	var violations rpc.Violations
-	if m.GetService() == "" && m.GetNamespace() == "" {
-		violations.Add("service", "is required unless namespace is set")
+	if m.GetService() == "" && m.GetNamespace() == "" && m.GetEnvironment() == "" {
+		violations.Add("service", "is required unless namespace or environment is set")
 	}
 	if m.GetReason() == "" {
 		violations.Add("reason", "is required")
@@ -52,6 +54,7 @@ func validateMute(m *diagnosisv1.Mute, now time.Time) error {
 	}
 	violations.Check("service", checkLength(m.GetService()))
 	violations.Check("namespace", checkLength(m.GetNamespace()))
+	violations.Check("environment", checkLength(m.GetEnvironment()))
 	violations.Check("reason", checkLength(m.GetReason()))
 	return violations.Err()
 }
@@ -100,16 +103,19 @@ func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 		now = i.GetEndTime().AsTime()
 	}
 
-	services, namespace := i.GetServiceIds(), i.GetNamespace()
+	services := i.GetServiceIds()
 	if cause := report.FirstCause(i); cause != nil {
 		services = []string{cause.GetServiceId()}
 	}
+
+	at := location{namespace: i.GetNamespace(), environment: i.GetEnvironment()}
 	if f := i.GetFeedback(); f != nil && !slices.Equal(services, []string{f.GetServiceId()}) {
-		services, namespace = []string{f.GetServiceId()}, ""
+		services = []string{f.GetServiceId()}
+		at = location{}
 	}
 
 	for _, service := range services {
-		found = findMute(mutes, service, namespace, now)
+		found = findMute(mutes, service, at, now)
 		if found == nil {
 			return nil
 		}
@@ -117,11 +123,18 @@ func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 	return found
 }
 
-// findMute returns the first active mute that matches a service in the given namespace, or nil.
-func findMute(mutes []*diagnosisv1.Mute, service, namespace string, now time.Time) *diagnosisv1.Mute {
-	namespaces := []string{"", namespace, entity.ParseService(service).Namespace}
+// location has the Kubernetes namespace and the environment of an incident. Either may be empty.
+type location struct{ namespace, environment string }
+
+// findMute returns the first active mute that matches a service in the given location, or nil.
+func findMute(mutes []*diagnosisv1.Mute, service string, at location, now time.Time) *diagnosisv1.Mute {
+	parsed := entity.ParseService(service)
+	namespaces := []string{"", at.namespace, parsed.Namespace}
+	environments := []string{"", cmp.Or(parsed.Environment, at.environment)}
+
 	for _, m := range mutes {
-		if isActive(m, now) && entity.MatchService(m.GetService(), service) && slices.Contains(namespaces, m.GetNamespace()) {
+		matchesLocation := slices.Contains(namespaces, m.GetNamespace()) && slices.Contains(environments, m.GetEnvironment())
+		if isActive(m, now) && entity.MatchService(m.GetService(), service) && matchesLocation {
 			return m
 		}
 	}

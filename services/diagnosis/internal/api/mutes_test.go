@@ -11,7 +11,7 @@ import (
 )
 
 func TestMuteFollowsTheCause(t *testing.T) {
-	const cart, front = "cart,namespace=shop", "front,namespace=web"
+	const cart, front = "cart,namespace=shop,environment=test", "front,namespace=web"
 	type (
 		incident = diagnosisv1.Incident
 		mutes    = []*diagnosisv1.Mute
@@ -24,6 +24,10 @@ func TestMuteFollowsTheCause(t *testing.T) {
 		return func(i *incident) { i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, end }
 	}
 	withoutCause := func(i *incident) { i.Causes, i.Namespace = nil, "" }
+	blameHost := func(i *incident) {
+		i.Causes[0].ServiceId = "node-1"
+		i.Environment = "test"
+	}
 	correct := func(i *incident) { i.Feedback = &diagnosisv1.Feedback{ServiceId: front} }
 
 	for name, test := range map[string]struct {
@@ -37,6 +41,9 @@ func TestMuteFollowsTheCause(t *testing.T) {
 		"service.namespace":           {mutes{{Namespace: "shop"}}, nil, true},
 		"Kubernetes namespace":        {mutes{{Namespace: "prod"}}, nil, true},
 		"same name elsewhere":         {mutes{{Service: "cart", Namespace: "staging"}}, nil, false},
+		"environment":                 {mutes{{Environment: "test"}}, nil, true},
+		"another environment":         {mutes{{Service: "cart", Environment: "live"}}, nil, false},
+		"cause without environment":   {mutes{{Environment: "test"}}, blameHost, true},
 		"ended":                       {mutes{{Service: "cart", EndTime: at(0)}}, nil, false},
 		"resolved during the mute":    {mutes{{Service: "cart", EndTime: at(-1)}}, resolve(at(-2)), true},
 		"resolved before the mute":    {mutes{{Service: "cart"}}, resolve(at(-20)), false},

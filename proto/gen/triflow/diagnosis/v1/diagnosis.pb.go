@@ -910,16 +910,18 @@ func (x *Incident) GetEnvironment() string {
 type Mute struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Name or ID of a service. Empty matches all services in the namespace.
+	// Name or ID of a service. Empty matches all services.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// A Kubernetes namespace or service.namespace. Empty matches the service in all namespaces.
+	// A Kubernetes namespace or service.namespace. Empty matches all namespaces.
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Reason    string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The mute is active in [create_time, end_time), in wall-clock time.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	EndTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// The authenticated identity that created the mute.
-	Actor         string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
+	Actor string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
+	// A deployment.environment.name. Empty matches all environments.
+	Environment   string `protobuf:"bytes,8,opt,name=environment,proto3" json:"environment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1003,12 +1005,20 @@ func (x *Mute) GetActor() string {
 	return ""
 }
 
+func (x *Mute) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
+	}
+	return ""
+}
+
 // CreateMuteRequest describes a mute. Each string is limited to 1,024 bytes.
 type CreateMuteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in Mute. At least one is required.
-	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service     string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Namespace   string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Environment string `protobuf:"bytes,5,opt,name=environment,proto3" json:"environment,omitempty"`
 	// Required.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Required. In the future, by at most 30 days.
@@ -1057,6 +1067,13 @@ func (x *CreateMuteRequest) GetService() string {
 func (x *CreateMuteRequest) GetNamespace() string {
 	if x != nil {
 		return x.Namespace
+	}
+	return ""
+}
+
+func (x *CreateMuteRequest) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
 	}
 	return ""
 }
@@ -4969,7 +4986,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x04mute\x18\x19 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\x12\x1c\n" +
 	"\tnamespace\x18\x1a \x01(\tR\tnamespace\x12\x18\n" +
 	"\acluster\x18\x1b \x01(\tR\acluster\x12 \n" +
-	"\venvironment\x18\x1c \x01(\tR\venvironment\"\xf0\x01\n" +
+	"\venvironment\x18\x1c \x01(\tR\venvironment\"\x92\x02\n" +
 	"\x04Mute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
@@ -4978,10 +4995,12 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vcreate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x125\n" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x14\n" +
-	"\x05actor\x18\a \x01(\tR\x05actor\"\x9a\x01\n" +
+	"\x05actor\x18\a \x01(\tR\x05actor\x12 \n" +
+	"\venvironment\x18\b \x01(\tR\venvironment\"\xbc\x01\n" +
 	"\x11CreateMuteRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
-	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12 \n" +
+	"\venvironment\x18\x05 \x01(\tR\venvironment\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x125\n" +
 	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"D\n" +
 	"\x12CreateMuteResponse\x12.\n" +
