@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -57,6 +58,23 @@ func TestStartupErrors(t *testing.T) {
 	code, _, stderr = triflow("gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "192.0.2.1:1")
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "admin: listen tcp 192.0.2.1:1")
+}
+
+func TestBusyPortErrorNamesTheFlag(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+
+	defer listener.Close()
+
+	for flag, line := range map[string]string{
+		"--gateway-listen":  "serve gateway --admin 127.0.0.1:0",
+		"--ingestion-http":  "serve ingestion --admin 127.0.0.1:0 --listen 127.0.0.1:0 --ingestion-grpc 127.0.0.1:0",
+		"--control-address": "serve shop",
+	} {
+		code, _, stderr := triflow(append(strings.Fields(line), flag, listener.Addr().String())...)
+		require.Equal(t, cli.ExitFailed, code, stderr)
+		require.Contains(t, stderr, "set "+flag+" to another address")
+	}
 }
 
 func TestActionsRequireAuthenticationOnPublicAddresses(t *testing.T) {

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -71,6 +73,8 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
 
 		switch {
+		case errors.Is(err, syscall.EADDRINUSE):
+			fmt.Fprintln(stderr, busyPortHint(ctx, err))
 		case errors.Is(err, errCannotConnect):
 			fmt.Fprintln(stderr, "Start a server with `triflow all`, or set --server or TRIFLOW_SERVER to the URL of a running one.")
 		case connect.CodeOf(err) == connect.CodeUnauthenticated:
@@ -83,6 +87,33 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		return ExitFailed
 	}
 	return 0
+}
+
+// busyPortHint names the flags whose value has the port on which listening failed.
+func busyPortHint(ctx *kong.Context, err error) string {
+	const hint = "Stop the process that uses the port"
+
+	listen := new(net.OpError)
+	if !errors.As(err, &listen) {
+		return hint + "."
+	}
+
+	address, ok := listen.Addr.(*net.TCPAddr)
+	if !ok {
+		return hint + "."
+	}
+
+	var names []string
+	for _, flag := range ctx.Flags() {
+		value, _ := ctx.FlagValue(flag).(string)
+		if _, port, err := net.SplitHostPort(value); err == nil && port == strconv.Itoa(address.Port) {
+			names = append(names, "--"+flag.Name)
+		}
+	}
+	if len(names) == 0 {
+		return hint + "."
+	}
+	return fmt.Sprintf("%s, or set %s to another address.", hint, strings.Join(names, " or "))
 }
 
 // decodeTime replaces Kong's mapper, whose errors consist of a Go time layout.
