@@ -52,10 +52,11 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 	}
 
+	known = withBaseline(known)
+	w := window(afterBaseline(s, r, m, known), known)
+
 	s = change.WithEdits(s)
 	all := findStates(s, m)
-	known = withBaseline(known)
-	w := window(r, known)
 	prepared := series.Prepare(s)
 	observations := append(observe(s, prepared, w, m), all.in(r).observations()...)
 
@@ -87,6 +88,25 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	d.Concurrent = faults[1:]
 	d.Health = rank.AssessHealth(s, w, observations, m)
 	return d
+}
+
+// afterBaseline returns the part of r that can be compared with earlier data. If r starts before the data
+// or with it, that part starts with the first incident. Without an incident, r is limited to the data.
+func afterBaseline(s *evidence.Snapshot, r evidence.Range, m Model, known []incident.Known) evidence.Range {
+	first := firstTime(s)
+	hasBaseline := r.Start.Sub(first) >= baseline.MinHistory
+	if hasBaseline || first >= r.End {
+		return r
+	}
+
+	r.Start = max(r.Start, first)
+	for _, i := range during(r, Analyze(s, m, known...)) {
+		if len(i.Window.Baseline) > 0 {
+			r.Start = max(r.Start, i.Window.Fault.Start)
+			break
+		}
+	}
+	return r
 }
 
 // Health returns the state of every entity in r, sorted by ID. The baseline is the earlier data outside

@@ -94,3 +94,29 @@ func TestWorkingFixIsNotBlamedInALongerWindow(t *testing.T) {
 	d := rca.Diagnose(&s.Snapshot, evidence.Range{Start: at(100), End: at(240)}, "", rca.Model{})
 	require.Equal(t, "2", d.Causes[0].Version)
 }
+
+func TestDeployIsBlamedInARangeWithoutBaseline(t *testing.T) {
+	s := newSystem(180)
+	s.chain(constant(5), healthy("web"), healthy("api").failing(0.6, 100, ongoing))
+	s.deploy("api", release{"1", 0, 100}, release{"2", 100, ongoing})
+
+	for _, start := range []int{-200, 0, 10, 20} {
+		for _, service := range []string{"", "web", "api"} {
+			t.Run(fmt.Sprint(start, service), func(t *testing.T) {
+				d := rca.Diagnose(&s.Snapshot, evidence.Range{Start: at(start), End: at(180)}, service, rca.Model{})
+				require.NotEmpty(t, d.Causes)
+				require.Equal(t, knowledge.BadDeploy, d.Causes[0].Kind, d.Changes)
+				require.Equal(t, "2", d.Causes[0].Version)
+			})
+		}
+	}
+}
+
+func TestDiagnosedRangeStartsWithTheData(t *testing.T) {
+	s := newSystem(180)
+	s.chain(constant(5), healthy("web"), healthy("api"))
+
+	d := rca.Diagnose(&s.Snapshot, evidence.Range{Start: at(-200), End: at(180)}, "", rca.Model{})
+	require.Empty(t, d.Causes)
+	require.Equal(t, at(0), d.Window.Fault.Start)
+}
