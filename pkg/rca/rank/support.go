@@ -39,7 +39,7 @@ func (a *analysis) decidingCheck(n *node) string {
 	case len(defining) == 0:
 		return "" // the next steps of the unknown type name the telemetry
 	case fault.Trigger && defining[0].Strength < 1:
-		return "Only timing connects the change with the fault. Set service.version and service.instance.id on {entity}, and roll out gradually, so that instances can be compared."
+		return "Only timing connects the change with the fault. " + changeCheck(n, defining[0])
 	case fault.Kind == knowledge.Down && defining[0].Kind == symptom.Unanswered && defining[0].During < mostCalls:
 		return "Most calls to {entity} are answered. Check whether one instance has stopped, or only its telemetry."
 	case fault.Kind == knowledge.SlowCode && n.find(symptom.CPU) == nil && a.hasCPUMetric(n):
@@ -60,6 +60,21 @@ func (a *analysis) decidingCheck(n *node) string {
 		return "Send the traces of the callers of {entity} or its Kubernetes state, to distinguish a stop from lost telemetry."
 	}
 	return "Send traces and runtime metrics from {entity} and its callers, to show where requests fail or wait."
+}
+
+// changeCheck returns the telemetry or check that would show whether a change of n is at fault.
+func changeCheck(n *node, change *finding) string {
+	hasVersion := slices.ContainsFunc(n.Instances, func(i evidence.Instance) bool { return i.Version != "" })
+
+	switch {
+	case change.Kind != newVersion:
+		return "Undo the change, and check whether the symptoms end."
+	case len(n.Instances) == 0:
+		return "Identify the instances of {entity} with service.instance.id, and roll out gradually, so that they can be compared."
+	case !hasVersion:
+		return "Set service.version on {entity}, and roll out gradually, so that instances can be compared."
+	}
+	return "Roll out gradually next time, so that the old and the new version can be compared."
 }
 
 // isStaleHeartbeat reports whether f rests on the absence of a metric.

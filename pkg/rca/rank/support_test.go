@@ -60,3 +60,20 @@ func TestOnlyDirectEvidenceConfirms(t *testing.T) {
 		require.Contains(t, d.Causes[0].NextSteps[len(d.Causes[0].NextSteps)-1], check)
 	}
 }
+
+func TestChangeCheckAsksOnlyForMissingAttributes(t *testing.T) {
+	for want, instances := range map[string][]evidence.Instance{
+		"Identify the instances":       nil,
+		"Set service.version":          {{ID: "a"}},
+		"Roll out gradually next time": {{ID: "a", Version: "2"}},
+	} {
+		n, change := new(node), new(finding)
+		n.Instances = instances
+
+		change.Kind = newVersion
+		require.Contains(t, changeCheck(n, change), want)
+
+		change.Kind = newConfig
+		require.Contains(t, changeCheck(n, change), "Undo the change")
+	}
+}
