@@ -60,6 +60,15 @@ func TestStreamIsLiveDespiteClockSkew(t *testing.T) {
 	}
 }
 
+func TestStreamIsLiveWhileAnalysisFallsBehind(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(3, 99)})
+	for minute := range 7 {
+		lag := time.Minute + time.Duration(minute)*20*time.Second
+		h.stream(float64(minute), float64(minute+1), lag)
+	}
+	require.True(t, h.latest().GetLive())
+}
+
 func TestBacklogBecomesLiveWhenItReachesThePresent(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 99)})
 	h.now = at(10).UTC()

@@ -164,7 +164,7 @@ export function IncidentBadges({ incident: { state, acknowledgement, live, mute 
       )}
       {!live && (
         <Status tone="off" soft>
-          Replayed
+          Historical
         </Status>
       )}
     </>

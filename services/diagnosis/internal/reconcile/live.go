@@ -11,9 +11,9 @@ const (
 	// maxLiveLag is the age up to which a symptom is current: the default export interval of metrics,
 	// and the time to store and analyze it.
 	maxLiveLag = 90 * time.Second
-	// maxSteadyLag applies instead if the lag changes by at most lagJitter while new symptoms arrive,
-	// as it does with clock skew or a delayed exporter.
-	maxSteadyLag, lagJitter = 5 * time.Minute, 10 * time.Second
+	// maxStreamLag applies instead if the lag falls by at most lagJitter while new symptoms arrive. It
+	// is constant with clock skew or a delayed exporter, grows on a busy machine, and falls in a replay.
+	maxStreamLag, lagJitter = 5 * time.Minute, 10 * time.Second
 )
 
 // isLive reports whether after has new symptoms that are occurring now. before may be nil.
@@ -30,6 +30,10 @@ func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
 		return true
 	}
 
-	steady := r.Provisional && before != nil && (lag-before.GetUpdateTime().AsTime().Sub(previous)).Abs() <= lagJitter
-	return steady && lag.Abs() <= maxSteadyLag
+	if !r.Provisional || before == nil {
+		return false
+	}
+
+	previousLag := before.GetUpdateTime().AsTime().Sub(previous)
+	return previousLag-lag <= lagJitter && lag.Abs() <= maxStreamLag
 }

@@ -69,7 +69,7 @@ function Facts({ incident }: { incident: Incident }) {
         <span class="muted">
           Started {formatTimestamp(start).slice(0, 19)} (<RelativeTime ms={start} />)
           {incident.endTime && ` and lasted ${incidentDuration(incident)}`}
-          {!incident.live && " · Replayed history"}
+          {!incident.live && " · Historical"}
         </span>
       ) : (
         <span class="muted">
