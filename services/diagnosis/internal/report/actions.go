@@ -20,6 +20,7 @@ func Public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 		SetEnd(i, evidence.Time(record.GetManualEnd()), false)
 		setUserEvent(i, resolved, "Resolved", a)
 	}
+	confirmRemediatedCause(i, record.GetRemediations())
 	return i
 }
 
