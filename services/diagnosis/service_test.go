@@ -276,6 +276,65 @@ func TestDiagnoseOnDemand(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
+func TestDiagnoseReturnsTheAnswerOfTheOpenIncident(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(3, 5), "mail": minutes(10, 99)})
+	h.send(0, 15)
+
+	diagnose := func(service string, from, to float64) *diagnosisv1.DiagnoseResponse {
+		out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{
+			Service: service, StartTime: timestamppb.New(at(from).UTC()), EndTime: timestamppb.New(at(to).UTC()),
+		})
+		require.NoError(t, err)
+		return out
+	}
+
+	_, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: h.latest().GetId(), FaultType: "cpu"})
+	require.NoError(t, err)
+
+	const corrected = "Corrected cause: mail (cpu)"
+	out := diagnose("mail", -10, 15)
+	require.Equal(t, corrected, out.GetDiagnosis().GetTitle())
+	require.Equal(t, at(10).UTC(), out.GetDiagnosis().GetStartTime().AsTime())
+	require.Len(t, out.GetConcurrent(), 1)
+
+	require.Equal(t, corrected, diagnose("mail", 12, 13).GetDiagnosis().GetTitle())
+	require.NotEqual(t, corrected, diagnose("mail", 6, 10.5).GetDiagnosis().GetTitle())
+	require.NotEqual(t, corrected, diagnose("cart", -10, 15).GetDiagnosis().GetTitle())
+	require.Equal(t, "cart", report.FirstCause(diagnose("cart", -10, 5).GetDiagnosis()).GetService())
+}
+
+func TestVerifiedRemediationConfirmsTheCauseOfAResolvedIncident(t *testing.T) {
+	for name, test := range map[string]struct {
+		service              string
+		recovered, confirmed bool
+		faultEnd             float64
+	}{
+		"verified":           {service: "cart", recovered: true, faultEnd: 7, confirmed: true},
+		"did not help":       {service: "cart", faultEnd: 7},
+		"another cause":      {service: "mail", recovered: true, faultEnd: 7},
+		"symptoms continued": {service: "cart", recovered: true, faultEnd: 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, faults{"cart": minutes(5, test.faultEnd)})
+			h.stream(0, 7, 0)
+
+			i := h.latest()
+			require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
+
+			_, err := h.server.ReportOutcome(t.Context(), &diagnosisv1.ReportOutcomeRequest{
+				IncidentId: i.GetId(), RemediationId: "p1", Title: "Roll back", Recovered: test.recovered,
+				ServiceId: test.service, FaultType: report.FirstCause(i).GetFaultType(),
+			})
+			require.NoError(t, err)
+			require.Equal(t, i.GetVerdict(), h.latest().GetVerdict(), "an open incident can get automatic plans")
+
+			h.stream(7, 13, 0)
+			require.False(t, report.IsOpen(h.latest()))
+			require.Equal(t, test.confirmed, h.latest().GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED)
+		})
+	}
+}
+
 func TestListIncidentsPagesAndEvicts(t *testing.T) {
 	h := newHarness(t, nil)
 	var updates []reconcile.Update
