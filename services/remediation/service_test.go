@@ -3,6 +3,7 @@ package remediation
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -133,10 +134,10 @@ func TestDryRunErrors(t *testing.T) {
 		f.expect(time.Second)
 		require.Contains(t, f.list().GetNoPlanReason(), "connection reset")
 		f.do(func() {
-			f.dryRunErrors = map[remediationv1.ActionKind]error{restart: action.ErrRefused, rollback: action.ErrNotApplicable}
+			f.dryRunErrors = map[remediationv1.ActionKind]error{restart: action.ErrRefused, rollback: fmt.Errorf("%w: there is no workload", action.ErrNotApplicable)}
 		})
 		f.expect(time.Minute, "first refused")
-		require.Contains(t, f.list().GetNoPlanReason(), "first: refused; second: not applicable")
+		require.Contains(t, f.list().GetNoPlanReason(), "playbook first was skipped (refused); playbook second does not apply, because there is no workload")
 		f.do(func() { f.dryRunErrors = nil })
 		f.expect(10*time.Second, "first refused", "first planned")
 	})
@@ -151,6 +152,22 @@ func TestEvidenceDoesNotBlockFix(t *testing.T) {
 	})
 }
 
+func TestNoPlanReasonOmitsEvidencePlaybooks(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.do(func() {
+			f.incident.Causes[0].FaultType = "slow_code"
+			f.dryRunErrors = map[remediationv1.ActionKind]error{}
+
+			for kind := range remediationv1.ActionKind_name {
+				f.dryRunErrors[remediationv1.ActionKind(kind)] = action.ErrNotApplicable
+			}
+		})
+		f.expect(time.Second)
+		require.Contains(t, f.list().GetNoPlanReason(), "playbook first")
+		require.NotContains(t, f.list().GetNoPlanReason(), "evidence")
+	})
+}
+
 func TestRecommendationCannotBeApproved(t *testing.T) {
 	withService(t, "recommend", func(t *testing.T, f *fixture) {
 		require.ErrorContains(t, f.approve(f.expect(time.Second, "first planned")), "only recommends")
@@ -161,7 +178,7 @@ func TestReplayedIncidentGetsNoPlan(t *testing.T) {
 	withService(t, "automatic", func(t *testing.T, f *fixture) {
 		f.do(func() { f.incident.Live = false })
 		f.expect(time.Minute)
-		require.Contains(t, f.list().GetNoPlanReason(), "replayed")
+		require.Contains(t, f.list().GetNoPlanReason(), "historical")
 	})
 }
 

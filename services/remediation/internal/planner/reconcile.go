@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -84,7 +85,7 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		p := pl.draft(tenant.FromContext(ctx), incident, m)
 		fixMatched = fixMatched || guard.IsFix(p)
 		if t := replanTime(p, plans); pl.deps.Now().Before(t) {
-			reasons = append(reasons, fmt.Sprintf("%s: earlier plans became void, so the next is delayed until %s", p.GetPlaybook(), t.Format(time.RFC3339)))
+			reasons = append(reasons, fmt.Sprintf("earlier plans of playbook %s became void, so the next is delayed until %s", p.GetPlaybook(), t.Format(time.RFC3339)))
 			if guard.IsFix(p) {
 				break
 			}
@@ -95,16 +96,26 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		case err == nil && guard.IsFix(p):
 			return "", nil
 		case err == nil:
+		case errors.As(err, &skipError{}) && !guard.IsFix(p) && m.Err == nil:
+			// A playbook that only collects evidence does not explain why there is no fix.
 		case errors.As(err, &skipError{}) || !guard.IsFix(p):
-			reasons = append(reasons, fmt.Sprintf("%s: %v", p.GetPlaybook(), err))
+			reasons = append(reasons, skipReason(p.GetPlaybook(), err))
 		default:
 			return "", fmt.Errorf("playbook %s: %w", p.GetPlaybook(), err)
 		}
 	}
 	if !fixMatched {
-		reasons = slices.Insert(reasons, 0, "no playbook with a fix matches the diagnosis")
+		reasons = slices.Insert(reasons, 0, "no playbook has a fix for this cause")
 	}
 	return strings.Join(reasons, "; "), nil
+}
+
+// skipReason describes why a matching playbook gave no plan.
+func skipReason(name string, err error) string {
+	if _, detail, ok := strings.Cut(err.Error(), action.ErrNotApplicable.Error()+": "); ok {
+		return fmt.Sprintf("playbook %s does not apply, because %s", name, detail)
+	}
+	return fmt.Sprintf("playbook %s was skipped (%v)", name, err)
 }
 
 // ineligible returns why an incident gets no new plan from any playbook, or "".
@@ -117,7 +128,7 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 	case pl.deps.Store.AwaitsRestore():
 		return "remediation is stopped until a backup is restored or it is resumed"
 	case !incident.GetLive():
-		return "the incident is from replayed telemetry"
+		return "the incident is historical, because it was found in old telemetry"
 	case playbook.CauseOf(incident) == nil:
 		return "the incident has no diagnosed cause"
 	}

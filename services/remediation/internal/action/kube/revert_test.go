@@ -366,7 +366,7 @@ func TestIntegrationRejectedRevertIsNotOfferedAsRollback(t *testing.T) {
 
 	reason, err := pf.Reconcile(t.Context(), "incident")
 	require.NoError(t, err)
-	require.Contains(t, reason, "rollback-bad-deploy: plan "+p.Id+" for the same edit is rejected")
+	require.Contains(t, reason, "rollback-bad-deploy was skipped (plan "+p.Id+" for the same edit is rejected")
 }
 
 func TestIntegrationKnownProblemVoidsRestart(t *testing.T) {

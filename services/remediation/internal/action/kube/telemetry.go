@@ -41,7 +41,7 @@ type inventory map[string]*assemblyv1.Entity
 // incident.
 func (c *cluster) listEntities(ctx context.Context, r action.Request, before time.Duration, req *assemblyv1.ListEntitiesRequest) (inventory, error) {
 	if id := tenant.FromContext(ctx); len(c.cfg.namespacesOf(id)) == 0 {
-		return nil, notApplicable("remediation.kube-namespaces has no namespace for tenant %s", id)
+		return nil, notApplicable("changes to Kubernetes are not enabled for tenant %s (remediation.kube-namespaces)", id)
 	}
 
 	req.StartTime, req.PageSize = timestamppb.New(r.Incident.GetStartTime().AsTime().Add(-before)), 1000
