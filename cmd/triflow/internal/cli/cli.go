@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -71,6 +73,8 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
 
 		switch {
+		case errors.Is(err, syscall.EADDRINUSE):
+			fmt.Fprintln(stderr, busyPortHint(ctx, err))
 		case errors.Is(err, errCannotConnect):
 			fmt.Fprintln(stderr, "Start a server with `triflow all`, or set --server or TRIFLOW_SERVER to the URL of a running one.")
 		case connect.CodeOf(err) == connect.CodeUnauthenticated:
@@ -83,6 +87,33 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		return ExitFailed
 	}
 	return 0
+}
+
+// busyPortHint names the flags whose value has the port on which listening failed.
+func busyPortHint(ctx *kong.Context, err error) string {
+	const hint = "Stop the process that uses the port"
+
+	listen := new(net.OpError)
+	if !errors.As(err, &listen) {
+		return hint + "."
+	}
+
+	address, ok := listen.Addr.(*net.TCPAddr)
+	if !ok {
+		return hint + "."
+	}
+
+	var names []string
+	for _, flag := range ctx.Flags() {
+		value, _ := ctx.FlagValue(flag).(string)
+		if _, port, err := net.SplitHostPort(value); err == nil && port == strconv.Itoa(address.Port) {
+			names = append(names, "--"+flag.Name)
+		}
+	}
+	if len(names) == 0 {
+		return hint + "."
+	}
+	return fmt.Sprintf("%s, or set %s to another address.", hint, strings.Join(names, " or "))
 }
 
 // decodeTime replaces Kong's mapper, whose errors consist of a Go time layout.
@@ -122,7 +153,12 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 	line := commandLine{command: app.Node}
 	isValue := false
 	for i, arg := range args {
-		switch child := findChild(line.command, arg); {
+		commands := line.command.Children
+		if line.command == app.Node {
+			commands = TopLevelCommands(app)
+		}
+
+		switch child := findCommand(commands, arg); {
 		case arg != "--" && arg != "-" && strings.HasPrefix(arg, "-"):
 			// A short flag can include its value, as in -ojson.
 			isShortWithValue := arg[1] != '-' && len(arg) > 2
@@ -132,9 +168,12 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 		case isValue:
 			line.rest = append(line.rest, arg)
 			isValue = false
-		case child != nil:
+		case child != nil && child.Parent == line.command:
 			line.command = child
 			line.names = append(line.names, arg)
+		case child != nil && child != child.Parent.DefaultCmd: // a shortcut
+			line.command = child
+			line.names = append(line.names, child.Parent.Name, arg)
 		default:
 			line.rest = append(line.rest, args[i:]...)
 			line.positional = arg
@@ -144,10 +183,23 @@ func splitCommand(app *kong.Application, args []string) commandLine {
 	return line
 }
 
-func findChild(node *kong.Node, name string) *kong.Node {
-	for _, child := range node.Children {
-		if child.Name == name {
-			return child
+// TopLevelCommands returns the children of the root, followed by those of the commands with the tag
+// "shortcuts". The name of such a command can be omitted: "gateway" is short for "serve gateway".
+func TopLevelCommands(app *kong.Application) []*kong.Node {
+	commands := slices.Clone(app.Children)
+	for _, child := range app.Children {
+		if child.Tag.Has("shortcuts") {
+			commands = append(commands, child.Children...)
+		}
+	}
+	return commands
+}
+
+// findCommand returns the first command with a name, or nil.
+func findCommand(commands []*kong.Node, name string) *kong.Node {
+	for _, command := range commands {
+		if command.Name == name {
+			return command
 		}
 	}
 	return nil
@@ -164,7 +216,9 @@ func (l commandLine) explain(err error) string {
 	}
 	var names []string
 	for _, child := range l.command.Children {
-		names = append(names, child.Name)
+		if !child.Hidden {
+			names = append(names, child.Name)
+		}
 	}
 	return fmt.Sprintf("unknown command %q, expected one of %s", l.positional, strings.Join(names, ", "))
 }

@@ -177,7 +177,7 @@ export function IncidentBadges({ incident }: { incident: Incident }) {
       )}
       {!live && (
         <Status tone="off" soft>
-          Replayed
+          Historical
         </Status>
       )}
     </>

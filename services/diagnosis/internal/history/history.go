@@ -47,7 +47,7 @@ func Apply(i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord, preceden
 	case judged == nil, current.isJudged():
 	case judged.isFalseAlarm():
 		sentences = append(sentences, applyFalseAlarm(i, record.GetCreateTime().AsTime(), judged))
-	case judged.isCorrected():
+	case judged.isCorrected() && !current.isFixVerified:
 		doubt(i)
 	}
 

@@ -34,6 +34,7 @@ func Public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 
 		setEvents(i, noted, events...)
 	}
+	confirmRemediatedCause(i, record.GetRemediations())
 	return i
 }
 
