@@ -38,7 +38,8 @@ var serviceImports = map[string]map[string][]string{
 		"otlpseries":   nil,
 	},
 	"assembly": {
-		"api":                   {"query", "history", "fanout", "tracestore"},
+		"api":                   {"query", "history", "fanout", "tail", "tracestore"},
+		"tail":                  {"tracestore"},
 		"history":               nil,
 		"query":                 {"fanout", "livetraces", "tracestore"},
 		"flush":                 {"livetraces", "decision", "spanmetrics", "forwarder", "checkpoint", "tracestore", "periodic"},

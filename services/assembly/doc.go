@@ -6,6 +6,7 @@
 //	            │           ├────► decision ◄─► sampling service
 //	            └───────────┴────► checkpoint, spanmetrics
 //	api ─► query ─► fanout, livetraces, tracestore
+//	livetraces ─► tail ◄─ api
 //
 // # Guarantees
 //

@@ -13,6 +13,7 @@ import (
 // metrics holds the synchronous instruments. Ledger metrics are observed, so they match the API.
 type metrics struct {
 	repeated, decideFailures, lateErrors, expired, controlFaults, forwardDropped metric.Int64Counter
+	tailDropped                                                                  metric.Int64Counter
 	lag                                                                          metric.Float64Histogram
 }
 
@@ -24,6 +25,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		lateErrors:     inst.Counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
 		expired:        inst.Counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
 		forwardDropped: inst.Counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
+		tailDropped:    inst.Counter("tail.dropped", "{span}", "Spans omitted from a live tail because its queue was full."),
 
 		controlFaults: inst.Counter("control.faults", "{fault}", "Control-flow faults detected, by cause."),
 	}

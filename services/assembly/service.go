@@ -31,6 +31,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
+	"github.com/triflow/triflow/services/assembly/internal/tail"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -95,6 +96,7 @@ type Service struct {
 	notifier    *notifyingStore // wraps store
 	ledger      *checkpoint.Ledger
 	live        *livetraces.Buffer
+	tails       *tail.Hub
 	decider     *decision.Decider
 	flusher     *flush.Flusher
 	spanMetrics *spanmetrics.Recorder
@@ -160,6 +162,7 @@ func (s *Service) Run(ctx context.Context) error {
 	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
 	err := g.Wait()
 	s.stopped.Store(true)
+	s.tails.Close()
 
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
@@ -281,7 +284,7 @@ func (s *Service) Ready() error {
 // Register registers AssemblyService, StoreService and, if there are peers, PeerService.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	if s.peers != nil {
-		assemblyv1.RegisterPeerServiceServer(r, api.NewPeerServer(s.peers.Node(), s.local))
+		assemblyv1.RegisterPeerServiceServer(r, api.NewPeerServer(s.peers.Node(), s.local, s.tails))
 		r = fanout.PartialRegistrar{ServiceRegistrar: r}
 	}
 	assemblyv1.RegisterAssemblyServiceServer(r, s.server)

@@ -28,6 +28,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
+	"github.com/triflow/triflow/services/assembly/internal/tail"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
@@ -109,12 +110,14 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		return nil, err
 	}
 
+	s.tails = tail.NewHub(deps.Now, s.metrics.tailDropped)
 	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
 		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
-	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling, s.spanMetrics)
+	stats := &history.Reader{Series: deps.Series, Now: deps.Now}
+	s.server = api.NewServer(query.New(s.local, s.peers), stats, deps.Sampling, s.spanMetrics, s.tails, s.peers)
 
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
@@ -145,7 +148,10 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	s.live = livetraces.New(livetraces.Limits{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		MaxTraceSpans: cfg.tuning.maxTraceSpans, MaxTraceBytes: cfg.tuning.maxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
-	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption})
+	}, livetraces.Deps{
+		Ledger: s.ledger, Spans: s.spanMetrics, Tails: s.tails,
+		Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption,
+	})
 	s.decider = decision.New(decision.Config{
 		Node: deps.Node, ProvisionalAfter: cfg.tuning.provisionalAfter, Sampling: deps.Sampling, Store: s.store,
 		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures, KeepOpenedBefore: s.keepOpenedBefore,

@@ -62,6 +62,7 @@ var methodProbes = map[string]probe{
 	"AssemblyService/ListEntities":      {request: byRange},
 	"AssemblyService/ListServices":      {request: byRange},
 	"AssemblyService/SearchTraces":      {},
+	"AssemblyService/TailSpans":         {kind: probeWatch},
 	"StoreService/AggregateTraces":      {request: `{"group_by":["service_id"]}`},
 	"StoreService/DeleteTraces":         {kind: probeWrite, request: `{"tenant":"$TENANT"}`},
 

@@ -215,8 +215,8 @@ func (d *tenantDeployment) openStreams() (check func()) {
 	all := make(map[endpoint]streams)
 	for _, e := range d.ofKind(probeWatch) {
 		all[e] = streams{d.named.watch(e, d.unnamed), d.unnamed.watch(e, d.named), d.empty.watch(e, d.named)}
-		if s := all[e]; e.name == "LiveService/Watch" {
-			d.named.gateway.await(time.Minute, "the first RESYNC", func() bool {
+		if s := all[e]; e.name == "LiveService/Watch" || e.name == "AssemblyService/TailSpans" {
+			d.named.gateway.await(time.Minute, "the first response of "+e.name, func() bool {
 				return s.named.String() != "" && s.unnamed.String() != "" && s.empty.String() != ""
 			})
 		}

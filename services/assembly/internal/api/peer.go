@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/tail"
 )
 
 // peerServer implements PeerService from local data only.
@@ -16,11 +17,12 @@ type peerServer struct {
 	assemblyv1.UnimplementedPeerServiceServer
 	node  string
 	local *query.Local
+	tails *tail.Hub
 }
 
 // NewPeerServer returns the PeerService of the replica named node.
-func NewPeerServer(node string, local *query.Local) assemblyv1.PeerServiceServer {
-	return &peerServer{node: node, local: local}
+func NewPeerServer(node string, local *query.Local, tails *tail.Hub) assemblyv1.PeerServiceServer {
+	return &peerServer{node: node, local: local, tails: tails}
 }
 
 func (srv *peerServer) Identify(context.Context, *assemblyv1.IdentifyRequest) (*assemblyv1.IdentifyResponse, error) {

@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/tail"
 	"github.com/triflow/triflow/services/assembly/internal/tracesample"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -34,6 +35,8 @@ type Server struct {
 	history  *history.Reader
 	sampling DecisionReader
 	facts    tracesample.Facts
+	tails    *tail.Hub
+	peers    *fanout.Peers
 }
 
 // DecisionReader looks up sampling decisions to explain why a trace is missing.
@@ -41,9 +44,9 @@ type DecisionReader interface {
 	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
 }
 
-// NewServer returns a Server.
-func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader, facts tracesample.Facts) *Server {
-	return &Server{querier: querier, history: stats, sampling: sampling, facts: facts}
+// NewServer returns a Server. peers is nil for a single replica.
+func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader, facts tracesample.Facts, tails *tail.Hub, peers *fanout.Peers) *Server {
+	return &Server{querier: querier, history: stats, sampling: sampling, facts: facts, tails: tails, peers: peers}
 }
 
 // decisionTimeout bounds the lookup of a sampling decision.
@@ -165,7 +168,10 @@ func (srv *Server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest
 
 // toStatus maps a server-side error to a gRPC status.
 func toStatus(err error) error {
-	if errors.Is(err, tracestore.ErrClosed) {
+	if errors.Is(err, tail.ErrTooMany) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
+	if errors.Is(err, tracestore.ErrClosed) || errors.Is(err, tail.ErrClosed) {
 		return rpc.Unavailable(time.Second, "assembly is stopping")
 	}
 	if errors.Is(err, fanout.ErrUnreachable) || errors.Is(err, tracestore.ErrUnavailable) {

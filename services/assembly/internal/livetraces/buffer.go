@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -29,10 +30,16 @@ type SpanRecorder interface {
 	Record(sender string, position uint64, r *spancount.Request, counted func()) (round uint64)
 }
 
+// SpanPublisher receives each batch on its first delivery; see tail.Hub.
+type SpanPublisher interface {
+	Publish(ctx context.Context, source *model.Source, spans []otlp.Span)
+}
+
 // Deps holds the dependencies of a Buffer.
 type Deps struct {
 	Ledger *checkpoint.Ledger
 	Spans  SpanRecorder
+	Tails  SpanPublisher
 	Now    func() time.Time
 	// LastInterruption, if not nil, returns when the delivery of spans was last interrupted.
 	LastInterruption func() time.Time

@@ -13,7 +13,9 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -23,6 +25,7 @@ type discardSpans struct{}
 
 func (discardSpans) Reserve(context.Context) error                            { return nil }
 func (discardSpans) Record(string, uint64, *spancount.Request, func()) uint64 { return 0 }
+func (discardSpans) Publish(context.Context, *model.Source, []otlp.Span)      {}
 
 func TestReleaseLeavesBoundedState(t *testing.T) {
 	for name, reserved := range map[string]int64{"no pressure": 0, "memory pressure": 1<<30/4*3 + 1} {
@@ -30,7 +33,7 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 			now, ledger := BaseTime(), checkpoint.NewLedger(tracestore.Recovered{})
 			b := New(
 				Limits{TraceIdleTimeout: 2 * time.Second, TraceMaxWait: 30 * time.Second, MaxTraceSpans: 10, MaxTraceBytes: 1 << 20, MaxPendingBytes: 1 << 30},
-				Deps{Ledger: ledger, Spans: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
+				Deps{Ledger: ledger, Spans: discardSpans{}, Tails: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
 			)
 			require.NoError(t, b.memory.acquire(t.Context(), reserved))
 
@@ -68,7 +71,7 @@ func TestMemoryPressureFreesOldestBatchFirst(t *testing.T) {
 	now, ledger := BaseTime(), checkpoint.NewLedger(tracestore.Recovered{})
 	b := New(
 		Limits{TraceIdleTimeout: 2 * time.Second, TraceMaxWait: 30 * time.Second, MaxTraceSpans: 10, MaxTraceBytes: 1 << 20, MaxPendingBytes: 1 << 30},
-		Deps{Ledger: ledger, Spans: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
+		Deps{Ledger: ledger, Spans: discardSpans{}, Tails: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
 	)
 	require.NoError(t, b.memory.acquire(t.Context(), 1<<30/4*3+1))
 	var acknowledged []uint64

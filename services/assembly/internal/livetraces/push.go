@@ -61,6 +61,9 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
+		if isRedelivery := replay != nil || hb.Progress.Counted; !isRedelivery {
+			buf.deps.Tails.Publish(ctx, &b.Source, parser.view.Spans)
+		}
 		buf.insert(&hb, b, parser, replay)
 		buf.deps.Ledger.End(b)
 	}

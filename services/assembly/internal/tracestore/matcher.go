@@ -1,6 +1,7 @@
 package tracestore
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -82,10 +83,46 @@ func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
 	}, service)
 }
 
+// MatchesSpan reports whether one span satisfies all conditions of q except the time range.
+// Conditions on the duration of the trace apply to the span. q must not refer to the root span.
+func (q *Query) MatchesSpan(v *otlp.Traces, s *otlp.Span, service string) bool {
+	duration := time.Duration(min(model.SpanDuration(s.Start, s.End), math.MaxInt64))
+	if !q.matchesDuration(duration) || !statusMatches(q.Status, s.Status == otlp.StatusError) {
+		return false
+	}
+	if q.Operation != "" && string(v.BytesOf(s.Name)) != q.Operation {
+		return false
+	}
+	if !entity.MatchService(q.Service, service) {
+		return false
+	}
+	if !q.ReadsSpans() {
+		return true
+	}
+
+	span := filter.Span{Traces: v, Span: s, Service: entity.ServiceName(service), Trace: &filter.Trace{Duration: duration}}
+	for _, a := range q.Attributes {
+		if !span.HasText(a.Key, a.Value) {
+			return false
+		}
+	}
+
+	for _, e := range q.Filters {
+		if !span.Match(e) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(q.Excluded, span.Match)
+}
+
+func (q *Query) matchesDuration(duration time.Duration) bool {
+	isTooLong := q.MaxDuration > 0 && duration > q.MaxDuration
+	return duration >= q.MinDuration && !isTooLong
+}
+
 // MatchesTimes reports whether a start in Unix nanoseconds and a duration are within the bounds.
 func (q *Query) MatchesTimes(start int64, duration time.Duration) bool {
-	isTooLong := q.MaxDuration > 0 && duration > q.MaxDuration
-	if duration < q.MinDuration || isTooLong {
+	if !q.matchesDuration(duration) {
 		return false
 	}
 

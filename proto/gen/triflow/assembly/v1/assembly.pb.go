@@ -2812,6 +2812,234 @@ func (x *SearchTracesResponse) GetMoreOpen() bool {
 	return false
 }
 
+// TailSpansRequest selects spans.
+type TailSpansRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One span must satisfy all conditions, and durations are those of the span. Conditions on the
+	// root span are rejected. The time range, settled_only and the pagination fields are ignored.
+	Spans         *SearchTracesRequest `protobuf:"bytes,1,opt,name=spans,proto3" json:"spans,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailSpansRequest) Reset() {
+	*x = TailSpansRequest{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailSpansRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailSpansRequest) ProtoMessage() {}
+
+func (x *TailSpansRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailSpansRequest.ProtoReflect.Descriptor instead.
+func (*TailSpansRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *TailSpansRequest) GetSpans() *SearchTracesRequest {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+// TailSpansResponse contains the spans that arrived since the previous response. The first response
+// is sent when the tail has started. Others follow at most four times per second.
+type TailSpansResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In order of arrival. At most 1000 spans and about 1 MiB.
+	Spans []*SpanSummary `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
+	// Number of matching spans that were omitted since the previous response, because they arrived
+	// faster than they could be sent. This does not affect storage or sampling.
+	Dropped uint64 `protobuf:"varint,2,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// Addresses of the replicas whose spans are currently not included. A change causes a response.
+	MissingReplicas []string `protobuf:"bytes,3,rep,name=missing_replicas,json=missingReplicas,proto3" json:"missing_replicas,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TailSpansResponse) Reset() {
+	*x = TailSpansResponse{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailSpansResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailSpansResponse) ProtoMessage() {}
+
+func (x *TailSpansResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailSpansResponse.ProtoReflect.Descriptor instead.
+func (*TailSpansResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *TailSpansResponse) GetSpans() []*SpanSummary {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *TailSpansResponse) GetDropped() uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *TailSpansResponse) GetMissingReplicas() []string {
+	if x != nil {
+		return x.MissingReplicas
+	}
+	return nil
+}
+
+// SpanSummary is a span in a live tail. Each text is truncated to 256 bytes.
+type SpanSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 32 lowercase hex digits. Sampling may drop the trace.
+	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// 16 lowercase hex digits.
+	SpanId string `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	// As in Service.id.
+	ServiceId string           `protobuf:"bytes,3,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Name      string           `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Kind      v1.Span_SpanKind `protobuf:"varint,5,opt,name=kind,proto3,enum=opentelemetry.proto.trace.v1.Span_SpanKind" json:"kind,omitempty"`
+	// As in SpanNote.event_time.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// As in SpanNote.duration.
+	Duration *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
+	Status   *v1.Status           `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
+	// The first 32 attributes of the span, as text.
+	Attributes    map[string]string `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpanSummary) Reset() {
+	*x = SpanSummary{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpanSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpanSummary) ProtoMessage() {}
+
+func (x *SpanSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpanSummary.ProtoReflect.Descriptor instead.
+func (*SpanSummary) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SpanSummary) GetTraceId() string {
+	if x != nil {
+		return x.TraceId
+	}
+	return ""
+}
+
+func (x *SpanSummary) GetSpanId() string {
+	if x != nil {
+		return x.SpanId
+	}
+	return ""
+}
+
+func (x *SpanSummary) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *SpanSummary) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SpanSummary) GetKind() v1.Span_SpanKind {
+	if x != nil {
+		return x.Kind
+	}
+	return v1.Span_SpanKind(0)
+}
+
+func (x *SpanSummary) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *SpanSummary) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+func (x *SpanSummary) GetStatus() *v1.Status {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *SpanSummary) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
 // GetTraceRequest identifies a trace.
 type GetTraceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2825,7 +3053,7 @@ type GetTraceRequest struct {
 
 func (x *GetTraceRequest) Reset() {
 	*x = GetTraceRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +3065,7 @@ func (x *GetTraceRequest) String() string {
 func (*GetTraceRequest) ProtoMessage() {}
 
 func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3078,7 @@ func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceRequest.ProtoReflect.Descriptor instead.
 func (*GetTraceRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetTraceRequest) GetTraceId() string {
@@ -2883,7 +3111,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +3123,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +3136,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Finding) GetKind() FindingKind {
@@ -2974,7 +3202,7 @@ type SpanNote struct {
 
 func (x *SpanNote) Reset() {
 	*x = SpanNote{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2986,7 +3214,7 @@ func (x *SpanNote) String() string {
 func (*SpanNote) ProtoMessage() {}
 
 func (x *SpanNote) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2999,7 +3227,7 @@ func (x *SpanNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanNote.ProtoReflect.Descriptor instead.
 func (*SpanNote) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SpanNote) GetSpanId() string {
@@ -3098,7 +3326,7 @@ type Cycle struct {
 
 func (x *Cycle) Reset() {
 	*x = Cycle{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3338,7 @@ func (x *Cycle) String() string {
 func (*Cycle) ProtoMessage() {}
 
 func (x *Cycle) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3351,7 @@ func (x *Cycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cycle.ProtoReflect.Descriptor instead.
 func (*Cycle) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Cycle) GetSpanIds() []string {
@@ -3147,7 +3375,7 @@ type ControlAnomaly struct {
 
 func (x *ControlAnomaly) Reset() {
 	*x = ControlAnomaly{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3387,7 @@ func (x *ControlAnomaly) String() string {
 func (*ControlAnomaly) ProtoMessage() {}
 
 func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3400,7 @@ func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlAnomaly.ProtoReflect.Descriptor instead.
 func (*ControlAnomaly) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ControlAnomaly) GetPattern() ControlPattern {
@@ -3219,7 +3447,7 @@ type GetTraceResponse struct {
 
 func (x *GetTraceResponse) Reset() {
 	*x = GetTraceResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3459,7 @@ func (x *GetTraceResponse) String() string {
 func (*GetTraceResponse) ProtoMessage() {}
 
 func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3472,7 @@ func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceResponse.ProtoReflect.Descriptor instead.
 func (*GetTraceResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetTraceResponse) GetSummary() *TraceSummary {
@@ -3307,7 +3535,7 @@ type GetCriticalPathRequest struct {
 
 func (x *GetCriticalPathRequest) Reset() {
 	*x = GetCriticalPathRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3547,7 @@ func (x *GetCriticalPathRequest) String() string {
 func (*GetCriticalPathRequest) ProtoMessage() {}
 
 func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3560,7 @@ func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathRequest.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetCriticalPathRequest) GetTraceId() string {
@@ -3366,7 +3594,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3606,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3619,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Segment) GetSpanId() string {
@@ -3471,7 +3699,7 @@ type PathShare struct {
 
 func (x *PathShare) Reset() {
 	*x = PathShare{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3711,7 @@ func (x *PathShare) String() string {
 func (*PathShare) ProtoMessage() {}
 
 func (x *PathShare) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3724,7 @@ func (x *PathShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathShare.ProtoReflect.Descriptor instead.
 func (*PathShare) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PathShare) GetService() string {
@@ -3556,7 +3784,7 @@ type GetCriticalPathResponse struct {
 
 func (x *GetCriticalPathResponse) Reset() {
 	*x = GetCriticalPathResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3796,7 @@ func (x *GetCriticalPathResponse) String() string {
 func (*GetCriticalPathResponse) ProtoMessage() {}
 
 func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3581,7 +3809,7 @@ func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathResponse.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetCriticalPathResponse) GetSegments() []*Segment {
@@ -3632,7 +3860,7 @@ type GetExecutionOrderRequest struct {
 
 func (x *GetExecutionOrderRequest) Reset() {
 	*x = GetExecutionOrderRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3872,7 @@ func (x *GetExecutionOrderRequest) String() string {
 func (*GetExecutionOrderRequest) ProtoMessage() {}
 
 func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3885,7 @@ func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderRequest.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetExecutionOrderRequest) GetTraceId() string {
@@ -3718,7 +3946,7 @@ type Section struct {
 
 func (x *Section) Reset() {
 	*x = Section{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3958,7 @@ func (x *Section) String() string {
 func (*Section) ProtoMessage() {}
 
 func (x *Section) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3971,7 @@ func (x *Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Section.ProtoReflect.Descriptor instead.
 func (*Section) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Section) GetParentSpanId() string {
@@ -3800,7 +4028,7 @@ type ServiceLoad struct {
 
 func (x *ServiceLoad) Reset() {
 	*x = ServiceLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3812,7 +4040,7 @@ func (x *ServiceLoad) String() string {
 func (*ServiceLoad) ProtoMessage() {}
 
 func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3825,7 +4053,7 @@ func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLoad.ProtoReflect.Descriptor instead.
 func (*ServiceLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ServiceLoad) GetService() string {
@@ -3932,7 +4160,7 @@ type OperationLoad struct {
 
 func (x *OperationLoad) Reset() {
 	*x = OperationLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4172,7 @@ func (x *OperationLoad) String() string {
 func (*OperationLoad) ProtoMessage() {}
 
 func (x *OperationLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4185,7 @@ func (x *OperationLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationLoad.ProtoReflect.Descriptor instead.
 func (*OperationLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OperationLoad) GetService() string {
@@ -4063,7 +4291,7 @@ type GetExecutionOrderResponse struct {
 
 func (x *GetExecutionOrderResponse) Reset() {
 	*x = GetExecutionOrderResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4303,7 @@ func (x *GetExecutionOrderResponse) String() string {
 func (*GetExecutionOrderResponse) ProtoMessage() {}
 
 func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4316,7 @@ func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderResponse.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetExecutionOrderResponse) GetSections() []*Section {
@@ -4145,7 +4373,7 @@ type GetFlameGraphRequest struct {
 
 func (x *GetFlameGraphRequest) Reset() {
 	*x = GetFlameGraphRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4385,7 @@ func (x *GetFlameGraphRequest) String() string {
 func (*GetFlameGraphRequest) ProtoMessage() {}
 
 func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4398,7 @@ func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetFlameGraphRequest) GetTraceId() string {
@@ -4237,7 +4465,7 @@ type FlameFrame struct {
 
 func (x *FlameFrame) Reset() {
 	*x = FlameFrame{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4477,7 @@ func (x *FlameFrame) String() string {
 func (*FlameFrame) ProtoMessage() {}
 
 func (x *FlameFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4490,7 @@ func (x *FlameFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlameFrame.ProtoReflect.Descriptor instead.
 func (*FlameFrame) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FlameFrame) GetService() string {
@@ -4361,7 +4589,7 @@ type GetFlameGraphResponse struct {
 
 func (x *GetFlameGraphResponse) Reset() {
 	*x = GetFlameGraphResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4601,7 @@ func (x *GetFlameGraphResponse) String() string {
 func (*GetFlameGraphResponse) ProtoMessage() {}
 
 func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4614,7 @@ func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetFlameGraphResponse) GetFrames() []*FlameFrame {
@@ -4448,7 +4676,7 @@ type CompareTracesRequest struct {
 
 func (x *CompareTracesRequest) Reset() {
 	*x = CompareTracesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4460,7 +4688,7 @@ func (x *CompareTracesRequest) String() string {
 func (*CompareTracesRequest) ProtoMessage() {}
 
 func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4473,7 +4701,7 @@ func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareTracesRequest.ProtoReflect.Descriptor instead.
 func (*CompareTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CompareTracesRequest) GetSelected() *SearchTracesRequest {
@@ -4515,7 +4743,7 @@ type GetBottlenecksRequest struct {
 
 func (x *GetBottlenecksRequest) Reset() {
 	*x = GetBottlenecksRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4755,7 @@ func (x *GetBottlenecksRequest) String() string {
 func (*GetBottlenecksRequest) ProtoMessage() {}
 
 func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4768,7 @@ func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBottlenecksRequest.ProtoReflect.Descriptor instead.
 func (*GetBottlenecksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetBottlenecksRequest) GetTraces() *SearchTracesRequest {
@@ -4582,7 +4810,7 @@ type GetControlFlowRequest struct {
 
 func (x *GetControlFlowRequest) Reset() {
 	*x = GetControlFlowRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4822,7 @@ func (x *GetControlFlowRequest) String() string {
 func (*GetControlFlowRequest) ProtoMessage() {}
 
 func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4835,7 @@ func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetControlFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetControlFlowRequest) GetTraceId() string {
@@ -4631,7 +4859,7 @@ type GetControlFlowResponse struct {
 
 func (x *GetControlFlowResponse) Reset() {
 	*x = GetControlFlowResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4643,7 +4871,7 @@ func (x *GetControlFlowResponse) String() string {
 func (*GetControlFlowResponse) ProtoMessage() {}
 
 func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4656,7 +4884,7 @@ func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetControlFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetControlFlowResponse) GetState() ControlState {
@@ -4694,7 +4922,7 @@ type ControlFlow struct {
 
 func (x *ControlFlow) Reset() {
 	*x = ControlFlow{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4706,7 +4934,7 @@ func (x *ControlFlow) String() string {
 func (*ControlFlow) ProtoMessage() {}
 
 func (x *ControlFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4719,7 +4947,7 @@ func (x *ControlFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFlow.ProtoReflect.Descriptor instead.
 func (*ControlFlow) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ControlFlow) GetKind() FlowKind {
@@ -4757,7 +4985,7 @@ type ControlTransition struct {
 
 func (x *ControlTransition) Reset() {
 	*x = ControlTransition{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4997,7 @@ func (x *ControlTransition) String() string {
 func (*ControlTransition) ProtoMessage() {}
 
 func (x *ControlTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +5010,7 @@ func (x *ControlTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTransition.ProtoReflect.Descriptor instead.
 func (*ControlTransition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ControlTransition) GetEvent() ControlEvent {
@@ -4826,7 +5054,7 @@ type ListControlFaultsRequest struct {
 
 func (x *ListControlFaultsRequest) Reset() {
 	*x = ListControlFaultsRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +5066,7 @@ func (x *ListControlFaultsRequest) String() string {
 func (*ListControlFaultsRequest) ProtoMessage() {}
 
 func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4851,7 +5079,7 @@ func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListControlFaultsRequest) GetPattern() ControlPattern {
@@ -4910,7 +5138,7 @@ type ListControlFaultsResponse struct {
 
 func (x *ListControlFaultsResponse) Reset() {
 	*x = ListControlFaultsResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4922,7 +5150,7 @@ func (x *ListControlFaultsResponse) String() string {
 func (*ListControlFaultsResponse) ProtoMessage() {}
 
 func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4935,7 +5163,7 @@ func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListControlFaultsResponse) GetFaults() []*ControlFault {
@@ -4987,7 +5215,7 @@ type ControlFault struct {
 
 func (x *ControlFault) Reset() {
 	*x = ControlFault{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5227,7 @@ func (x *ControlFault) String() string {
 func (*ControlFault) ProtoMessage() {}
 
 func (x *ControlFault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5240,7 @@ func (x *ControlFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFault.ProtoReflect.Descriptor instead.
 func (*ControlFault) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ControlFault) GetPattern() ControlPattern {
@@ -5115,7 +5343,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5127,7 +5355,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5140,7 +5368,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{50}
 }
 
 // ListQualityResponse lists up to 1000 services, ordered by name.
@@ -5153,7 +5381,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5393,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5406,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListQualityResponse) GetServices() []*TraceQuality {
@@ -5204,7 +5432,7 @@ type TraceQuality struct {
 
 func (x *TraceQuality) Reset() {
 	*x = TraceQuality{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5216,7 +5444,7 @@ func (x *TraceQuality) String() string {
 func (*TraceQuality) ProtoMessage() {}
 
 func (x *TraceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5229,7 +5457,7 @@ func (x *TraceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceQuality.ProtoReflect.Descriptor instead.
 func (*TraceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{49}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TraceQuality) GetServiceId() string {
@@ -5269,7 +5497,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5509,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5522,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{50}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{53}
 }
 
 // GetLedgerResponse counts spans over the lifetime of the store. Counts remain exact across
@@ -5331,7 +5559,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5343,7 +5571,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5356,7 +5584,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{51}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -5449,7 +5677,7 @@ type DroppedCount struct {
 
 func (x *DroppedCount) Reset() {
 	*x = DroppedCount{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5689,7 @@ func (x *DroppedCount) String() string {
 func (*DroppedCount) ProtoMessage() {}
 
 func (x *DroppedCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5702,7 @@ func (x *DroppedCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedCount.ProtoReflect.Descriptor instead.
 func (*DroppedCount) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{52}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DroppedCount) GetReason() string {
@@ -5664,7 +5892,30 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x14SearchTracesResponse\x129\n" +
 	"\x06traces\x18\x01 \x03(\v2!.triflow.assembly.v1.TraceSummaryR\x06traces\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1b\n" +
-	"\tmore_open\x18\x03 \x01(\bR\bmoreOpen\"O\n" +
+	"\tmore_open\x18\x03 \x01(\bR\bmoreOpen\"R\n" +
+	"\x10TailSpansRequest\x12>\n" +
+	"\x05spans\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x05spans\"\x90\x01\n" +
+	"\x11TailSpansResponse\x126\n" +
+	"\x05spans\x18\x01 \x03(\v2 .triflow.assembly.v1.SpanSummaryR\x05spans\x12\x18\n" +
+	"\adropped\x18\x02 \x01(\x04R\adropped\x12)\n" +
+	"\x10missing_replicas\x18\x03 \x03(\tR\x0fmissingReplicas\"\xf6\x03\n" +
+	"\vSpanSummary\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12\x17\n" +
+	"\aspan_id\x18\x02 \x01(\tR\x06spanId\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x03 \x01(\tR\tserviceId\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12?\n" +
+	"\x04kind\x18\x05 \x01(\x0e2+.opentelemetry.proto.trace.v1.Span.SpanKindR\x04kind\x129\n" +
+	"\n" +
+	"start_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bduration\x18\a \x01(\v2\x19.google.protobuf.DurationR\bduration\x12<\n" +
+	"\x06status\x18\b \x01(\v2$.opentelemetry.proto.trace.v1.StatusR\x06status\x12P\n" +
+	"\n" +
+	"attributes\x18\t \x03(\v20.triflow.assembly.v1.SpanSummary.AttributesEntryR\n" +
+	"attributes\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"O\n" +
 	"\x0fGetTraceRequest\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12!\n" +
 	"\fsummary_only\x18\x02 \x01(\bR\vsummaryOnly\"\xa0\x01\n" +
@@ -6001,7 +6252,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x9e\x13\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x98\x14\n" +
 	"\x0fAssemblyService\x12}\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
 	"\n" +
@@ -6009,7 +6260,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12y\n" +
 	"\vListCharges\x12'.triflow.assembly.v1.ListChargesRequest\x1a(.triflow.assembly.v1.ListChargesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/charges\x12}\n" +
 	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12{\n" +
-	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12z\n" +
+	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12x\n" +
+	"\tTailSpans\x12%.triflow.assembly.v1.TailSpansRequest\x1a&.triflow.assembly.v1.TailSpansResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/tail-spans0\x01\x12z\n" +
 	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\x9d\x01\n" +
 	"\x0fGetCriticalPath\x12+.triflow.assembly.v1.GetCriticalPathRequest\x1a,.triflow.assembly.v1.GetCriticalPathResponse\"/\x82\xd3\xe4\x93\x02)\x12'/api/v1/traces/{trace_id}/critical-path\x12\x9b\x01\n" +
 	"\x11GetExecutionOrder\x12-.triflow.assembly.v1.GetExecutionOrderRequest\x1a..triflow.assembly.v1.GetExecutionOrderResponse\"'\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/traces/{trace_id}/order\x12\xac\x01\n" +
@@ -6037,7 +6289,7 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
 	(ChargePart)(0),                   // 1: triflow.assembly.v1.ChargePart
@@ -6074,214 +6326,228 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*TraceSummary)(nil),              // 32: triflow.assembly.v1.TraceSummary
 	(*SearchTracesRequest)(nil),       // 33: triflow.assembly.v1.SearchTracesRequest
 	(*SearchTracesResponse)(nil),      // 34: triflow.assembly.v1.SearchTracesResponse
-	(*GetTraceRequest)(nil),           // 35: triflow.assembly.v1.GetTraceRequest
-	(*Finding)(nil),                   // 36: triflow.assembly.v1.Finding
-	(*SpanNote)(nil),                  // 37: triflow.assembly.v1.SpanNote
-	(*Cycle)(nil),                     // 38: triflow.assembly.v1.Cycle
-	(*ControlAnomaly)(nil),            // 39: triflow.assembly.v1.ControlAnomaly
-	(*GetTraceResponse)(nil),          // 40: triflow.assembly.v1.GetTraceResponse
-	(*GetCriticalPathRequest)(nil),    // 41: triflow.assembly.v1.GetCriticalPathRequest
-	(*Segment)(nil),                   // 42: triflow.assembly.v1.Segment
-	(*PathShare)(nil),                 // 43: triflow.assembly.v1.PathShare
-	(*GetCriticalPathResponse)(nil),   // 44: triflow.assembly.v1.GetCriticalPathResponse
-	(*GetExecutionOrderRequest)(nil),  // 45: triflow.assembly.v1.GetExecutionOrderRequest
-	(*Section)(nil),                   // 46: triflow.assembly.v1.Section
-	(*ServiceLoad)(nil),               // 47: triflow.assembly.v1.ServiceLoad
-	(*OperationLoad)(nil),             // 48: triflow.assembly.v1.OperationLoad
-	(*GetExecutionOrderResponse)(nil), // 49: triflow.assembly.v1.GetExecutionOrderResponse
-	(*GetFlameGraphRequest)(nil),      // 50: triflow.assembly.v1.GetFlameGraphRequest
-	(*FlameFrame)(nil),                // 51: triflow.assembly.v1.FlameFrame
-	(*GetFlameGraphResponse)(nil),     // 52: triflow.assembly.v1.GetFlameGraphResponse
-	(*CompareTracesRequest)(nil),      // 53: triflow.assembly.v1.CompareTracesRequest
-	(*GetBottlenecksRequest)(nil),     // 54: triflow.assembly.v1.GetBottlenecksRequest
-	(*GetControlFlowRequest)(nil),     // 55: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),    // 56: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),               // 57: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),         // 58: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),  // 59: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil), // 60: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),              // 61: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),        // 62: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),       // 63: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),              // 64: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),          // 65: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),         // 66: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),              // 67: triflow.assembly.v1.DroppedCount
-	nil,                               // 68: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	(*durationpb.Duration)(nil),       // 69: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 70: google.protobuf.Timestamp
-	(v1.Span_SpanKind)(0),             // 71: opentelemetry.proto.trace.v1.Span.SpanKind
-	(*ClockOffset)(nil),               // 72: triflow.assembly.v1.ClockOffset
-	(*v1.ResourceSpans)(nil),          // 73: opentelemetry.proto.trace.v1.ResourceSpans
-	(*ListEntitiesRequest)(nil),       // 74: triflow.assembly.v1.ListEntitiesRequest
-	(*CompareTwoTracesRequest)(nil),   // 75: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 76: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),      // 77: triflow.assembly.v1.ListEntitiesResponse
-	(*CompareTracesResponse)(nil),     // 78: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 79: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 80: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 81: triflow.assembly.v1.ListClockOffsetsResponse
+	(*TailSpansRequest)(nil),          // 35: triflow.assembly.v1.TailSpansRequest
+	(*TailSpansResponse)(nil),         // 36: triflow.assembly.v1.TailSpansResponse
+	(*SpanSummary)(nil),               // 37: triflow.assembly.v1.SpanSummary
+	(*GetTraceRequest)(nil),           // 38: triflow.assembly.v1.GetTraceRequest
+	(*Finding)(nil),                   // 39: triflow.assembly.v1.Finding
+	(*SpanNote)(nil),                  // 40: triflow.assembly.v1.SpanNote
+	(*Cycle)(nil),                     // 41: triflow.assembly.v1.Cycle
+	(*ControlAnomaly)(nil),            // 42: triflow.assembly.v1.ControlAnomaly
+	(*GetTraceResponse)(nil),          // 43: triflow.assembly.v1.GetTraceResponse
+	(*GetCriticalPathRequest)(nil),    // 44: triflow.assembly.v1.GetCriticalPathRequest
+	(*Segment)(nil),                   // 45: triflow.assembly.v1.Segment
+	(*PathShare)(nil),                 // 46: triflow.assembly.v1.PathShare
+	(*GetCriticalPathResponse)(nil),   // 47: triflow.assembly.v1.GetCriticalPathResponse
+	(*GetExecutionOrderRequest)(nil),  // 48: triflow.assembly.v1.GetExecutionOrderRequest
+	(*Section)(nil),                   // 49: triflow.assembly.v1.Section
+	(*ServiceLoad)(nil),               // 50: triflow.assembly.v1.ServiceLoad
+	(*OperationLoad)(nil),             // 51: triflow.assembly.v1.OperationLoad
+	(*GetExecutionOrderResponse)(nil), // 52: triflow.assembly.v1.GetExecutionOrderResponse
+	(*GetFlameGraphRequest)(nil),      // 53: triflow.assembly.v1.GetFlameGraphRequest
+	(*FlameFrame)(nil),                // 54: triflow.assembly.v1.FlameFrame
+	(*GetFlameGraphResponse)(nil),     // 55: triflow.assembly.v1.GetFlameGraphResponse
+	(*CompareTracesRequest)(nil),      // 56: triflow.assembly.v1.CompareTracesRequest
+	(*GetBottlenecksRequest)(nil),     // 57: triflow.assembly.v1.GetBottlenecksRequest
+	(*GetControlFlowRequest)(nil),     // 58: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),    // 59: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),               // 60: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),         // 61: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),  // 62: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil), // 63: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),              // 64: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),        // 65: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),       // 66: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),              // 67: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),          // 68: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),         // 69: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),              // 70: triflow.assembly.v1.DroppedCount
+	nil,                               // 71: triflow.assembly.v1.SpanSummary.AttributesEntry
+	nil,                               // 72: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),       // 73: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 74: google.protobuf.Timestamp
+	(v1.Span_SpanKind)(0),             // 75: opentelemetry.proto.trace.v1.Span.SpanKind
+	(*ClockOffset)(nil),               // 76: triflow.assembly.v1.ClockOffset
+	(*v1.Status)(nil),                 // 77: opentelemetry.proto.trace.v1.Status
+	(*v1.ResourceSpans)(nil),          // 78: opentelemetry.proto.trace.v1.ResourceSpans
+	(*ListEntitiesRequest)(nil),       // 79: triflow.assembly.v1.ListEntitiesRequest
+	(*CompareTwoTracesRequest)(nil),   // 80: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 81: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),      // 82: triflow.assembly.v1.ListEntitiesResponse
+	(*CompareTracesResponse)(nil),     // 83: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 84: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 85: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 86: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	69,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	69,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	69,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	69,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
-	69,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	69,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	69,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	73,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	73,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	73,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	73,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	73,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	73,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	73,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
 	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
 	15,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	70,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	74,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
-	70,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	74,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
-	70,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	74,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
 	15,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
 	16,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
 	16,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
-	69,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	70,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	73,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	74,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	69,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	70,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	73,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	74,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
 	20,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
 	21,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
 	21,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
 	18,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
 	19,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
-	69,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	70,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	73,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	74,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
 	21,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	69,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
-	70,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
+	73,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
+	74,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
 	30,  // 39: triflow.assembly.v1.ListChargesResponse.entries:type_name -> triflow.assembly.v1.EntryOperation
-	71,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	75,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
 	31,  // 41: triflow.assembly.v1.EntryOperation.charges:type_name -> triflow.assembly.v1.Charge
 	0,   // 42: triflow.assembly.v1.Charge.owner_kind:type_name -> triflow.assembly.v1.NodeKind
 	1,   // 43: triflow.assembly.v1.Charge.part:type_name -> triflow.assembly.v1.ChargePart
-	70,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	69,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	74,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	73,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
 	2,   // 46: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
 	3,   // 47: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	70,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	72,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	69,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	69,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	74,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	76,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	73,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	73,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
 	4,   // 52: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	70,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	74,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
 	32,  // 55: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
-	5,   // 56: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
-	6,   // 57: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	70,  // 58: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	70,  // 59: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	69,  // 60: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	70,  // 61: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	69,  // 62: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
-	7,   // 63: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	32,  // 64: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	73,  // 65: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
-	36,  // 66: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
-	37,  // 67: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
-	38,  // 68: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
-	39,  // 69: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	70,  // 70: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	69,  // 71: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	69,  // 72: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
-	42,  // 73: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
-	43,  // 74: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
-	8,   // 75: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
-	10,  // 76: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	69,  // 77: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	69,  // 78: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	69,  // 79: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	69,  // 80: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	69,  // 81: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	69,  // 82: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	69,  // 83: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	69,  // 84: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
-	46,  // 85: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
-	48,  // 86: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
-	9,   // 87: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
-	47,  // 88: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
-	33,  // 89: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 90: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
-	11,  // 91: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	69,  // 92: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	69,  // 93: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	69,  // 94: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	69,  // 95: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	69,  // 96: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
-	69,  // 97: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
-	51,  // 98: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
-	33,  // 99: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 100: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 101: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	12,  // 102: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	57,  // 103: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	58,  // 104: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	14,  // 105: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	13,  // 106: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	70,  // 107: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	7,   // 108: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	70,  // 109: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 110: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	61,  // 111: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	7,   // 112: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	70,  // 113: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	70,  // 114: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	64,  // 115: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	67,  // 116: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	68,  // 117: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	22,  // 118: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	24,  // 119: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	26,  // 120: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	28,  // 121: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
-	74,  // 122: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	33,  // 123: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	35,  // 124: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	41,  // 125: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	45,  // 126: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	50,  // 127: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	53,  // 128: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	75,  // 129: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	54,  // 130: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	55,  // 131: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	59,  // 132: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	76,  // 133: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	62,  // 134: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	65,  // 135: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	23,  // 136: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	25,  // 137: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	27,  // 138: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 139: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
-	77,  // 140: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	34,  // 141: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	40,  // 142: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	44,  // 143: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	49,  // 144: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	52,  // 145: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	78,  // 146: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	79,  // 147: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	80,  // 148: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	56,  // 149: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	60,  // 150: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	81,  // 151: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	63,  // 152: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	66,  // 153: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	136, // [136:154] is the sub-list for method output_type
-	118, // [118:136] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	33,  // 56: triflow.assembly.v1.TailSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
+	37,  // 57: triflow.assembly.v1.TailSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
+	75,  // 58: triflow.assembly.v1.SpanSummary.kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	74,  // 59: triflow.assembly.v1.SpanSummary.start_time:type_name -> google.protobuf.Timestamp
+	73,  // 60: triflow.assembly.v1.SpanSummary.duration:type_name -> google.protobuf.Duration
+	77,  // 61: triflow.assembly.v1.SpanSummary.status:type_name -> opentelemetry.proto.trace.v1.Status
+	71,  // 62: triflow.assembly.v1.SpanSummary.attributes:type_name -> triflow.assembly.v1.SpanSummary.AttributesEntry
+	5,   // 63: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
+	6,   // 64: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
+	74,  // 65: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	74,  // 66: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	73,  // 67: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	74,  // 68: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	73,  // 69: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	7,   // 70: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	32,  // 71: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
+	78,  // 72: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	39,  // 73: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
+	40,  // 74: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
+	41,  // 75: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
+	42,  // 76: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
+	74,  // 77: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	73,  // 78: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	73,  // 79: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	45,  // 80: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
+	46,  // 81: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
+	8,   // 82: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
+	10,  // 83: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
+	73,  // 84: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	73,  // 85: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	73,  // 86: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	73,  // 87: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	73,  // 88: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	73,  // 89: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	73,  // 90: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	73,  // 91: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	49,  // 92: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
+	51,  // 93: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
+	9,   // 94: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
+	50,  // 95: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
+	33,  // 96: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 97: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
+	11,  // 98: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
+	73,  // 99: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	73,  // 100: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	73,  // 101: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	73,  // 102: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	73,  // 103: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
+	73,  // 104: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
+	54,  // 105: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
+	33,  // 106: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 107: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
+	33,  // 108: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	12,  // 109: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	60,  // 110: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	61,  // 111: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	14,  // 112: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	13,  // 113: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	74,  // 114: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	7,   // 115: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	74,  // 116: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	74,  // 117: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	64,  // 118: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	7,   // 119: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	74,  // 120: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	74,  // 121: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	67,  // 122: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	70,  // 123: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	72,  // 124: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	22,  // 125: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	24,  // 126: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	26,  // 127: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	28,  // 128: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
+	79,  // 129: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	33,  // 130: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	35,  // 131: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
+	38,  // 132: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	44,  // 133: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	48,  // 134: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	53,  // 135: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	56,  // 136: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	80,  // 137: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	57,  // 138: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	58,  // 139: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	62,  // 140: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	81,  // 141: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	65,  // 142: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	68,  // 143: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	23,  // 144: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	25,  // 145: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	27,  // 146: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 147: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	82,  // 148: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	34,  // 149: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	36,  // 150: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
+	43,  // 151: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	47,  // 152: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	52,  // 153: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	55,  // 154: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	83,  // 155: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	84,  // 156: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	85,  // 157: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	59,  // 158: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	63,  // 159: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	86,  // 160: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	66,  // 161: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	69,  // 162: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	144, // [144:163] is the sub-list for method output_type
+	125, // [125:144] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -6292,16 +6558,16 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
 	file_triflow_assembly_v1_entity_proto_init()
-	file_triflow_assembly_v1_assembly_proto_msgTypes[22].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[30].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[39].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[25].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[33].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   54,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

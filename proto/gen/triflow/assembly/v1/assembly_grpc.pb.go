@@ -27,6 +27,7 @@ const (
 	AssemblyService_ListCharges_FullMethodName       = "/triflow.assembly.v1.AssemblyService/ListCharges"
 	AssemblyService_ListEntities_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListEntities"
 	AssemblyService_SearchTraces_FullMethodName      = "/triflow.assembly.v1.AssemblyService/SearchTraces"
+	AssemblyService_TailSpans_FullMethodName         = "/triflow.assembly.v1.AssemblyService/TailSpans"
 	AssemblyService_GetTrace_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetTrace"
 	AssemblyService_GetCriticalPath_FullMethodName   = "/triflow.assembly.v1.AssemblyService/GetCriticalPath"
 	AssemblyService_GetExecutionOrder_FullMethodName = "/triflow.assembly.v1.AssemblyService/GetExecutionOrder"
@@ -75,6 +76,11 @@ type AssemblyServiceClient interface {
 	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
 	// pagination can be listed twice.
 	SearchTraces(ctx context.Context, in *SearchTracesRequest, opts ...grpc.CallOption) (*SearchTracesResponse, error)
+	// TailSpans streams the matching spans that arrive at any replica, before sampling, until the call
+	// is canceled. It omits spans that ingestion received before the call. A span can be repeated if
+	// its sender retries or a replica fails. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant
+	// has 8 tails or all tenants have 32; UNAVAILABLE at shutdown.
+	TailSpans(ctx context.Context, in *TailSpansRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailSpansResponse], error)
 	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
 	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
 	// replica may hold it.
@@ -183,6 +189,25 @@ func (c *assemblyServiceClient) SearchTraces(ctx context.Context, in *SearchTrac
 	}
 	return out, nil
 }
+
+func (c *assemblyServiceClient) TailSpans(ctx context.Context, in *TailSpansRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailSpansResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &AssemblyService_ServiceDesc.Streams[0], AssemblyService_TailSpans_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TailSpansRequest, TailSpansResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type AssemblyService_TailSpansClient = grpc.ServerStreamingClient[TailSpansResponse]
 
 func (c *assemblyServiceClient) GetTrace(ctx context.Context, in *GetTraceRequest, opts ...grpc.CallOption) (*GetTraceResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -338,6 +363,11 @@ type AssemblyServiceServer interface {
 	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
 	// pagination can be listed twice.
 	SearchTraces(context.Context, *SearchTracesRequest) (*SearchTracesResponse, error)
+	// TailSpans streams the matching spans that arrive at any replica, before sampling, until the call
+	// is canceled. It omits spans that ingestion received before the call. A span can be repeated if
+	// its sender retries or a replica fails. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant
+	// has 8 tails or all tenants have 32; UNAVAILABLE at shutdown.
+	TailSpans(*TailSpansRequest, grpc.ServerStreamingServer[TailSpansResponse]) error
 	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
 	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
 	// replica may hold it.
@@ -404,6 +434,9 @@ func (UnimplementedAssemblyServiceServer) ListEntities(context.Context, *ListEnt
 }
 func (UnimplementedAssemblyServiceServer) SearchTraces(context.Context, *SearchTracesRequest) (*SearchTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchTraces not implemented")
+}
+func (UnimplementedAssemblyServiceServer) TailSpans(*TailSpansRequest, grpc.ServerStreamingServer[TailSpansResponse]) error {
+	return status.Error(codes.Unimplemented, "method TailSpans not implemented")
 }
 func (UnimplementedAssemblyServiceServer) GetTrace(context.Context, *GetTraceRequest) (*GetTraceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetTrace not implemented")
@@ -569,6 +602,17 @@ func _AssemblyService_SearchTraces_Handler(srv interface{}, ctx context.Context,
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _AssemblyService_TailSpans_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(TailSpansRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(AssemblyServiceServer).TailSpans(m, &grpc.GenericServerStream[TailSpansRequest, TailSpansResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type AssemblyService_TailSpansServer = grpc.ServerStreamingServer[TailSpansResponse]
 
 func _AssemblyService_GetTrace_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetTraceRequest)
@@ -866,6 +910,12 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _AssemblyService_GetLedger_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "TailSpans",
+			Handler:       _AssemblyService_TailSpans_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "triflow/assembly/v1/assembly.proto",
 }

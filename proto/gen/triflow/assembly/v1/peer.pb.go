@@ -257,6 +257,104 @@ func (x *LiveTracePart) GetState() ControlState {
 	return ControlState_CONTROL_STATE_UNSPECIFIED
 }
 
+// TailLocalSpansRequest is as TailSpansRequest.
+type TailLocalSpansRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spans         *SearchTracesRequest   `protobuf:"bytes,1,opt,name=spans,proto3" json:"spans,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailLocalSpansRequest) Reset() {
+	*x = TailLocalSpansRequest{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailLocalSpansRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailLocalSpansRequest) ProtoMessage() {}
+
+func (x *TailLocalSpansRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailLocalSpansRequest.ProtoReflect.Descriptor instead.
+func (*TailLocalSpansRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TailLocalSpansRequest) GetSpans() *SearchTracesRequest {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+// TailLocalSpansResponse is as TailSpansResponse.
+type TailLocalSpansResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spans         []*SpanSummary         `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
+	Dropped       uint64                 `protobuf:"varint,2,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailLocalSpansResponse) Reset() {
+	*x = TailLocalSpansResponse{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailLocalSpansResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailLocalSpansResponse) ProtoMessage() {}
+
+func (x *TailLocalSpansResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailLocalSpansResponse.ProtoReflect.Descriptor instead.
+func (*TailLocalSpansResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TailLocalSpansResponse) GetSpans() []*SpanSummary {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *TailLocalSpansResponse) GetDropped() uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
 // SearchLiveRequest is an unpaginated search.
 type SearchLiveRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -267,7 +365,7 @@ type SearchLiveRequest struct {
 
 func (x *SearchLiveRequest) Reset() {
 	*x = SearchLiveRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +377,7 @@ func (x *SearchLiveRequest) String() string {
 func (*SearchLiveRequest) ProtoMessage() {}
 
 func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +390,7 @@ func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveRequest.ProtoReflect.Descriptor instead.
 func (*SearchLiveRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SearchLiveRequest) GetTraces() *SearchTracesRequest {
@@ -316,7 +414,7 @@ type SearchLiveResponse struct {
 
 func (x *SearchLiveResponse) Reset() {
 	*x = SearchLiveResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -328,7 +426,7 @@ func (x *SearchLiveResponse) String() string {
 func (*SearchLiveResponse) ProtoMessage() {}
 
 func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -341,7 +439,7 @@ func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveResponse.ProtoReflect.Descriptor instead.
 func (*SearchLiveResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchLiveResponse) GetNode() string {
@@ -378,7 +476,7 @@ type LiveTracePosition struct {
 
 func (x *LiveTracePosition) Reset() {
 	*x = LiveTracePosition{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +488,7 @@ func (x *LiveTracePosition) String() string {
 func (*LiveTracePosition) ProtoMessage() {}
 
 func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +501,7 @@ func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveTracePosition.ProtoReflect.Descriptor instead.
 func (*LiveTracePosition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LiveTracePosition) GetTraceId() []byte {
@@ -429,7 +527,7 @@ type ReadCountsRequest struct {
 
 func (x *ReadCountsRequest) Reset() {
 	*x = ReadCountsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +539,7 @@ func (x *ReadCountsRequest) String() string {
 func (*ReadCountsRequest) ProtoMessage() {}
 
 func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +552,7 @@ func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsRequest.ProtoReflect.Descriptor instead.
 func (*ReadCountsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 // ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -469,7 +567,7 @@ type ReadCountsResponse struct {
 
 func (x *ReadCountsResponse) Reset() {
 	*x = ReadCountsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +579,7 @@ func (x *ReadCountsResponse) String() string {
 func (*ReadCountsResponse) ProtoMessage() {}
 
 func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +592,7 @@ func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsResponse.ProtoReflect.Descriptor instead.
 func (*ReadCountsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadCountsResponse) GetNode() string {
@@ -527,7 +625,7 @@ type ReadFaultsRequest struct {
 
 func (x *ReadFaultsRequest) Reset() {
 	*x = ReadFaultsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +637,7 @@ func (x *ReadFaultsRequest) String() string {
 func (*ReadFaultsRequest) ProtoMessage() {}
 
 func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +650,7 @@ func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ReadFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 // ReadFaultsResponse contains the faults, latest first.
@@ -566,7 +664,7 @@ type ReadFaultsResponse struct {
 
 func (x *ReadFaultsResponse) Reset() {
 	*x = ReadFaultsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +676,7 @@ func (x *ReadFaultsResponse) String() string {
 func (*ReadFaultsResponse) ProtoMessage() {}
 
 func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +689,7 @@ func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ReadFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadFaultsResponse) GetNode() string {
@@ -617,7 +715,7 @@ type DeleteDerivedRequest struct {
 
 func (x *DeleteDerivedRequest) Reset() {
 	*x = DeleteDerivedRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +727,7 @@ func (x *DeleteDerivedRequest) String() string {
 func (*DeleteDerivedRequest) ProtoMessage() {}
 
 func (x *DeleteDerivedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +740,7 @@ func (x *DeleteDerivedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDerivedRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDerivedRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 // DeleteDerivedResponse confirms a deletion.
@@ -655,7 +753,7 @@ type DeleteDerivedResponse struct {
 
 func (x *DeleteDerivedResponse) Reset() {
 	*x = DeleteDerivedResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +765,7 @@ func (x *DeleteDerivedResponse) String() string {
 func (*DeleteDerivedResponse) ProtoMessage() {}
 
 func (x *DeleteDerivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +778,7 @@ func (x *DeleteDerivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDerivedResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDerivedResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteDerivedResponse) GetNode() string {
@@ -705,7 +803,12 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x05parts\x18\x02 \x03(\v2\".triflow.assembly.v1.LiveTracePartR\x05parts\"^\n" +
 	"\rLiveTracePart\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\fR\x05spans\x127\n" +
-	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"U\n" +
+	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"W\n" +
+	"\x15TailLocalSpansRequest\x12>\n" +
+	"\x05spans\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x05spans\"j\n" +
+	"\x16TailLocalSpansResponse\x126\n" +
+	"\x05spans\x18\x01 \x03(\v2 .triflow.assembly.v1.SpanSummaryR\x05spans\x12\x18\n" +
+	"\adropped\x18\x02 \x01(\x04R\adropped\"U\n" +
 	"\x11SearchLiveRequest\x12@\n" +
 	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\"\x82\x01\n" +
 	"\x12SearchLiveResponse\x12\x12\n" +
@@ -726,12 +829,13 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x16\n" +
 	"\x14DeleteDerivedRequest\"+\n" +
 	"\x15DeleteDerivedResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node2\xd6\x04\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node2\xc3\x05\n" +
 	"\vPeerService\x12W\n" +
 	"\bIdentify\x12$.triflow.assembly.v1.IdentifyRequest\x1a%.triflow.assembly.v1.IdentifyResponse\x12i\n" +
 	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\x12]\n" +
 	"\n" +
-	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12]\n" +
+	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12k\n" +
+	"\x0eTailLocalSpans\x12*.triflow.assembly.v1.TailLocalSpansRequest\x1a+.triflow.assembly.v1.TailLocalSpansResponse0\x01\x12]\n" +
 	"\n" +
 	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\x12]\n" +
 	"\n" +
@@ -751,53 +855,60 @@ func file_triflow_assembly_v1_peer_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_peer_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_triflow_assembly_v1_peer_proto_goTypes = []any{
 	(*IdentifyRequest)(nil),        // 0: triflow.assembly.v1.IdentifyRequest
 	(*IdentifyResponse)(nil),       // 1: triflow.assembly.v1.IdentifyResponse
 	(*ReadLiveTracesRequest)(nil),  // 2: triflow.assembly.v1.ReadLiveTracesRequest
 	(*ReadLiveTracesResponse)(nil), // 3: triflow.assembly.v1.ReadLiveTracesResponse
 	(*LiveTracePart)(nil),          // 4: triflow.assembly.v1.LiveTracePart
-	(*SearchLiveRequest)(nil),      // 5: triflow.assembly.v1.SearchLiveRequest
-	(*SearchLiveResponse)(nil),     // 6: triflow.assembly.v1.SearchLiveResponse
-	(*LiveTracePosition)(nil),      // 7: triflow.assembly.v1.LiveTracePosition
-	(*ReadCountsRequest)(nil),      // 8: triflow.assembly.v1.ReadCountsRequest
-	(*ReadCountsResponse)(nil),     // 9: triflow.assembly.v1.ReadCountsResponse
-	(*ReadFaultsRequest)(nil),      // 10: triflow.assembly.v1.ReadFaultsRequest
-	(*ReadFaultsResponse)(nil),     // 11: triflow.assembly.v1.ReadFaultsResponse
-	(*DeleteDerivedRequest)(nil),   // 12: triflow.assembly.v1.DeleteDerivedRequest
-	(*DeleteDerivedResponse)(nil),  // 13: triflow.assembly.v1.DeleteDerivedResponse
-	(ControlState)(0),              // 14: triflow.assembly.v1.ControlState
-	(*SearchTracesRequest)(nil),    // 15: triflow.assembly.v1.SearchTracesRequest
-	(*GetLedgerResponse)(nil),      // 16: triflow.assembly.v1.GetLedgerResponse
-	(*ListQualityResponse)(nil),    // 17: triflow.assembly.v1.ListQualityResponse
-	(*ControlFault)(nil),           // 18: triflow.assembly.v1.ControlFault
+	(*TailLocalSpansRequest)(nil),  // 5: triflow.assembly.v1.TailLocalSpansRequest
+	(*TailLocalSpansResponse)(nil), // 6: triflow.assembly.v1.TailLocalSpansResponse
+	(*SearchLiveRequest)(nil),      // 7: triflow.assembly.v1.SearchLiveRequest
+	(*SearchLiveResponse)(nil),     // 8: triflow.assembly.v1.SearchLiveResponse
+	(*LiveTracePosition)(nil),      // 9: triflow.assembly.v1.LiveTracePosition
+	(*ReadCountsRequest)(nil),      // 10: triflow.assembly.v1.ReadCountsRequest
+	(*ReadCountsResponse)(nil),     // 11: triflow.assembly.v1.ReadCountsResponse
+	(*ReadFaultsRequest)(nil),      // 12: triflow.assembly.v1.ReadFaultsRequest
+	(*ReadFaultsResponse)(nil),     // 13: triflow.assembly.v1.ReadFaultsResponse
+	(*DeleteDerivedRequest)(nil),   // 14: triflow.assembly.v1.DeleteDerivedRequest
+	(*DeleteDerivedResponse)(nil),  // 15: triflow.assembly.v1.DeleteDerivedResponse
+	(ControlState)(0),              // 16: triflow.assembly.v1.ControlState
+	(*SearchTracesRequest)(nil),    // 17: triflow.assembly.v1.SearchTracesRequest
+	(*SpanSummary)(nil),            // 18: triflow.assembly.v1.SpanSummary
+	(*GetLedgerResponse)(nil),      // 19: triflow.assembly.v1.GetLedgerResponse
+	(*ListQualityResponse)(nil),    // 20: triflow.assembly.v1.ListQualityResponse
+	(*ControlFault)(nil),           // 21: triflow.assembly.v1.ControlFault
 }
 var file_triflow_assembly_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: triflow.assembly.v1.ReadLiveTracesResponse.parts:type_name -> triflow.assembly.v1.LiveTracePart
-	14, // 1: triflow.assembly.v1.LiveTracePart.state:type_name -> triflow.assembly.v1.ControlState
-	15, // 2: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	7,  // 3: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
-	16, // 4: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
-	17, // 5: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
-	18, // 6: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	0,  // 7: triflow.assembly.v1.PeerService.Identify:input_type -> triflow.assembly.v1.IdentifyRequest
-	2,  // 8: triflow.assembly.v1.PeerService.ReadLiveTraces:input_type -> triflow.assembly.v1.ReadLiveTracesRequest
-	5,  // 9: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
-	8,  // 10: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
-	10, // 11: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
-	12, // 12: triflow.assembly.v1.PeerService.DeleteDerived:input_type -> triflow.assembly.v1.DeleteDerivedRequest
-	1,  // 13: triflow.assembly.v1.PeerService.Identify:output_type -> triflow.assembly.v1.IdentifyResponse
-	3,  // 14: triflow.assembly.v1.PeerService.ReadLiveTraces:output_type -> triflow.assembly.v1.ReadLiveTracesResponse
-	6,  // 15: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
-	9,  // 16: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
-	11, // 17: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
-	13, // 18: triflow.assembly.v1.PeerService.DeleteDerived:output_type -> triflow.assembly.v1.DeleteDerivedResponse
-	13, // [13:19] is the sub-list for method output_type
-	7,  // [7:13] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	16, // 1: triflow.assembly.v1.LiveTracePart.state:type_name -> triflow.assembly.v1.ControlState
+	17, // 2: triflow.assembly.v1.TailLocalSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
+	18, // 3: triflow.assembly.v1.TailLocalSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
+	17, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	9,  // 5: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
+	19, // 6: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
+	20, // 7: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
+	21, // 8: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	0,  // 9: triflow.assembly.v1.PeerService.Identify:input_type -> triflow.assembly.v1.IdentifyRequest
+	2,  // 10: triflow.assembly.v1.PeerService.ReadLiveTraces:input_type -> triflow.assembly.v1.ReadLiveTracesRequest
+	7,  // 11: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
+	5,  // 12: triflow.assembly.v1.PeerService.TailLocalSpans:input_type -> triflow.assembly.v1.TailLocalSpansRequest
+	10, // 13: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
+	12, // 14: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
+	14, // 15: triflow.assembly.v1.PeerService.DeleteDerived:input_type -> triflow.assembly.v1.DeleteDerivedRequest
+	1,  // 16: triflow.assembly.v1.PeerService.Identify:output_type -> triflow.assembly.v1.IdentifyResponse
+	3,  // 17: triflow.assembly.v1.PeerService.ReadLiveTraces:output_type -> triflow.assembly.v1.ReadLiveTracesResponse
+	8,  // 18: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
+	6,  // 19: triflow.assembly.v1.PeerService.TailLocalSpans:output_type -> triflow.assembly.v1.TailLocalSpansResponse
+	11, // 20: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
+	13, // 21: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
+	15, // 22: triflow.assembly.v1.PeerService.DeleteDerived:output_type -> triflow.assembly.v1.DeleteDerivedResponse
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_peer_proto_init() }
@@ -812,7 +923,7 @@ func file_triflow_assembly_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_peer_proto_rawDesc), len(file_triflow_assembly_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ const (
 	PeerService_Identify_FullMethodName       = "/triflow.assembly.v1.PeerService/Identify"
 	PeerService_ReadLiveTraces_FullMethodName = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
 	PeerService_SearchLive_FullMethodName     = "/triflow.assembly.v1.PeerService/SearchLive"
+	PeerService_TailLocalSpans_FullMethodName = "/triflow.assembly.v1.PeerService/TailLocalSpans"
 	PeerService_ReadCounts_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadCounts"
 	PeerService_ReadFaults_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadFaults"
 	PeerService_DeleteDerived_FullMethodName  = "/triflow.assembly.v1.PeerService/DeleteDerived"
@@ -35,8 +36,8 @@ const (
 // counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
 // StoreService.
 //
-// Each response includes the node ID stored in the replica's data directory, so that the caller can
-// recognize itself and replicas reachable at several addresses.
+// Each unary response includes the node ID stored in the replica's data directory, so that the caller
+// can recognize itself and replicas reachable at several addresses.
 type PeerServiceClient interface {
 	// Identify returns the node ID.
 	Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error)
@@ -45,6 +46,8 @@ type PeerServiceClient interface {
 	ReadLiveTraces(ctx context.Context, in *ReadLiveTracesRequest, opts ...grpc.CallOption) (*ReadLiveTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(ctx context.Context, in *SearchLiveRequest, opts ...grpc.CallOption) (*SearchLiveResponse, error)
+	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
+	TailLocalSpans(ctx context.Context, in *TailLocalSpansRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailLocalSpansResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
@@ -91,6 +94,25 @@ func (c *peerServiceClient) SearchLive(ctx context.Context, in *SearchLiveReques
 	return out, nil
 }
 
+func (c *peerServiceClient) TailLocalSpans(ctx context.Context, in *TailLocalSpansRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailLocalSpansResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &PeerService_ServiceDesc.Streams[0], PeerService_TailLocalSpans_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TailLocalSpansRequest, TailLocalSpansResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type PeerService_TailLocalSpansClient = grpc.ServerStreamingClient[TailLocalSpansResponse]
+
 func (c *peerServiceClient) ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadCountsResponse)
@@ -129,8 +151,8 @@ func (c *peerServiceClient) DeleteDerived(ctx context.Context, in *DeleteDerived
 // counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
 // StoreService.
 //
-// Each response includes the node ID stored in the replica's data directory, so that the caller can
-// recognize itself and replicas reachable at several addresses.
+// Each unary response includes the node ID stored in the replica's data directory, so that the caller
+// can recognize itself and replicas reachable at several addresses.
 type PeerServiceServer interface {
 	// Identify returns the node ID.
 	Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error)
@@ -139,6 +161,8 @@ type PeerServiceServer interface {
 	ReadLiveTraces(context.Context, *ReadLiveTracesRequest) (*ReadLiveTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error)
+	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
+	TailLocalSpans(*TailLocalSpansRequest, grpc.ServerStreamingServer[TailLocalSpansResponse]) error
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
@@ -163,6 +187,9 @@ func (UnimplementedPeerServiceServer) ReadLiveTraces(context.Context, *ReadLiveT
 }
 func (UnimplementedPeerServiceServer) SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchLive not implemented")
+}
+func (UnimplementedPeerServiceServer) TailLocalSpans(*TailLocalSpansRequest, grpc.ServerStreamingServer[TailLocalSpansResponse]) error {
+	return status.Error(codes.Unimplemented, "method TailLocalSpans not implemented")
 }
 func (UnimplementedPeerServiceServer) ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCounts not implemented")
@@ -247,6 +274,17 @@ func _PeerService_SearchLive_Handler(srv interface{}, ctx context.Context, dec f
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _PeerService_TailLocalSpans_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(TailLocalSpansRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(PeerServiceServer).TailLocalSpans(m, &grpc.GenericServerStream[TailLocalSpansRequest, TailLocalSpansResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type PeerService_TailLocalSpansServer = grpc.ServerStreamingServer[TailLocalSpansResponse]
 
 func _PeerService_ReadCounts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadCountsRequest)
@@ -334,6 +372,12 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _PeerService_DeleteDerived_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "TailLocalSpans",
+			Handler:       _PeerService_TailLocalSpans_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "triflow/assembly/v1/peer.proto",
 }

@@ -52,6 +52,9 @@ const (
 	// AssemblyServiceSearchTracesProcedure is the fully-qualified name of the AssemblyService's
 	// SearchTraces RPC.
 	AssemblyServiceSearchTracesProcedure = "/triflow.assembly.v1.AssemblyService/SearchTraces"
+	// AssemblyServiceTailSpansProcedure is the fully-qualified name of the AssemblyService's TailSpans
+	// RPC.
+	AssemblyServiceTailSpansProcedure = "/triflow.assembly.v1.AssemblyService/TailSpans"
 	// AssemblyServiceGetTraceProcedure is the fully-qualified name of the AssemblyService's GetTrace
 	// RPC.
 	AssemblyServiceGetTraceProcedure = "/triflow.assembly.v1.AssemblyService/GetTrace"
@@ -114,6 +117,11 @@ type AssemblyServiceClient interface {
 	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
 	// pagination can be listed twice.
 	SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error)
+	// TailSpans streams the matching spans that arrive at any replica, before sampling, until the call
+	// is canceled. It omits spans that ingestion received before the call. A span can be repeated if
+	// its sender retries or a replica fails. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant
+	// has 8 tails or all tenants have 32; UNAVAILABLE at shutdown.
+	TailSpans(context.Context, *connect.Request[v1.TailSpansRequest]) (*connect.ServerStreamForClient[v1.TailSpansResponse], error)
 	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
 	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
 	// replica may hold it.
@@ -202,6 +210,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(assemblyServiceMethods.ByName("SearchTraces")),
 			connect.WithClientOptions(opts...),
 		),
+		tailSpans: connect.NewClient[v1.TailSpansRequest, v1.TailSpansResponse](
+			httpClient,
+			baseURL+AssemblyServiceTailSpansProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("TailSpans")),
+			connect.WithClientOptions(opts...),
+		),
 		getTrace: connect.NewClient[v1.GetTraceRequest, v1.GetTraceResponse](
 			httpClient,
 			baseURL+AssemblyServiceGetTraceProcedure,
@@ -285,6 +299,7 @@ type assemblyServiceClient struct {
 	listCharges       *connect.Client[v1.ListChargesRequest, v1.ListChargesResponse]
 	listEntities      *connect.Client[v1.ListEntitiesRequest, v1.ListEntitiesResponse]
 	searchTraces      *connect.Client[v1.SearchTracesRequest, v1.SearchTracesResponse]
+	tailSpans         *connect.Client[v1.TailSpansRequest, v1.TailSpansResponse]
 	getTrace          *connect.Client[v1.GetTraceRequest, v1.GetTraceResponse]
 	getCriticalPath   *connect.Client[v1.GetCriticalPathRequest, v1.GetCriticalPathResponse]
 	getExecutionOrder *connect.Client[v1.GetExecutionOrderRequest, v1.GetExecutionOrderResponse]
@@ -327,6 +342,11 @@ func (c *assemblyServiceClient) ListEntities(ctx context.Context, req *connect.R
 // SearchTraces calls triflow.assembly.v1.AssemblyService.SearchTraces.
 func (c *assemblyServiceClient) SearchTraces(ctx context.Context, req *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error) {
 	return c.searchTraces.CallUnary(ctx, req)
+}
+
+// TailSpans calls triflow.assembly.v1.AssemblyService.TailSpans.
+func (c *assemblyServiceClient) TailSpans(ctx context.Context, req *connect.Request[v1.TailSpansRequest]) (*connect.ServerStreamForClient[v1.TailSpansResponse], error) {
+	return c.tailSpans.CallServerStream(ctx, req)
 }
 
 // GetTrace calls triflow.assembly.v1.AssemblyService.GetTrace.
@@ -413,6 +433,11 @@ type AssemblyServiceHandler interface {
 	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
 	// pagination can be listed twice.
 	SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error)
+	// TailSpans streams the matching spans that arrive at any replica, before sampling, until the call
+	// is canceled. It omits spans that ingestion received before the call. A span can be repeated if
+	// its sender retries or a replica fails. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant
+	// has 8 tails or all tenants have 32; UNAVAILABLE at shutdown.
+	TailSpans(context.Context, *connect.Request[v1.TailSpansRequest], *connect.ServerStream[v1.TailSpansResponse]) error
 	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
 	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
 	// replica may hold it.
@@ -495,6 +520,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		AssemblyServiceSearchTracesProcedure,
 		svc.SearchTraces,
 		connect.WithSchema(assemblyServiceMethods.ByName("SearchTraces")),
+		connect.WithHandlerOptions(opts...),
+	)
+	assemblyServiceTailSpansHandler := connect.NewServerStreamHandler(
+		AssemblyServiceTailSpansProcedure,
+		svc.TailSpans,
+		connect.WithSchema(assemblyServiceMethods.ByName("TailSpans")),
 		connect.WithHandlerOptions(opts...),
 	)
 	assemblyServiceGetTraceHandler := connect.NewUnaryHandler(
@@ -583,6 +614,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceListEntitiesHandler.ServeHTTP(w, r)
 		case AssemblyServiceSearchTracesProcedure:
 			assemblyServiceSearchTracesHandler.ServeHTTP(w, r)
+		case AssemblyServiceTailSpansProcedure:
+			assemblyServiceTailSpansHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetTraceProcedure:
 			assemblyServiceGetTraceHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetCriticalPathProcedure:
@@ -638,6 +671,10 @@ func (UnimplementedAssemblyServiceHandler) ListEntities(context.Context, *connec
 
 func (UnimplementedAssemblyServiceHandler) SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.SearchTraces is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) TailSpans(context.Context, *connect.Request[v1.TailSpansRequest], *connect.ServerStream[v1.TailSpansResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.TailSpans is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) GetTrace(context.Context, *connect.Request[v1.GetTraceRequest]) (*connect.Response[v1.GetTraceResponse], error) {

@@ -40,6 +40,9 @@ const (
 	PeerServiceReadLiveTracesProcedure = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
 	// PeerServiceSearchLiveProcedure is the fully-qualified name of the PeerService's SearchLive RPC.
 	PeerServiceSearchLiveProcedure = "/triflow.assembly.v1.PeerService/SearchLive"
+	// PeerServiceTailLocalSpansProcedure is the fully-qualified name of the PeerService's
+	// TailLocalSpans RPC.
+	PeerServiceTailLocalSpansProcedure = "/triflow.assembly.v1.PeerService/TailLocalSpans"
 	// PeerServiceReadCountsProcedure is the fully-qualified name of the PeerService's ReadCounts RPC.
 	PeerServiceReadCountsProcedure = "/triflow.assembly.v1.PeerService/ReadCounts"
 	// PeerServiceReadFaultsProcedure is the fully-qualified name of the PeerService's ReadFaults RPC.
@@ -58,6 +61,8 @@ type PeerServiceClient interface {
 	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
+	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
+	TailLocalSpans(context.Context, *connect.Request[v1.TailLocalSpansRequest]) (*connect.ServerStreamForClient[v1.TailLocalSpansResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
@@ -95,6 +100,12 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
 			connect.WithClientOptions(opts...),
 		),
+		tailLocalSpans: connect.NewClient[v1.TailLocalSpansRequest, v1.TailLocalSpansResponse](
+			httpClient,
+			baseURL+PeerServiceTailLocalSpansProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("TailLocalSpans")),
+			connect.WithClientOptions(opts...),
+		),
 		readCounts: connect.NewClient[v1.ReadCountsRequest, v1.ReadCountsResponse](
 			httpClient,
 			baseURL+PeerServiceReadCountsProcedure,
@@ -121,6 +132,7 @@ type peerServiceClient struct {
 	identify       *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
 	readLiveTraces *connect.Client[v1.ReadLiveTracesRequest, v1.ReadLiveTracesResponse]
 	searchLive     *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
+	tailLocalSpans *connect.Client[v1.TailLocalSpansRequest, v1.TailLocalSpansResponse]
 	readCounts     *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
 	readFaults     *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
 	deleteDerived  *connect.Client[v1.DeleteDerivedRequest, v1.DeleteDerivedResponse]
@@ -139,6 +151,11 @@ func (c *peerServiceClient) ReadLiveTraces(ctx context.Context, req *connect.Req
 // SearchLive calls triflow.assembly.v1.PeerService.SearchLive.
 func (c *peerServiceClient) SearchLive(ctx context.Context, req *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
 	return c.searchLive.CallUnary(ctx, req)
+}
+
+// TailLocalSpans calls triflow.assembly.v1.PeerService.TailLocalSpans.
+func (c *peerServiceClient) TailLocalSpans(ctx context.Context, req *connect.Request[v1.TailLocalSpansRequest]) (*connect.ServerStreamForClient[v1.TailLocalSpansResponse], error) {
+	return c.tailLocalSpans.CallServerStream(ctx, req)
 }
 
 // ReadCounts calls triflow.assembly.v1.PeerService.ReadCounts.
@@ -165,6 +182,8 @@ type PeerServiceHandler interface {
 	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
+	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
+	TailLocalSpans(context.Context, *connect.Request[v1.TailLocalSpansRequest], *connect.ServerStream[v1.TailLocalSpansResponse]) error
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
@@ -198,6 +217,12 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
 		connect.WithHandlerOptions(opts...),
 	)
+	peerServiceTailLocalSpansHandler := connect.NewServerStreamHandler(
+		PeerServiceTailLocalSpansProcedure,
+		svc.TailLocalSpans,
+		connect.WithSchema(peerServiceMethods.ByName("TailLocalSpans")),
+		connect.WithHandlerOptions(opts...),
+	)
 	peerServiceReadCountsHandler := connect.NewUnaryHandler(
 		PeerServiceReadCountsProcedure,
 		svc.ReadCounts,
@@ -224,6 +249,8 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceReadLiveTracesHandler.ServeHTTP(w, r)
 		case PeerServiceSearchLiveProcedure:
 			peerServiceSearchLiveHandler.ServeHTTP(w, r)
+		case PeerServiceTailLocalSpansProcedure:
+			peerServiceTailLocalSpansHandler.ServeHTTP(w, r)
 		case PeerServiceReadCountsProcedure:
 			peerServiceReadCountsHandler.ServeHTTP(w, r)
 		case PeerServiceReadFaultsProcedure:
@@ -249,6 +276,10 @@ func (UnimplementedPeerServiceHandler) ReadLiveTraces(context.Context, *connect.
 
 func (UnimplementedPeerServiceHandler) SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchLive is not implemented"))
+}
+
+func (UnimplementedPeerServiceHandler) TailLocalSpans(context.Context, *connect.Request[v1.TailLocalSpansRequest], *connect.ServerStream[v1.TailLocalSpansResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.TailLocalSpans is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error) {

@@ -4,7 +4,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { ControlFault, ControlState, GetLedgerResponse, ListQualityResponse, SearchTracesRequest } from "./assembly_pb";
+import type { ControlFault, ControlState, GetLedgerResponse, ListQualityResponse, SearchTracesRequest, SpanSummary } from "./assembly_pb";
 import { file_triflow_assembly_v1_assembly } from "./assembly_pb";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/peer.proto.
  */
 export const file_triflow_assembly_v1_peer: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiEQoPSWRlbnRpZnlSZXF1ZXN0IiAKEElkZW50aWZ5UmVzcG9uc2USDAoEbm9kZRgBIAEoCSIqChVSZWFkTGl2ZVRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMIlkKFlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgVwYXJ0cxgCIAMoCzIiLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUGFydCJQCg1MaXZlVHJhY2VQYXJ0Eg0KBXNwYW5zGAEgAygMEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5Db250cm9sU3RhdGUiTQoRU2VhcmNoTGl2ZVJlcXVlc3QSOAoGdHJhY2VzGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0ImsKElNlYXJjaExpdmVSZXNwb25zZRIMCgRub2RlGAEgASgJEjkKCXBvc2l0aW9ucxgCIAMoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUG9zaXRpb24SDAoEbW9yZRgDIAEoCCI0ChFMaXZlVHJhY2VQb3NpdGlvbhIQCgh0cmFjZV9pZBgBIAEoDBINCgVzdGFydBgCIAEoECITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhYKFERlbGV0ZURlcml2ZWRSZXF1ZXN0IiUKFURlbGV0ZURlcml2ZWRSZXNwb25zZRIMCgRub2RlGAEgASgJMtYECgtQZWVyU2VydmljZRJXCghJZGVudGlmeRIkLnRyaWZsb3cuYXNzZW1ibHkudjEuSWRlbnRpZnlSZXF1ZXN0GiUudHJpZmxvdy5hc3NlbWJseS52MS5JZGVudGlmeVJlc3BvbnNlEmkKDlJlYWRMaXZlVHJhY2VzEioudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkTGl2ZVRyYWNlc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USXQoKU2VhcmNoTGl2ZRImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXNwb25zZRJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USZgoNRGVsZXRlRGVyaXZlZBIpLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlRGVyaXZlZFJlcXVlc3QaKi50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZURlcml2ZWRSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_triflow_assembly_v1_assembly]);
+  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiEQoPSWRlbnRpZnlSZXF1ZXN0IiAKEElkZW50aWZ5UmVzcG9uc2USDAoEbm9kZRgBIAEoCSIqChVSZWFkTGl2ZVRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMIlkKFlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgVwYXJ0cxgCIAMoCzIiLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUGFydCJQCg1MaXZlVHJhY2VQYXJ0Eg0KBXNwYW5zGAEgAygMEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5Db250cm9sU3RhdGUiUAoVVGFpbExvY2FsU3BhbnNSZXF1ZXN0EjcKBXNwYW5zGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0IloKFlRhaWxMb2NhbFNwYW5zUmVzcG9uc2USLwoFc3BhbnMYASADKAsyIC50cmlmbG93LmFzc2VtYmx5LnYxLlNwYW5TdW1tYXJ5Eg8KB2Ryb3BwZWQYAiABKAQiTQoRU2VhcmNoTGl2ZVJlcXVlc3QSOAoGdHJhY2VzGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0ImsKElNlYXJjaExpdmVSZXNwb25zZRIMCgRub2RlGAEgASgJEjkKCXBvc2l0aW9ucxgCIAMoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUG9zaXRpb24SDAoEbW9yZRgDIAEoCCI0ChFMaXZlVHJhY2VQb3NpdGlvbhIQCgh0cmFjZV9pZBgBIAEoDBINCgVzdGFydBgCIAEoECITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhYKFERlbGV0ZURlcml2ZWRSZXF1ZXN0IiUKFURlbGV0ZURlcml2ZWRSZXNwb25zZRIMCgRub2RlGAEgASgJMsMFCgtQZWVyU2VydmljZRJXCghJZGVudGlmeRIkLnRyaWZsb3cuYXNzZW1ibHkudjEuSWRlbnRpZnlSZXF1ZXN0GiUudHJpZmxvdy5hc3NlbWJseS52MS5JZGVudGlmeVJlc3BvbnNlEmkKDlJlYWRMaXZlVHJhY2VzEioudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkTGl2ZVRyYWNlc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USXQoKU2VhcmNoTGl2ZRImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXNwb25zZRJrCg5UYWlsTG9jYWxTcGFucxIqLnRyaWZsb3cuYXNzZW1ibHkudjEuVGFpbExvY2FsU3BhbnNSZXF1ZXN0GisudHJpZmxvdy5hc3NlbWJseS52MS5UYWlsTG9jYWxTcGFuc1Jlc3BvbnNlMAESXQoKUmVhZENvdW50cxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRDb3VudHNSZXNwb25zZRJdCgpSZWFkRmF1bHRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZEZhdWx0c1Jlc3BvbnNlEmYKDURlbGV0ZURlcml2ZWQSKS50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZURlcml2ZWRSZXF1ZXN0GioudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVEZXJpdmVkUmVzcG9uc2VC1wEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQglQZWVyUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_triflow_assembly_v1_assembly]);
 
 /**
  * IdentifyRequest has no fields.
@@ -122,6 +122,49 @@ export const LiveTracePartSchema: GenMessage<LiveTracePart> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 4);
 
 /**
+ * TailLocalSpansRequest is as TailSpansRequest.
+ *
+ * @generated from message triflow.assembly.v1.TailLocalSpansRequest
+ */
+export type TailLocalSpansRequest = Message<"triflow.assembly.v1.TailLocalSpansRequest"> & {
+  /**
+   * @generated from field: triflow.assembly.v1.SearchTracesRequest spans = 1;
+   */
+  spans?: SearchTracesRequest | undefined;
+};
+
+/**
+ * Describes the message triflow.assembly.v1.TailLocalSpansRequest.
+ * Use `create(TailLocalSpansRequestSchema)` to create a new message.
+ */
+export const TailLocalSpansRequestSchema: GenMessage<TailLocalSpansRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 5);
+
+/**
+ * TailLocalSpansResponse is as TailSpansResponse.
+ *
+ * @generated from message triflow.assembly.v1.TailLocalSpansResponse
+ */
+export type TailLocalSpansResponse = Message<"triflow.assembly.v1.TailLocalSpansResponse"> & {
+  /**
+   * @generated from field: repeated triflow.assembly.v1.SpanSummary spans = 1;
+   */
+  spans: SpanSummary[];
+
+  /**
+   * @generated from field: uint64 dropped = 2;
+   */
+  dropped: bigint;
+};
+
+/**
+ * Describes the message triflow.assembly.v1.TailLocalSpansResponse.
+ * Use `create(TailLocalSpansResponseSchema)` to create a new message.
+ */
+export const TailLocalSpansResponseSchema: GenMessage<TailLocalSpansResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 6);
+
+/**
  * SearchLiveRequest is an unpaginated search.
  *
  * @generated from message triflow.assembly.v1.SearchLiveRequest
@@ -138,7 +181,7 @@ export type SearchLiveRequest = Message<"triflow.assembly.v1.SearchLiveRequest">
  * Use `create(SearchLiveRequestSchema)` to create a new message.
  */
 export const SearchLiveRequestSchema: GenMessage<SearchLiveRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 5);
+  messageDesc(file_triflow_assembly_v1_peer, 7);
 
 /**
  * SearchLiveResponse lists matches among up to 10,000 live traces and those awaiting a decision.
@@ -171,7 +214,7 @@ export type SearchLiveResponse = Message<"triflow.assembly.v1.SearchLiveResponse
  * Use `create(SearchLiveResponseSchema)` to create a new message.
  */
 export const SearchLiveResponseSchema: GenMessage<SearchLiveResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 6);
+  messageDesc(file_triflow_assembly_v1_peer, 8);
 
 /**
  * LiveTracePosition is the sort key of a live trace.
@@ -199,7 +242,7 @@ export type LiveTracePosition = Message<"triflow.assembly.v1.LiveTracePosition">
  * Use `create(LiveTracePositionSchema)` to create a new message.
  */
 export const LiveTracePositionSchema: GenMessage<LiveTracePosition> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 7);
+  messageDesc(file_triflow_assembly_v1_peer, 9);
 
 /**
  * ReadCountsRequest has no fields.
@@ -214,7 +257,7 @@ export type ReadCountsRequest = Message<"triflow.assembly.v1.ReadCountsRequest">
  * Use `create(ReadCountsRequestSchema)` to create a new message.
  */
 export const ReadCountsRequestSchema: GenMessage<ReadCountsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 8);
+  messageDesc(file_triflow_assembly_v1_peer, 10);
 
 /**
  * ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -243,7 +286,7 @@ export type ReadCountsResponse = Message<"triflow.assembly.v1.ReadCountsResponse
  * Use `create(ReadCountsResponseSchema)` to create a new message.
  */
 export const ReadCountsResponseSchema: GenMessage<ReadCountsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 9);
+  messageDesc(file_triflow_assembly_v1_peer, 11);
 
 /**
  * ReadFaultsRequest has no fields.
@@ -258,7 +301,7 @@ export type ReadFaultsRequest = Message<"triflow.assembly.v1.ReadFaultsRequest">
  * Use `create(ReadFaultsRequestSchema)` to create a new message.
  */
 export const ReadFaultsRequestSchema: GenMessage<ReadFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 10);
+  messageDesc(file_triflow_assembly_v1_peer, 12);
 
 /**
  * ReadFaultsResponse contains the faults, latest first.
@@ -282,7 +325,7 @@ export type ReadFaultsResponse = Message<"triflow.assembly.v1.ReadFaultsResponse
  * Use `create(ReadFaultsResponseSchema)` to create a new message.
  */
 export const ReadFaultsResponseSchema: GenMessage<ReadFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 11);
+  messageDesc(file_triflow_assembly_v1_peer, 13);
 
 /**
  * DeleteDerivedRequest has no fields. It applies to the tenant of the call.
@@ -297,7 +340,7 @@ export type DeleteDerivedRequest = Message<"triflow.assembly.v1.DeleteDerivedReq
  * Use `create(DeleteDerivedRequestSchema)` to create a new message.
  */
 export const DeleteDerivedRequestSchema: GenMessage<DeleteDerivedRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 12);
+  messageDesc(file_triflow_assembly_v1_peer, 14);
 
 /**
  * DeleteDerivedResponse confirms a deletion.
@@ -316,15 +359,15 @@ export type DeleteDerivedResponse = Message<"triflow.assembly.v1.DeleteDerivedRe
  * Use `create(DeleteDerivedResponseSchema)` to create a new message.
  */
 export const DeleteDerivedResponseSchema: GenMessage<DeleteDerivedResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 13);
+  messageDesc(file_triflow_assembly_v1_peer, 15);
 
 /**
  * PeerService is the internal API through which assembly replicas read each other's live traces and
  * counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
  * StoreService.
  *
- * Each response includes the node ID stored in the replica's data directory, so that the caller can
- * recognize itself and replicas reachable at several addresses.
+ * Each unary response includes the node ID stored in the replica's data directory, so that the caller
+ * can recognize itself and replicas reachable at several addresses.
  *
  * @generated from service triflow.assembly.v1.PeerService
  */
@@ -359,6 +402,16 @@ export const PeerService: GenService<{
     methodKind: "unary";
     input: typeof SearchLiveRequestSchema;
     output: typeof SearchLiveResponseSchema;
+  },
+  /**
+   * TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
+   *
+   * @generated from rpc triflow.assembly.v1.PeerService.TailLocalSpans
+   */
+  tailLocalSpans: {
+    methodKind: "server_streaming";
+    input: typeof TailLocalSpansRequestSchema;
+    output: typeof TailLocalSpansResponseSchema;
   },
   /**
    * ReadCounts returns the ledger and quality counters.
