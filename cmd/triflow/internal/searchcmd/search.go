@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
@@ -21,12 +22,16 @@ import (
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
 )
 
 // pageSize is within the limits of both APIs.
 const pageSize = 200
+
+// lineTimeFormat formats the UTC time of a span or record.
+const lineTimeFormat = "2006-01-02T15:04:05.000Z"
 
 // Search groups the search commands.
 type Search struct {
@@ -66,11 +71,18 @@ func (f *Flags) warnEmpty(stderr io.Writer, items string) {
 	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, incidentreport.FormatTime(f.start())))
 }
 
-// Traces searches traces.
-type Traces struct{ Flags }
+// Traces searches traces or follows spans.
+type Traces struct {
+	Flags
+	Follow bool `short:"f" help:"Print matching spans as they arrive, before sampling, until interrupted. The time range and the limit do not apply."`
+}
 
 // Run prints one row per trace, newest first.
 func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
+	if c.Follow {
+		return c.follow(ctx, k)
+	}
+
 	req := &assemblyv1.SearchTracesRequest{Query: c.query(), StartTime: c.start(), EndTime: cli.TimestampOrNil(c.End), PageSize: int32(min(c.Limit, pageSize))}
 	if _, err := id.ParseTrace(c.query()); err == nil {
 		return c.lookUp(ctx, k.Stdout)
@@ -110,6 +122,54 @@ func (c *Traces) print(out io.Writer, all *assemblyv1.SearchTracesResponse) erro
 			strconv.Itoa(int(t.GetSpanCount())), strconv.Itoa(int(t.GetErrorCount())), t.GetRootService(), t.GetRootOperation())
 	}
 	return c.Write(out, all, table.Format(""))
+}
+
+func (c *Traces) follow(ctx context.Context, k *kong.Context) error {
+	client := assemblyv1connect.NewAssemblyServiceClient(&http.Client{Transport: c.ClientFlags}, c.Server)
+	req := &assemblyv1.TailSpansRequest{Spans: &assemblyv1.SearchTracesRequest{Query: c.query()}}
+	stream, err := client.TailSpans(ctx, connect.NewRequest(req))
+	if err != nil {
+		return fmt.Errorf("follow spans: %w", err)
+	}
+	defer stream.Close()
+
+	var missing []string
+	for stream.Receive() {
+		resp := stream.Msg()
+		if err := c.Write(k.Stdout, resp, formatSpans(resp.GetSpans())); err != nil {
+			return err
+		}
+
+		if n := resp.GetDropped(); n > 0 {
+			cli.Warn(k.Stderr, fmt.Sprintf("skipped %d spans because they arrive too fast; narrow the query", n))
+		}
+
+		for _, address := range resp.GetMissingReplicas() {
+			if !slices.Contains(missing, address) {
+				cli.Warn(k.Stderr, "spans of assembly replica "+address+" are missing until it is reachable")
+			}
+		}
+
+		missing = resp.GetMissingReplicas()
+	}
+	if err := stream.Err(); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("follow spans: %w", err)
+	}
+	return nil
+}
+
+func formatSpans(spans []*assemblyv1.SpanSummary) string {
+	var b strings.Builder
+	for _, s := range spans {
+		text := cli.ServiceLabel(s.GetServiceId()) + " " + s.GetName()
+		if s.GetStatus().GetCode() == tracev1.Status_STATUS_CODE_ERROR {
+			text += " " + cli.Join(": ", "ERROR", s.GetStatus().GetMessage())
+		}
+
+		duration := s.GetDuration().AsDuration().Round(time.Microsecond)
+		fmt.Fprintf(&b, "%s %s %10v %s\n", s.GetStartTime().AsTime().Format(lineTimeFormat), s.GetTraceId(), duration, cli.SingleLine(text))
+	}
+	return b.String()
 }
 
 // Logs searches or follows log records.
@@ -174,7 +234,7 @@ func formatRecords(records []*logsv1.LogRecord) string {
 	var b strings.Builder
 	for _, r := range records {
 		text := cmp.Or(r.GetBody(), r.GetEventName())
-		fmt.Fprintf(&b, "%s %-5s %s %s\n", r.GetTime().AsTime().Format("2006-01-02T15:04:05.000Z"), severity(r.GetSeverityNumber()),
+		fmt.Fprintf(&b, "%s %-5s %s %s\n", r.GetTime().AsTime().Format(lineTimeFormat), severity(r.GetSeverityNumber()),
 			cli.SingleLine(cli.ServiceLabel(r.GetServiceId())), cli.SingleLine(drain.Clean(text)))
 	}
 	return b.String()
