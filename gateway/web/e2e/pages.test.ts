@@ -174,6 +174,25 @@ test("the live tail adds records until it is paused", async () => {
   await page.getByRole("button", { name: "Resume" }).waitFor();
 });
 
+test("the live tail of spans adds matching spans until one is expanded", async () => {
+  await page.goto("/traces?q=service=checkout");
+  await page.getByRole("link", { name: "Live tail" }).click();
+  const newest = () => rows("Spans").first().locator("a[data-row]").getAttribute("href");
+  const before = await newest();
+  await poll(newest).not.toBe(before);
+  expect(new Set(await rows("Spans").locator("strong").allInnerTexts()).size).toBe(1);
+
+  await page.keyboard.press("j");
+  await page.keyboard.press("Enter");
+  await page.getByRole("region", { name: "Span", exact: true }).waitFor();
+  await page.getByRole("button", { name: "Resume" }).waitFor();
+  await expectAccessible(page);
+
+  await page.getByLabel("Search traces").fill("root.service=checkout");
+  await page.keyboard.press("Enter");
+  await page.getByRole("alert").getByText("root span").first().waitFor();
+});
+
 test("the metrics explorer completes PromQL and links a series to its traces", async () => {
   await page.goto("/explore?from=now-15m");
   const bar = page.getByRole("combobox", { name: "PromQL query" });

@@ -20,9 +20,11 @@ import { href, navigate, setQuery, useRoute, useView, withQuery } from "../route
 import { ControlFaults } from "./control-flow";
 import { ServiceSelect } from "./filters";
 import { NoMatches, SearchBar, useSearchText } from "./search";
+import { SpanTailView } from "./span-tail";
 
 const views = [
   { id: "", label: "Search" },
+  { id: "tail", label: "Live tail" },
   { id: "control", label: "Control flow" },
 ];
 
@@ -30,7 +32,8 @@ const views = [
 export function TracesPage() {
   const view = useView(views).id;
   const range = useTimeRange(last("1h"));
-  const tabs = views.map((v) => ({ ...v, href: href("/traces", { view: v.id }) }));
+  const q = useSearchText();
+  const tabs = views.map((v) => ({ ...v, href: href("/traces", { view: v.id, q }) }));
 
   return (
     <Page
@@ -38,11 +41,13 @@ export function TracesPage() {
       actions={
         <>
           <Tabs label="View" current={view} items={tabs} />
-          <TimeRangePicker range={range} />
+          {view !== "tail" && <TimeRangePicker range={range} />}
         </>
       }
     >
-      {view === "control" ? <ControlFaults range={range} /> : <TraceSearch range={range} />}
+      {view === "" && <TraceSearch range={range} />}
+      {view === "tail" && <SpanTailView range={range} />}
+      {view === "control" && <ControlFaults range={range} />}
     </Page>
   );
 }
