@@ -23,11 +23,13 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 const (
@@ -174,9 +176,12 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	mountConnect(mux, conn)
 	mountCompat(mux, conn)
 	mux.Handle("/mcp", mcpapi.API{
-		Diagnosis: diagnosisv1.NewDiagnosisServiceClient(conn(diagnosisv1.DiagnosisService_ServiceDesc.ServiceName)),
-		Assembly:  assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName)),
-		Logs:      logsv1.NewLogsServiceClient(conn(logsv1.LogsService_ServiceDesc.ServiceName)),
+		Diagnosis:   diagnosisv1.NewDiagnosisServiceClient(conn(diagnosisv1.DiagnosisService_ServiceDesc.ServiceName)),
+		Assembly:    assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName)),
+		Logs:        logsv1.NewLogsServiceClient(conn(logsv1.LogsService_ServiceDesc.ServiceName)),
+		Series:      anomalyv1.NewSeriesServiceClient(conn(anomalyv1.SeriesService_ServiceDesc.ServiceName)),
+		Remediation: remediationv1.NewRemediationServiceClient(conn(remediationv1.RemediationService_ServiceDesc.ServiceName)),
+		Now:         time.Now,
 	}.Handler(deps.Version))
 	mux.Handle(alertsRoute, receiveAlerts(conn(diagnosisv1.AlertService_ServiceDesc.ServiceName)))
 	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)

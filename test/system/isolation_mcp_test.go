@@ -17,10 +17,18 @@ var toolArguments = map[string]string{
 	"list_incidents":      `{"only_open":true}`,
 	"get_incident_report": `{"id":"$INCIDENT"}`,
 	"diagnose":            `{"start":"$FAULT","end":"$END"}`,
+	"list_services":       `{"start":"$START","end":"now"}`,
+	"get_service":         `{"service":"api","start":"$START"}`,
+	"list_changes":        `{"start":"now-1d"}`,
+	"list_metrics":        `{"contains":"queue","service":"api"}`,
+	"query_metrics":       `{"query":"queue_depth","start":"$START","end":"$END"}`,
 	"search_traces":       `{"query":"status=error","start":"$START"}`,
 	"get_trace":           byTrace,
 	"search_logs":         `{"query":"trace_id=$TRACE"}`,
 }
+
+// unmarkedResults has the expected text of the tools whose result has no marker.
+var unmarkedResults = map[string]string{"list_incidents": "id=$INCIDENT", "list_metrics": "queue_depth"}
 
 // RoundTrip adds the credentials of the tenant to a request.
 func (c *tenantClient) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -65,11 +73,13 @@ func (d *tenantDeployment) checkTools() {
 
 	deadline := time.Now().Add(time.Minute)
 	for _, owner := range d.owners() {
+		assert.Contains(d.t, owner.callTool("get_incident_report", owner), owner.expand("id=$PLAN"))
+
 		for _, name := range names {
 			e := endpoint{target: name}
-			if name == "list_incidents" { // a title has no namespace
-				e.want = "id=$INCIDENT"
-				assert.Contains(d.t, d.empty.callTool(name, owner), "No results.")
+			if want, ok := unmarkedResults[name]; ok {
+				e.want = want
+				assert.NotContains(d.t, d.empty.callTool(name, owner), owner.expand(want))
 			}
 			d.awaitVisible(deadline, owner, e, func() string { return owner.callTool(name, owner) })
 

@@ -3,13 +3,12 @@ package mcpapi
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
-	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/truncate"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -19,12 +18,7 @@ import (
 // pageSize and maxValueBytes let a page fit into a result.
 const pageSize, maxValueBytes = 20, 300
 
-// page selects a page of a list.
-type page struct {
-	Start     time.Time `json:"start,omitzero" jsonschema:"Start of the time range in RFC 3339 format."`
-	End       time.Time `json:"end,omitzero" jsonschema:"End of the time range in RFC 3339 format."`
-	PageToken string    `json:"page_token,omitempty" jsonschema:"The token of the previous result. The other arguments must be unchanged."`
-}
+const noResults = "No results."
 
 type listArguments struct {
 	page
@@ -33,19 +27,33 @@ type listArguments struct {
 }
 
 func (a API) listIncidents(ctx context.Context, in listArguments) (string, error) {
-	req := &diagnosisv1.ListIncidentsRequest{
-		Service: in.Service, StartTime: timestamp(in.Start), EndTime: timestamp(in.End), PageSize: pageSize, PageToken: in.PageToken,
+	p, err := in.parse(a.Now())
+	if err != nil {
+		return "", err
 	}
+
+	req := &diagnosisv1.ListIncidentsRequest{Service: in.Service, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token}
 	if in.OnlyOpen {
 		req.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
 	}
 
 	out, err := a.Diagnosis.ListIncidents(ctx, req)
-	return formatPage(out.GetIncidents(), out.GetNextPageToken(), func(i *diagnosisv1.Incident) string {
-		return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
-			incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle()))
-	}), err
+	if err != nil {
+		return "", err
+	}
+	if len(out.GetIncidents()) == 0 {
+		err = a.checkService(ctx, in.Service)
+	}
+	return formatPage(out.GetIncidents(), p.nextToken(out.GetNextPageToken()), formatIncident), err
 }
+
+func formatIncident(i *diagnosisv1.Incident) string {
+	return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
+		incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle()))
+}
+
+// reportMarginBytes is reserved for the heading of the plans and for escaping.
+const reportMarginBytes = 512
 
 type reportArguments struct {
 	ID string `json:"id" jsonschema:"ID of the incident."`
@@ -53,22 +61,41 @@ type reportArguments struct {
 
 func (a API) getIncidentReport(ctx context.Context, in reportArguments) (string, error) {
 	out, err := a.Diagnosis.GetIncidentReport(ctx, &diagnosisv1.GetIncidentReportRequest{Id: in.ID})
-	return out.GetMarkdown(), err
+	if err != nil {
+		return "", err
+	}
+
+	// The plans come last, so the report must leave room for them.
+	plans := limitText(a.describePlans(ctx, in.ID), maxResultBytes/4)
+	report := limitText(out.GetMarkdown(), maxResultBytes-len(plans)-reportMarginBytes)
+	return strings.TrimSpace(report) + "\n\n## Remediation plans\n\n" + plans, nil
 }
 
 type diagnoseArguments struct {
-	Service string    `json:"service,omitempty" jsonschema:"Name of an affected service."`
-	Start   time.Time `json:"start,omitzero" jsonschema:"When the problem began, in RFC 3339 format. Earlier data is the baseline. Defaults to 5 minutes before the end."`
-	End     time.Time `json:"end,omitzero" jsonschema:"At most 24 hours after the start. Defaults to the end of the data."`
+	Service string `json:"service,omitempty" jsonschema:"Name of an affected service."`
+	Start   string `json:"start,omitempty" jsonschema:"When the problem began, in RFC 3339 format or such as now-10m. Earlier data is the baseline. Defaults to 5 minutes before the end."`
+	End     string `json:"end,omitempty" jsonschema:"In the format of start, and at most 24 hours after it. Defaults to the end of the data."`
 }
 
 func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error) {
-	out, err := a.Diagnosis.Diagnose(ctx, &diagnosisv1.DiagnoseRequest{Service: in.Service, StartTime: timestamp(in.Start), EndTime: timestamp(in.End)})
+	start, end, err := parseRange(in.Start, in.End, a.Now())
+	if err != nil {
+		return "", err
+	}
+	if err := a.checkService(ctx, in.Service); err != nil {
+		return "", err
+	}
+
+	out, err := a.Diagnosis.Diagnose(ctx, &diagnosisv1.DiagnoseRequest{Service: in.Service, StartTime: start, EndTime: end})
+	if err != nil {
+		return "", err
+	}
+
 	text := incidentreport.Markdown(out.GetDiagnosis())
 	for _, i := range out.GetConcurrent() {
 		text += "\nIndependent fault in the same range: " + quote(i.GetTitle())
 	}
-	return text, err
+	return text, nil
 }
 
 type searchArguments struct {
@@ -77,10 +104,22 @@ type searchArguments struct {
 }
 
 func (a API) searchTraces(ctx context.Context, in searchArguments) (string, error) {
+	p, err := in.parse(a.Now())
+	if err != nil {
+		return "", err
+	}
+
 	out, err := a.Assembly.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{
-		Query: in.Query, StartTime: timestamp(in.Start), EndTime: timestamp(in.End), PageSize: pageSize, PageToken: in.PageToken,
+		Query: in.Query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
 	})
-	return formatPage(out.GetTraces(), out.GetNextPageToken(), formatSummary), err
+	if err != nil {
+		return "", err
+	}
+	if len(out.GetTraces()) == 0 {
+		query, _ := search.ParseTraces(in.Query) // structural TraceQL selects no service
+		err = a.checkService(ctx, query.Service)
+	}
+	return formatPage(out.GetTraces(), p.nextToken(out.GetNextPageToken()), formatSummary), err
 }
 
 func formatSummary(t *assemblyv1.TraceSummary) string {
@@ -89,13 +128,27 @@ func formatSummary(t *assemblyv1.TraceSummary) string {
 }
 
 func (a API) searchLogs(ctx context.Context, in searchArguments) (string, error) {
+	p, err := in.parse(a.Now())
+	if err != nil {
+		return "", err
+	}
+
 	out, err := a.Logs.SearchLogs(ctx, &logsv1.SearchLogsRequest{
-		Query: in.Query, StartTime: timestamp(in.Start), EndTime: timestamp(in.End), PageSize: pageSize, PageToken: in.PageToken,
+		Query: in.Query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
 	})
-	return formatPage(out.GetLogs(), out.GetNextPageToken(), func(r *logsv1.LogRecord) string {
-		return incidentreport.FormatTime(r.GetTime()) + field("service", r.GetService()) + field("severity", r.GetSeverityText()) +
-			field("trace_id", r.GetTraceId()) + field("body", r.GetBody()) + field("attributes", joinAttributes(r.GetAttributes()))
-	}), err
+	if err != nil {
+		return "", err
+	}
+	if len(out.GetLogs()) == 0 {
+		query, _ := search.ParseLogs(in.Query) // SearchLogs has accepted it
+		err = a.checkService(ctx, query.Service)
+	}
+	return formatPage(out.GetLogs(), p.nextToken(out.GetNextPageToken()), formatRecord), err
+}
+
+func formatRecord(r *logsv1.LogRecord) string {
+	return incidentreport.FormatTime(r.GetTime()) + field("service", r.GetService()) + field("severity", r.GetSeverityText()) +
+		field("trace_id", r.GetTraceId()) + field("body", r.GetBody()) + field("attributes", joinAttributes(r.GetAttributes()))
 }
 
 // formatPage returns one line for each item. The token comes first, so that it is never truncated.
@@ -109,7 +162,7 @@ func formatPage[T any](items []T, nextToken string, format func(T) string) strin
 		fmt.Fprintln(&b, format(item))
 	}
 	if b.Len() == 0 {
-		return "No results."
+		return noResults
 	}
 	return b.String()
 }
@@ -130,9 +183,28 @@ func quote(text string) string {
 	return strconv.Quote(text)
 }
 
-func timestamp(t time.Time) *timestamppb.Timestamp {
-	if t.IsZero() {
-		return nil
+// writeSection writes a title and a line for each of the first limit items. It writes nothing
+// without items.
+func writeSection[T any](b *strings.Builder, title string, items []T, limit int, format func(T) string) {
+	if len(items) == 0 {
+		return
 	}
-	return timestamppb.New(t)
+	if len(items) > limit {
+		title += fmt.Sprintf(" (first %d of %d)", limit, len(items))
+		items = items[:limit]
+	}
+
+	fmt.Fprintf(b, "%s:\n", title)
+
+	for _, item := range items {
+		fmt.Fprintln(b, format(item))
+	}
+}
+
+// formatNumber rounds to 4 significant digits, but keeps all digits before the decimal point.
+func formatNumber(v float64) string {
+	if size := math.Abs(v); size >= 1e3 && size < 1e15 {
+		return strconv.FormatFloat(v, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(v, 'g', 4, 64)
 }
