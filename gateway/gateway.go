@@ -163,10 +163,12 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	access := authorizer{log: deps.Log, control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
+	plans := remediationv1.NewRemediationServiceClient(deps.Conn(remediationv1.RemediationService_ServiceDesc.ServiceName))
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
 			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence}, deps.Conn}
+			c = reportConn{c, plans}
 		}
 		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 // NoBaselineTitle is the title of the diagnosis of a time range in which nothing can be compared with a baseline.
@@ -48,6 +49,31 @@ func Markdown(i *diagnosisv1.Incident) string {
 		fmt.Fprintf(&b, "\nThe report is incomplete: %v\n", err)
 	}
 	return strings.TrimSpace(b.String()) + "\n"
+}
+
+// PlansHeading starts the result of Plans. Text from telemetry cannot contain it.
+const PlansHeading = "\n## Remediation plans\n\n"
+
+// Plans returns the section of a report that lists the plans of its incident, or "" if there is nothing to say.
+func Plans(list *remediationv1.ListRemediationsResponse) string {
+	var b strings.Builder
+	for _, p := range list.GetRemediations() {
+		state := strings.ReplaceAll(EnumWord(p.GetState()), "_", " ")
+		if p.GetState() == remediationv1.RemediationState_REMEDIATION_STATE_PLANNED && p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
+			state = "awaiting approval"
+		}
+
+		fmt.Fprintf(&b, "- %s: %s (%s)\n", FormatTime(p.GetCreateTime()), escape(p.GetTitle()), state)
+	}
+
+	if reason := list.GetNoPlanReason(); reason != "" {
+		fmt.Fprintf(&b, "- No current plan: %s\n", escape(reason))
+	}
+
+	if b.Len() == 0 {
+		return ""
+	}
+	return PlansHeading + b.String()
 }
 
 // withoutEvidence removes the statements of evidence from text.

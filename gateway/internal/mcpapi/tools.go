@@ -65,10 +65,11 @@ func (a API) getIncidentReport(ctx context.Context, in reportArguments) (string,
 		return "", err
 	}
 
-	// The plans come last, so the report must leave room for them.
+	// The plans are replaced by more detailed ones. They come last, so the report must leave room for them.
+	report, _, _ := strings.Cut(out.GetMarkdown(), incidentreport.PlansHeading)
 	plans := limitText(a.describePlans(ctx, in.ID), maxResultBytes/4)
-	report := limitText(out.GetMarkdown(), maxResultBytes-len(plans)-reportMarginBytes)
-	return strings.TrimSpace(report) + "\n\n## Remediation plans\n\n" + plans, nil
+	report = limitText(report, maxResultBytes-len(plans)-reportMarginBytes)
+	return strings.TrimSpace(report) + "\n" + incidentreport.PlansHeading + plans, nil
 }
 
 type diagnoseArguments struct {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/remediationcmd"
-	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
@@ -86,18 +85,17 @@ type showIncidentCmd struct {
 
 // Run prints the incident. The text form includes its plans, if they are available.
 func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
+	if c.Output == "markdown" {
+		return c.writeReport(ctx, k.Stdout)
+	}
+
 	resp, err := c.Diagnosis().GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
 
-	format := FormatIncident
-	if c.Output == "markdown" {
-		format = incidentreport.Markdown
-	}
-
 	output := cli.OutputFlags{Output: c.Output}
-	if err := output.Write(k.Stdout, resp.Msg, format(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
+	if err := output.Write(k.Stdout, resp.Msg, FormatIncident(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
 		return err
 	}
 	if plans, err := c.ListPlans(ctx, c.ID, remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED); err != nil {
@@ -106,6 +104,14 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 		fmt.Fprint(k.Stdout, "\n", remediationcmd.FormatPlans(plans))
 	}
 	return nil
+}
+
+func (c showIncidentCmd) writeReport(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().GetIncidentReport(ctx, connect.NewRequest(&diagnosisv1.GetIncidentReportRequest{Id: c.ID}))
+	if err != nil {
+		return fmt.Errorf("get report: %w", err)
+	}
+	return cli.OutputFlags{Output: c.Output}.Write(out, resp.Msg, resp.Msg.GetMarkdown())
 }
 
 // updateArgs holds the arguments of the commands that modify an incident.

@@ -1973,7 +1973,8 @@ func (x *GetIncidentReportRequest) GetId() string {
 // GetIncidentReportResponse contains the report.
 type GetIncidentReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// GitHub Flavored Markdown with the cause, impact, changes, timeline and evidence. Times are in UTC.
+	// GitHub Flavored Markdown with the cause, impact, changes, timeline and evidence, to which the gateway adds the
+	// plans. Times are in UTC.
 	Markdown      string `protobuf:"bytes,1,opt,name=markdown,proto3" json:"markdown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -755,7 +755,8 @@ export const GetIncidentReportRequestSchema: GenMessage<GetIncidentReportRequest
  */
 export type GetIncidentReportResponse = Message<"triflow.diagnosis.v1.GetIncidentReportResponse"> & {
   /**
-   * GitHub Flavored Markdown with the cause, impact, changes, timeline and evidence. Times are in UTC.
+   * GitHub Flavored Markdown with the cause, impact, changes, timeline and evidence, to which the gateway adds the
+   * plans. Times are in UTC.
    *
    * @generated from field: string markdown = 1;
    */
