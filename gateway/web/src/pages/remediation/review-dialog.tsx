@@ -6,6 +6,7 @@ import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import type { Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { notifyChange } from "../../live";
 import { blockingGuards } from "../../model/plan";
+import { parseServiceId } from "../../model/service";
 import { GuardList } from "./checks";
 import { Steps } from "./steps";
 
@@ -40,6 +41,7 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
       onSubmit={submit}
       onClose={onClose}
     >
+      <Scope plan={plan} />
       <Steps steps={plan.steps} />
       {overridden.length > 0 && (
         <>
@@ -58,5 +60,30 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
       )}
       <AuthorField />
     </FormDialog>
+  );
+}
+
+/** Identifies the service of a plan, because staging and production often use the same names. */
+function Scope({ plan }: { plan: Remediation }) {
+  const { name, namespace, environment } = parseServiceId(plan.serviceId || plan.service);
+
+  const fields = {
+    Environment: environment,
+    Namespace: namespace,
+    Service: name,
+    Tenant: plan.tenant === "default" ? "" : plan.tenant,
+  };
+
+  const known = Object.entries(fields).filter(([, value]) => value);
+
+  return (
+    <dl class="parameters plan-scope">
+      {known.map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd class="strong">{value}</dd>
+        </div>
+      ))}
+    </dl>
   );
 }
