@@ -47,6 +47,13 @@ export function Waterfall({
 
   const index = Math.max(0, positionOf(visible, row));
 
+  // Reveal the span at which the trace opens.
+  useEffect(() => {
+    if (row < 0 || !box.current) return;
+    revealRow(box.current, index * rowHeight, rowHeight);
+    box.current.scrollIntoView({ block: "nearest" });
+  }, []);
+
   const show = (r: number) => {
     if (r < 0) return;
     onRow(r);
@@ -200,7 +207,7 @@ function Row({
       </span>
       <span class="wf-track">
         <span
-          class={`wf-bar hue-${hue}`}
+          class={trace.error[row] === 1 ? "wf-bar is-failed" : `wf-bar hue-${hue}`}
           style={{ left: percent(view, start), width: `max(2px, ${(length / (view.to - view.from)) * 100}%)` }}
         />
         {path.map((p) => (

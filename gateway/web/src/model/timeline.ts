@@ -127,6 +127,17 @@ export function findRow(trace: Trace, from: number, step: 1 | -1, test: (row: nu
   return -1;
 }
 
+/** Returns the failed row with the most ancestors, the first one if there are several, or -1. */
+export function deepestFailedRow(trace: Trace): number {
+  let deepest = -1;
+  for (let row = 0; row < trace.size; row++) {
+    const isDeeper = deepest < 0 || trace.depth[row]! > trace.depth[deepest]!;
+    if (trace.error[row] === 1 && isDeeper) deepest = row;
+  }
+
+  return deepest;
+}
+
 /** Returns the start of a segment on the clock of a row. Segments use adjusted time. */
 function segmentStart(trace: Trace, row: number | undefined, s: Segment): number {
   const source = row === undefined ? undefined : trace.sources[row];

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ResourceSpansSchema } from "../gen/opentelemetry/proto/trace/v1/trace_pb";
 import { SpanNoteSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { ClockOffsetSchema } from "../gen/triflow/assembly/v1/clock_pb";
-import { criticalRows, fullViewport, positionOf, visibleRows, zoom } from "./timeline";
+import { criticalRows, deepestFailedRow, fullViewport, positionOf, visibleRows, zoom } from "./timeline";
 import { buildTrace, hasClockSkew } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
@@ -40,6 +40,14 @@ test("sorts children by start time", () => {
   expect([...t.depth]).toEqual([0, 1, 2, 1]);
   expect([...t.subtree]).toEqual([4, 2, 1, 1]);
   expect(t.length).toBe(40);
+});
+
+test("finds the deepest failed span", () => {
+  const t = build(span(1, 0, 0, 40), span(2, 1, 5, 10), span(3, 2, 6, 8), span(4, 1, 20, 30), span(5, 1, 30, 35));
+  expect(deepestFailedRow(t)).toBe(-1);
+
+  t.error.set([1, 0, 0, 1, 1]);
+  expect(names(t)[deepestFailedRow(t)]).toBe("s4");
 });
 
 test("detects clock skew when the offset bounds exclude zero", () => {

@@ -108,7 +108,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
           cell: (f) => (
             <span class="links">
               {f.traceIds.map((id) => (
-                <a key={id} href={`/traces/${id}`} title={id}>
+                <a key={id} href={`/traces/${id}?view=order`} title={id}>
                   <code>{id.slice(0, 8)}</code>
                 </a>
               ))}

@@ -27,7 +27,7 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
           Data quality warnings: {note.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}
         </p>
       )}
-      {trace.error[row] === 1 && <p class="tone-bad strong">{span.status?.message || "Error status"}</p>}
+      {trace.error[row] === 1 && <p class="tone-bad strong name">{span.status?.message || "Error status"}</p>}
       <Attributes title="Attributes" list={attributes(span.attributes)} />
       {span.events.length > 0 && (
         <>
@@ -39,7 +39,7 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
       )}
       <Attributes title="Resource" list={attributes(resource?.attributes ?? [])} />
       {scope?.name && (
-        <p class="muted">
+        <p class="muted name">
           Instrumentation scope: {scope.name} {scope.version}
         </p>
       )}

@@ -17,7 +17,7 @@ import { ClockStatus } from "../gen/triflow/assembly/v1/clock_pb";
 import { findingLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
 import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
-import { criticalRows } from "../model/timeline";
+import { criticalRows, deepestFailedRow } from "../model/timeline";
 import { buildTrace, hasClockSkew } from "../model/trace";
 import { useQuery } from "../query";
 import { setQuery, useRoute, useView, withQuery } from "../router";
@@ -71,11 +71,11 @@ export function TracePage({ id }: { id: string }) {
           </>
         )}
       </QueryView>
+      {view === "order" && <ControlFlow id={id} />}
       {view === "flame" && <FlameView name={id} source={{ traceId: id }} />}
       {view === "" && (
         <>
           {path.error && trace.data && <QueryView query={path}>{() => null}</QueryView>}
-          <ControlFlow id={id} />
           <TraceLogs id={id} />
         </>
       )}
@@ -92,9 +92,18 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const clocks = skewed ? selectedSkewMode : "none";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
+
   const selected = useRoute().query.get("span") ?? "";
-  const row = trace.rowByKey.get(selected) ?? -1;
+  const [closed, setClosed] = useState(false);
+  const failedRow = useMemo(() => deepestFailedRow(trace), [trace]);
+  const showsDefault = !selected && !closed;
+  const row = showsDefault ? failedRow : (trace.rowByKey.get(selected) ?? -1);
   const choose = (r: number) => setQuery({ span: trace.keys[r] }, "replace");
+
+  const close = () => {
+    setClosed(true);
+    setQuery({ span: undefined }, "replace");
+  };
 
   return (
     <>
@@ -116,7 +125,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           flush
           note={
             critical.order.length > 0
-              ? "The red line marks the critical path; dashed segments are uncertain"
+              ? "Red: failed. Underlined: critical path, dashed if uncertain."
               : "Critical path unavailable"
           }
           actions={
@@ -136,7 +145,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
         >
           <Waterfall trace={trace} critical={critical} row={row} onRow={choose} fade={onlyPath} onFade={setOnlyPath} />
         </Section>
-        {row >= 0 && <SpanDetail trace={trace} row={row} onClose={() => setQuery({ span: undefined }, "replace")} />}
+        {row >= 0 && <SpanDetail trace={trace} row={row} onClose={close} />}
       </div>
       {path && path.shares.length > 0 && (
         <Section title="Critical path" flush note="By operation, longest first">
