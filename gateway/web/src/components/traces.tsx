@@ -1,5 +1,5 @@
-import { TracePhase, type TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
-import { phaseLabels, pluralize, traceLabels } from "../model/labels";
+import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
+import { phaseLabels, traceLabels } from "../model/labels";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, formatTime, millis } from "../model/time";
 import { Stat, TimeOfDay } from "./page";
@@ -53,7 +53,7 @@ export function TraceTable({
             <span class="trace-name">
               <strong>{serviceLabel(r.rootServiceId) || "no root"}</strong> <span>{r.rootOperation}</span>
               {r.error && (
-                <span class="trace-error">
+                <span class="trace-error name">
                   <StatusIcon tone="bad" /> {r.error}
                 </span>
               )}
@@ -72,11 +72,12 @@ export function TraceTable({
             </span>
           ),
         },
-        { title: "Spans", alignRight: true, width: "72px", cell: (r) => r.spanCount },
+        { title: "Spans", alignRight: true, width: "72px", hideSmall: true, cell: (r) => r.spanCount },
         {
           title: "Errors",
           alignRight: true,
           width: "68px",
+          hideSmall: true,
           cell: (r) => <span class={r.errorCount ? "tone-bad strong" : "muted"}>{r.errorCount}</span>,
         },
         {
@@ -92,29 +93,13 @@ export function TraceTable({
           hideMedium: true,
           cell: (r) => {
             const [tone, label] = traceLabels[r.state];
-            const [phase, description] = phaseLabels[r.phase];
 
             return (
-              <span title={[r.incompleteReason, description].filter(Boolean).join("; ")}>
+              <span title={r.incompleteReason}>
                 <Status tone={tone}>{label}</Status>
-                {r.phase === TracePhase.AMENDED && <span class="secondary">{phase.toLowerCase()}</span>}
               </span>
             );
           },
-        },
-        {
-          title: "Policy",
-          width: "150px",
-          hideMedium: true,
-          cell: (r) => (
-            <span
-              class="clip muted"
-              title={r.adjustedCount ? `represents ${pluralize(Math.round(r.adjustedCount), "trace")}` : undefined}
-            >
-              {r.policy}
-              {r.adjustedCount > 1 && ` ×${Math.round(r.adjustedCount)}`}
-            </span>
-          ),
         },
         { title: "Start", alignRight: true, width: "86px", cell: (r) => <TimeOfDay ms={millis(r.startTime)} /> },
         ...(selection
