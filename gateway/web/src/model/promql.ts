@@ -187,3 +187,10 @@ export function versionActivity(id: string, stepMillis: number): string {
   const requests = `triflow_instance_requests_total{${matchers.join(", ")}, service_version!=""}[${stepMillis + 5000}ms]`;
   return `sum by (service_version) (increase(${requests})) > 0`;
 }
+
+/** Returns a query with one series per service that handled requests with several versions in a period. */
+export function servicesWithSeveralVersions(periodMillis: number): string {
+  const service = "service_name, service_namespace, deployment_environment_name";
+  const requests = `triflow_instance_requests_total{service_version!=""}[${Math.round(periodMillis)}ms]`;
+  return `count by (${service}) (sum by (${service}, service_version) (increase(${requests})) > 0) > 1`;
+}

@@ -14,6 +14,16 @@ export function parseServiceId(id: string): ServiceParts {
   return { name, namespace, environment };
 }
 
+/** Joins the parts of a service ID. */
+export function formatServiceId({ name, namespace, environment }: ServiceParts): string {
+  const escapeCommas = (text: string) => text.replaceAll(",", ",,");
+
+  let id = escapeCommas(name);
+  if (namespace) id += `,namespace=${escapeCommas(namespace)}`;
+  if (environment) id += `,environment=${escapeCommas(environment)}`;
+  return id;
+}
+
 /** Returns the namespace and environment for display, such as "shop, prod", or "". */
 export function serviceQualifiers(id: string): string {
   const { namespace, environment } = parseServiceId(id);

@@ -1,5 +1,5 @@
 import { diagnosis } from "../api";
-import { Page, RelativeTime, Section, Tabs } from "../components/page";
+import { Page, RelativeTime, Section } from "../components/page";
 import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
@@ -15,9 +15,8 @@ import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { useTimeRange } from "../range";
-import { setQuery, useRoute, withQuery } from "../router";
+import { setQuery, useRoute } from "../router";
 import { ServiceSelect } from "./filters";
-import { MuteButton, Mutes } from "./mutes";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
 const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolved: IncidentState.RESOLVED };
@@ -42,19 +41,11 @@ export function IncidentsPage() {
   const health = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
   const known = health.data?.states.map((s) => s.serviceId) ?? [];
 
-  const tabs = [
-    { id: "", label: "All" },
-    { id: "open", label: "Open" },
-    { id: "resolved", label: "Resolved" },
-  ].map((t) => ({ ...t, href: withQuery({ state: t.id || undefined }) }));
-
   return (
     <Page
       title="Incidents"
       actions={
         <>
-          <Tabs label="State" current={selected} items={tabs} />
-          <MuteButton />
           <a class="button" href="/diagnose">
             Diagnose
           </a>
@@ -62,12 +53,23 @@ export function IncidentsPage() {
         </>
       }
     >
-      <Mutes />
       <Section
         title="Incidents"
         flush
         note="Newest first"
-        actions={<ServiceSelect value={service} options={known} onChange={(id) => setQuery({ service: id })} />}
+        actions={
+          <>
+            <label class="select">
+              <span class="sr-only">State</span>
+              <select value={selected} onChange={(e) => setQuery({ state: e.currentTarget.value })}>
+                <option value="">All states</option>
+                <option value="open">Open</option>
+                <option value="resolved">Resolved</option>
+              </select>
+            </label>
+            <ServiceSelect value={service} options={known} onChange={(id) => setQuery({ service: id })} />
+          </>
+        }
       >
         <QueryView query={pages} rows={6}>
           {(data) =>
@@ -79,7 +81,7 @@ export function IncidentsPage() {
                 <SearchAllTime range={range} />
               </Empty>
             ) : (
-              <Paged {...data}>{(rows) => <Incidents rows={rows} />}</Paged>
+              <Paged {...data}>{(rows) => <IncidentTable rows={rows} />}</Paged>
             )
           }
         </QueryView>
@@ -88,7 +90,7 @@ export function IncidentsPage() {
   );
 }
 
-function Incidents({ rows }: { rows: Incident[] }) {
+export function IncidentTable({ rows }: { rows: Incident[] }) {
   const awaiting = new Set(usePlansAwaitingApproval().map((p) => p.incidentId));
 
   return (

@@ -10,6 +10,7 @@ import { Status } from "../components/status";
 import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import type { ChartSeries } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import { toMarkers } from "../model/changes";
 import { pluralize } from "../model/labels";
 import {
   defaultQuery,
@@ -26,7 +27,8 @@ import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href, setQuery, useRoute, withQuery } from "../router";
-import { type MetricChart, toMarkers, useChanges, useMetricChart } from "./metric-chart";
+import { useChanges } from "./change-sources";
+import { type MetricChart, useMetricChart } from "./metric-chart";
 import { MetricMeanings } from "./metric-meanings";
 
 const examples = [
@@ -93,7 +95,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
 
   const shown = rows.some((r) => r.id === selected) ? rows.filter((r) => r.id === selected) : rows;
   const common = shown.length === 1 ? shown[0]!.labels : matched;
-  const changes = useChanges(serviceOf(common), range);
+  const changes = useChanges(serviceOf(common) || undefined, range);
   const withBands = shown.length <= maxBands;
   const unit = unitOf(expr);
   const format = (value: number) => formatValue(unit === "1" ? "_ratio" : "", value, unit);
@@ -137,7 +139,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                 periods={shown
                   .flatMap((r) => (withBands ? r.series.anomalies : []))
                   .map((a) => ({ from: millis(a.startTime), to: millis(a.endTime) }))}
-                markers={toMarkers(changes.data)}
+                markers={toMarkers(changes.data?.changes)}
                 related={relatedSearches(common, expr)}
               />
             </div>

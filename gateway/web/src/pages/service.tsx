@@ -17,24 +17,28 @@ import {
   type ServiceInstance,
   type ServiceVersion,
 } from "../gen/triflow/assembly/v1/assembly_pb";
-import { type Change, HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Change, HealthState, type Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { toMarkers } from "../model/changes";
 import { formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
 import { dependencyCondition, serviceSelector } from "../model/promql";
-import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
+import { allTime, last, refreshMillis, searchTimes, statisticsTimes, type TimeRange } from "../model/range";
 import { condition } from "../model/search";
 import { colorCount, formatValue, seriesTitle, toLine } from "../model/series";
 import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
-import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
-import { useQuery } from "../query";
+import { durationMillis, formatDuration, millis } from "../model/time";
+import { type QueryResult, useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
+import { useChanges } from "./change-sources";
+import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
-import { changeLabel, toMarkers, useChanges, useMetricChart } from "./metric-chart";
+import { IncidentTable } from "./incidents";
+import { useMetricChart } from "./metric-chart";
 
-/** RED metrics, operations, instances and edges of a service, given by ID or unique name. */
+/** The requests, incidents, changes, instances and dependencies of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
   const range = useTimeRange(last("15m"));
 
@@ -83,6 +87,7 @@ function State({ id }: { id: string }) {
 
 function Content({ id, data, range }: { id: string; data: GetServiceResponse; range: PageRange }) {
   const changes = useChanges(id, range);
+  const incidents = useIncidents(id, range.selected ? range : allTime);
   const own = spanCondition(data);
   const red = data.service?.red;
 
@@ -111,10 +116,18 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
         </Stat>
         <Stat label="Utilization">{formatPercent(red?.utilisation ?? Number.NaN)}</Stat>
       </dl>
-      <Charts id={id} data={data} range={range} changes={changes.data} />
-      <QueryView query={changes} rows={0}>
-        {(all) => <Changes changes={all} />}
-      </QueryView>
+      <Charts id={id} data={data} range={range} changes={changes.data?.changes} incidents={incidents.data} />
+      <Incidents id={id} query={incidents} range={range} />
+      <Section
+        title="Changes"
+        flush
+        note="Marked on the charts by dashed lines"
+        actions={<a href={href("/changes", { service: id, ...last("7d") })}>Last 7 days</a>}
+      >
+        <QueryView query={changes} rows={2}>
+          {(list) => <ChangeTable list={list} step={5} />}
+        </QueryView>
+      </Section>
       <Section
         title="Operations"
         flush
@@ -167,7 +180,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
       </Section>
       <Charges id={id} range={range} />
       <Versions versions={data.versions} own={own} />
-      <Instances instances={data.instances} />
+      {data.service?.kind === NodeKind.SERVICE && <Instances instances={data.instances} />}
       <Edges title="Callers" edges={data.callers} peer={(e) => e.clientId} emptyTitle="No callers in this time range" />
       <Edges
         title="Dependencies"
@@ -176,6 +189,18 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
         emptyTitle="No dependencies in this time range"
       />
     </>
+  );
+}
+
+/** Returns the latest incidents that affected a service. */
+function useIncidents(service: string, range: TimeRange): QueryResult<Incident[]> {
+  return useQuery(
+    `service incidents ${service} ${range.from} ${range.to}`,
+    async (signal) => {
+      const request = { service, ...searchTimes(range, Date.now()), pageSize: 200 };
+      return (await diagnosis.listIncidents(request, { signal })).incidents;
+    },
+    { refreshOn: ChangeKind.INCIDENT },
   );
 }
 
@@ -196,19 +221,15 @@ function Charts({
   data,
   range,
   changes,
+  incidents,
 }: {
   id: string;
   data: GetServiceResponse;
   range: PageRange;
   changes: Change[] | undefined;
+  incidents: Incident[] | undefined;
 }) {
-  const incidents = useQuery(
-    `service incidents ${id} ${range.key}`,
-    (signal) => diagnosis.listIncidents({ service: id, ...searchTimes(range, Date.now()), pageSize: 200 }, { signal }),
-    { refreshOn: ChangeKind.INCIDENT },
-  );
-
-  const periods = incidents.data?.incidents.map((i) => ({
+  const periods = incidents?.map((i) => ({
     from: millis(i.startTime),
     to: i.endTime ? millis(i.endTime) : Date.now(),
   }));
@@ -230,29 +251,18 @@ function Charts({
   ];
 
   return (
-    <>
-      {incidents.data?.incidents
-        .filter((i) => i.endTime)
-        .slice(0, 3)
-        .map((i) => (
-          <p key={i.id} class="state-line">
-            <span class="muted">Incident at {formatTimestamp(millis(i.startTime)).slice(0, 19)}:</span>
-            <a href={`/incidents/${i.id}`}>{i.title}</a>
-          </p>
-        ))}
-      <div class="charts">
-        {charts.map((chart) => (
-          <ServiceChart
-            key={chart.name}
-            {...chart}
-            id={id}
-            range={range}
-            periods={periods}
-            markers={toMarkers(changes)}
-          />
-        ))}
-      </div>
-    </>
+    <div class="charts">
+      {charts.map((chart) => (
+        <ServiceChart
+          key={chart.name}
+          {...chart}
+          id={id}
+          range={range}
+          periods={periods}
+          markers={toMarkers(changes)}
+        />
+      ))}
+    </div>
   );
 }
 
@@ -305,36 +315,25 @@ function ServiceChart({
   );
 }
 
-function Changes({ changes }: { changes: Change[] }) {
-  if (changes.length === 0) return null;
-
+function Incidents({ id, query, range }: { id: string; query: QueryResult<Incident[]>; range: PageRange }) {
   return (
-    <Section title="Changes" flush note="Marked on the charts by dashed lines; incidents are shaded red">
-      <IncrementalList rows={changes} step={5}>
-        {(rows) => (
-          <Table
-            label="Changes"
-            rows={rows}
-            id={(c) => `${millis(c.time)} ${c.kind} ${c.instance} ${c.description}`}
-            columns={[
-              { title: "Change", width: "240px", cell: (c) => <strong class="name">{changeLabel(c)}</strong> },
-              {
-                title: "Details",
-                cell: (c) =>
-                  [c.previousVersion && `from ${c.previousVersion}`, c.instance, c.description]
-                    .filter(Boolean)
-                    .join(" · "),
-              },
-              {
-                title: "Time",
-                alignRight: true,
-                width: "190px",
-                cell: (c) => formatTimestamp(millis(c.time)).slice(0, 19),
-              },
-            ]}
-          />
-        )}
-      </IncrementalList>
+    <Section
+      title="Incidents"
+      flush
+      note="Newest first"
+      actions={<a href={href("/incidents", { service: id })}>All</a>}
+    >
+      <QueryView query={query} rows={2}>
+        {(incidents) =>
+          incidents.length === 0 ? (
+            <Empty title={range.selected ? "No incidents in this time range" : "No incidents"} />
+          ) : (
+            <IncrementalList rows={incidents} step={5}>
+              {(rows) => <IncidentTable rows={rows} />}
+            </IncrementalList>
+          )
+        }
+      </QueryView>
     </Section>
   );
 }
@@ -370,7 +369,15 @@ function Versions({ versions, own }: { versions: ServiceVersion[]; own: string }
 }
 
 function Instances({ instances }: { instances: ServiceInstance[] }) {
-  if (!instances.some((i) => i.id)) return null;
+  if (!instances.some((i) => i.id)) {
+    return (
+      <Section title="Instances" flush>
+        <Empty title="No instances in this time range">
+          The resource attribute <code>service.instance.id</code> identifies an instance.
+        </Empty>
+      </Section>
+    );
+  }
 
   return (
     <Section title="Instances" flush>
