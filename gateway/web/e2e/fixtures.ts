@@ -132,7 +132,7 @@ function span(id: number, parent: number, name: string, from: number, to: number
 
 const resourceSpans = (service: string, ...spans: ReturnType<typeof span>[]) => ({
   resource: { attributes: [text("service.name", service)] },
-  scopeSpans: [{ scope: { name: "shop" }, spans }],
+  scopeSpans: [{ scope: { name: "go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp" }, spans }],
 });
 
 const segment = (id: string, operation: string, from: number, length: number) => ({
@@ -206,6 +206,12 @@ export function shopHandlers(): Handlers {
     "AssemblyService/SearchTraces": () => ({
       traces: [summary, { ...summary, traceId: otherTraceId, duration: duration(20), error: "", state: 2, phase: 2 }],
       moreOpen: true,
+    }),
+    "StoreService/AggregateTraces": () => ({
+      groups: [
+        { values: ["2026-01-02T10:00:00Z", "unset"], max: duration(20) },
+        { values: ["2026-01-02T10:00:30Z", "error"], max: duration(120) },
+      ],
     }),
     "AssemblyService/CompareTwoTraces": () => ({
       spans: [

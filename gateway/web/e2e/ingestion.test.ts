@@ -42,7 +42,8 @@ test("shows the path, reason and payload of a rejected span", async () => {
     .waitFor();
   await page.goto("/ingestion?view=destinations");
   await page.getByRole("row", { name: /assembly Spans/ }).waitFor();
-  await page.getByRole("button", { name: "Tenant: default" }).click();
+  await page.goto("/tenants");
+  await page.getByRole("button", { name: "Switch tenant" }).click();
   await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
   await page.keyboard.press("Enter");
   await page.getByRole("button", { name: "Tenant: acme" }).waitFor();
@@ -58,7 +59,7 @@ test("shows the path, reason and payload of a rejected span", async () => {
 
   await page.goto("/ingestion?view=faults&class=response");
   await page.getByRole("row", { name: /Response validation acme\/billing.*spans\[1\]\.span_id/ }).waitFor();
-  await page.goto("/ingestion?view=tenants");
+  await page.goto("/tenants");
   await page.getByRole("row", { name: /acme.*1 span_id/ }).waitFor();
   expect(errors).toEqual([]);
 });

@@ -77,9 +77,9 @@ test("mutes the namespace of an incident and ends the mute", async () => {
   await page.goto("/incidents");
   const muted = page.getByRole("link", { name: /cart is slow.*Muted/ });
   await muted.waitFor();
+  await page.getByRole("link", { name: "Mutes" }).click();
   await page.getByRole("table", { name: "Mutes" }).getByRole("button", { name: "End mute" }).click();
   await dialog.getByRole("button", { name: "End mute" }).click();
-  await muted.waitFor({ state: "hidden" });
   await page.getByRole("table", { name: "Mutes" }).waitFor({ state: "hidden" });
 
   await page.getByRole("button", { name: "Mute", exact: true }).click();
@@ -217,12 +217,14 @@ test("does not approve a plan that changed or was replaced during the review", a
 });
 
 test("shows playbooks, tests receivers, and stops and resumes remediation", async () => {
-  const page = await open("/remediations");
+  const page = await open("/playbooks");
   await page.getByRole("row", { name: /Demoted.*3 recovered, 1 not recovered 75 %/ }).waitFor();
   await page.getByRole("alert").getByText("playbooks.yaml:7").waitFor();
+  await page.getByRole("link", { name: "Notifications" }).click();
   await page.getByRole("button", { name: "Send test notification" }).click();
   expect(await page.getByRole("table", { name: "Test results" }).textContent()).toMatch(/pagerDelivered.*chatHTTP 404/);
 
+  await page.goto("/remediations");
   await submitComment(page, "Stop remediation", "Maintenance");
   const banner = page.getByText(/Stopped by ada.*Maintenance/);
   await banner.waitFor();

@@ -9,10 +9,11 @@ const paths = [
   "/",
   "/services/cart",
   "/map",
+  "/changes",
   "/entities?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
   "/traces",
   ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?q=status=error&view=${view}`),
-  "/traces?view=control",
+  "/control-flow",
   `/traces/${traceId}?span=${"03".repeat(8)}`,
   ...["flame", "order", "diff", `diff&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
   "/logs",
@@ -20,6 +21,7 @@ const paths = [
   "/logs?view=templates",
   "/explore?expr=up",
   "/alerts",
+  "/mutes",
   "/anomalies",
   "/anomalies/a1",
   "/incidents",
@@ -28,10 +30,14 @@ const paths = [
   "/remediations",
   "/remediations/r1",
   "/ingestion",
-  ...["flow", "destinations", "tenants", "faults"].map((view) => `/ingestion?view=${view}`),
+  ...["flow", "destinations", "faults"].map((view) => `/ingestion?view=${view}`),
   "/ingestion/sender?signal=traces&tenant=default&service=cart&sdk=go+opentelemetry+1.47.0&address=10.0.0.7&credential=c355dce9",
   `/sampling?trace=${traceId}&version=1`,
-  ...["shadow", "cluster", "agents"].map((view) => `/sampling?view=${view}`),
+  ...["shadow", "agents"].map((view) => `/sampling?view=${view}`),
+  "/settings",
+  "/playbooks",
+  "/tenants",
+  "/cluster",
   "/system",
 ];
 
@@ -52,10 +58,8 @@ test("all views are accessible and comply with the CSP", async () => {
 test("views do not overflow narrow screens", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
-  await page.setViewportSize({ width: 400, height: 800 });
-  for (const path of paths.filter((p) =>
-    /^\/(diagnose|explore|incidents|logs|ingestion|remediations|sampling|traces)/.test(p),
-  )) {
+  await page.setViewportSize({ width: 390, height: 800 });
+  for (const path of paths) {
     await page.goto(path);
     await waitForData(page);
 
@@ -173,11 +177,11 @@ test("flame graph supports keyboard navigation, zoom and export", async () => {
   expect(errors).toEqual([]);
 });
 
-test("shows trace phase and completeness in the list and detail views", async () => {
+test("shows the completeness of a trace in the list, and its phase in the details", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces");
-  await page.getByRole("row", { name: /Incomplete amended/ }).waitFor();
+  await page.getByRole("row", { name: /Incomplete/ }).waitFor();
   await page.getByText("some live traces are not shown").waitFor();
   await page.getByRole("link", { name: /GET \/cart cart-db/ }).click();
   await page.getByText("1 span has a missing parent").waitFor();
@@ -277,7 +281,7 @@ test("labels and explains long-lived operations", async () => {
 test("links control flow faults to traces and shows their state", async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
-  await page.goto("/traces");
+  await page.goto("/settings");
   await page.getByRole("link", { name: "Control flow" }).click();
   const row = page.getByRole("table", { name: "Control faults" }).getByRole("row", { name: /frontend → cart/ });
   await row.getByText("context dropped").waitFor();
@@ -328,17 +332,6 @@ test("filters senders and keeps loaded pages on refresh", async () => {
   await page.getByText("No matching senders").waitFor();
 });
 
-test("sends the selected tenant with requests", async () => {
-  mock.handlers = shopHandlers();
-  const { page } = await openPage(browser, mock.url);
-  await page.goto("/");
-  await page.getByRole("button", { name: "Tenant: default" }).click();
-  await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
-  const scoped = page.waitForRequest((r) => r.url().endsWith("/GetGraph") && r.headers()["x-scope-orgid"] === "acme");
-  await page.keyboard.press("Enter");
-  await scoped;
-});
-
 test("warns about unreachable ingestion instances", async () => {
   const coverage = { instances: 2, unreachable: ["10.0.0.2:7401"] };
   const handlers = shopHandlers();
@@ -368,7 +361,7 @@ test("labels limits as global or per instance", async () => {
       ...handlers,
       [list]: (r) => ({ ...handlers[list]!(r), globalLimits, coverage: { instances: 2 } }),
     };
-    await page.goto("/ingestion?view=tenants");
+    await page.goto("/tenants");
     await page.getByRole("row", { name: globalLimits ? /acme.*global/ : /acme.*per instance/ }).waitFor();
   }
 });

@@ -45,11 +45,12 @@ test("every page loads without errors, is accessible in both themes and works by
   const trace = (await firstOf("traces?status=STATUS_FILTER_ERROR&settled_only=true", "traces")).traceId;
 
   const views = {
-    overview: "/",
+    services: "/",
     service: "/services/checkout",
     dependency: "/services/bank.example?from=0",
     map: "/map?from=now-1h&to=now-1s",
     entities: "/entities",
+    changes: "/changes",
     traces: "/traces?q=status=error",
     comparison: "/traces?q=status=error&view=comparison",
     trace: `/traces/${trace}`,
@@ -58,6 +59,7 @@ test("every page loads without errors, is accessible in both themes and works by
     "metric-list": "/explore",
     metrics: '/explore?expr=triflow_service_error_ratio{service="checkout"}&from=now-5m',
     alerts: "/alerts",
+    mutes: "/mutes",
     anomalies: "/anomalies",
     anomaly: `/anomalies/${encodeURIComponent((await firstOf("anomalies?service=checkout", "anomalies")).id!)}`,
     incidents: "/incidents",
@@ -65,6 +67,8 @@ test("every page loads without errors, is accessible in both themes and works by
     diagnose: "/diagnose",
     remediations: "/remediations",
     plan: `/remediations/${(await firstOf("remediations", "remediations")).id}`,
+    notifications: "/settings",
+    playbooks: "/playbooks",
     ingestion: "/ingestion",
     sampling: "/sampling",
     system: "/system",
@@ -198,7 +202,7 @@ test("the service page and the map show the deploy and the root cause", async ()
   await rows("Dependencies").getByText("payment").waitFor();
   await page.goto("/map?from=now-1h&to=now-1s");
   await page.locator(".graph a", { hasText: /checkout.*errors · p90.*cause/ }).waitFor();
-  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Overview" }).click();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Services" }).click();
   await rows("Services")
     .filter({ hasText: /checkout.*cause/ })
     .waitFor();

@@ -8,6 +8,7 @@ import { create, type DescService, fromBinary, type Message, toBinary } from "@b
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AnomalyService } from "../src/gen/triflow/anomaly/v1/anomaly_pb";
 import { AssemblyService } from "../src/gen/triflow/assembly/v1/assembly_pb";
+import { StoreService } from "../src/gen/triflow/assembly/v1/store_pb";
 import { AlertService } from "../src/gen/triflow/diagnosis/v1/alert_pb";
 import { DiagnosisService } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import {
@@ -40,6 +41,7 @@ const services: DescService[] = [
   NotificationService,
   RemediationService,
   SamplingService,
+  StoreService,
 ];
 
 const dist = join(import.meta.dirname, "../dist");

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { diagnosis } from "./api";
 import { CurrentTenant, CurrentUser, SignIn } from "./components/auth";
 import { Help } from "./components/help";
-import { Icon, type IconName } from "./components/icons";
+import { Icon } from "./components/icons";
 import { lazy } from "./components/lazy";
 import { Page } from "./components/page";
 import { ReadinessWarning } from "./components/readiness";
@@ -12,14 +12,17 @@ import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { moveRow, useKeys } from "./keys";
 import { liveState } from "./live";
+import { incidentsPlace, locate, places } from "./navigation";
 import { AnomaliesPage } from "./pages/anomalies";
+import { ChangesPage } from "./pages/changes";
 import { IncidentsPage } from "./pages/incidents";
 import { LogsPage } from "./pages/logs";
 import { MapPage } from "./pages/map";
-import { OverviewPage } from "./pages/overview";
+import { MutesPage } from "./pages/mutes";
 import { usePlansAwaitingApproval } from "./pages/remediation/awaiting";
 import { StopBanner } from "./pages/remediation/stop-switch";
 import { ServicePage } from "./pages/service";
+import { ServicesPage } from "./pages/services";
 import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
 import { TracesPage } from "./pages/traces";
@@ -28,37 +31,12 @@ import { href, listHref, navigate, useRoute } from "./router";
 import { useStore } from "./store";
 import { isDark, theme, toggleTheme } from "./theme";
 
-interface NavItem {
-  path: string;
-  label: string;
-  icon: IconName;
-  key: string;
-  /** First path segments for which this item is highlighted. */
-  prefixes: string[];
-}
-
-const navItems: NavItem[] = [
-  { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
-  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents", "diagnose"] },
-  { path: "/alerts", label: "Alerts", icon: "alert", key: "b", prefixes: ["alerts"] },
-  { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
-  { path: "/entities", label: "Entities", icon: "entity", key: "e", prefixes: ["entities"] },
-  { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
-  { path: "/logs", label: "Logs", icon: "log", key: "l", prefixes: ["logs"] },
-  { path: "/explore", label: "Metrics", icon: "metric", key: "x", prefixes: ["explore"] },
-  { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", prefixes: ["anomalies"] },
-  { path: "/remediations", label: "Remediations", icon: "plan", key: "r", prefixes: ["remediations"] },
-  { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", prefixes: ["ingestion"] },
-  { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", prefixes: ["sampling"] },
-  { path: "/system", label: "System", icon: "system", key: "s", prefixes: ["system"] },
-];
-
 /** The application shell: sidebar, routing and global shortcuts. */
 export function App() {
   const { parts } = useRoute();
   const [help, setHelp] = useState(false);
   useKeys({
-    ...Object.fromEntries(navItems.map((e) => [`g ${e.key}`, () => navigate(href(e.path))])),
+    ...Object.fromEntries(places.map((p) => [`g ${p.key}`, () => navigate(href(p.pages[0].path))])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
@@ -72,7 +50,7 @@ export function App() {
       <a class="skip-link" href="#main">
         Skip to content
       </a>
-      <Sidebar first={parts[0] ?? ""} onHelp={() => setHelp(true)} />
+      <Sidebar onHelp={() => setHelp(true)} />
       <MainRegion path={parts.join("/")}>{renderPage(parts)}</MainRegion>
       <SignIn />
       {help && <Help onClose={() => setHelp(false)} />}
@@ -84,13 +62,15 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
   if (rest.length === 0) {
     switch (`${first}${second === undefined ? "" : "/*"}`) {
       case "":
-        return <OverviewPage />;
+        return <ServicesPage />;
       case "services/*":
         return <ServicePage key={second} name={second!} />;
       case "map":
         return <MapPage />;
       case "entities":
         return <EntitiesPage />;
+      case "changes":
+        return <ChangesPage />;
       case "traces":
         return <TracesPage />;
       case "traces/*":
@@ -105,6 +85,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <IncidentPage key={second} id={second!} />;
       case "alerts":
         return <AlertsPage />;
+      case "mutes":
+        return <MutesPage />;
       case "diagnose":
         return <DiagnosePage />;
       case "remediations":
@@ -115,6 +97,16 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <AnomaliesPage />;
       case "anomalies/*":
         return <AnomalyPage key={second} id={second!} />;
+      case "settings":
+        return <NotificationsPage />;
+      case "playbooks":
+        return <PlaybooksPage />;
+      case "control-flow":
+        return <ControlFlowPage />;
+      case "tenants":
+        return <TenantsPage />;
+      case "cluster":
+        return <ClusterPage />;
       case "ingestion":
         return <IngestionPage />;
       case "ingestion/*":
@@ -130,7 +122,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
   return (
     <Page title="Not found">
       <Empty title="Page not found">
-        <a href="/">Go to the overview</a>, or press <kbd>g</kbd> <kbd>o</kbd>.
+        <a href="/">Go to Services</a>, or press <kbd>g</kbd> <kbd>s</kbd>.
       </Empty>
     </Page>
   );
@@ -155,7 +147,7 @@ const DiagnosePage = lazy(
 const RemediationsPage = lazy(
   "remediations",
   async () => (await import("./pages/remediation/page")).RemediationsPage,
-  pageFallback("Remediations"),
+  pageFallback("Plans"),
 );
 
 const RemediationPage = lazy(
@@ -190,6 +182,36 @@ const SamplingPage = lazy(
   pageFallback("Sampling"),
 );
 
+const NotificationsPage = lazy(
+  "notifications",
+  async () => (await import("./pages/settings")).NotificationsPage,
+  pageFallback("Notifications"),
+);
+
+const PlaybooksPage = lazy(
+  "playbooks",
+  async () => (await import("./pages/settings")).PlaybooksPage,
+  pageFallback("Playbooks"),
+);
+
+const ControlFlowPage = lazy(
+  "control flow",
+  async () => (await import("./pages/settings")).ControlFlowPage,
+  pageFallback("Control flow"),
+);
+
+const TenantsPage = lazy(
+  "tenants",
+  async () => (await import("./pages/settings")).TenantsPage,
+  pageFallback("Tenants"),
+);
+
+const ClusterPage = lazy(
+  "cluster",
+  async () => (await import("./pages/settings")).ClusterPage,
+  pageFallback("Cluster"),
+);
+
 /** The main region. Resets focus and scroll position after navigation, as a page load would. */
 function MainRegion({ path, children }: { path: string; children: ComponentChildren }) {
   const main = useRef<HTMLElement>(null);
@@ -210,8 +232,8 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
   );
 }
 
-function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
-  useRoute(); // the links include the time range
+function Sidebar({ onHelp }: { onHelp: () => void }) {
+  const current = locate(useRoute().parts).place;
 
   const open = useQuery(
     "sidebar incidents",
@@ -221,17 +243,7 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
 
   const awaiting = usePlansAwaitingApproval().length;
 
-  const counts: Record<string, [number, string]> = {
-    "/incidents": [open.data?.incidents.length ?? 0, "open"],
-    "/remediations": [awaiting, "awaiting approval"],
-  };
-
-  const pages = useRef<HTMLElement>(null);
-  useEffect(() => {
-    // The navigation scrolls on narrow screens. Keep the current item visible, even when badges
-    // shift it.
-    pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
-  }, [first, open.data, awaiting]);
+  const openCount = open.data?.incidents.length ?? 0;
 
   return (
     <header class="sidebar">
@@ -239,28 +251,28 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
         <Icon name="brand" />
         <span>Triflow</span>
       </a>
-      <nav aria-label="Pages" ref={pages}>
-        {navItems.map((e) => {
-          const current = e.path === "/" ? first === "" || e.prefixes.includes(first) : e.prefixes.includes(first);
-          const [n, label] = counts[e.path] ?? [0, ""];
-
-          return (
-            <a key={e.path} href={href(e.path)} class="sidebar-link" aria-current={current ? "page" : undefined}>
-              <Icon name={e.icon} />
-              <span class="sidebar-label">{e.label}</span>
-              {n > 0 ? (
-                <span class={`sidebar-count ${e.path === "/incidents" ? "is-bad" : "is-warn"}`} title={`${n} ${label}`}>
-                  {n}
-                  <span class="sr-only"> {label}</span>
-                </span>
-              ) : (
-                <span class="sidebar-key" aria-hidden="true">
-                  g {e.key}
-                </span>
-              )}
-            </a>
-          );
-        })}
+      <nav aria-label="Pages">
+        {places.map((place) => (
+          <a
+            key={place.label}
+            href={href(place.pages[0].path)}
+            class="sidebar-link"
+            aria-current={place === current ? "true" : undefined}
+          >
+            <Icon name={place.icon} />
+            <span class="sidebar-label">{place.label}</span>
+            {place === incidentsPlace && openCount + awaiting > 0 ? (
+              <span class="sidebar-counts">
+                <Count value={openCount} tone="bad" label="open" />
+                <Count value={awaiting} tone="warn" label="awaiting approval" />
+              </span>
+            ) : (
+              <span class="sidebar-key" aria-hidden="true">
+                g {place.key}
+              </span>
+            )}
+          </a>
+        ))}
       </nav>
       <CurrentTenant />
       <div class="sidebar-foot">
@@ -269,7 +281,7 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
         <ThemeButton />
         <button
           type="button"
-          class="icon-button"
+          class="icon-button sidebar-help"
           onClick={onHelp}
           aria-label="Keyboard shortcuts"
           title="Keyboard shortcuts (?)"
@@ -278,6 +290,17 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
         </button>
       </div>
     </header>
+  );
+}
+
+function Count({ value, tone, label }: { value: number; tone: "bad" | "warn"; label: string }) {
+  if (value === 0) return null;
+
+  return (
+    <span class={`sidebar-count is-${tone}`} title={`${value} ${label}`}>
+      {value}
+      <span class="sr-only"> {label}</span>
+    </span>
   );
 }
 

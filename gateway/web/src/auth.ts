@@ -36,7 +36,7 @@ export function tenantHeader(): Record<string, string> {
   return tenant ? { "X-Scope-OrgID": tenant } : {};
 }
 
-/** Selects a tenant while authentication is disabled, then loads the overview to discard all data. */
+/** Selects a tenant while authentication is disabled, then loads the start page to discard all data. */
 export function setTenant(tenant: string): void {
   sessionStorage.setItem(tenantKey, tenant);
   location.assign("/");

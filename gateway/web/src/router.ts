@@ -9,7 +9,25 @@ export interface Route {
   query: URLSearchParams;
 }
 
+/** The paths of the pages that used to be a view of another page. */
+const movedViews = new Map([
+  ["/traces?view=control", "/control-flow"],
+  ["/ingestion?view=tenants", "/tenants"],
+  ["/sampling?view=cluster", "/cluster"],
+]);
+
+redirectMovedView();
 const route = createStore(parseLocation());
+
+function redirectMovedView(): void {
+  const url = new URL(location.href);
+  const path = movedViews.get(`${url.pathname}?view=${url.searchParams.get("view")}`);
+  if (!path) return;
+
+  url.pathname = path;
+  url.searchParams.delete("view");
+  history.replaceState(null, "", url);
+}
 
 function parseLocation(): Route {
   return {

@@ -1,5 +1,6 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { caller } from "../api";
+import { caller, ingestion } from "../api";
 import { authError, setTenant, signInLink, signInOptions, signInWithToken, signOut } from "../auth";
 import { storedName } from "../author";
 import { useQuery } from "../query";
@@ -107,30 +108,35 @@ export function useReadOnly(): boolean {
   return Boolean(role && !role.split(", ").includes("operate"));
 }
 
-/** Shows the tenant. If authentication is disabled, clicking selects another. */
+/** Shows the tenant, unless "default" is the only one. If authentication is disabled, clicking selects another. */
 export function CurrentTenant() {
-  const { role, tenant } = useCaller() ?? {};
-  const [open, setOpen] = useState(false);
-  if (!tenant) return null;
+  const { role, tenant, clusterAccess } = useCaller() ?? {};
 
-  const label = (
-    <>
-      <span class="sidebar-label">Tenant: </span>
-      {tenant}
-    </>
+  const known = useQuery(
+    clusterAccess ? "tenant names" : "",
+    (signal) => ingestion.listTenants({ allTenants: true }, { signal }),
+    { intervalMillis: 60_000 },
   );
 
-  if (role)
-    return (
-      <span class="sidebar-tenant muted" title={`Tenant ${tenant}`}>
-        {label}
-      </span>
-    );
+  // The list always has the entry "(other)", for the tenants beyond the limit.
+  const hasOthers = known.data?.tenants.some((t) => t.name !== tenant && t.accepted > 0n);
+  const isOnlyTenant = tenant === "default" && !hasOthers;
+  if (!tenant || isOnlyTenant) return null;
+
+  if (role) return <span class="sidebar-tenant muted">Tenant: {tenant}</span>;
+  return <SwitchTenantButton class="button sidebar-tenant">Tenant: {tenant}</SwitchTenantButton>;
+}
+
+/** A button that selects another tenant. It is hidden if authentication determines the tenant. */
+export function SwitchTenantButton(props: { class: string; children: ComponentChildren }) {
+  const isSelectable = useCaller()?.role === "";
+  const [open, setOpen] = useState(false);
+  if (!isSelectable) return null;
 
   return (
     <>
-      <button type="button" class="button sidebar-tenant" title="Switch tenant" onClick={() => setOpen(true)}>
-        {label}
+      <button type="button" class={props.class} title="Switch tenant" onClick={() => setOpen(true)}>
+        {props.children}
       </button>
       {open && (
         <Dialog title="Switch tenant" onClose={() => setOpen(false)}>

@@ -1,24 +1,8 @@
+import { places } from "../navigation";
 import { Dialog } from "./dialog";
 
 const groups: [string, [string[], string][]][] = [
-  [
-    "Go to",
-    [
-      [["g", "o"], "Overview"],
-      [["g", "i"], "Incidents"],
-      [["g", "m"], "Service map"],
-      [["g", "e"], "Entities"],
-      [["g", "t"], "Traces"],
-      [["g", "l"], "Logs"],
-      [["g", "x"], "Metrics"],
-      [["g", "a"], "Anomalies"],
-      [["g", "b"], "Alerts"],
-      [["g", "r"], "Remediations"],
-      [["g", "v"], "Ingestion"],
-      [["g", "p"], "Sampling"],
-      [["g", "s"], "System"],
-    ],
-  ],
+  ["Go to", places.map((place) => [["g", place.key], place.label])],
   [
     "Global",
     [

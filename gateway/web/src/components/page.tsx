@@ -1,11 +1,16 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatRelativeTime, formatTime, formatTimestamp } from "../model/time";
+import { locate, settingsPlace } from "../navigation";
 import { useNow } from "../now";
-import { listHref } from "../router";
+import { listHref, useRoute } from "../router";
 import { Icon } from "./icons";
+import { PlaceNav } from "./place-nav";
 
-/** Page layout with a breadcrumb, title and actions. */
+/**
+ * Page layout with a breadcrumb, title and actions. It links to the other pages of its place: with tabs below
+ * the name of the place or, because the pages of Settings have tabs of their own, with a menu.
+ */
 export function Page({
   title,
   heading,
@@ -27,8 +32,15 @@ export function Page({
     document.title = `${title} · Triflow`;
   }, [title]);
 
+  const { parts } = useRoute();
+  const { place, page } = locate(parts);
+  const nav = place && page && place.pages.length > 1 && <PlaceNav place={place} current={page} />;
+  const hasMenu = place === settingsPlace;
+  const hasTabs = nav && !hasMenu && parts.length <= 1;
+
   return (
-    <div class={fill ? "page is-fill" : "page"}>
+    <div class={["page", fill && "is-fill", hasMenu && "has-menu"].filter(Boolean).join(" ")}>
+      {hasMenu && nav}
       <div class="page-head">
         <div class="page-title">
           {breadcrumb && (
@@ -41,10 +53,11 @@ export function Page({
               </span>
             </>
           )}
-          <h1>{heading ?? title}</h1>
+          <h1>{hasTabs ? place.label : (heading ?? title)}</h1>
         </div>
         {actions && <div class="page-actions">{actions}</div>}
       </div>
+      {hasTabs && nav}
       <div class="page-body">{children}</div>
     </div>
   );

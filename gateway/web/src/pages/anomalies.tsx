@@ -1,5 +1,5 @@
 import { anomaly } from "../api";
-import { Page, Section, Tabs, TimeOfDay } from "../components/page";
+import { Page, Section, TimeOfDay } from "../components/page";
 import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
@@ -20,7 +20,7 @@ import { allTime } from "../model/range";
 import { seriesTitle } from "../model/series";
 import { formatDuration, millis } from "../model/time";
 import { useTimeRange } from "../range";
-import { setQuery, useRoute, withQuery } from "../router";
+import { setQuery, useRoute } from "../router";
 import { SeriesChart } from "./anomaly-chart";
 import { FilterChip } from "./filters";
 
@@ -43,25 +43,19 @@ export function AnomaliesPage() {
     { refreshOn: ChangeKind.ANOMALY, intervalMillis: 10_000 },
   );
 
-  const tabs = [
-    { id: "all", label: "All", href: withQuery({ active: undefined }) },
-    { id: "active", label: "Ongoing", href: withQuery({ active: "yes" }) },
-  ];
-
   return (
-    <Page
-      title="Anomalies"
-      actions={
-        <>
-          <Tabs label="State" current={active ? "active" : "all"} items={tabs} />
-          <TimeRangePicker range={range} />
-        </>
-      }
-    >
+    <Page title="Anomalies" actions={<TimeRangePicker range={range} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
         <label class="field">
           Service
           <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
+        </label>
+        <label class="field">
+          State
+          <select value={active ? "yes" : ""} onChange={(e) => setQuery({ active: e.currentTarget.value })}>
+            <option value="">All</option>
+            <option value="yes">Ongoing</option>
+          </select>
         </label>
         {service && <FilterChip name="service" value={service} query="service" />}
       </form>

@@ -33,7 +33,9 @@ export function GettingStarted() {
           {spanCommand(endpoints, security, span.at, span.traceId, span.spanId)}
         </Command>
       </ol>
-      <p>Data appears within a few seconds. Rejected items are listed on the Ingestion page.</p>
+      <p>
+        Data appears within a few seconds. Rejected items are listed under <a href="/ingestion">Ingestion</a>.
+      </p>
     </Empty>
   );
 }

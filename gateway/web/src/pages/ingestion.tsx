@@ -15,7 +15,6 @@ import { DataFlow } from "./dataflow";
 import { Destinations } from "./destinations";
 import { Faults } from "./faults";
 import { Senders } from "./senders";
-import { Tenants } from "./tenants";
 
 export { SenderPage } from "./sender";
 
@@ -23,11 +22,10 @@ const views: { id: string; label: string; show: () => ComponentChildren }[] = [
   { id: "senders", label: "Senders", show: () => <Senders /> },
   { id: "flow", label: "Data flow", show: () => <DataFlow /> },
   { id: "destinations", label: "Destinations", show: () => <Destinations /> },
-  { id: "tenants", label: "Tenants", show: () => <Tenants /> },
   { id: "faults", label: "Faults", show: () => <Faults /> },
 ];
 
-/** Ingestion status: senders, data flow, destinations, tenants and faults. */
+/** Ingestion status: senders, data flow, destinations and faults. */
 export function IngestionPage() {
   const view = useView(views);
   const restricted = useCaller()?.clusterAccess === false;

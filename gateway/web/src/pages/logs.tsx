@@ -29,7 +29,6 @@ const views = [
   { id: "", label: "Records" },
   { id: "tail", label: "Live tail" },
   { id: "templates", label: "Templates" },
-  { id: "sequences", label: "Sequences" },
 ];
 
 /** Log records, or the templates and sequences mined from them. */
@@ -37,18 +36,19 @@ export function LogsPage() {
   const view = useView(views).id;
   const range = useTimeRange(last("1h"));
   const tabs = views.map((v) => ({ ...v, href: withQuery({ view: v.id, show: undefined }) }));
+  const showsSequences = useRoute().query.get("view") === "sequences"; // linked from the templates
 
   return (
     <Page
       title="Logs"
       actions={
         <>
-          <Tabs label="View" current={view} items={tabs} />
+          <Tabs label="View" current={showsSequences ? "templates" : view} items={tabs} />
           {view !== "tail" && <TimeRangePicker range={range} />}
         </>
       }
     >
-      {view === "sequences" ? <LogSequences range={range} /> : <LogSearch view={view} range={range} />}
+      {showsSequences ? <LogSequences range={range} /> : <LogSearch view={view} range={range} />}
     </Page>
   );
 }
@@ -198,7 +198,12 @@ async function countTemplates(query: string, range: PageRange, signal: AbortSign
 
 function Templates({ result, range }: { result: QueryResult<LogTemplate[]>; range: PageRange }) {
   return (
-    <Section title="Templates" flush note="Of the matching records, most frequent first; <*> marks a variable">
+    <Section
+      title="Templates"
+      flush
+      note="Of the matching records, most frequent first; <*> marks a variable"
+      actions={<a href={withQuery({ view: "sequences" })}>Sequences</a>}
+    >
       <QueryView query={result} rows={10}>
         {(all) =>
           all.length === 0 ? (

@@ -2,8 +2,8 @@ import { useState } from "preact/hooks";
 import { diagnosis } from "../api";
 import { useReadOnly } from "../components/auth";
 import { FormDialog } from "../components/form-dialog";
-import { RelativeTime, Section } from "../components/page";
-import { ErrorAlert } from "../components/states";
+import { Page, RelativeTime, Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
 import { type Incident, IncidentState, type Mute } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -130,30 +130,43 @@ export function MuteNote({ incident: { mute, state } }: { incident: Incident }) 
   );
 }
 
-/** Lists the active mutes, if there are any. */
-export function Mutes() {
-  const { data, error, reload } = useQuery("mutes", (signal) => diagnosis.listMutes({}, { signal }), {
+/** Lists the active mutes. */
+export function MutesPage() {
+  const result = useQuery("mutes", (signal) => diagnosis.listMutes({}, { signal }), {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 30_000,
   });
 
-  if (!error && !data?.mutes.length) return null;
-
   return (
-    <Section title="Mutes" flush note="Notifications and plans are held">
-      {error && <ErrorAlert error={error} onRetry={reload} />}
-      <Table
-        label="Mutes"
-        rows={data?.mutes ?? []}
-        id={(m) => m.id}
-        columns={[
-          { title: "Scope", cell: (m) => <strong class="name">{muteLabel(m)}</strong> },
-          { title: "Reason", cell: (m) => <span class="name">{m.reason}</span> },
-          { title: "Created by", width: "180px", hideSmall: true, cell: (m) => m.actor },
-          { title: "Ends", width: "110px", cell: (m) => <RelativeTime ms={millis(m.endTime)} /> },
-          { title: "Action", width: "110px", cell: (m) => <EndMuteButton mute={m} /> },
-        ]}
-      />
-    </Section>
+    <Page title="Mutes" actions={<MuteButton />}>
+      <Section title="Mutes" flush note="Notifications and plans are held">
+        <QueryView query={result} rows={3}>
+          {({ mutes }) =>
+            mutes.length === 0 ? (
+              <Empty title="No active mutes">Mute a service or a namespace before planned work.</Empty>
+            ) : (
+              <MuteTable rows={mutes} />
+            )
+          }
+        </QueryView>
+      </Section>
+    </Page>
+  );
+}
+
+function MuteTable({ rows }: { rows: Mute[] }) {
+  return (
+    <Table
+      label="Mutes"
+      rows={rows}
+      id={(m) => m.id}
+      columns={[
+        { title: "Scope", cell: (m) => <strong class="name">{muteLabel(m)}</strong> },
+        { title: "Reason", cell: (m) => <span class="name">{m.reason}</span> },
+        { title: "Created by", width: "180px", hideSmall: true, cell: (m) => m.actor },
+        { title: "Ends", width: "110px", cell: (m) => <RelativeTime ms={millis(m.endTime)} /> },
+        { title: "Action", width: "110px", cell: (m) => <EndMuteButton mute={m} /> },
+      ]}
+    />
   );
 }

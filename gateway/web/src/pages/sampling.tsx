@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { useState } from "preact/hooks";
-import { useCaller, useReadOnly } from "../components/auth";
+import { useReadOnly } from "../components/auth";
 import { Page, Tabs } from "../components/page";
 import { QueryView } from "../components/states";
 import { type PolicySet, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -9,7 +9,6 @@ import { useQuery } from "../query";
 import { href, navigate, useRoute } from "../router";
 import { documents, sampling } from "../sampling";
 import { Agents } from "./agents";
-import { ClusterView } from "./cluster";
 import { DecisionLookup } from "./decision-lookup";
 import { ActivePolicies } from "./policies";
 import { PolicyEditor } from "./policy-editor";
@@ -17,7 +16,7 @@ import { Versions } from "./policy-versions";
 import { ShadowPolicies } from "./shadow";
 import "./sampling.css";
 
-const tabs = ["policies", "shadow", "cluster", "agents"].map((id) => ({
+const tabs = ["policies", "shadow", "agents"].map((id) => ({
   id,
   label: `${id[0]!.toUpperCase()}${id.slice(1)}`,
   href: href("/sampling", { view: id === "policies" ? "" : id }),
@@ -29,23 +28,15 @@ export interface Draft {
   etag: string;
 }
 
-/** Sampling decisions, active and shadow policies, cluster status and agents. */
+/** Sampling decisions, active and shadow policies, and agents. */
 export function SamplingPage() {
   const requested = useRoute().query.get("view");
   const view = tabs.find((t) => t.id === requested)?.id ?? "policies";
   const [draft, setDraft] = useState<Draft>();
-  const restricted = useCaller()?.clusterAccess === false;
-  const items = tabs.filter(({ id }) => !restricted || id !== "cluster");
-
-  const renderView = () => {
-    if (view === "cluster") return <ClusterView />;
-    if (view === "agents") return <Agents />;
-    return <Policies view={view} draft={draft} onDraft={setDraft} />;
-  };
 
   return (
-    <Page title="Sampling" actions={<Tabs label="View" current={view} items={items} />}>
-      {renderView()}
+    <Page title="Sampling" actions={<Tabs label="View" current={view} items={tabs} />}>
+      {view === "agents" ? <Agents /> : <Policies view={view} draft={draft} onDraft={setDraft} />}
     </Page>
   );
 }

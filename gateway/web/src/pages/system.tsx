@@ -23,23 +23,23 @@ export function SystemPage() {
         </QueryView>
       </Section>
       <IngestionTotals />
-      {clusterAccess && <Settings />}
+      {clusterAccess && <Configuration />}
     </Page>
   );
 }
 
-function Settings() {
+function Configuration() {
   const settings = useQuery("settings", (signal) => config.getConfig({}, { signal }));
 
   return (
-    <Section title="Settings" flush note="Effective values; secrets are masked">
+    <Section title="Configuration" flush note="Effective values; secrets are masked">
       <QueryView query={settings}>
         {(data) =>
           data.settings.length === 0 ? (
             <Empty title="No settings available" />
           ) : (
             <Table
-              label="Settings"
+              label="Configuration"
               rows={data.settings}
               id={(s) => s.name}
               columns={[

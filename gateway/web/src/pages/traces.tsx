@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import { assembly } from "../api";
 import { serviceNames } from "../completion";
-import { Chart } from "../components/chart";
 import { lazy } from "../components/lazy";
 import { Page, Section, Tabs } from "../components/page";
 import { Paged, usePages } from "../components/paged";
@@ -9,40 +8,22 @@ import { syntaxError } from "../components/query-bar";
 import { Empty, QueryView } from "../components/states";
 import { TimeRangePicker } from "../components/time-range";
 import { TraceTable } from "../components/traces";
-import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import { last, searchTimes } from "../model/range";
 import { selectedService, withService } from "../model/search";
-import { toLine } from "../model/series";
-import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
-import { href, navigate, setQuery, useRoute, useView, withQuery } from "../router";
-import { ControlFaults } from "./control-flow";
+import { navigate, setQuery, useRoute, useView, withQuery } from "../router";
 import { ServiceSelect } from "./filters";
 import { NoMatches, SearchBar, useSearchText } from "./search";
+import { TraceDurations } from "./trace-durations";
 
-const views = [
-  { id: "", label: "Search" },
-  { id: "control", label: "Control flow" },
-];
-
-/** Trace search and control flow faults. */
+/** Trace search. */
 export function TracesPage() {
-  const view = useView(views).id;
   const range = useTimeRange(last("1h"));
-  const tabs = views.map((v) => ({ ...v, href: href("/traces", { view: v.id }) }));
 
   return (
-    <Page
-      title="Traces"
-      actions={
-        <>
-          <Tabs label="View" current={view} items={tabs} />
-          <TimeRangePicker range={range} />
-        </>
-      }
-    >
-      {view === "control" ? <ControlFaults range={range} /> : <TraceSearch range={range} />}
+    <Page title="Traces" actions={<TimeRangePicker range={range} />}>
+      <TraceSearch range={range} />
     </Page>
   );
 }
@@ -147,7 +128,7 @@ function TraceList({ title, pages, range }: { title: string; pages: ReturnType<t
               {(rows) =>
                 rows.length > 0 ? (
                   <>
-                    {rows.length > 1 && <Durations traces={rows} />}
+                    {rows.length > 1 && <TraceDurations range={range} />}
                     <TraceTable rows={rows} selection={{ selectedIds, onToggle }} />
                   </>
                 ) : (
@@ -159,37 +140,5 @@ function TraceList({ title, pages, range }: { title: string; pages: ReturnType<t
         }
       </QueryView>
     </Section>
-  );
-}
-
-/** Plots the duration of each listed trace at its start time. */
-function Durations({ traces }: { traces: TraceSummary[] }) {
-  const sorted = traces.toSorted((a, b) => millis(a.startTime) - millis(b.startTime));
-
-  const line = (label: string, color: string, rows: TraceSummary[]) => ({
-    ...toLine(rows.map((r) => ({ time: r.startTime, value: durationMillis(r.duration) }))),
-    label,
-    color,
-    dots: true,
-  });
-
-  const lines = [
-    line(
-      "no errors",
-      "--accent",
-      sorted.filter((r) => r.errorCount === 0),
-    ),
-    line(
-      "with errors",
-      "--bad",
-      sorted.filter((r) => r.errorCount > 0),
-    ),
-  ];
-
-  return (
-    <figure class="trace-durations chart-short">
-      <figcaption class="section-note">Durations of the listed traces. Those with errors are red.</figcaption>
-      <Chart label="Trace durations" lines={lines} format={formatDuration} related={{}} />
-    </figure>
   );
 }

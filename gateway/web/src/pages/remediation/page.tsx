@@ -6,20 +6,18 @@ import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { useQuery } from "../../query";
 import { PlanTable } from "./list";
 import { Plan } from "./plan";
-import { Playbooks } from "./playbooks";
-import { Receivers } from "./receivers";
 import { StopButton } from "./stop-switch";
 
 export function RemediationsPage() {
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     remediation
-      .listRemediations({ pageSize: 10, pageToken }, { signal })
+      .listRemediations({ pageSize: 50, pageToken }, { signal })
       .then((r) => ({ rows: r.remediations, token: r.nextPageToken }));
 
   const first = useQuery("remediations", (signal) => fetchPage("", signal), { refreshOn: ChangeKind.REMEDIATION });
 
   return (
-    <Page title="Remediations" actions={<StopButton />}>
+    <Page title="Plans" actions={<StopButton />}>
       <Section title="Plans" flush note="Newest first">
         <QueryView query={first} rows={6}>
           {(data) =>
@@ -35,15 +33,13 @@ export function RemediationsPage() {
           }
         </QueryView>
       </Section>
-      <Playbooks />
-      <Receivers />
     </Page>
   );
 }
 
 export function RemediationPage({ id }: { id: string }) {
   return (
-    <Page title="Plan" breadcrumb={{ href: "/remediations", label: "Remediations" }}>
+    <Page title="Plan" breadcrumb={{ href: "/remediations", label: "Plans" }}>
       <Plan id={id} />
     </Page>
   );

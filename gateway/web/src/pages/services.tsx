@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { anomaly, assembly, diagnosis } from "../api";
+import { anomaly, assembly, diagnosis, ingestion } from "../api";
 import { Sparkline } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
@@ -13,11 +13,11 @@ import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeHeading, faultLabel, formatPosterior } from "../model/incident";
 import { nodeLabels, pluralize, type Tone } from "../model/labels";
-import { formatCount, formatPercent, formatRate } from "../model/number";
-import { type Bounds, closedBounds, last, refreshMillis } from "../model/range";
+import { formatPercent, formatRate } from "../model/number";
+import { absolute, type Bounds, closedBounds, last, refreshMillis } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
 import { seriesServiceId, serviceHref } from "../model/service";
-import { durationMillis, formatDuration, millis, timestamp } from "../model/time";
+import { durationMillis, formatDuration, formatTimestamp, millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
@@ -34,12 +34,12 @@ const tones: [Tone, string][] = [
 ];
 
 /** Service health, incidents and plans awaiting approval. */
-export function OverviewPage() {
+export function ServicesPage() {
   const range = useTimeRange(last("1m"));
   const current = range.to === "now";
   const map = useMap(range);
 
-  const trends = useQuery(`overview lines ${range.key}`, (signal) => fetchTrends(range, signal), {
+  const trends = useQuery(`service trends ${range.key}`, (signal) => fetchTrends(range, signal), {
     intervalMillis: refreshMillis(range, 10_000),
   });
 
@@ -54,15 +54,15 @@ export function OverviewPage() {
       health: data.health.get(service.id),
     }));
 
-  const emptyState = current ? <GettingStarted /> : <Empty title="No services in this time range" />;
+  const hasServices = Boolean(rows?.length);
 
   return (
-    <Page title="Overview" actions={<TimeRangePicker range={range} />}>
-      {current && <OpenIncidents />}
+    <Page title="Services" actions={<TimeRangePicker range={range} />}>
+      {current && <OpenIncidents hasServices={hasServices} />}
       {!current &&
         data &&
         (data.incidents.length > 0 ? <Causes incidents={data.incidents} /> : <p>No incidents in this time range</p>)}
-      <OverviewStats services={rows} current={current} />
+      {rows && hasServices && <Totals services={rows} current={current} />}
       <Section
         title="Services"
         flush
@@ -82,12 +82,12 @@ export function OverviewPage() {
                 trends={trends.data}
               />
             ) : (
-              emptyState
+              <NoServices />
             )
           }
         </QueryView>
       </Section>
-      {data && <Graph data={data} />}
+      {data && hasServices && <Graph data={data} />}
     </Page>
   );
 }
@@ -131,9 +131,59 @@ async function fetchTrends(range: PageRange, signal: AbortSignal): Promise<Trend
   return { bounds: { from, to }, rate, errors, latency };
 }
 
-function OpenIncidents() {
+/** Explains an empty list: with the setup commands if nothing was received, or else with a link to the latest data. */
+function NoServices() {
+  const received = useQuery(
+    "received telemetry",
+    async (signal) => {
+      const [{ signals }, { traces }] = await Promise.all([
+        ingestion.getLedger({}, { signal }),
+        assembly.searchTraces({ pageSize: 1 }, { signal }),
+      ]);
+
+      return { hasAccepted: signals.some((s) => s.accepted > 0n), latest: traces[0] };
+    },
+    { intervalMillis: 5000 },
+  );
+
+  return (
+    <QueryView query={received} rows={3}>
+      {({ hasAccepted, latest }) => {
+        if (!hasAccepted && !latest) return <GettingStarted />;
+
+        return (
+          <Empty title="No requests in this time range">
+            {latest ? (
+              <LatestTrace time={millis(latest.startTime)} />
+            ) : (
+              "Telemetry was received, but no trace is stored."
+            )}
+          </Empty>
+        );
+      }}
+    </QueryView>
+  );
+}
+
+function LatestTrace({ time }: { time: number }) {
+  const range = absolute({ from: time - trendMillis, to: time + 10_000 });
+
+  return (
+    <>
+      <p>The latest trace is from {formatTimestamp(time).slice(0, 19)}.</p>
+      <p>
+        <a class="button" href={href("/", { ...range })}>
+          Show that time
+        </a>
+      </p>
+    </>
+  );
+}
+
+/** Lists the open incidents. Without services, their absence says nothing about health and is not shown. */
+function OpenIncidents({ hasServices }: { hasServices: boolean }) {
   const incidents = useQuery(
-    "overview incidents",
+    "open incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 5 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
@@ -144,9 +194,11 @@ function OpenIncidents() {
     <QueryView query={incidents} rows={2}>
       {({ incidents }) =>
         incidents.length === 0 ? (
-          <p class="all-clear">
-            <StatusIcon tone="good" /> No open incidents
-          </p>
+          hasServices && (
+            <p class="all-clear">
+              <StatusIcon tone="good" /> No open incidents
+            </p>
+          )
         ) : (
           <div class="alerts">
             {incidents.map((i) => (
@@ -197,19 +249,15 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
   );
 }
 
-function OverviewStats({ services, current }: { services: Row[] | undefined; current: boolean }) {
-  const ledger = useQuery("overview ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
-  const countByState = (tone: Tone) => services?.filter((r) => r.state[0] === tone).length ?? 0;
-  const rate = services?.reduce((sum, r) => sum + (r.service.red?.rate ?? 0), 0);
-  const l = ledger.data;
-  const dropped = l?.dropped.reduce((sum, d) => sum + d.spans, 0n);
+function Totals({ services, current }: { services: Row[]; current: boolean }) {
+  const countByState = (tone: Tone) => services.filter((r) => r.state[0] === tone).length;
+  const rate = services.reduce((sum, r) => sum + (r.service.red?.rate ?? 0), 0);
 
   return (
     <dl class="stats">
       <Stat
         label="Services"
         note={
-          services &&
           current && (
             <span class="health-counts">
               {tones.map(([tone, label]) => (
@@ -223,22 +271,10 @@ function OverviewStats({ services, current }: { services: Row[] | undefined; cur
           )
         }
       >
-        {services ? services.length : "–"}
+        {services.length}
       </Stat>
       <Stat label="Requests" note="across all services">
-        {rate === undefined ? "–" : formatRate(rate)}
-      </Stat>
-      <Stat
-        label="Traces kept, in total"
-        note={l ? `of ${formatCount(l.tracesKept + l.tracesDropped)} evaluated` : undefined}
-      >
-        {l ? formatCount(l.tracesKept) : "–"}
-      </Stat>
-      <Stat label="Live traces, now" note={l ? `${formatCount(l.pending)} spans pending` : undefined}>
-        {l ? formatCount(l.tracesOpen) : "–"}
-      </Stat>
-      <Stat label="Spans received, in total" note={l ? `${formatCount(dropped ?? 0n)} sampled out` : undefined}>
-        {l ? formatCount(l.received) : "–"}
+        {formatRate(rate)}
       </Stat>
     </dl>
   );
@@ -279,6 +315,7 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
               title: "Rate",
               alignRight: true,
               width: "104px",
+              hideSmall: true,
               cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN),
             },
             {
@@ -307,6 +344,7 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
               title: "p90",
               alignRight: true,
               width: "78px",
+              hideSmall: true,
               cell: (r) => formatDuration(durationMillis(r.service.red?.p90)),
             },
             {
