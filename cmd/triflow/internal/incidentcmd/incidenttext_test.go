@@ -15,7 +15,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 	require.NoError(t, protojson.Unmarshal([]byte(`{
 		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
 		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_WARNING", "verdict": "VERDICT_INCONCLUSIVE",
-		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann"},
+		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann", "steps": [{"text": "Read the logs."}, {"text": "Free space."}]},
 		"causes": [
 			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
 			 "cohort": {"statement": "9 of 9 requests with zone=b failed."},
@@ -44,7 +44,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   Feedback:    corrected to db (disk) by ann
   Error:       timeout at db.js\x1b[2J
   Next steps:  Read the logs.
-               Roll back.
+               Free space.
 
 Why-chain
   1.  Why?
