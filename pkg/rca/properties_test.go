@@ -58,6 +58,7 @@ func TestPartsOfTheOwnersAddUpToTheChart(t *testing.T) {
 		found := incidentIn(t, rca.Analyze(simulate(rapid.Uint64().Draw(t, "seed"), fault, drawFault(t, "orders")), rca.Model{}), "pay")
 		total, parts := found.Impact.Series, found.Impact.Worst.SeriesByOwner()
 		require.Contains(t, parts, "pay")
+		require.Equal(t, total.Signal == evidence.Latency, total.Unit == "s")
 
 		for i, want := range total.Values {
 			var sum float64

@@ -222,6 +222,7 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 	limit := 1.0 // a message can have several consumers
 	if h.Kind == Slow {
 		out.Signal = evidence.Latency
+		out.Unit = "s"
 		limit = math.Inf(1)
 	}
 	if h.Metric != nil {

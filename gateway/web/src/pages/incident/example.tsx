@@ -7,9 +7,6 @@ import { buildTrace } from "../../model/trace";
 import { useQuery } from "../../query";
 import { href } from "../../router";
 
-/** The number of lines up to which a stack trace is unfolded. A longer one scrolls. */
-const unfoldedLines = 8;
-
 /** The stack trace of the example request, and a link to its span. The link remains if the trace cannot be read. */
 export function Example({ incident }: { incident: Incident }) {
   const traceId = exampleTraceId(incident);
@@ -23,7 +20,7 @@ export function Example({ incident }: { incident: Incident }) {
   return (
     <>
       {!isShown && (
-        <details class="stack-trace" open={stack.trim().split("\n").length <= unfoldedLines}>
+        <details class="stack-trace" open>
           <summary>Stack trace</summary>
           {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
           <pre tabIndex={0}>{stack.trim()}</pre>

@@ -5,6 +5,7 @@ import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
+import { RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { nextSteps } from "../../model/incident";
 import { pluralize } from "../../model/labels";
 import { currentPlan, isPending, isRunning } from "../../model/plan";
@@ -96,8 +97,8 @@ function Content({ incident }: { incident: Incident }) {
     </Section>
   );
 
-  // A plan comes first, unless it has ended without resolving the incident.
-  const isSuperseded = isInactive && incident.state === IncidentState.OPEN;
+  // A plan comes first, unless it has ended without a recovery.
+  const isSuperseded = isInactive && current.state !== RemediationState.RECOVERED;
 
   const action = (
     <>

@@ -14,7 +14,7 @@ import { causeId } from "../../model/investigation";
 import { serviceSelector } from "../../model/promql";
 import { absolute, closedBounds } from "../../model/range";
 import { chartFormat, colorCount, formatValue, seriesSubject, seriesTitle, toLine } from "../../model/series";
-import { serviceLabel } from "../../model/service";
+import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { type PageRange, useTimeRange } from "../../range";
@@ -222,7 +222,14 @@ function UnusualMetric({ detected, axis }: { detected: Anomaly; axis: Axis }) {
   });
 
   return (
-    <Row title={<a href={anomalyHref(detected)}>{title}</a>}>
+    <Row
+      title={
+        <a
+          href={anomalyHref(detected)}
+          title={title}
+        >{`${parseServiceId(detected.serviceId).name}: ${series!.name}`}</a>
+      }
+    >
       <QueryView query={result} rows={2}>
         {({ points }) => (
           <Chart

@@ -126,21 +126,23 @@ function Decision({ plan }: { plan: Remediation }) {
           </>
         )}
       </span>
-      {!readOnly && awaitsApproval(plan) && (
-        <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
-          Approve plan
-        </button>
-      )}
-      {!readOnly && canOverride(plan) && (
-        <button type="button" class="button" onClick={() => setReview({ action: "approve", plan })}>
-          Override guards
-        </button>
-      )}
-      {!readOnly && isPending(plan) && (
-        <button type="button" class="button" onClick={reject}>
-          Reject plan
-        </button>
-      )}
+      <span class="plan-buttons">
+        {!readOnly && awaitsApproval(plan) && (
+          <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
+            Approve plan
+          </button>
+        )}
+        {!readOnly && canOverride(plan) && (
+          <button type="button" class="button" onClick={() => setReview({ action: "approve", plan })}>
+            Override guards
+          </button>
+        )}
+        {!readOnly && isPending(plan) && (
+          <button type="button" class="button" onClick={reject}>
+            Reject plan
+          </button>
+        )}
+      </span>
       {review && <ReviewDialog {...review} onClose={() => setReview(undefined)} />}
     </div>
   );
