@@ -304,6 +304,25 @@ func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
 	assert.Equal(t, windowTime(171), incidents[0].Window.Fault.End)
 }
 
+func TestMessagesThatLoseTheirContextAreNoBacklog(t *testing.T) {
+	for isLate, want := range map[bool][]string{false: nil, true: {"mailer consumer_lag"}} {
+		s := simulate(1, ledgerFault{account: message, from: 120, to: 160, unfinished: 1})
+
+		for w := range ledgerWindows {
+			start := windowTime(w).Add(-time.Second)
+			request := evidence.Span{Parent: -1, Entity: "web", Name: "POST /checkout", Kind: int(otlp.KindServer)}
+			s.Traces = append(s.Traces, evidence.Trace{Start: start, Weight: 40, Spans: []evidence.Span{request}})
+
+			if w >= 120 && w < 160 {
+				consumer := evidence.Span{Parent: -1, Entity: "mailer", Name: "process", Kind: int(otlp.KindConsumer), Orphan: isLate}
+				s.Traces = append(s.Traces, evidence.Trace{Start: start, Weight: 40, Spans: []evidence.Span{consumer}})
+			}
+		}
+
+		assert.Equal(t, want, causesOf(rca.Analyze(s, rca.Model{})))
+	}
+}
+
 func TestMessagesInProgressAreNotHarm(t *testing.T) {
 	s := simulate(1, ledgerFault{account: message, from: ledgerWindows - 3, to: ledgerWindows, unfinished: 1})
 	assert.Empty(t, rca.Analyze(s, rca.Model{}))

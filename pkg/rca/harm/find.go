@@ -300,10 +300,56 @@ func (f *Finder) matters(h Harm) bool {
 	case Unanswered:
 		// If the requests take as long as they did, only the spans of the backend are missing.
 		return h.changesDuration()
+	case Unfinished:
+		return !f.continuesInNewTraces(h)
 	case Rejected:
 		return f.rejectsValidRequests(h)
 	}
 	return true
+}
+
+// continuesInNewTraces reports whether the consumers of the unfinished requests of h start more traces than
+// they did, enough for most of those requests. The messages are then consumed without their trace context.
+func (f *Finder) continuesInNewTraces(h Harm) bool {
+	isConsumer := map[string]bool{}
+	for _, c := range AllCharges(h.Entry) {
+		if c.Part == evidence.PartQueue && h.Excess(c) > 0 {
+			isConsumer[c.Owner] = true
+		}
+	}
+
+	type weights struct{ requests, consumerRoots float64 }
+
+	var before, during weights
+	for i := range f.snapshot.Traces {
+		t := &f.snapshot.Traces[i]
+
+		sum := &before
+		if h.Window.Fault.Contains(t.Start) {
+			sum = &during
+		} else if !h.Window.InBaseline(t.Start) {
+			continue
+		}
+
+		for j := range t.Spans {
+			s := &t.Spans[j]
+			if s.Entity == h.Entry.Entity && s.Name == h.Entry.Operation {
+				sum.requests += t.Weight
+			}
+
+			// A message that is consumed after its trace has ended is an orphan instead.
+			if s.Parent < 0 && !s.Orphan && s.Kind == int(otlp.KindConsumer) && isConsumer[s.Entity] {
+				sum.consumerRoots += t.Weight
+			}
+		}
+	}
+
+	if before.requests == 0 || during.requests == 0 {
+		return false
+	}
+
+	added := during.consumerRoots/during.requests - before.consumerRoots/before.requests
+	return 2*added >= ratio(h.Harmed, h.Requests)
 }
 
 // lacksCalls reports whether an owner of the entry of h handled at least n fewer calls than usual.
