@@ -144,13 +144,14 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 			e.Range.Start = min(e.Range.Start, s.Window.Fault.Start)
 			e.Range.End = max(e.Range.End, s.Window.Fault.End)
 			e.Ongoing = e.Ongoing || s.Ongoing
+			e.Minor = e.Minor && s.Severity() == harm.Info
 			return episodes
 		}
 	}
 
 	return append(episodes, symptom.Episode{
 		Kind: s.Kind.Symptom(), Entity: s.Entry.Entity, Peer: s.Owner, Harm: string(s.Kind), Operation: s.Entry.Operation,
-		Range: s.Window.Fault, Ongoing: s.Ongoing, Significance: s.Significance,
+		Range: s.Window.Fault, Ongoing: s.Ongoing, Significance: s.Significance, Minor: s.Severity() == harm.Info,
 	})
 }
 

@@ -9,6 +9,7 @@ package cohort
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -34,8 +35,8 @@ var outcomes = map[harm.Kind]string{
 	harm.Slow:     "were slow",
 }
 
-// Explain returns d, the diagnosis of f, with the cohort and the flag change of its first cause. It returns d
-// unchanged if there is neither. It does not modify its arguments.
+// Explain returns d, the diagnosis of f, with the cohort and the flag change of its first cause. Without
+// a cohort, it gives the reason. It does not modify its arguments.
 func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagnosis {
 	worst := f.Harms()[0]
 	if len(d.Causes) == 0 || outcomes[worst.Kind] == "" {
@@ -44,9 +45,12 @@ func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagno
 
 	requests := newSample(s, worst, f.Owners())
 	found := requests.findCohort()
+
+	d.Causes = slices.Clone(d.Causes)
 	if found != nil {
-		d.Causes = slices.Clone(d.Causes)
 		tellCohort(&d.Causes[0], found, worst)
+	} else {
+		d.Causes[0].NoCohortReason = requests.noCohortReason()
 	}
 
 	if flag := requests.findFlag(found); flag != nil {
@@ -57,26 +61,54 @@ func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagno
 
 func tellCohort(c *rank.Cause, p *partition, h harm.Harm) {
 	c.Cohort = &rank.Cohort{
-		Entity: p.entity, Key: p.key, Value: p.value, Statement: p.describe(h),
+		Entity: p.entity, Key: p.key, Value: p.label(), Values: p.values(), Statement: p.describe(h),
 		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
 	}
 
 	step := rank.Step{
-		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s=%s.", p.key, p.value), Entity: p.entity,
+		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s=%s.", p.key, p.label()), Entity: p.entity,
 		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
 	}
 	c.Why = slices.Insert(slices.Clone(c.Why), min(earlierSteps, len(c.Why)), step)
 
+	check := fmt.Sprintf("Find out what is specific to the requests with %s=%s.", p.key, p.label())
 	if slices.Contains(semconv.AvailabilityZone.Keys(), p.key) {
-		check := fmt.Sprintf("Check the status of the zone %s, and move traffic to other zones.", p.value)
-		c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, knowledge.Step{View: knowledge.ComparisonView, Text: check})
+		check = fmt.Sprintf("Check the status of the zone %s, and move traffic to other zones.", p.label())
 	}
+
+	// The cohort is the result of the comparison that other steps suggest. A rollback or revert still comes first.
+	steps := slices.DeleteFunc(slices.Clone(c.NextSteps), func(s knowledge.Step) bool { return s.View == knowledge.ComparisonView })
+	at := 0
+	if c.Kind == knowledge.BadDeploy || c.Kind == knowledge.BadConfig {
+		at = min(1, len(steps))
+	}
+
+	c.NextSteps = slices.Insert(steps, at, knowledge.Step{View: knowledge.ComparisonView, Text: check})
 }
+
+// noCohortReason states in one sentence what a comparison without a cohort has shown.
+func (s *sample) noCohortReason() string {
+	const nearlyAll = 0.9
+
+	all := countOf(s.during)
+	unharmed := all.sampled - all.sampledHarmed
+
+	switch {
+	case s.isComparable():
+		return fmt.Sprintf("A comparison of %d harmed and %d other stored requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
+	case s.harm.Harmed >= nearlyAll*s.harm.Requests && all.sampledHarmed >= minSampled:
+		return fmt.Sprintf("Nearly all requests to %s are harmed.", s.harm.Entry.Name())
+	}
+	return fmt.Sprintf("Too few traces are stored for a comparison: %d of harmed and %d of other requests.", all.sampledHarmed, unharmed)
+}
+
+// label returns the values of p as one text.
+func (p *partition) label() string { return strings.Join(p.values(), " or ") }
 
 // describe states the counts of p in one sentence.
 func (p *partition) describe(h harm.Harm) string {
 	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s=%s %s, compared with %.0f of %.0f other requests",
-		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.key, p.value, outcomes[h.Kind], p.rest.harmed, p.rest.requests)
+		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.key, p.label(), outcomes[h.Kind], p.rest.harmed, p.rest.requests)
 
 	// The ledger also counts requests whose traces are not stored yet.
 	switch all := p.cohort.plus(p.rest); {

@@ -90,6 +90,39 @@ func TestCohortExplainsRelatedAttributes(t *testing.T) {
 	}
 }
 
+func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
+	for want, fill := range map[string]func(*call){
+		"customer.id=0 or 1": func(c *call) {
+			customer := c.IntN(6)
+			c.set("customer.id", customer)
+			c.set("tier", customer/3)
+			c.harmIf(customer < 2, harm.Failed)
+		},
+		"coupon=XMAS": func(c *call) {
+			if c.chance(0.2) {
+				c.set("coupon", "XMAS")
+				c.harmIf(true, harm.Failed)
+			}
+		},
+		"workspace=retrying": func(c *call) {
+			workspace := []string{"retrying", "a", "b", "c", "d"}[c.IntN(5)]
+			if c.inFault() && c.chance(0.3) {
+				workspace = "retrying"
+			}
+
+			c.set("workspace", workspace)
+			c.harmIf(workspace == "retrying", harm.Failed)
+		},
+	} {
+		assert.Equal(t, want, cohortOf(scenario{fill: fill}.diagnose()))
+	}
+}
+
+func TestMissingControlsAreReported(t *testing.T) {
+	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), harm.Failed) }}.diagnose()
+	assert.Regexp(t, `^Too few traces .* 0 of other requests`, d.Causes[0].NoCohortReason)
+}
+
 func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 	for name, sc := range map[string]scenario{
 		"set by the failure": {fill: func(c *call) {
@@ -99,6 +132,22 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"more frequent because of the failure": {requests: 1000, fill: func(c *call) {
 			c.harmIf(c.chance(0.4), harm.Failed)
 			c.set("cache.hit", c.failsIn == "" && c.chance(0.5))
+		}},
+		"placeholder for a failed lookup": {fill: func(c *call) {
+			c.harmIf(c.chance(0.3), harm.Failed)
+
+			if c.failsIn != "" {
+				c.set("customer.id", "unknown")
+			} else {
+				c.set("customer.id", 1+c.IntN(5))
+			}
+		}},
+		"recorded by the error handler": {fill: func(c *call) {
+			c.harmIf(c.chance(0.3), harm.Failed)
+
+			if c.failsIn != "" {
+				c.set("client.version", "2")
+			}
 		}},
 		"only in harmed requests": {fill: func(c *call) {
 			c.harmIf(c.chance(0.3), harm.Failed)

@@ -26,11 +26,19 @@ const (
 	maxOtherSlowdown = 1.5
 	// maxCandidates limits the significant values that are examined.
 	maxCandidates = 64
+	// maxValues limits the values of one cohort.
+	maxValues = 3
 )
 
 // callerKey matches the attributes that identify a caller or its software. A request arrives with them.
 var callerKey = regexp.MustCompile(`(?i)(^|[._])((tenant|customer|account|org|organization|user|enduser|client)([._]?(id|name))?|version)$|` +
 	`^user_agent\.|^http\.request\.header\.`)
+
+// omitted stands for the value of an attribute that a span lacks. It is not valid UTF-8, unlike real values.
+const omitted = "\xff"
+
+// placeholder matches the values that stand for one that could not be determined.
+var placeholder = regexp.MustCompile(`(?i)^[<(]?(unknown|undefined|unset|null|nil|none|anonymous|n/a|-|-1)[>)]?$`)
 
 // preferredKeys orders the resource attributes that select the same requests. A narrower place claims less.
 var preferredKeys = []semconv.Attribute{
@@ -40,25 +48,31 @@ var preferredKeys = []semconv.Attribute{
 // partition divides requests by an attribute value.
 type partition struct {
 	attribute
+	// alternatives has further values of the dimension that belong to the cohort.
+	alternatives []string
 	cohort, rest count
-	// controls is the part of rest that has another value of the dimension.
+	// controls is the part of rest that has another value of the dimension, or has its span without it.
 	controls count
-	// others has the requests of rest.
-	others []request
+	// hasOtherValues is true if enough controls have another value.
+	hasOtherValues bool
+	// members and others have the requests of cohort and rest.
+	members, others []request
 	// alternations is how often a request of the cohort follows a control, or the reverse.
 	alternations int
 }
 
-func divide(requests []request, a attribute) *partition {
-	p := &partition{attribute: a}
+func divide(requests []request, a attribute, alternatives ...string) *partition {
+	p := &partition{attribute: a, alternatives: alternatives}
 	wasInCohort := false
+	otherValues := 0
 
 	for i := range requests {
 		r := &requests[i]
 		value := r.valueOf(a.dimension)
-		isInCohort := value == a.value
+		isInCohort := value == a.value || slices.Contains(alternatives, value)
+		isComparable := value != "" || r.omits(a.dimension)
 
-		if value != "" {
+		if isComparable {
 			if isInCohort != wasInCohort && p.cohort.sampled+p.controls.sampled > 0 {
 				p.alternations++
 			}
@@ -68,44 +82,112 @@ func divide(requests []request, a attribute) *partition {
 
 		if isInCohort {
 			p.cohort.add(r)
+			p.members = append(p.members, *r)
+
 			continue
 		}
 
 		p.rest.add(r)
 		p.others = append(p.others, *r)
 
-		if value != "" {
+		if isComparable {
 			p.controls.add(r)
 		}
+		if value != "" {
+			otherValues++
+		}
 	}
+
+	p.hasOtherValues = otherValues >= minSampled
 	return p
 }
+
+// values returns the values of the cohort.
+func (p *partition) values() []string { return append([]string{p.value}, p.alternatives...) }
 
 // share returns the fraction of the requests that are in the cohort.
 func (p *partition) share() float64 {
 	return p.cohort.requests / max(p.cohort.requests+p.rest.requests, 1)
 }
 
+// isComparable reports whether enough harmed and unharmed requests were sampled.
+func (s *sample) isComparable() bool {
+	all := countOf(s.during)
+	return min(all.sampledHarmed, all.sampled-all.sampledHarmed) >= minSampled
+}
+
 // findCohort returns the partition of the requests during the harm that explains it best, or nil.
 func (s *sample) findCohort() *partition {
-	all := countOf(s.during)
-	if min(all.sampledHarmed, all.sampled-all.sampledHarmed) < minSampled {
+	if !s.isComparable() {
 		return nil
 	}
 
 	candidates := s.significantValues()
-	for _, a := range candidates[:min(len(candidates), maxCandidates)] {
-		during := divide(s.during, a)
-		if !during.standsOut() || !during.isConcurrent() || isSensitive(a) {
+	candidates = candidates[:min(len(candidates), maxCandidates)]
+
+	var best *partition
+	for _, a := range candidates {
+		if best = s.cohortOf(a); best != nil {
+			break
+		}
+	}
+
+	// Two faulty customers are not explained by a plan that they share with a healthy one.
+	for _, a := range candidates {
+		values := s.valuesLike(a)
+		if len(values) < 2 || len(values) > maxValues || a.isFlag() {
 			continue
 		}
 
-		before := divide(s.before, a)
-		if s.isConfined(before, during) && !mayResultFromHarm(before, during) {
-			return during
+		p := s.cohortOf(attribute{dimension: a.dimension, value: values[0]}, values[1:]...)
+		if p != nil && (best == nil || p.narrows(best)) {
+			return p
 		}
 	}
-	return nil
+	return best
+}
+
+// cohortOf returns the partition by some values of a dimension if they are a cohort, or nil.
+func (s *sample) cohortOf(a attribute, alternatives ...string) *partition {
+	during := divide(s.during, a, alternatives...)
+	if !during.standsOut() || !during.isConcurrent() || slices.ContainsFunc(during.values(), isSensitive) {
+		return nil
+	}
+
+	before := divide(s.before, a, alternatives...)
+	if !s.isConfined(before, during) || mayResultFromHarm(before, during) {
+		return nil
+	}
+	return during
+}
+
+// valuesLike returns the sorted values of the dimension of a that are harmed at least half as often as a.
+func (s *sample) valuesLike(a attribute) (values []string) {
+	counts := map[string]count{}
+	for i := range s.during {
+		r := &s.during[i]
+		value := r.valueOf(a.dimension)
+
+		c := counts[value]
+		c.add(r)
+		counts[value] = c
+	}
+
+	own := counts[a.value]
+	for value, c := range counts {
+		if value != "" && c.sampledHarmed >= minSampled && 2*c.rate() >= own.rate() {
+			values = append(values, value)
+		}
+	}
+
+	slices.Sort(values)
+	return values
+}
+
+// narrows reports whether the requests of a wider cohort that are not in p are hardly harmed.
+func (p *partition) narrows(wider *partition) bool {
+	within := divide(wider.members, p.attribute, p.alternatives...)
+	return within.rest.sampled >= minSampled && within.cohort.rate() >= minRiskRatio*within.rest.rate()
 }
 
 // significantValues returns the values that are more frequent in harmed requests, by descending difference.
@@ -120,7 +202,9 @@ func (s *sample) significantValues() (significant []attribute) {
 
 		var equivalent []attribute
 		for _, f := range features {
-			equivalent = append(equivalent, attribute{dimension: dimensions[f.Name], value: f.Value})
+			if f.Value != omitted {
+				equivalent = append(equivalent, attribute{dimension: dimensions[f.Name], value: f.Value})
+			}
 		}
 
 		slices.SortFunc(equivalent, byPreference)
@@ -132,7 +216,9 @@ func (s *sample) significantValues() (significant []attribute) {
 // compare adds the requests during the harm to a comparison. It also returns the dimension of each feature name.
 func (s *sample) compare() (*contrast.Contrast, map[string]dimension) {
 	names, dimensions := map[dimension]string{}, map[string]dimension{}
-	for i, d := range varyingDimensions(s.during) {
+	varying := varyingDimensions(s.during)
+
+	for i, d := range varying {
 		names[d] = strconv.Itoa(i)
 		dimensions[names[d]] = d
 	}
@@ -149,6 +235,12 @@ func (s *sample) compare() (*contrast.Contrast, map[string]dimension) {
 			}
 		}
 
+		for _, d := range varying {
+			if _, isPresent := values[d]; !isPresent && r.omits(d) {
+				features = append(features, contrast.Feature{Kind: contrast.SpanAttribute, Name: names[d], Value: omitted})
+			}
+		}
+
 		set := contrast.Baseline
 		if r.isHarmed {
 			set = contrast.Selected
@@ -159,19 +251,28 @@ func (s *sample) compare() (*contrast.Contrast, map[string]dimension) {
 	return comparison, dimensions
 }
 
-// varyingDimensions returns the dimensions with more than one value, in a deterministic order.
-func varyingDimensions(requests []request) (varying []dimension) {
-	first, isVarying := map[dimension]string{}, map[dimension]bool{}
+// varyingDimensions returns the dimensions in which some requests differ, in a deterministic order.
+func varyingDimensions(requests []request) []dimension {
+	var all []attribute // the first value of each dimension
+	counts, isKnown := map[attribute]int{}, map[dimension]bool{}
+
 	for i := range requests {
 		for a := range requests[i].attributes() {
-			value, isKnown := first[a.dimension]
-			switch {
-			case !isKnown:
-				first[a.dimension] = a.value
-			case value != a.value && !isVarying[a.dimension]:
-				isVarying[a.dimension] = true
-				varying = append(varying, a.dimension)
+			if !isKnown[a.dimension] {
+				isKnown[a.dimension] = true
+				all = append(all, a)
 			}
+		}
+
+		for d, value := range requests[i].values() {
+			counts[attribute{dimension: d, value: value}]++
+		}
+	}
+
+	var varying []dimension
+	for _, a := range all {
+		if counts[a] < len(requests) {
+			varying = append(varying, a.dimension)
 		}
 	}
 	return varying
@@ -200,8 +301,8 @@ func (d dimension) preference() int {
 }
 
 // isSensitive reports whether a value looks like a credential or a hash.
-func isSensitive(a attribute) bool {
-	return redact.Text(a.value) != a.value || redact.Telemetry(a.value) != a.value
+func isSensitive(value string) bool {
+	return redact.Text(value) != value || redact.Telemetry(value) != value
 }
 
 // standsOut reports whether the cohort is harmed far more often than the requests with other values. The
@@ -245,7 +346,9 @@ func (s *sample) isConfined(before, during *partition) bool {
 func mayResultFromHarm(before, during *partition) bool {
 	const maxStandardErrors = 3
 
-	if during.isResource || during.isFlag() || callerKey.MatchString(during.key) {
+	isFallback := placeholder.MatchString(during.value) || !during.hasOtherValues
+	describesCaller := callerKey.MatchString(during.key) && !isFallback
+	if during.isResource || during.isFlag() || describesCaller || leavesUnharmed(before, during) {
 		return false
 	}
 	if 2*before.share() < during.share() {
@@ -256,4 +359,15 @@ func mayResultFromHarm(before, during *partition) bool {
 	variance := during.share() * (1 - during.share()) * (1/allBefore.effectiveSize() + 1/allDuring.effectiveSize())
 	riseOfOutcome := (1 - before.share()) * during.cohort.harmed / allDuring.requests
 	return during.share()-before.share() > max(riseOfOutcome/2, maxStandardErrors*math.Sqrt(variance))
+}
+
+// leavesUnharmed reports whether a value of the baseline has become rare in unharmed requests. A result of the
+// harm would be as frequent in them as before. This holds even if the cohort retries its requests.
+func leavesUnharmed(before, during *partition) bool {
+	const maxOfExpected = 0.25
+
+	all := during.cohort.plus(during.rest)
+	expectedSampled := before.share() * float64(all.sampled-all.sampledHarmed)
+	expected := before.share() * (all.requests - all.harmed)
+	return expectedSampled >= 2*minSampled && during.cohort.requests-during.cohort.harmed <= maxOfExpected*expected
 }

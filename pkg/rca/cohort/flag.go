@@ -44,7 +44,7 @@ func (s *sample) findFlag(cohort *partition) *flagChange {
 	for _, a := range s.newVariants() {
 		p := divide(s.during, a)
 		hasHarm := p.cohort.sampledHarmed >= minSampled && p.cohort.harmed >= minCoverage*(p.cohort.harmed+p.rest.harmed)
-		if !hasHarm || p.cohort.rate() < minRiskRatio*p.controls.rate() || isSensitive(a) {
+		if !hasHarm || p.cohort.rate() < minRiskRatio*p.controls.rate() || isSensitive(a.value) {
 			continue
 		}
 

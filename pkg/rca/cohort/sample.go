@@ -75,6 +75,26 @@ func (r *request) valueOf(d dimension) (value string) {
 	return value
 }
 
+// omits reports whether r has the span of a dimension, but no value. A resource or a flag cannot be omitted.
+func (r *request) omits(d dimension) bool {
+	if d.isResource || d.isFlag() {
+		return false
+	}
+
+	hasSpan := false
+	for _, s := range r.spans {
+		if s.Entity != d.entity || s.Name != d.operation {
+			continue
+		}
+		if slices.ContainsFunc(s.Attributes, func(a evidence.Attribute) bool { return a.Key == d.key }) {
+			return false
+		}
+
+		hasSpan = true
+	}
+	return hasSpan
+}
+
 // values returns the result of valueOf for each dimension of r.
 func (r *request) values() map[dimension]string {
 	values := map[dimension]string{}

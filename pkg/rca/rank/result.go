@@ -116,11 +116,15 @@ type Cause struct {
 	HarmShare string `json:",omitempty"`
 	// Cohort is set if the harm is confined to the requests with one attribute value.
 	Cohort *Cohort `json:",omitempty"`
+	// NoCohortReason is set instead if traces were examined.
+	NoCohortReason string `json:",omitempty"`
 }
 
-// Cohort is the set of requests in which a service has one attribute value.
+// Cohort is the set of requests in which a service has one of a few attribute values.
 type Cohort struct {
+	// Value joins the Values with "or".
 	Entity, Key, Value string
+	Values             []string
 	// The counts are estimated from sampled traces. The other requests are those of the same entry.
 	Harmed, Requests           float64
 	OtherHarmed, OtherRequests float64

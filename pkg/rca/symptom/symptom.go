@@ -131,6 +131,8 @@ type Episode struct {
 	// Significance is -log10 of the probability of such an episode in healthy data, before any
 	// correction for the number of series.
 	Significance float64
+	// Minor is true if Harm is set and has the lowest severity.
+	Minor bool `json:",omitempty"`
 	// Evidence is true if the episode is no harm. It then neither opens, grades, closes nor verifies an incident.
 	Evidence bool `json:",omitempty"`
 }
