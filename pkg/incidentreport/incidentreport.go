@@ -21,12 +21,15 @@ import (
 // NoBaselineTitle is the title of the diagnosis of a time range in which nothing can be compared with a baseline.
 const NoBaselineTitle = "Too little telemetry in or before this time range"
 
+// FrequentErrorShare is the share of the errors of an incident from which a group of them matters.
+const FrequentErrorShare = 0.1
+
 //go:embed report.md.tmpl
 var source string
 
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
-	"disposition": DispositionPhrase, "nextSteps": NextSteps,
+	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"percent": func(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) },
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {
@@ -99,6 +102,16 @@ func DispositionPhrase(d *diagnosisv1.Disposition) string {
 	default:
 		return ""
 	}
+}
+
+// OtherErrors returns the patterns of the frequent errors of i to which its typical error does not belong.
+func OtherErrors(i *diagnosisv1.Incident) (patterns []string) {
+	for _, group := range i.GetImpact().GetErrors() {
+		if !group.GetTypical() && group.GetShare() >= FrequentErrorShare {
+			patterns = append(patterns, group.GetPattern())
+		}
+	}
+	return patterns
 }
 
 // NextSteps returns the checks and mitigations for the cause that a user stated, or else for the first cause.

@@ -110,7 +110,7 @@ func TestMarkedIncidentReopens(t *testing.T) {
 	require.Nil(t, h.latest().GetDisposition())
 
 	h.stream(6, 7, 0)
-	require.Contains(t, fmt.Sprint(h.latest().GetTimeline()), "No longer marked as a false alarm, because the delay is")
+	require.Contains(t, fmt.Sprint(h.latest().GetTimeline()), "No longer marked as a false alarm, because its ")
 }
 
 func TestDuplicateNeedsAnotherIncident(t *testing.T) {

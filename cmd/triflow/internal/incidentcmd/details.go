@@ -51,7 +51,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	}
 	t.Field("Environment:", i.GetEnvironment())
 	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
-	t.Field("Impact:", i.GetImpact().GetSummary())
+	t.Field("Impact:", i.GetImpact().GetSummary(), i.GetImpact().GetOtherOperations())
 	if first == nil {
 		t.Field("Cause:", "none identified")
 	} else {
@@ -70,6 +70,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	t.Field("Version:", first.GetVersion())
 	t.Field("Node:", first.GetNode())
 	t.Field("Error:", first.GetErrorText())
+	t.Field("Other errors:", incidentreport.OtherErrors(i)...)
 	if path := first.GetPropagationPath(); len(path) > 1 {
 		t.Field("Propagation:", serviceLabels(path, " -> "))
 	}

@@ -108,6 +108,14 @@ export function harmSummary({ impact, telemetryLost, causes: [cause] }: Incident
   return impact?.summary || (cause?.whyChain[0]?.evidence?.statement ?? cause?.evidence[0]?.statement ?? "Unknown.");
 }
 
+/** The share of the errors of an incident from which a group of them is shown. */
+const frequentErrorShare = 0.1;
+
+/** Returns the patterns of the frequent errors to which the typical error does not belong. */
+export function otherErrors({ impact }: Incident): string[] {
+  return impact?.errors.filter((e) => !e.typical && e.share >= frequentErrorShare).map((e) => e.pattern) ?? [];
+}
+
 /** Returns the steps for the cause that a user stated, or else for the first cause. Older incidents have no views. */
 export function nextSteps({ feedback, causes: [cause] }: Incident): Pick<NextStep, "text" | "view">[] {
   if (feedback && !feedback.confirmed) return feedback.steps;

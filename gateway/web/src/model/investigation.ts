@@ -1,8 +1,8 @@
 // The searches and spans from which the investigation of an incident starts.
 
-import type { Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Cohort, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { attribute } from "./attributes";
-import { condition } from "./search";
+import { attributeCondition, condition } from "./search";
 import { parseServiceId } from "./service";
 import { durationMillis } from "./time";
 import type { Trace } from "./trace";
@@ -57,6 +57,14 @@ export function harmedQuery(incident: Incident): string {
   }
 
   return requests;
+}
+
+/** Returns the trace search for a cohort. The search has no field for the variant of a flag, so the harm selects those. */
+export function cohortQuery(incident: Incident, { key, value, values, serviceId }: Cohort): string {
+  if (key.startsWith("feature_flag.")) return harmedQuery(incident);
+
+  const conditions = (values.length > 0 ? values : [value]).map((v) => attributeCondition(key, v));
+  return `${condition("service", serviceId)} ${conditions.length > 1 ? `(${conditions.join(" OR ")})` : conditions[0]}`;
 }
 
 /** Returns the log search for the cause. Errors are selected if its evidence has error logs. */

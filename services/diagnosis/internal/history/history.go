@@ -5,6 +5,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,66 +26,102 @@ const (
 // Apply sets the history of i, the public form of record, and returns the IDs of the earlier incidents
 // to list in it, latest first. precedents is sorted by ID.
 //
-// If a user judged an identical incident, the latest judgment also applies to i: a false alarm lowers
-// its severity, and a correction lowers its verdict.
+// The judgments of users also apply to i: a correction of the same diagnosis lowers its verdict, and an
+// identical false alarm its severity.
 func Apply(i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord, precedents []*Precedent) []string {
 	current := NewPrecedent(record)
 
-	var similar []*Precedent
-	for _, p := range slices.Backward(precedents) {
-		if p.id < current.id && !p.isDuplicate() && p.resembles(current) {
-			similar = append(similar, p)
-		}
-	}
-	if len(similar) == 0 {
+	similar, count := findSimilar(precedents, current)
+	if count == 0 {
 		return nil
 	}
 
-	sentences := []string{countSentence(len(similar))}
-	judged := latestJudgment(similar, current)
+	i.History = &diagnosisv1.History{Count: int32(count)}
+	if !current.isJudged() {
+		judged := judgments(similar, current)
+		if wasCorrected(judged) && !current.isFixVerified {
+			doubt(i)
+		}
 
-	switch {
-	case judged == nil, current.isJudged():
-	case judged.isFalseAlarm():
-		sentences = append(sentences, applyFalseAlarm(i, record.GetCreateTime().AsTime(), judged))
-	case judged.isCorrected() && !current.isFixVerified:
-		doubt(i)
+		i.History.FalseAlarm = applyFalseAlarm(i, current, record.GetCreateTime().AsTime(), judged)
 	}
 
-	sentences = slices.DeleteFunc(append(sentences, lessons(similar)...), func(s string) bool { return s == "" })
-	i.History = &diagnosisv1.History{Count: int32(len(similar)), Summary: strings.Join(sentences, " ")}
+	sentences := append([]string{"Seen " + times(count) + " before.", i.GetHistory().GetFalseAlarm()}, lessons(similar)...)
+	i.History.Summary = strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), " ")
 	return selectListed(similar)
 }
 
-// latestJudgment returns the incident identical to current that a user judged last, or nil.
-func latestJudgment(similar []*Precedent, current *Precedent) (latest *Precedent) {
-	for _, p := range similar {
-		if !p.isJudged() || !p.isIdentical(current) {
-			continue
-		}
-		if latest == nil || p.judgmentTime().After(latest.judgmentTime()) {
-			latest = p
+// findSimilar returns the earlier incidents that resemble current, latest first, and their number. Their
+// duplicates are included if something was learned from them, but are not counted.
+func findSimilar(precedents []*Precedent, current *Precedent) (similar []*Precedent, count int) {
+	isSimilar := map[string]bool{}
+	for _, p := range precedents {
+		if p.id < current.id && p.resembles(current) {
+			isSimilar[p.id] = true
 		}
 	}
-	return latest
+
+	for _, p := range slices.Backward(precedents) {
+		switch {
+		case p.id >= current.id:
+		case !p.isDuplicate() && isSimilar[p.id]:
+			similar = append(similar, p)
+			count++
+		case p.isDuplicate() && p.isInformative() && (isSimilar[p.id] || isSimilar[p.disposition.GetDuplicateOf()]):
+			similar = append(similar, p)
+		}
+	}
+	return similar, count
 }
 
-// applyFalseAlarm lowers the severity of i, which opened at the given time, unless its harm is greater than
-// that of an identical false alarm. It returns a sentence that says which is the case.
-func applyFalseAlarm(i *diagnosisv1.Incident, opened time.Time, falseAlarm *Precedent) string {
-	action := falseAlarm.disposition.GetAction()
-	if age := opened.Sub(action.GetTime().AsTime()); age < 0 || age > falseAlarmLifetime {
-		return "An identical one was marked as a false alarm."
-	}
-	if reason := exceeds(i, falseAlarm.harm); reason != "" {
-		return "An identical one was marked as a false alarm, but " + reason + "."
+// judgments returns the incidents with the diagnosis of current that users judged, the latest judgment first.
+func judgments(similar []*Precedent, current *Precedent) (judged []*Precedent) {
+	for _, p := range similar {
+		if p.isJudged() && p.cause == current.cause {
+			judged = append(judged, p)
+		}
 	}
 
+	slices.SortStableFunc(judged, func(a, b *Precedent) int { return b.judgmentTime().Compare(a.judgmentTime()) })
+	return judged
+}
+
+// wasCorrected reports whether the latest statement of a cause was a correction.
+func wasCorrected(judged []*Precedent) bool {
+	for _, p := range judged {
+		if !p.isFalseAlarm() {
+			return p.isCorrected()
+		}
+	}
+	return false
+}
+
+// applyFalseAlarm lowers the severity of i, which opened at the given time, if the latest judgment of an identical
+// incident was a false alarm. It returns a sentence that says so, or why another false alarm does not apply, or "".
+func applyFalseAlarm(i *diagnosisv1.Incident, current *Precedent, opened time.Time, judged []*Precedent) (sentence string) {
+	for _, p := range judged {
+		reason := current.difference(&p.profile)
+		age := opened.Sub(p.judgmentTime())
+
+		switch {
+		case !p.isFalseAlarm() && reason == "":
+			return sentence
+		case !p.isFalseAlarm(), age < 0, age > falseAlarmLifetime:
+		case reason != "":
+			sentence = cmp.Or(sentence, "Unlike an earlier false alarm, "+reason+".")
+		default:
+			lower(i, p)
+			return "An identical one was marked as a false alarm."
+		}
+	}
+	return sentence
+}
+
+func lower(i *diagnosisv1.Incident, falseAlarm *Precedent) {
 	if i.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO {
-		i.Downgrade = &diagnosisv1.Downgrade{FalseAlarmId: falseAlarm.id, Action: action, OriginalSeverity: i.GetSeverity()}
+		i.Downgrade = &diagnosisv1.Downgrade{FalseAlarmId: falseAlarm.id, Action: falseAlarm.disposition.GetAction(), OriginalSeverity: i.GetSeverity()}
 		i.Severity = diagnosisv1.Severity_SEVERITY_INFO
 	}
-	return "An identical one was marked as a false alarm."
 }
 
 // doubt prevents automatic action on a diagnosis that a user has corrected before.
@@ -94,8 +131,6 @@ func doubt(i *diagnosisv1.Incident) {
 		c.Confidence = min(c.GetConfidence(), rank.CircumstantialConfidence)
 	}
 }
-
-func countSentence(n int) string { return "Seen " + times(n) + " before." }
 
 func times(n int) string {
 	switch n {
@@ -149,7 +184,7 @@ func sentence(text string) string {
 func selectListed(similar []*Precedent) []string {
 	var informative, others []string
 	for _, p := range similar {
-		if p.isJudged() || p.fix != "" || p.lastComment != "" {
+		if p.isInformative() {
 			informative = append(informative, p.id)
 		} else {
 			others = append(others, p.id)

@@ -26,12 +26,19 @@ func failures(hour int) *record {
 			Id: fmt.Sprintf("%05d", hour), State: diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED,
 			StartTime: timestamppb.New(at(hour)), LastTime: timestamppb.New(at(hour).Add(5 * time.Minute)),
 			Severity: diagnosisv1.Severity_SEVERITY_WARNING, Verdict: diagnosisv1.Verdict_VERDICT_CONFIRMED,
-			Impact: &diagnosisv1.Impact{Requests: 1000, FailedRequests: 100, FailureRatio: 0.1, Harm: "failed"},
+			Impact: &diagnosisv1.Impact{Requests: 1000, FailedRequests: 100, FailureRatio: 0.1, Harm: "failed", Errors: errorGroups("no wallet for <*>")},
 			Causes: []*diagnosisv1.Cause{{
-				ServiceId: "cart", FaultType: "errors", Confidence: 0.98, ErrorText: fmt.Sprintf("HTTP 503 from 10.0.0.%d for order a%df", hour, hour),
+				ServiceId: "cart", FaultType: "errors", Confidence: 0.98,
 			}},
 		},
 	}
+}
+
+func errorGroups(patterns ...string) (groups []*diagnosisv1.ErrorGroup) {
+	for _, pattern := range patterns {
+		groups = append(groups, &diagnosisv1.ErrorGroup{Pattern: pattern, Share: 0.5})
+	}
+	return groups
 }
 
 func action(hour int, comment string) *diagnosisv1.UserAction {
@@ -89,7 +96,15 @@ func TestHistoryHasOnlyEarlierIncidentsOfTheCause(t *testing.T) {
 	_, listed := apply(unrelated, correctedToCause, duplicate, failures(9), failures(4))
 	require.Equal(t, []string{"00002"}, listed)
 
-	i, _ := apply(unrelated, failures(4))
+	duplicate.Incident.Notes = []*diagnosisv1.UserAction{action(3, "Clear the cache")}
+	i, listed := apply(correctedToCause, duplicate, failures(4))
+	require.Equal(t, []string{"00003", "00002"}, listed)
+	require.EqualValues(t, 1, i.GetHistory().GetCount())
+
+	otherError := failures(2)
+	otherError.Incident.Impact.Errors = errorGroups("checksum mismatch")
+
+	i, _ = apply(unrelated, otherError, failures(4))
 	require.Nil(t, i.GetHistory())
 }
 
@@ -129,13 +144,25 @@ func TestFalseAlarmLowersOnlyIdenticalIncidentsWithoutGreaterHarm(t *testing.T) 
 		summary   string
 	}{
 		"identical":       {change: func(*record, *diagnosisv1.Incident) {}, isLowered: true},
-		"error not known": {change: func(_ *record, i *diagnosisv1.Incident) { i.Causes[0].ErrorText = "" }, isLowered: true},
+		"error not known": {change: func(_ *record, i *diagnosisv1.Incident) { i.Impact.Errors = nil }, isLowered: true},
 		"few requests": {isLowered: true, change: func(_ *record, i *diagnosisv1.Incident) {
 			i.Impact = &diagnosisv1.Impact{Requests: 30, FailedRequests: 6, FailureRatio: 0.2, Harm: "failed"}
 		}},
-		"other error": {change: func(_ *record, i *diagnosisv1.Incident) { i.Causes[0].ErrorText = "NullPointerException" }},
-		"other status": {change: func(_ *record, i *diagnosisv1.Incident) {
-			i.Causes[0].ErrorText = "HTTP 500 from 10.0.0.1 for order a1f"
+		"one user so far": {isLowered: true, change: func(_ *record, i *diagnosisv1.Incident) { i.Impact.Errors = errorGroups("no wallet for ann") }},
+		"further error": {summary: "it has a new error (ledger corrupted)", change: func(_ *record, i *diagnosisv1.Incident) {
+			i.Impact.Errors = errorGroups("no wallet for <*>", "ledger corrupted")
+		}},
+		"further route": {summary: "it also affects web POST /refund", change: func(r *record, _ *diagnosisv1.Incident) {
+			r.Signals = append(r.Signals, &diagnosisv1.IncidentRecord_Signal{Entity: "web", Operation: "POST /refund", Harm: "failed"})
+		}},
+		"further minor harm": {isLowered: true, change: func(r *record, _ *diagnosisv1.Incident) {
+			r.Signals = append(r.Signals, &diagnosisv1.IncidentRecord_Signal{Entity: "web", Operation: "GET /", Harm: "slow", Minor: true})
+		}},
+		"change": {summary: "it began with a change (new URL)", change: func(_ *record, i *diagnosisv1.Incident) {
+			i.Changes = []*diagnosisv1.Change{{Kind: diagnosisv1.ChangeKind_CHANGE_KIND_CONFIG, ServiceId: "cart", Time: i.GetStartTime(), Description: "new URL"}}
+		}},
+		"spike": {summary: "its worst 30s are 10.0 times as bad", change: func(_ *record, i *diagnosisv1.Incident) {
+			i.Impact.Chart = &diagnosisv1.Chart{Points: []*diagnosisv1.ChartPoint{{Time: i.GetLastTime(), Value: 1}}}
 		}},
 		"other type": {change: func(_ *record, i *diagnosisv1.Incident) { i.Causes[0].FaultType = "memory" }},
 		"other cohort": {change: func(_ *record, i *diagnosisv1.Incident) {
@@ -145,19 +172,19 @@ func TestFalseAlarmLowersOnlyIdenticalIncidentsWithoutGreaterHarm(t *testing.T) 
 		"confirmed":    {change: func(r *record, _ *diagnosisv1.Incident) { r.Incident = stated(2, "cart", "errors", "").GetIncident() }},
 		"expired":      {change: func(r *record, _ *diagnosisv1.Incident) { r.CreateTime = timestamppb.New(at(31 * 24)) }},
 		"opened first": {change: func(r *record, _ *diagnosisv1.Incident) { r.CreateTime = timestamppb.New(at(1)) }},
-		"more severe": {summary: "the severity is critical instead of warning", change: func(_ *record, i *diagnosisv1.Incident) {
+		"more severe": {summary: "its severity is critical instead of warning", change: func(_ *record, i *diagnosisv1.Incident) {
 			i.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL
 		}},
 		"more fail": {summary: "22% of the requests fail instead of 10%", change: func(_ *record, i *diagnosisv1.Incident) {
 			i.Impact.FailureRatio = 0.22
 		}},
-		"slower": {summary: "the delay is 2s", change: func(_ *record, i *diagnosisv1.Incident) {
+		"slower": {summary: "its delay is 2s", change: func(_ *record, i *diagnosisv1.Incident) {
 			i.Impact.Delay = durationpb.New(2 * time.Second)
 		}},
-		"longer": {summary: "it lasted only 5m0s", change: func(_ *record, i *diagnosisv1.Incident) {
+		"longer": {summary: "it lasts much longer than 5m0s", change: func(_ *record, i *diagnosisv1.Incident) {
 			i.LastTime = timestamppb.New(at(2).Add(11 * time.Minute))
 		}},
-		"more traffic": {summary: "it harmed only 100 requests", change: func(_ *record, i *diagnosisv1.Incident) {
+		"more traffic": {summary: "it harms far more than 100 requests", change: func(_ *record, i *diagnosisv1.Incident) {
 			i.Impact = &diagnosisv1.Impact{Requests: 9000, FailedRequests: 900, FailureRatio: 0.1, Harm: "failed"}
 		}},
 	} {

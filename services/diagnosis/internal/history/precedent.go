@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,26 +19,12 @@ const (
 	maxFixLead, maxFixLag = 3 * time.Minute, 30 * time.Second
 )
 
-// variableWord matches a word with a digit, such as an ID, an address or a duration.
-var variableWord = regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
-
-// statusCode matches the codes that distinguish errors although they have digits.
-var statusCode = regexp.MustCompile(`^[45]\d\d[.:]?$`)
-
 // Precedent is what later incidents need to know of an incident. It is small and immutable.
 type Precedent struct {
 	id string
-	// diagnosed is the first cause, and stated is that of the feedback, if any.
-	diagnosed, stated fault
-	// errorPattern is the first line of the error without its variable words.
-	errorPattern string
-	// scope has the cohort, version, node, object and field to which the fault is confined.
-	scope string
-	// worst is the most significant signal, and signals has all.
-	worst   signal
-	signals []signal
-	// harm has only the severity, impact and times.
-	harm *diagnosisv1.Incident
+	profile
+	// stated is the cause according to the feedback, if any.
+	stated fault
 
 	disposition  *diagnosisv1.Disposition
 	feedbackTime time.Time
@@ -56,32 +41,10 @@ func (f fault) String() string {
 	return entity.ServiceName(f.entity) + " (" + strings.ReplaceAll(f.faultType, "_", " ") + ")"
 }
 
-// signal is a kind of harm to an operation, or a symptom of an entity.
-type signal struct{ entity, operation, kind string }
-
 // NewPrecedent returns the Precedent of a record, which it does not retain.
 func NewPrecedent(record *diagnosisv1.IncidentRecord) *Precedent {
 	i := record.GetIncident()
-	c := report.FirstCause(i)
-
-	p := &Precedent{
-		id:           i.GetId(),
-		diagnosed:    fault{cmp.Or(c.GetServiceId(), strings.Join(i.GetServiceIds(), " ")), c.GetFaultType()},
-		errorPattern: errorPattern(c.GetErrorText()),
-		scope:        scopeOf(c),
-		harm:         report.Harm(i),
-		disposition:  i.GetDisposition(),
-	}
-
-	for _, s := range record.GetSignals() {
-		next := signal{s.GetEntity(), s.GetOperation(), cmp.Or(s.GetHarm(), s.GetKind())}
-		if !slices.Contains(p.signals, next) {
-			p.signals = append(p.signals, next)
-		}
-	}
-	if len(p.signals) > 0 {
-		p.worst = p.signals[0]
-	}
+	p := &Precedent{id: i.GetId(), profile: newProfile(record), disposition: i.GetDisposition()}
 
 	if f := i.GetFeedback(); f != nil {
 		p.stated = fault{f.GetServiceId(), f.GetFaultType()}
@@ -104,42 +67,20 @@ func quote(text string) string {
 	return strings.Clone(truncate.Valid(strings.Join(strings.Fields(text), " "), maxQuoteBytes))
 }
 
-func errorPattern(text string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-
-	return quote(variableWord.ReplaceAllStringFunc(line, func(word string) string {
-		if statusCode.MatchString(word) {
-			return word
-		}
-		return "*"
-	}))
-}
-
-func scopeOf(c *diagnosisv1.Cause) string {
-	parts := []string{c.GetCohort().GetKey(), c.GetCohort().GetValue(), c.GetNode(), c.GetObject().GetKind(), c.GetObject().GetName(), c.GetField()}
-	if c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_BAD_DEPLOY {
-		parts = append(parts, c.GetVersion())
-	}
-	return strings.Join(parts, "\x00")
-}
-
-// resembles reports whether p has the cause of a later incident. An error that is the same counts like
-// a type that is.
+// resembles reports whether p has the cause of a later incident. The errors decide if both have some,
+// except that the judgment of a user concerns the diagnosis.
 func (p *Precedent) resembles(later *Precedent) bool {
-	if p.stated != (fault{}) && (p.stated == later.diagnosed || p.stated == later.stated) {
+	if p.stated != (fault{}) && (p.stated == later.cause || p.stated == later.stated) {
 		return true
 	}
 
-	hasSameError := p.errorPattern != "" && p.errorPattern == later.errorPattern
-	return p.diagnosed == later.diagnosed || p.diagnosed.entity == later.diagnosed.entity && hasSameError
-}
+	if p.cause.entity != later.cause.entity {
+		return false
+	}
 
-// isIdentical reports whether a later incident has the same diagnosis, error and scope as p, and whether p
-// had its worst signal. An error may become known only after an incident has opened.
-func (p *Precedent) isIdentical(later *Precedent) bool {
-	hasSameError := later.errorPattern == "" || later.errorPattern == p.errorPattern
-	hasSameSignal := later.worst == p.worst || slices.Contains(p.signals, later.worst)
-	return p.diagnosed == later.diagnosed && p.scope == later.scope && hasSameError && hasSameSignal
+	hasSameError := slices.ContainsFunc(later.frequentErrors, p.hasError)
+	hasOtherErrors := !hasSameError && len(p.frequentErrors) > 0 && len(later.frequentErrors) > 0
+	return hasSameError || p.cause == later.cause && (!hasOtherErrors || p.isJudged())
 }
 
 func (p *Precedent) isFalseAlarm() bool {
@@ -150,10 +91,13 @@ func (p *Precedent) isDuplicate() bool {
 	return p.disposition.GetKind() == diagnosisv1.DispositionKind_DISPOSITION_KIND_DUPLICATE
 }
 
-func (p *Precedent) isCorrected() bool { return p.stated != fault{} && p.stated != p.diagnosed }
+func (p *Precedent) isCorrected() bool { return p.stated != fault{} && p.stated != p.cause }
 
 // isJudged reports whether a user stated the cause of p, or that it had none.
 func (p *Precedent) isJudged() bool { return p.stated != fault{} || p.isFalseAlarm() }
+
+// isInformative reports whether a user or a remediation added something to p.
+func (p *Precedent) isInformative() bool { return p.isJudged() || p.fix != "" || p.lastComment != "" }
 
 func (p *Precedent) judgmentTime() time.Time {
 	if p.isFalseAlarm() {

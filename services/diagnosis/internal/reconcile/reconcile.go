@@ -145,6 +145,11 @@ func (r *reconciler) isTaken(id string) bool {
 
 // revise updates an incident that was found again.
 func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
+	if reason := history.Outgrows(next, old.GetAtDisposition()); reason != "" && outlasts(next, old) {
+		r.reviseUnmarked(old, next, reason)
+		return
+	}
+
 	before, after := old.GetIncident(), next.GetIncident()
 	switch {
 	case fault(old).End > r.Snapshot.Range.End, r.Truncated && report.IsOpen(after) && !report.IsOpen(before):
@@ -163,6 +168,22 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 			report.RecordRevisions(after, before) // omitted for the intermediate results of a replay
 		}
 		r.put(Update{Old: old, New: next, Diagnosed: true})
+	}
+}
+
+// reviseUnmarked removes the disposition of an incident and revises it in one update, so that it reopens with
+// its present diagnosis.
+func (r *reconciler) reviseUnmarked(old, next *diagnosisv1.IncidentRecord, reason string) {
+	unmarked := proto.CloneOf(old)
+	report.VoidDisposition(unmarked, reason)
+
+	earlier := len(r.updates)
+	r.revise(unmarked, next)
+
+	if len(r.updates) == earlier {
+		r.put(Update{Old: old, New: unmarked})
+	} else {
+		r.updates[earlier].Old = old
 	}
 }
 
@@ -193,11 +214,8 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 		i.Impact = found.GetImpact()
 	} else {
 		report.ContinueChart(i, found)
+		report.ContinueErrors(i, found)
 		report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
-	}
-
-	if reason := history.Intensified(i, old.GetAtDisposition()); i.GetDisposition() != nil && reason != "" {
-		report.VoidDisposition(next, reason)
 	}
 
 	next.DisputeTime = nil

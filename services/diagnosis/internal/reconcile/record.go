@@ -29,7 +29,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 		}
 
 		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{
-			Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer, Harm: e.Harm, Operation: e.Operation,
+			Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer, Harm: e.Harm, Operation: e.Operation, Minor: e.Minor,
 		})
 	}
 
@@ -56,8 +56,8 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 // Known returns what later analyses need to know about a stored incident.
 func Known(record *diagnosisv1.IncidentRecord) incident.Known {
 	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
-	if harm := record.GetAtDisposition(); harm != nil && k.Dismissed == 0 {
-		k.Dismissed = report.Fault(harm).End
+	if marked := record.GetAtDisposition(); marked != nil && k.Dismissed == 0 {
+		k.Dismissed = report.Fault(marked.GetIncident()).End
 	}
 
 	for _, r := range record.GetBaseline() {

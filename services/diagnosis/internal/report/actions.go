@@ -18,7 +18,7 @@ func Public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 		setEvents(i, acknowledged, userEvent(acknowledged, "Acknowledged", a))
 	}
 	if i.GetDisposition() != nil && IsOpen(i) {
-		SetEnd(i, Fault(record.GetAtDisposition()).End, false)
+		SetEnd(i, Fault(record.GetAtDisposition().GetIncident()).End, false)
 		setEvents(i, resolved) // the symptoms have not ended
 	}
 	if a := i.GetManualResolution(); a != nil {
@@ -50,23 +50,13 @@ func SetDisposition(record *diagnosisv1.IncidentRecord, d *diagnosisv1.Dispositi
 
 	addEvent(i, userEvent(disposed, "Marked as "+incidentreport.DispositionPhrase(d), d.GetAction()))
 	i.Disposition = d
-	record.AtDisposition = Harm(i)
+
+	marked := Summary(proto.CloneOf(i))
+	marked.Impact = proto.CloneOf(i.GetImpact())
+	record.AtDisposition = &diagnosisv1.IncidentRecord{Incident: marked, Signals: record.GetSignals()}
 }
 
-// Harm returns an incident that has only the severity, the times and the counts of i.
-func Harm(i *diagnosisv1.Incident) *diagnosisv1.Incident {
-	impact := i.GetImpact()
-
-	return &diagnosisv1.Incident{
-		Severity: i.GetSeverity(), StartTime: i.GetStartTime(), LastTime: i.GetLastTime(),
-		Impact: &diagnosisv1.Impact{
-			Requests: impact.GetRequests(), FailedRequests: impact.GetFailedRequests(), SlowedRequests: impact.GetSlowedRequests(),
-			FailureRatio: impact.GetFailureRatio(), Harm: impact.GetHarm(), Delay: impact.GetDelay(),
-		},
-	}
-}
-
-// VoidDisposition removes the disposition of an incident whose harm has grown. reason says how.
+// VoidDisposition removes the disposition of an incident whose harm has grown or changed. reason says how.
 func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
 	i := record.GetIncident()
 	addEvent(i, event(Fault(i).End, disposed, "No longer marked as "+incidentreport.DispositionPhrase(i.GetDisposition())+", because "+reason))

@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -39,6 +40,8 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	out.Impact.Chart = impactChart(s, in)
+	out.Impact.OtherOperations = text(otherOperations(s, in))
+	out.Impact.Errors = errorGroups(s, in)
 	setWorstOperation(out.GetImpact(), s, in)
 
 	if c := FirstCause(out); c != nil {
@@ -125,7 +128,7 @@ func cohort(c *rank.Cohort) *diagnosisv1.Cohort {
 		return nil
 	}
 	return &diagnosisv1.Cohort{
-		Key: c.Key, Value: c.Value, ServiceId: c.Entity, Statement: text(c.Statement),
+		Key: c.Key, Value: c.Value, Values: c.Values, ServiceId: c.Entity, Statement: text(c.Statement),
 		HarmedRequests: c.Harmed, Requests: c.Requests, OtherHarmedRequests: c.OtherHarmed, OtherRequests: c.OtherRequests,
 	}
 }
@@ -137,7 +140,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 		Service: entity.ServiceName(service), ServiceId: service, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
-		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare),
+		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare), NoCohortReason: text(c.NoCohortReason),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
 	}
 	for _, step := range c.NextSteps {
@@ -280,10 +283,13 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 // Redact removes everything from i that may quote a span or log record.
 func Redact(i *diagnosisv1.Incident) {
 	for _, c := range i.GetCauses() {
+		value := c.GetCohort().GetValue()
 		c.Explanation = c.GetTitle()
 		c.ErrorText = ""
 		c.WhyChain = nil
 		c.Cohort = nil
+		c.Steps = slices.DeleteFunc(c.GetSteps(), func(s *diagnosisv1.NextStep) bool { return s.GetView() == string(knowledge.ComparisonView) })
+		c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(step string) bool { return value != "" && strings.Contains(step, value) })
 		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
 	}
 
@@ -299,6 +305,10 @@ func Redact(i *diagnosisv1.Incident) {
 		if isFlagFromSpans := c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_FLAG && c.GetActor() == ""; isFlagFromSpans {
 			c.Description = ""
 		}
+	}
+
+	if i.GetImpact() != nil {
+		i.Impact.Errors = nil
 	}
 
 	i.RejectedCauses, i.Anomalies = nil, nil

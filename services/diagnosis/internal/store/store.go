@@ -275,6 +275,10 @@ func (s *Store) Redact(tenant string) error {
 				return err
 			}
 			report.Redact(r.GetIncident())
+			if marked := r.GetAtDisposition(); marked != nil {
+				report.Redact(marked.GetIncident())
+			}
+
 			rows[e.ID] = r
 		}
 		if err := s.write(tenant, rows); err != nil {

@@ -1,10 +1,9 @@
 import type { ComponentChildren } from "preact";
 import { StatusIcon } from "../../components/status";
 import type { Cause, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { causeHeading, causeLabel, causeScope, causeSummary, rankChanges } from "../../model/incident";
-import { harmedQuery } from "../../model/investigation";
+import { causeHeading, causeLabel, causeScope, causeSummary, otherErrors, rankChanges } from "../../model/incident";
+import { cohortQuery } from "../../model/investigation";
 import { pluralize } from "../../model/labels";
-import { attributeCondition, condition } from "../../model/search";
 import { ChangeLine } from "./changes";
 import { ErrorText } from "./evidence";
 import { Example } from "./example";
@@ -26,7 +25,10 @@ export function Answers({ incident }: { incident: Incident }) {
         <AffectedServices incident={incident} />
       </Answer>
       <Answer question="How?">{cause ? <How cause={cause} incident={incident} /> : <Unknown />}</Answer>
-      <Answer question="Which requests?">{cause ? <Which cause={cause} incident={incident} /> : <Unknown />}</Answer>
+      <Answer question="Which requests?">
+        {cause ? <Which cause={cause} incident={incident} /> : <Unknown />}
+        {incident.impact?.otherOperations && <p>{incident.impact.otherOperations}</p>}
+      </Answer>
       <Answer question="What changed?">
         <Changed incident={incident} />
       </Answer>
@@ -82,6 +84,9 @@ function How({ cause, incident }: { cause: Cause; incident: Incident }) {
     <>
       <p>{causeSummary(cause) || cause.title}</p>
       <ErrorText text={cause.errorText} />
+      {otherErrors(incident).map((pattern) => (
+        <ErrorText key={pattern} text={pattern} />
+      ))}
       <Example incident={incident} />
     </>
   );
@@ -93,10 +98,6 @@ function Which({ cause, incident }: { cause: Cause; incident: Incident }) {
   const compare = <a href={viewHref(incident, "comparison")}>Compare the harmed requests with the others</a>;
 
   if (cohort) {
-    // The search has no field for the variant of a flag.
-    const isSearchable = !cohort.key.startsWith("feature_flag.");
-    const query = `${condition("service", cohort.serviceId)} ${attributeCondition(cohort.key, cohort.value)}`;
-
     return (
       <>
         <p>
@@ -107,7 +108,7 @@ function Which({ cause, incident }: { cause: Cause; incident: Incident }) {
           . {cohort.statement}
         </p>
         <p class="links">
-          {isSearchable && <a href={hrefDuring(incident, "/traces", { q: query })}>Their traces</a>}
+          <a href={hrefDuring(incident, "/traces", { q: cohortQuery(incident, cohort) })}>Their traces</a>
           {compare}
         </p>
       </>
@@ -122,13 +123,11 @@ function Which({ cause, incident }: { cause: Cause; incident: Incident }) {
     );
   }
 
-  if (!cause.harmShare || !harmedQuery(incident)) {
-    return <p class="muted">Unknown. This needs traces of harmed requests.</p>;
-  }
+  if (!cause.noCohortReason) return <p class="muted">Unknown. This needs traces of failed or slow requests.</p>;
 
   return (
     <p>
-      <span class="muted">No customer, zone, flag or other attribute stands out.</span> {compare}
+      <span class="muted">{cause.noCohortReason}</span> {compare}
     </p>
   );
 }

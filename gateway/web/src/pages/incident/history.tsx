@@ -15,6 +15,7 @@ export function History({ history }: { history: HistoryData }) {
       note={incidents.length < count && `Showing ${incidents.length}`}
     >
       <ul class="history">
+        {history.falseAlarm && <li>{history.falseAlarm}</li>}
         {incidents.map((earlier) => (
           <Earlier key={earlier.id} earlier={earlier} />
         ))}

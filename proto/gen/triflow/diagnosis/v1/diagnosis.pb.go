@@ -737,7 +737,7 @@ type Incident struct {
 	// Notes of users, oldest first. Lists omit them.
 	Notes []*UserAction `protobuf:"bytes,29,rep,name=notes,proto3" json:"notes,omitempty"`
 	// Set if a user marked the incident as a false alarm or a duplicate. The incident is then resolved. If
-	// its harm grows, it loses the mark and reopens.
+	// its harm grows or changes, it loses the mark and reopens.
 	Disposition *Disposition `protobuf:"bytes,30,opt,name=disposition,proto3" json:"disposition,omitempty"`
 	// Set if earlier incidents had the same cause.
 	History *History `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
@@ -1135,7 +1135,9 @@ type History struct {
 	// One paragraph with the count and the latest correction, fix and note.
 	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
 	// At most five, latest first. Those that users or remediations added to are preferred. Lists omit them.
-	Incidents     []*SimilarIncident `protobuf:"bytes,3,rep,name=incidents,proto3" json:"incidents,omitempty"`
+	Incidents []*SimilarIncident `protobuf:"bytes,3,rep,name=incidents,proto3" json:"incidents,omitempty"`
+	// The sentence of summary that says whether a false alarm applies, and if not, why. It may be empty.
+	FalseAlarm    string `protobuf:"bytes,4,opt,name=false_alarm,json=falseAlarm,proto3" json:"false_alarm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1189,6 +1191,13 @@ func (x *History) GetIncidents() []*SimilarIncident {
 		return x.Incidents
 	}
 	return nil
+}
+
+func (x *History) GetFalseAlarm() string {
+	if x != nil {
+		return x.FalseAlarm
+	}
+	return ""
 }
 
 // SimilarIncident is an earlier incident. The fields without a comment are as in Incident.
@@ -2105,7 +2114,12 @@ type Impact struct {
 	// "slow" or "missing".
 	Harm string `protobuf:"bytes,9,opt,name=harm,proto3" json:"harm,omitempty"`
 	// For "slow", the mean time that its requests took beyond the baseline.
-	Delay         *durationpb.Duration `protobuf:"bytes,10,opt,name=delay,proto3" json:"delay,omitempty"`
+	Delay *durationpb.Duration `protobuf:"bytes,10,opt,name=delay,proto3" json:"delay,omitempty"`
+	// Names the other harmed operations, and counts the requests to the unharmed ones of the same service.
+	// Empty if there are none, and without traces.
+	OtherOperations string `protobuf:"bytes,11,opt,name=other_operations,json=otherOperations,proto3" json:"other_operations,omitempty"`
+	// The errors that arise in the first cause, most frequent first. At most 10.
+	Errors        []*ErrorGroup `protobuf:"bytes,12,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2210,6 +2224,85 @@ func (x *Impact) GetDelay() *durationpb.Duration {
 	return nil
 }
 
+func (x *Impact) GetOtherOperations() string {
+	if x != nil {
+		return x.OtherOperations
+	}
+	return ""
+}
+
+func (x *Impact) GetErrors() []*ErrorGroup {
+	if x != nil {
+		return x.Errors
+	}
+	return nil
+}
+
+// ErrorGroup is a set of error messages that differ only in some words.
+type ErrorGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first line of the messages, with "<*>" for each word that varies.
+	Pattern string `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	// Their share of the sampled errors of the incident or, if that is greater, of its last minute, 0 to 1.
+	// It is 0 if too few were sampled.
+	Share float64 `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`
+	// Whether Cause.error_text belongs to the group.
+	Typical       bool `protobuf:"varint,3,opt,name=typical,proto3" json:"typical,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErrorGroup) Reset() {
+	*x = ErrorGroup{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErrorGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErrorGroup) ProtoMessage() {}
+
+func (x *ErrorGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErrorGroup.ProtoReflect.Descriptor instead.
+func (*ErrorGroup) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ErrorGroup) GetPattern() string {
+	if x != nil {
+		return x.Pattern
+	}
+	return ""
+}
+
+func (x *ErrorGroup) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *ErrorGroup) GetTypical() bool {
+	if x != nil {
+		return x.Typical
+	}
+	return false
+}
+
 // TimelineEvent is an event in the history of an incident.
 type TimelineEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2222,7 +2315,7 @@ type TimelineEvent struct {
 
 func (x *TimelineEvent) Reset() {
 	*x = TimelineEvent{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2327,7 @@ func (x *TimelineEvent) String() string {
 func (*TimelineEvent) ProtoMessage() {}
 
 func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2340,7 @@ func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineEvent.ProtoReflect.Descriptor instead.
 func (*TimelineEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TimelineEvent) GetTime() *timestamppb.Timestamp {
@@ -2296,7 +2389,7 @@ type Feedback struct {
 
 func (x *Feedback) Reset() {
 	*x = Feedback{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2401,7 @@ func (x *Feedback) String() string {
 func (*Feedback) ProtoMessage() {}
 
 func (x *Feedback) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2414,7 @@ func (x *Feedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feedback.ProtoReflect.Descriptor instead.
 func (*Feedback) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Feedback) GetConfirmed() bool {
@@ -2406,7 +2499,7 @@ type NextStep struct {
 
 func (x *NextStep) Reset() {
 	*x = NextStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2511,7 @@ func (x *NextStep) String() string {
 func (*NextStep) ProtoMessage() {}
 
 func (x *NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2524,7 @@ func (x *NextStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStep.ProtoReflect.Descriptor instead.
 func (*NextStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NextStep) GetText() string {
@@ -2494,14 +2587,16 @@ type Cause struct {
 	// The elements of next_steps, each with its view.
 	Steps []*NextStep `protobuf:"bytes,23,rep,name=steps,proto3" json:"steps,omitempty"`
 	// One sentence with the part of the harm that the request ledger charges to its owner. Empty without traces.
-	HarmShare     string `protobuf:"bytes,24,opt,name=harm_share,json=harmShare,proto3" json:"harm_share,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HarmShare string `protobuf:"bytes,24,opt,name=harm_share,json=harmShare,proto3" json:"harm_share,omitempty"`
+	// Without a cohort, one sentence that says whether requests could be compared. Empty without traces.
+	NoCohortReason string `protobuf:"bytes,25,opt,name=no_cohort_reason,json=noCohortReason,proto3" json:"no_cohort_reason,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2608,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2621,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Cause) GetService() string {
@@ -2697,6 +2792,13 @@ func (x *Cause) GetHarmShare() string {
 	return ""
 }
 
+func (x *Cause) GetNoCohortReason() string {
+	if x != nil {
+		return x.NoCohortReason
+	}
+	return ""
+}
+
 // Cohort is the set of requests with one attribute value. The counts are those of the most harmed entry
 // operation. They are estimated from sampled traces, each weighted by its adjusted count.
 type Cohort struct {
@@ -2713,14 +2815,16 @@ type Cohort struct {
 	// One sentence with the counts for the cohort and for the other requests.
 	Statement string `protobuf:"bytes,7,opt,name=statement,proto3" json:"statement,omitempty"`
 	// ID of the service whose telemetry has the attribute.
-	ServiceId     string `protobuf:"bytes,8,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,8,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// One to three values. The field value joins them with " or ".
+	Values        []string `protobuf:"bytes,9,rep,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cohort) Reset() {
 	*x = Cohort{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2836,7 @@ func (x *Cohort) String() string {
 func (*Cohort) ProtoMessage() {}
 
 func (x *Cohort) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2849,7 @@ func (x *Cohort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cohort.ProtoReflect.Descriptor instead.
 func (*Cohort) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Cohort) GetKey() string {
@@ -2804,6 +2908,13 @@ func (x *Cohort) GetServiceId() string {
 	return ""
 }
 
+func (x *Cohort) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // WhyStep is one level of a 5-Why chain.
 type WhyStep struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2820,7 +2931,7 @@ type WhyStep struct {
 
 func (x *WhyStep) Reset() {
 	*x = WhyStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2832,7 +2943,7 @@ func (x *WhyStep) String() string {
 func (*WhyStep) ProtoMessage() {}
 
 func (x *WhyStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2845,7 +2956,7 @@ func (x *WhyStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyStep.ProtoReflect.Descriptor instead.
 func (*WhyStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WhyStep) GetQuestion() string {
@@ -2898,7 +3009,7 @@ type RejectedCause struct {
 
 func (x *RejectedCause) Reset() {
 	*x = RejectedCause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3021,7 @@ func (x *RejectedCause) String() string {
 func (*RejectedCause) ProtoMessage() {}
 
 func (x *RejectedCause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3034,7 @@ func (x *RejectedCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedCause.ProtoReflect.Descriptor instead.
 func (*RejectedCause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RejectedCause) GetService() string {
@@ -2989,7 +3100,7 @@ type Evidence struct {
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3112,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3125,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Evidence) GetStatement() string {
@@ -3111,7 +3222,7 @@ type Chart struct {
 
 func (x *Chart) Reset() {
 	*x = Chart{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3234,7 @@ func (x *Chart) String() string {
 func (*Chart) ProtoMessage() {}
 
 func (x *Chart) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3247,7 @@ func (x *Chart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chart.ProtoReflect.Descriptor instead.
 func (*Chart) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Chart) GetTitle() string {
@@ -3181,7 +3292,7 @@ type ChartPoint struct {
 
 func (x *ChartPoint) Reset() {
 	*x = ChartPoint{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3304,7 @@ func (x *ChartPoint) String() string {
 func (*ChartPoint) ProtoMessage() {}
 
 func (x *ChartPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3317,7 @@ func (x *ChartPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
 func (*ChartPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
@@ -3244,7 +3355,7 @@ type EdgeEvidence struct {
 
 func (x *EdgeEvidence) Reset() {
 	*x = EdgeEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3367,7 @@ func (x *EdgeEvidence) String() string {
 func (*EdgeEvidence) ProtoMessage() {}
 
 func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3380,7 @@ func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeEvidence.ProtoReflect.Descriptor instead.
 func (*EdgeEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EdgeEvidence) GetClient() string {
@@ -3311,7 +3422,7 @@ type TraceEvidence struct {
 
 func (x *TraceEvidence) Reset() {
 	*x = TraceEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3434,7 @@ func (x *TraceEvidence) String() string {
 func (*TraceEvidence) ProtoMessage() {}
 
 func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3447,7 @@ func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvidence.ProtoReflect.Descriptor instead.
 func (*TraceEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TraceEvidence) GetTraceId() string {
@@ -3358,7 +3469,7 @@ type LogTemplateEvidence struct {
 
 func (x *LogTemplateEvidence) Reset() {
 	*x = LogTemplateEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3481,7 @@ func (x *LogTemplateEvidence) String() string {
 func (*LogTemplateEvidence) ProtoMessage() {}
 
 func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3494,7 @@ func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplateEvidence.ProtoReflect.Descriptor instead.
 func (*LogTemplateEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LogTemplateEvidence) GetTemplateId() string {
@@ -3421,7 +3532,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3544,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3557,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListIncidentsRequest) GetState() IncidentState {
@@ -3508,7 +3619,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3631,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3644,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -3567,7 +3678,7 @@ type GetIncidentRequest struct {
 
 func (x *GetIncidentRequest) Reset() {
 	*x = GetIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3690,7 @@ func (x *GetIncidentRequest) String() string {
 func (*GetIncidentRequest) ProtoMessage() {}
 
 func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3703,7 @@ func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetIncidentRequest) GetId() string {
@@ -3612,7 +3723,7 @@ type GetIncidentResponse struct {
 
 func (x *GetIncidentResponse) Reset() {
 	*x = GetIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3735,7 @@ func (x *GetIncidentResponse) String() string {
 func (*GetIncidentResponse) ProtoMessage() {}
 
 func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3748,7 @@ func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetIncidentResponse) GetIncident() *Incident {
@@ -3662,7 +3773,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3674,7 +3785,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3687,7 +3798,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DiagnoseRequest) GetService() string {
@@ -3725,7 +3836,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3737,7 +3848,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3750,7 +3861,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DiagnoseResponse) GetDiagnosis() *Incident {
@@ -3787,7 +3898,7 @@ type SubmitFeedbackRequest struct {
 
 func (x *SubmitFeedbackRequest) Reset() {
 	*x = SubmitFeedbackRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +3910,7 @@ func (x *SubmitFeedbackRequest) String() string {
 func (*SubmitFeedbackRequest) ProtoMessage() {}
 
 func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +3923,7 @@ func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SubmitFeedbackRequest) GetId() string {
@@ -3860,7 +3971,7 @@ type SubmitFeedbackResponse struct {
 
 func (x *SubmitFeedbackResponse) Reset() {
 	*x = SubmitFeedbackResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +3983,7 @@ func (x *SubmitFeedbackResponse) String() string {
 func (*SubmitFeedbackResponse) ProtoMessage() {}
 
 func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3885,7 +3996,7 @@ func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SubmitFeedbackResponse) GetIncident() *Incident {
@@ -3907,7 +4018,7 @@ type AcknowledgeIncidentRequest struct {
 
 func (x *AcknowledgeIncidentRequest) Reset() {
 	*x = AcknowledgeIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4030,7 @@ func (x *AcknowledgeIncidentRequest) String() string {
 func (*AcknowledgeIncidentRequest) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4043,7 @@ func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AcknowledgeIncidentRequest) GetId() string {
@@ -3959,7 +4070,7 @@ type AcknowledgeIncidentResponse struct {
 
 func (x *AcknowledgeIncidentResponse) Reset() {
 	*x = AcknowledgeIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4082,7 @@ func (x *AcknowledgeIncidentResponse) String() string {
 func (*AcknowledgeIncidentResponse) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4095,7 @@ func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AcknowledgeIncidentResponse) GetIncident() *Incident {
@@ -4006,7 +4117,7 @@ type ResolveIncidentRequest struct {
 
 func (x *ResolveIncidentRequest) Reset() {
 	*x = ResolveIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4018,7 +4129,7 @@ func (x *ResolveIncidentRequest) String() string {
 func (*ResolveIncidentRequest) ProtoMessage() {}
 
 func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4031,7 +4142,7 @@ func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentRequest.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ResolveIncidentRequest) GetId() string {
@@ -4058,7 +4169,7 @@ type ResolveIncidentResponse struct {
 
 func (x *ResolveIncidentResponse) Reset() {
 	*x = ResolveIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4181,7 @@ func (x *ResolveIncidentResponse) String() string {
 func (*ResolveIncidentResponse) ProtoMessage() {}
 
 func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4194,7 @@ func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentResponse.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ResolveIncidentResponse) GetIncident() *Incident {
@@ -4110,7 +4221,7 @@ type RecoverySignal struct {
 
 func (x *RecoverySignal) Reset() {
 	*x = RecoverySignal{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4233,7 @@ func (x *RecoverySignal) String() string {
 func (*RecoverySignal) ProtoMessage() {}
 
 func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4246,7 @@ func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverySignal.ProtoReflect.Descriptor instead.
 func (*RecoverySignal) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RecoverySignal) GetTitle() string {
@@ -4193,7 +4304,7 @@ type CheckRecoveryRequest struct {
 
 func (x *CheckRecoveryRequest) Reset() {
 	*x = CheckRecoveryRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4316,7 @@ func (x *CheckRecoveryRequest) String() string {
 func (*CheckRecoveryRequest) ProtoMessage() {}
 
 func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4329,7 @@ func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CheckRecoveryRequest) GetIncidentId() string {
@@ -4259,7 +4370,7 @@ type CheckRecoveryResponse struct {
 
 func (x *CheckRecoveryResponse) Reset() {
 	*x = CheckRecoveryResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4382,7 @@ func (x *CheckRecoveryResponse) String() string {
 func (*CheckRecoveryResponse) ProtoMessage() {}
 
 func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4395,7 @@ func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CheckRecoveryResponse) GetRecovery() Recovery {
@@ -4335,7 +4446,7 @@ type ReportActionRequest struct {
 
 func (x *ReportActionRequest) Reset() {
 	*x = ReportActionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4347,7 +4458,7 @@ func (x *ReportActionRequest) String() string {
 func (*ReportActionRequest) ProtoMessage() {}
 
 func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4360,7 +4471,7 @@ func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionRequest.ProtoReflect.Descriptor instead.
 func (*ReportActionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReportActionRequest) GetIncidentId() string {
@@ -4393,7 +4504,7 @@ type ReportActionResponse struct {
 
 func (x *ReportActionResponse) Reset() {
 	*x = ReportActionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4516,7 @@ func (x *ReportActionResponse) String() string {
 func (*ReportActionResponse) ProtoMessage() {}
 
 func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4529,7 @@ func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionResponse.ProtoReflect.Descriptor instead.
 func (*ReportActionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
 }
 
 // ReportOutcomeRequest describes a remediation with a conclusive result.
@@ -4438,7 +4549,7 @@ type ReportOutcomeRequest struct {
 
 func (x *ReportOutcomeRequest) Reset() {
 	*x = ReportOutcomeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4561,7 @@ func (x *ReportOutcomeRequest) String() string {
 func (*ReportOutcomeRequest) ProtoMessage() {}
 
 func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4574,7 @@ func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeRequest.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReportOutcomeRequest) GetIncidentId() string {
@@ -4517,7 +4628,7 @@ type ReportOutcomeResponse struct {
 
 func (x *ReportOutcomeResponse) Reset() {
 	*x = ReportOutcomeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4640,7 @@ func (x *ReportOutcomeResponse) String() string {
 func (*ReportOutcomeResponse) ProtoMessage() {}
 
 func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4653,7 @@ func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeResponse.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
 }
 
 // Change is an event that may explain an incident.
@@ -4582,7 +4693,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4705,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4718,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Change) GetTime() *timestamppb.Timestamp {
@@ -4742,7 +4853,7 @@ type KubernetesObject struct {
 
 func (x *KubernetesObject) Reset() {
 	*x = KubernetesObject{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4754,7 +4865,7 @@ func (x *KubernetesObject) String() string {
 func (*KubernetesObject) ProtoMessage() {}
 
 func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4767,7 +4878,7 @@ func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesObject.ProtoReflect.Descriptor instead.
 func (*KubernetesObject) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *KubernetesObject) GetKind() string {
@@ -4807,7 +4918,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4819,7 +4930,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +4943,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -4883,7 +4994,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +5006,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +5019,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -4963,7 +5074,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5086,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5099,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -5016,7 +5127,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5139,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5152,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -5092,7 +5203,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5215,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5228,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -5154,7 +5265,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5277,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5290,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ServiceState) GetService() string {
@@ -5237,7 +5348,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5360,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5373,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -5302,7 +5413,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5425,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,7 +5438,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -5341,7 +5452,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5464,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5477,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -5385,7 +5496,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5508,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5521,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -5425,7 +5536,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5548,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5561,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -5482,7 +5593,7 @@ type ListMetricMeaningsRequest struct {
 
 func (x *ListMetricMeaningsRequest) Reset() {
 	*x = ListMetricMeaningsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5494,7 +5605,7 @@ func (x *ListMetricMeaningsRequest) String() string {
 func (*ListMetricMeaningsRequest) ProtoMessage() {}
 
 func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,7 +5618,7 @@ func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListMetricMeaningsRequest) GetName() string {
@@ -5541,7 +5652,7 @@ type ListMetricMeaningsResponse struct {
 
 func (x *ListMetricMeaningsResponse) Reset() {
 	*x = ListMetricMeaningsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +5664,7 @@ func (x *ListMetricMeaningsResponse) String() string {
 func (*ListMetricMeaningsResponse) ProtoMessage() {}
 
 func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +5677,7 @@ func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
@@ -5603,7 +5714,7 @@ type MetricMeaning struct {
 
 func (x *MetricMeaning) Reset() {
 	*x = MetricMeaning{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5615,7 +5726,7 @@ func (x *MetricMeaning) String() string {
 func (*MetricMeaning) ProtoMessage() {}
 
 func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5628,7 +5739,7 @@ func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricMeaning.ProtoReflect.Descriptor instead.
 func (*MetricMeaning) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MetricMeaning) GetName() string {
@@ -5743,11 +5854,13 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\tDowngrade\x12$\n" +
 	"\x0efalse_alarm_id\x18\x01 \x01(\tR\ffalseAlarmId\x128\n" +
 	"\x06action\x18\x02 \x01(\v2 .triflow.diagnosis.v1.UserActionR\x06action\x12K\n" +
-	"\x11original_severity\x18\x03 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x10originalSeverity\"~\n" +
+	"\x11original_severity\x18\x03 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x10originalSeverity\"\x9f\x01\n" +
 	"\aHistory\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x05R\x05count\x12\x18\n" +
 	"\asummary\x18\x02 \x01(\tR\asummary\x12C\n" +
-	"\tincidents\x18\x03 \x03(\v2%.triflow.diagnosis.v1.SimilarIncidentR\tincidents\"\x97\x03\n" +
+	"\tincidents\x18\x03 \x03(\v2%.triflow.diagnosis.v1.SimilarIncidentR\tincidents\x12\x1f\n" +
+	"\vfalse_alarm\x18\x04 \x01(\tR\n" +
+	"falseAlarm\"\x97\x03\n" +
 	"\x0fSimilarIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -5804,7 +5917,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"UserAction\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
-	"\acomment\x18\x03 \x01(\tR\acomment\"\xea\x02\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\"\xcf\x03\n" +
 	"\x06Impact\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x01R\brequests\x12'\n" +
@@ -5817,7 +5930,14 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"service_id\x18\b \x01(\tR\tserviceId\x12\x12\n" +
 	"\x04harm\x18\t \x01(\tR\x04harm\x12/\n" +
 	"\x05delay\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\x9e\x01\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12)\n" +
+	"\x10other_operations\x18\v \x01(\tR\x0fotherOperations\x128\n" +
+	"\x06errors\x18\f \x03(\v2 .triflow.diagnosis.v1.ErrorGroupR\x06errors\"V\n" +
+	"\n" +
+	"ErrorGroup\x12\x18\n" +
+	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x18\n" +
+	"\atypical\x18\x03 \x01(\bR\atypical\"\x9e\x01\n" +
 	"\rTimelineEvent\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12;\n" +
 	"\x04kind\x18\x02 \x01(\x0e2'.triflow.diagnosis.v1.TimelineEventKindR\x04kind\x12 \n" +
@@ -5839,7 +5959,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	" \x01(\bR\x10withoutTelemetry\"2\n" +
 	"\bNextStep\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
-	"\x04view\x18\x02 \x01(\tR\x04view\"\x99\a\n" +
+	"\x04view\x18\x02 \x01(\tR\x04view\"\xc3\a\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1e\n" +
@@ -5872,7 +5992,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x06cohort\x18\x16 \x01(\v2\x1c.triflow.diagnosis.v1.CohortR\x06cohort\x124\n" +
 	"\x05steps\x18\x17 \x03(\v2\x1e.triflow.diagnosis.v1.NextStepR\x05steps\x12\x1d\n" +
 	"\n" +
-	"harm_share\x18\x18 \x01(\tR\tharmShare\"\x8d\x02\n" +
+	"harm_share\x18\x18 \x01(\tR\tharmShare\x12(\n" +
+	"\x10no_cohort_reason\x18\x19 \x01(\tR\x0enoCohortReason\"\xa5\x02\n" +
 	"\x06Cohort\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12'\n" +
@@ -5882,7 +6003,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x0eother_requests\x18\x06 \x01(\x01R\rotherRequests\x12\x1c\n" +
 	"\tstatement\x18\a \x01(\tR\tstatement\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\b \x01(\tR\tserviceId\"\xb2\x01\n" +
+	"service_id\x18\b \x01(\tR\tserviceId\x12\x16\n" +
+	"\x06values\x18\t \x03(\tR\x06values\"\xb2\x01\n" +
 	"\aWhyStep\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\tR\bquestion\x12\x16\n" +
 	"\x06answer\x18\x02 \x01(\tR\x06answer\x12\x18\n" +
@@ -6239,7 +6361,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
@@ -6270,74 +6392,75 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(*GetIncidentReportResponse)(nil),   // 26: triflow.diagnosis.v1.GetIncidentReportResponse
 	(*UserAction)(nil),                  // 27: triflow.diagnosis.v1.UserAction
 	(*Impact)(nil),                      // 28: triflow.diagnosis.v1.Impact
-	(*TimelineEvent)(nil),               // 29: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                    // 30: triflow.diagnosis.v1.Feedback
-	(*NextStep)(nil),                    // 31: triflow.diagnosis.v1.NextStep
-	(*Cause)(nil),                       // 32: triflow.diagnosis.v1.Cause
-	(*Cohort)(nil),                      // 33: triflow.diagnosis.v1.Cohort
-	(*WhyStep)(nil),                     // 34: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),               // 35: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                    // 36: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                       // 37: triflow.diagnosis.v1.Chart
-	(*ChartPoint)(nil),                  // 38: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                // 39: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),               // 40: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),         // 41: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),        // 42: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),       // 43: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),          // 44: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),         // 45: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),             // 46: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),            // 47: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),       // 48: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),      // 49: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),  // 50: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil), // 51: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),      // 52: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),     // 53: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),              // 54: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),        // 55: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),       // 56: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),         // 57: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),        // 58: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),        // 59: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 60: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 61: triflow.diagnosis.v1.Change
-	(*KubernetesObject)(nil),            // 62: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                 // 63: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),         // 64: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 65: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 66: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 67: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 68: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 69: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 70: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 71: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 72: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 73: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),   // 74: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),  // 75: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),               // 76: triflow.diagnosis.v1.MetricMeaning
-	nil,                                 // 77: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	(*timestamppb.Timestamp)(nil),       // 78: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 79: triflow.anomaly.v1.Anomaly
-	(*durationpb.Duration)(nil),         // 80: google.protobuf.Duration
+	(*ErrorGroup)(nil),                  // 29: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),               // 30: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                    // 31: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                    // 32: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                       // 33: triflow.diagnosis.v1.Cause
+	(*Cohort)(nil),                      // 34: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                     // 35: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),               // 36: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                    // 37: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                       // 38: triflow.diagnosis.v1.Chart
+	(*ChartPoint)(nil),                  // 39: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                // 40: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),               // 41: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),         // 42: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),        // 43: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),       // 44: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),          // 45: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),         // 46: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),             // 47: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),            // 48: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),       // 49: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),      // 50: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),  // 51: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil), // 52: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),      // 53: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),     // 54: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),              // 55: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),        // 56: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),       // 57: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),         // 58: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),        // 59: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),        // 60: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),       // 61: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                      // 62: triflow.diagnosis.v1.Change
+	(*KubernetesObject)(nil),            // 63: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                 // 64: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),         // 65: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),        // 66: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),          // 67: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),         // 68: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                // 69: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),              // 70: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),    // 71: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),   // 72: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),          // 73: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),         // 74: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),   // 75: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),  // 76: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),               // 77: triflow.diagnosis.v1.MetricMeaning
+	nil,                                 // 78: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	(*timestamppb.Timestamp)(nil),       // 79: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                  // 80: triflow.anomaly.v1.Anomaly
+	(*durationpb.Duration)(nil),         // 81: google.protobuf.Duration
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	78,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	78,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	78,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	32,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	79,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	78,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	79,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	33,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	80,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	79,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,   // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,   // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
 	28,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
-	35,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	61,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
-	29,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
-	30,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	36,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	62,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	30,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	31,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
 	27,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
 	27,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
 	18,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
@@ -6350,124 +6473,125 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	27,  // 23: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
 	3,   // 24: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
 	13,  // 25: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	78,  // 26: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	78,  // 27: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	30,  // 28: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	79,  // 26: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 27: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 28: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
 	10,  // 29: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
 	27,  // 30: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
 	9,   // 31: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	4,   // 32: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
 	9,   // 33: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	78,  // 34: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	78,  // 35: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	78,  // 36: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 34: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	79,  // 35: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 36: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
 	18,  // 37: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
 	18,  // 38: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
 	18,  // 39: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	78,  // 40: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	37,  // 41: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	80,  // 42: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	78,  // 43: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	5,   // 44: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 45: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	78,  // 46: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	31,  // 47: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	1,   // 48: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	36,  // 49: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 50: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	34,  // 51: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	62,  // 52: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	33,  // 53: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	31,  // 54: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	36,  // 55: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 56: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	79,  // 57: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	39,  // 58: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	40,  // 59: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	41,  // 60: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	37,  // 61: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	38,  // 62: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	78,  // 63: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	77,  // 64: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 65: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	78,  // 66: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	78,  // 67: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	9,   // 68: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	78,  // 69: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	9,   // 70: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	78,  // 71: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	78,  // 72: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	9,   // 73: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	9,   // 74: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 75: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	9,   // 76: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	9,   // 77: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	9,   // 78: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	6,   // 79: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	78,  // 80: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	80,  // 81: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	6,   // 82: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	54,  // 83: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	78,  // 84: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	7,   // 85: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	62,  // 86: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	63,  // 87: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	7,   // 88: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	78,  // 89: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	61,  // 90: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	78,  // 91: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	78,  // 92: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	61,  // 93: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	8,   // 94: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	69,  // 95: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	68,  // 96: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	80,  // 97: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	76,  // 98: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	42,  // 99: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	44,  // 100: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	25,  // 101: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	46,  // 102: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	48,  // 103: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	50,  // 104: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	52,  // 105: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	14,  // 106: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	16,  // 107: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	55,  // 108: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	57,  // 109: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	59,  // 110: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	64,  // 111: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	66,  // 112: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	19,  // 113: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	21,  // 114: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	23,  // 115: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	70,  // 116: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	74,  // 117: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	72,  // 118: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	43,  // 119: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	45,  // 120: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	26,  // 121: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	47,  // 122: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	49,  // 123: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	51,  // 124: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	53,  // 125: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	15,  // 126: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	17,  // 127: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	56,  // 128: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	58,  // 129: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	60,  // 130: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	65,  // 131: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	67,  // 132: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	20,  // 133: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	22,  // 134: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	24,  // 135: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	71,  // 136: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	75,  // 137: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	73,  // 138: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	119, // [119:139] is the sub-list for method output_type
-	99,  // [99:119] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	79,  // 40: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	38,  // 41: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	81,  // 42: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	29,  // 43: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	79,  // 44: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	5,   // 45: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 46: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	79,  // 47: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	32,  // 48: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	1,   // 49: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	37,  // 50: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 51: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	35,  // 52: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	63,  // 53: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	34,  // 54: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	32,  // 55: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	37,  // 56: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 57: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	80,  // 58: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	40,  // 59: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	41,  // 60: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	42,  // 61: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	38,  // 62: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	39,  // 63: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	79,  // 64: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	78,  // 65: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 66: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	79,  // 67: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 68: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	9,   // 69: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	79,  // 70: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	9,   // 71: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	79,  // 72: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 73: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	9,   // 74: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	9,   // 75: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 76: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	9,   // 77: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	9,   // 78: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	9,   // 79: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	6,   // 80: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	79,  // 81: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	81,  // 82: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	6,   // 83: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	55,  // 84: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	79,  // 85: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	7,   // 86: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	63,  // 87: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	64,  // 88: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	7,   // 89: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	79,  // 90: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	62,  // 91: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	79,  // 92: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 93: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	62,  // 94: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	8,   // 95: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	70,  // 96: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	69,  // 97: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	81,  // 98: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	77,  // 99: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	43,  // 100: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	45,  // 101: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	25,  // 102: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	47,  // 103: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	49,  // 104: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	51,  // 105: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	53,  // 106: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	14,  // 107: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	16,  // 108: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	56,  // 109: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	58,  // 110: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	60,  // 111: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	65,  // 112: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	67,  // 113: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	19,  // 114: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	21,  // 115: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	23,  // 116: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	71,  // 117: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	75,  // 118: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	73,  // 119: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	44,  // 120: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	46,  // 121: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	26,  // 122: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	48,  // 123: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	50,  // 124: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	52,  // 125: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	54,  // 126: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	15,  // 127: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	17,  // 128: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	57,  // 129: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	59,  // 130: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	61,  // 131: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	66,  // 132: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	68,  // 133: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	20,  // 134: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	22,  // 135: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	24,  // 136: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	72,  // 137: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	76,  // 138: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	74,  // 139: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	120, // [120:140] is the sub-list for method output_type
+	100, // [100:120] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -6475,15 +6599,15 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 	if File_triflow_diagnosis_v1_diagnosis_proto != nil {
 		return
 	}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28].OneofWrappers = []any{}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   69,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

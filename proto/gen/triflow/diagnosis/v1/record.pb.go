@@ -43,8 +43,8 @@ type IncidentRecord struct {
 	Remediations []*IncidentRecord_Remediation `protobuf:"bytes,8,rep,name=remediations,proto3" json:"remediations,omitempty"`
 	// The latest symptom when a user resolved the incident, in Unix milliseconds.
 	ManualEnd int64 `protobuf:"varint,9,opt,name=manual_end,json=manualEnd,proto3" json:"manual_end,omitempty"`
-	// The severity, impact and latest symptom when the disposition was set. The other fields are unset.
-	AtDisposition *Incident `protobuf:"bytes,10,opt,name=at_disposition,json=atDisposition,proto3" json:"at_disposition,omitempty"`
+	// The incident, without its evidence, and the signals when the disposition was set.
+	AtDisposition *IncidentRecord `protobuf:"bytes,10,opt,name=at_disposition,json=atDisposition,proto3" json:"at_disposition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,7 +142,7 @@ func (x *IncidentRecord) GetManualEnd() int64 {
 	return 0
 }
 
-func (x *IncidentRecord) GetAtDisposition() *Incident {
+func (x *IncidentRecord) GetAtDisposition() *IncidentRecord {
 	if x != nil {
 		return x.AtDisposition
 	}
@@ -323,8 +323,10 @@ type IncidentRecord_Signal struct {
 	Entity string                 `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
 	Peer   string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
 	// If set, the kind of harm to an entry operation of the entity. The peer is then its owner.
-	Harm          string `protobuf:"bytes,4,opt,name=harm,proto3" json:"harm,omitempty"`
-	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
+	Harm      string `protobuf:"bytes,4,opt,name=harm,proto3" json:"harm,omitempty"`
+	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
+	// Whether the harm has the lowest severity.
+	Minor         bool `protobuf:"varint,6,opt,name=minor,proto3" json:"minor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -394,6 +396,13 @@ func (x *IncidentRecord_Signal) GetOperation() string {
 	return ""
 }
 
+func (x *IncidentRecord_Signal) GetMinor() bool {
+	if x != nil {
+		return x.Minor
+	}
+	return false
+}
+
 // Remediation is an action that was taken on the incident.
 type IncidentRecord_Remediation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -452,7 +461,7 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xe0\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xfd\n" +
 	"\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
@@ -465,9 +474,9 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\asignals\x18\a \x03(\v2+.triflow.diagnosis.v1.IncidentRecord.SignalR\asignals\x12T\n" +
 	"\fremediations\x18\b \x03(\v20.triflow.diagnosis.v1.IncidentRecord.RemediationR\fremediations\x12\x1d\n" +
 	"\n" +
-	"manual_end\x18\t \x01(\x03R\tmanualEnd\x12E\n" +
+	"manual_end\x18\t \x01(\x03R\tmanualEnd\x12K\n" +
 	"\x0eat_disposition\x18\n" +
-	" \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\ratDisposition\x1a/\n" +
+	" \x01(\v2$.triflow.diagnosis.v1.IncidentRecordR\ratDisposition\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
@@ -480,13 +489,14 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\x05range\x12\x16\n" +
 	"\x06points\x18\x02 \x01(\x03R\x06points\x12\x14\n" +
 	"\x05spans\x18\x03 \x01(\bR\x05spans\x12\x12\n" +
-	"\x04logs\x18\x04 \x01(\bR\x04logs\x1az\n" +
+	"\x04logs\x18\x04 \x01(\bR\x04logs\x1a\x90\x01\n" +
 	"\x06Signal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x12\n" +
 	"\x04peer\x18\x03 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04harm\x18\x04 \x01(\tR\x04harm\x12\x1c\n" +
-	"\toperation\x18\x05 \x01(\tR\toperation\x1ac\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\x12\x14\n" +
+	"\x05minor\x18\x06 \x01(\bR\x05minor\x1ac\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aj\n" +
@@ -530,7 +540,7 @@ var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
 	9,  // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
 	4,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
 	5,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
-	8,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.Incident
+	0,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.IncidentRecord
 	7,  // 9: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
 	1,  // 10: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
 	10, // 11: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest

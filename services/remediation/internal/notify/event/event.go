@@ -24,6 +24,7 @@ type Type string
 const (
 	Opened           Type = "incident.opened"
 	CauseChanged     Type = "incident.cause_changed"
+	CohortFound      Type = "incident.cohort_found"
 	Escalated        Type = "incident.escalated"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
@@ -114,6 +115,8 @@ type Cause struct {
 	Confidence  float64 `json:"confidence"`
 	Tied        bool    `json:"tied,omitempty"`
 	ErrorText   string  `json:"errorText,omitempty"`
+	// OtherErrors has the patterns of further frequent errors, separated by semicolons.
+	OtherErrors string `json:"otherErrors,omitempty"`
 	// Cohort describes the requests to which the harm is confined.
 	Cohort string `json:"cohort,omitempty"`
 	// Change describes the implicated change.
@@ -180,6 +183,7 @@ func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {
 	out := Cause{
 		Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
 		ErrorText: clip(c.GetErrorText()), Cohort: clip(c.GetCohort().GetStatement()), Change: clip(implicatedChange(in, c)),
+		OtherErrors: clip(strings.Join(incidentreport.OtherErrors(in), "; ")),
 	}
 
 	if steps := c.GetNextSteps(); len(steps) > 0 {

@@ -42,6 +42,8 @@ type record struct {
 	LocatedID string
 	// ReportedNamespace is the namespace of the last Opened or Located event.
 	ReportedNamespace string
+	// IsCohortReported is true once an event has had a cohort.
+	IsCohortReported bool
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
 	// Held is true if a mute has prevented the report that the incident opened.
@@ -163,6 +165,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.Reported = r.Incident.Cause.Fault
 		r.Candidate = r.Incident.Cause.Fault
 		r.ReportedNamespace = r.Incident.Namespace
+		r.IsCohortReported = r.Incident.Cause.Cohort != ""
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
 		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
@@ -172,6 +175,12 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 			hold = 0 // the escalation has already named the first cause
 		}
 		t.updateCause(&r, in, hold)
+
+		// A cohort needs more requests than the harm does, so it often follows the first event.
+		if r.Incident.Cause.Cohort != "" && !r.IsCohortReported {
+			r.IsCohortReported = true
+			t.emit(CohortFound, r.Incident, Plan{})
+		}
 	}
 
 	r.updateLocation()

@@ -91,6 +91,24 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 	expect(Opened)
 }
 
+func TestCohortIsReportedOnce(t *testing.T) {
+	for isKnownAtFirst, want := range map[bool][]Type{true: nil, false: {CohortFound}} {
+		h := newHistory()
+		cause := h.incident.GetCauses()[0]
+
+		if isKnownAtFirst {
+			cause.Cohort = &diagnosisv1.Cohort{Statement: "9 of 9"}
+		}
+		require.Equal(t, []Type{Opened}, h.after(time.Second))
+
+		cause.Cohort = &diagnosisv1.Cohort{Statement: "20 of 20"}
+		require.Equal(t, want, h.after(time.Second))
+
+		cause.Cohort = &diagnosisv1.Cohort{Statement: "30 of 30"}
+		require.Empty(t, h.after(time.Second))
+	}
+}
+
 func TestMutedIncidentIsReportedOnlyIfItOutlastsTheMute(t *testing.T) {
 	for name, test := range map[string]struct {
 		next func(*history)

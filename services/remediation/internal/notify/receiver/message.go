@@ -57,6 +57,8 @@ func summary(e event.Event) string {
 		return "Incident: " + e.Incident.Title
 	case event.CauseChanged:
 		return "Cause changed: " + e.Incident.Title
+	case event.CohortFound:
+		return "Only some requests are affected: " + e.Incident.Title
 	case event.Escalated:
 		return "Now " + e.Incident.Severity + ": " + e.Incident.Title
 	case event.Resolved:
@@ -140,6 +142,7 @@ func (m message) details() []string {
 		labeled("Cause", m.diagnosis()),
 		labeled("Requests", in.Cause.Cohort),
 		labeled("Error", in.Cause.ErrorText),
+		labeled("Other errors", in.Cause.OtherErrors),
 		labeled("Change", in.Cause.Change),
 		labeled("Action", m.action()),
 		labeled("Plan status", p.Reason),

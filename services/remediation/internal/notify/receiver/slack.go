@@ -42,6 +42,8 @@ func (m message) update() string {
 		}
 	case event.CauseChanged:
 		parts = append(parts, labeled("Error", in.Cause.ErrorText))
+	case event.CohortFound:
+		parts = append(parts, in.Cause.Cohort)
 	case event.Resolved:
 		parts = append(parts, labeled("Resolved by", in.ResolvedBy))
 		if in.Fix.IsApplied() {
