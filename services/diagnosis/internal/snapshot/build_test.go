@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -209,6 +210,37 @@ func TestChangesFromResources(t *testing.T) {
 			[]Series{run("a", "1", 5, 100, 5), run("b", "2", 105, 200, 5), run("c", "1", 205, 300, 5), run("d", "2", 305, 310, 5)},
 			[]string{"100 deploy cart b 1 2", "200 deploy cart c 2 1", "300 deploy cart d 1 2"},
 		},
+		"deploy after a rollback in place": {
+			[]Series{run("a", "1", 5, 100, 5).Overlay(run("a", "1", 205, 600, 5)), run("a", "2", 105, 200, 5), run("a", "3", 605, 610, 5)},
+			[]string{"100 deploy cart a 1 2", "200 deploy cart a 2 1", "600 deploy cart a 1 3"},
+		},
+		"rollback in place over two versions": {
+			[]Series{run("a", "1", 5, 100, 5).Overlay(run("a", "1", 305, 400, 5)), run("a", "2", 105, 200, 5), run("a", "3", 205, 300, 5)},
+			[]string{"100 deploy cart a 1 2", "200 deploy cart a 2 3", "300 deploy cart a 3 1"},
+		},
+		"blue/green": {
+			[]Series{run("blue", "1", 5, 100, 5).Overlay(run("blue", "1", 205, 600, 5)), run("green", "2", 105, 200, 5), run("green", "3", 605, 610, 5)},
+			[]string{"100 deploy cart green 1 2", "200 deploy cart blue 2 1", "600 deploy cart green 1 3"},
+		},
+		"blue/green repeated with overlap": {
+			[]Series{
+				run("blue", "1", 5, 130, 5).Overlay(run("blue", "1", 305, 630, 5)),
+				run("green", "2", 105, 330, 5).Overlay(run("green", "2", 605, 700, 5)),
+			},
+			[]string{"100 deploy cart green 1 2", "300 deploy cart blue 2 1", "600 deploy cart green 1 2"},
+		},
+		"canary after an aborted canary": {
+			[]Series{run("a", "1", 5, 700, 5), run("b", "2", 105, 200, 5), run("b", "3", 605, 700, 5)},
+			[]string{"100 deploy cart b 1 2", "600 deploy cart b 1 3"},
+		},
+		"scale out after an aborted canary": {
+			[]Series{run("a", "1", 5, 700, 5), run("b", "2", 105, 200, 5), run("c", "1", 605, 700, 5)},
+			[]string{"100 deploy cart b 1 2", "600 scale cart c"},
+		},
+		"pause beside a canary": {
+			[]Series{run("a", "1", 5, 150, 5).Overlay(run("a", "1", 255, 275, 5)), run("b", "2", 105, 275, 5)},
+			[]string{"100 deploy cart b 1 2"},
+		},
 		"pause beside another version": {[]Series{run("", "1", 5, 300, 5), run("", "2", 5, 100, 5).Overlay(run("", "2", 300, 300, 5))}, nil},
 		"rollback in place": {
 			[]Series{run("a", "1", 5, 100, 5).Overlay(run("a", "1", 205, 300, 5)), run("a", "2", 105, 200, 5)},
@@ -216,6 +248,30 @@ func TestChangesFromResources(t *testing.T) {
 		},
 	} {
 		require.Equal(t, tt.want, describeChanges(build(t, Input{Series: tt.series})), name)
+	}
+}
+
+func TestSparseVersionsSideBySideAreNotRedeployed(t *testing.T) {
+	const trials, duration, step = 200, 1800, 5
+
+	random := rand.New(rand.NewPCG(1, 1))
+	sparse := func(instance, version string, share float64) Series {
+		s := &evidencev1.Series{Resource: &resource{ServiceId: "cart", Instance: instance, Version: version}, Signal: "items"}
+		for second := int64(step); second <= duration; second += step {
+			if second == step || random.Float64() < share {
+				s.Times = append(s.Times, second*1000)
+				s.Values = append(s.Values, 1)
+				s.Counts = append(s.Counts, 1)
+			}
+		}
+		return NewSeries(evidencev1.Source_SOURCE_SPANS, s)
+	}
+
+	for _, share := range []float64{0.05, 0.2, 0.5, 0.9} {
+		for range trials {
+			s := build(t, Input{Series: []Series{sparse("a", "1", share), sparse("b", "2", share)}})
+			require.Empty(t, describeChanges(s), "share of windows with data: %v", share)
+		}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -32,12 +31,20 @@ func (s *Series) processKey() processKey {
 	return processKey{s.Entity, s.Instance, s.resource.Version, s.resource.ContainerID}
 }
 
-// process is one run of an instance.
+// activity has the sorted ends of the windows in which a source has data of a process. It is not empty.
+type activity struct {
+	source evidence.Source
+	times  []evidence.Time
+}
+
+// process is one run of an instance. Several runs have the same key if an instance returns to a version.
 type process struct {
 	processKey
 	commit string
-	items  []*Series
+	items  []activity
 	seen   evidence.Range
+	// interruptedBy is the version that ran since the previous process with the same key, if there is one.
+	interruptedBy string
 	// started and stopped report whether the ends of seen are events rather than limits of the data.
 	started, stopped bool
 	replaced         bool
@@ -79,7 +86,6 @@ func changes(in *Input, entities *directory) []evidence.Change {
 	out := eventChanges(in, entities)
 	for _, group := range processes(in) {
 		out = append(out, processChanges(group)...)
-		out = append(out, redeploys(group)...)
 	}
 	slices.SortFunc(out, compareChanges)
 	return slices.Compact(out)
@@ -119,30 +125,32 @@ func processes(in *Input) map[string][]*process {
 		}
 
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
-		p.items = append(p.items, s)
+		p.items = append(p.items, activity{s.Source, s.Times})
 		if p.commit == "" {
 			p.commit = s.resource.Commit
 		}
 	}
 
-	for _, p := range byKey {
-		for _, s := range p.items {
-			p.observe(s, windows[s.Source])
+	for id, group := range byEntity {
+		group = splitRuns(group)
+		for _, p := range group {
+			for _, a := range p.items {
+				p.observe(a.times, windows[a.source])
+			}
 		}
-	}
 
-	for _, group := range byEntity {
 		slices.SortStableFunc(group, func(a, b *process) int { return cmp.Compare(a.seen.Start, b.seen.Start) })
+		byEntity[id] = group
 	}
 	return byEntity
 }
 
 // observe sets started or stopped if one of the process's Items series is absent while its source
 // has data. A gap in all data shows neither.
-func (p *process) observe(items *Series, windows []evidence.Time) {
+func (p *process) observe(times, windows []evidence.Time) {
 	pause := eventtime.Step
-	for i := 1; i < len(items.Times); i++ {
-		pause = max(pause, items.Times[i].Sub(items.Times[i-1]))
+	for i := 1; i < len(times); i++ {
+		pause = max(pause, times[i].Sub(times[i-1]))
 	}
 
 	absence := max(minAbsence, absenceFactor*pause)
@@ -153,7 +161,7 @@ func (p *process) observe(items *Series, windows []evidence.Time) {
 
 	p.started = p.started || hasData(p.seen.Start.Add(-absence-maxDowntime))
 	// A single point does not show how often the process reports.
-	if len(items.Times) > 1 && hasData(p.seen.End.Add(absence)) {
+	if len(times) > 1 && hasData(p.seen.End.Add(absence)) {
 		p.stopped = true
 	}
 }
@@ -193,8 +201,10 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 		old.replaced = true
 	}
 
-	previous := previousVersion(old, preceding)
-	if old == nil && previous == p.version {
+	previous := p.previousVersion(old, preceding)
+	if p.interruptedBy != "" {
+		previous = p.interruptedBy
+	} else if old == nil && previous == p.version {
 		previous = p.outgoingVersion(preceding)
 	}
 
@@ -246,18 +256,37 @@ func (p *process) predecessor(candidates []*process) (closest *process) {
 }
 
 // previousVersion returns the version of the predecessor, which may be nil, or else the last version
-// to start.
-func previousVersion(predecessor *process, preceding []*process) string {
+// to start that was not withdrawn.
+func (p *process) previousVersion(predecessor *process, preceding []*process) string {
 	if predecessor != nil && predecessor.version != "" {
 		return predecessor.version
 	}
 
 	for _, o := range slices.Backward(preceding) {
-		if o.version != "" {
+		if o.version == "" {
+			continue
+		}
+		if o.version == p.version || !o.wasWithdrawn(p.seen.Start, preceding) {
 			return o.version
 		}
 	}
 	return ""
+}
+
+// wasWithdrawn reports whether p had stopped by the given time while another version kept running, as
+// an aborted canary does.
+func (p *process) wasWithdrawn(at evidence.Time, others []*process) bool {
+	if !p.stopped {
+		return false
+	}
+
+	for _, o := range others {
+		isOtherVersion := o.version != "" && o.version != p.version
+		if isOtherVersion && min(o.seen.End, at).Sub(p.seen.End) > maxOverlap {
+			return true
+		}
+	}
+	return false
 }
 
 // outgoingVersion returns the version that a rollout of p's version is replacing, or "". The instance
@@ -280,76 +309,12 @@ func (p *process) outgoingVersion(preceding []*process) string {
 	}
 
 	for _, o := range slices.Backward(preceding[:first]) {
-		if o.version != "" && !o.replaced && p.seen.Start.Sub(o.seen.End) <= maxDowntime {
+		awaitsSuccessor := !o.replaced && p.seen.Start.Sub(o.seen.End) <= maxDowntime
+		if o.version != "" && awaitsSuccessor && !o.wasWithdrawn(preceding[first].seen.Start, preceding) {
 			return o.version
 		}
 	}
 	return ""
-}
-
-// redeploys returns the deploys in which an instance went back to an earlier version. They resume a
-// known process instead of starting one.
-func redeploys(group []*process) (out []evidence.Change) {
-	for _, p := range group {
-		if p.version == "" {
-			continue
-		}
-
-		// Find the other versions that the instance ran.
-		var others []*process
-		for _, o := range group {
-			if o.instance == p.instance && o.version != "" && o.version != p.version {
-				others = append(others, o)
-			}
-		}
-		if len(others) == 0 {
-			continue
-		}
-
-		for _, pause := range p.pauses() {
-			for _, o := range others {
-				if o.ranOnlyDuring(pause) {
-					out = append(out, deploy(pause.End.Add(-eventtime.Step), p, o.version))
-					break
-				}
-			}
-		}
-	}
-	return out
-}
-
-// windows returns the sorted ends of the windows in which p has telemetry.
-func (p *process) windows() (times []evidence.Time) {
-	for _, s := range p.items {
-		times = evidence.Union(times, s.Times)
-	}
-	return times
-}
-
-// pauses returns the unusually long ranges between two windows of p.
-func (p *process) pauses() (pauses []evidence.Range) {
-	times := p.windows()
-	absence := max(minAbsence, absenceFactor*baseline.Interval(times))
-	for i := 1; i < len(times); i++ {
-		if times[i].Sub(times[i-1]) > absence {
-			pauses = append(pauses, evidence.Range{Start: times[i-1], End: times[i]})
-		}
-	}
-	return pauses
-}
-
-// ranOnlyDuring reports whether p started and stopped within a pause of another process. Versions that
-// run side by side do not.
-func (p *process) ranOnlyDuring(pause evidence.Range) bool {
-	start := p.seen.Start.Add(eventtime.Step)
-	for _, own := range append(p.pauses(), evidence.Range{Start: p.seen.End}) {
-		if start > pause.Start.Add(-minAbsence) && start < own.Start && pause.Contains(own.Start) {
-			return true
-		}
-
-		start = own.End
-	}
-	return false
 }
 
 func deploy(at evidence.Time, p *process, previous string) evidence.Change {
