@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
@@ -97,6 +98,32 @@ func TestOnlyAComparisonIsDirectEvidenceOfADeploy(t *testing.T) {
 		require.Equal(t, "2", d.Causes[0].Version)
 		require.Equal(t, isDoubted, strings.Contains(fmt.Sprint(d.Causes[0].NextSteps), "Only timing connects"))
 	}
+}
+
+func TestEarlierVersionOfAReusedInstanceIsNotImplicated(t *testing.T) {
+	f := newFleet(1)
+	f.pods["pay"][0].version = "4"
+	f.pods["pay"][0].defect = defect{errors: 0.4, from: rolloutStart}
+
+	deploy := func(second float64, from, to string) {
+		f.changes = append(f.changes, evidence.Change{
+			Time: fleetTime(second), Kind: evidence.Deploy, Entity: "pay", Instance: "pay-0", Previous: from, Version: to,
+		})
+	}
+	deploy(350, "1", "2")
+	deploy(400, "2", "1")
+	deploy(450, "1", "3")
+	deploy(500, "3", "1")
+	deploy(rolloutStart, "1", "4")
+
+	incidents := rca.Analyze(f.snapshot(5), rca.Model{})
+	require.Len(t, incidents, 1)
+
+	implicated := map[string]bool{}
+	for _, c := range incidents[0].Diagnosis.Changes {
+		implicated[c.Previous+" to "+c.Version] = c.Implicated
+	}
+	require.Equal(t, map[string]bool{"1 to 2": false, "2 to 1": false, "1 to 3": false, "3 to 1": false, "1 to 4": true}, implicated)
 }
 
 func TestDeployThatFailsOnlyItsCallersIsACause(t *testing.T) {

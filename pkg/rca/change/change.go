@@ -395,9 +395,10 @@ func kindOf(e kube.Edit) evidence.ChangeKind {
 func withoutRepeats(changes []rank.Change) (distinct []rank.Change) {
 	for _, c := range changes {
 		isRepeat := func(earlier rank.Change) bool {
-			isSame := earlier.Entity == c.Entity && earlier.Kind == c.Kind && earlier.Reason == c.Reason && earlier.Version == c.Version
+			isSame := earlier.Entity == c.Entity && earlier.Kind == c.Kind && earlier.Reason == c.Reason
+			hasSameVersions := earlier.Version == c.Version && earlier.Previous == c.Previous
 			isRepeatable := c.Kind == evidence.Deploy && c.Instance != "" && earlier.Instance != "" || c.Kind == evidence.Event
-			return isSame && isRepeatable && earlier.Implicated == c.Implicated && c.Time.Sub(earlier.Time) <= baseline.MaxRollout
+			return isSame && hasSameVersions && isRepeatable && earlier.Implicated == c.Implicated && c.Time.Sub(earlier.Time) <= baseline.MaxRollout
 		}
 
 		if !slices.ContainsFunc(distinct, isRepeat) {

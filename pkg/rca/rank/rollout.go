@@ -37,9 +37,16 @@ func (a *analysis) newRollout(n *node, c evidence.Change) *rollout {
 	}
 
 	for _, o := range a.snapshot.Changes {
-		if r.includes(o) && o.Instance != "" {
+		isLaterDeploy := o.Kind == evidence.Deploy && o.Entity == c.Entity && o.Time > c.Time
+		precedesFault := o.Time.Sub(a.window.Fault.Start) <= baseline.Resolution
+
+		switch {
+		case o.Instance == "":
+		case r.includes(o):
 			r.Suspects[o.Instance] = o.Time // an instance can be upgraded in place
 			delete(r.Peers, o.Instance)
+		case isLaterDeploy && precedesFault:
+			delete(r.Suspects, o.Instance) // it ran another version during the fault
 		}
 	}
 	return r
