@@ -205,6 +205,44 @@ func TestReceiversSelectByNamespace(t *testing.T) {
 	})
 }
 
+func TestAffectedNamespacesSelectACauseWithoutNamespace(t *testing.T) {
+	cfg := Config{
+		Webhook:      URLs{"http://pay#namespace=pay", "http://shop#namespace=shop", "http://other#namespace=other"},
+		Alertmanager: URLs{"http://alerts#namespace=pay"},
+	}
+	withNotifier(t, cfg, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("postgresql@db")
+		s.incident.ServiceIds = []string{"payment,namespace=pay", "postgresql@db"}
+		s.open(warning, time.Second)
+		f.expect("pay", "incident.opened")
+		f.expect("alerts", "TriflowIncident")
+		f.expect("shop")
+
+		s.incident.ServiceIds = []string{"cart,namespace=shop", "postgresql@db"}
+		s.observe(time.Second)
+		f.expect("shop", "incident.opened")
+		f.expect("pay")
+
+		// The alert ends although its namespace is no longer affected.
+		f.expect("alerts", "TriflowIncident")
+		s.resolve()
+		f.expect("alerts", "TriflowIncident")
+		f.expect("pay", "resolved")
+		f.expect("shop", "resolved")
+		f.expect("other")
+	})
+}
+
+func TestAffectedNamespacesDoNotSelectACauseWithNamespace(t *testing.T) {
+	withNotifier(t, Config{Webhook: URLs{"http://pay#namespace=pay", "http://shop#namespace=shop"}}, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("payment,namespace=pay")
+		s.incident.ServiceIds = []string{"cart,namespace=shop", "payment,namespace=pay"}
+		s.open(warning, time.Second)
+		f.expect("pay", "incident.opened")
+		f.expect("shop")
+	})
+}
+
 func TestReopenedIncidentIsSelectedAnew(t *testing.T) {
 	withNotifier(t, Config{Webhook: URLs{"http://hook"}}, func(_ *testing.T, f *fixture) {
 		s := f.newScenario("cart")

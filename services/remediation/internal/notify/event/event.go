@@ -79,6 +79,10 @@ type Incident struct {
 	Fix         Plan   `json:"fix,omitzero"`
 	Environment string `json:"environment,omitempty"`
 	Location
+	// AffectedNamespaces has the sorted namespaces in the IDs of all services that were affected since
+	// the incident opened.
+	AffectedNamespaces []string `json:"affectedNamespaces,omitempty"`
+
 	StartTime time.Time `json:"startTime"`
 	EndTime   time.Time `json:"endTime,omitzero"`
 	// Resolution is "automatic", "manual" or "withdrawn", or empty while the incident is open.

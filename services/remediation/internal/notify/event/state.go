@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -42,6 +43,8 @@ type record struct {
 	LocatedID string
 	// ReportedNamespace is the namespace of the last Opened or Located event.
 	ReportedNamespace string
+	// ReportedAffected has the affected namespaces of the last such event for the reported cause.
+	ReportedAffected []string `json:",omitempty"`
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
 	// Held is true if a mute has prevented the report that the incident opened.
@@ -131,7 +134,15 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		defer func(earlier int) { t.Events = t.Events[:earlier] }(len(t.Events))
 	}
 
+	// Namespaces accumulate, so that a receiver keeps its alert until the incident ends.
+	var affected []string
+	isReopened := !r.Incident.isOpen() && in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	if !isReopened {
+		affected = r.Incident.AffectedNamespaces
+	}
+
 	r.Incident = summarizeIncident(in)
+	r.Incident.AffectedNamespaces = addNamespaces(affected, in.GetServiceIds())
 	r.Incident.Fix = summarizeFix(plans)
 
 	isCurrent := in.GetLive() && !t.isExpired(r.Incident)
@@ -163,6 +174,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.Reported = r.Incident.Cause.Fault
 		r.Candidate = r.Incident.Cause.Fault
 		r.ReportedNamespace = r.Incident.Namespace
+		r.ReportedAffected = r.Incident.AffectedNamespaces
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
 		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
@@ -203,14 +215,35 @@ func (t *Transition) isExpired(in Incident) bool {
 	return !in.isOpen() && t.now.Sub(in.EndTime) > MaxAge
 }
 
-// reportNamespace emits Located if the incident has moved to the namespace of its alerts.
+// addNamespaces returns the sorted union of known and the namespaces of services. It does not modify known.
+func addNamespaces(known, serviceIDs []string) []string {
+	all := slices.Clone(known)
+	for _, id := range serviceIDs {
+		if namespace := entity.ParseService(id).Namespace; namespace != "" {
+			all = append(all, clip(namespace))
+		}
+	}
+
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// reportNamespace emits Located if the incident has moved to the namespace of its alerts, or if its
+// reported cause affects another namespace.
 func (t *Transition) reportNamespace(r *record) {
 	namespace := r.Location.Namespace
-	if namespace == r.ReportedNamespace || namespace != r.Incident.Namespace {
+	hasMoved := namespace != r.ReportedNamespace && namespace == r.Incident.Namespace
+	hasSpread := r.Incident.Cause.Fault == r.Reported && !slices.Equal(r.ReportedAffected, r.Incident.AffectedNamespaces)
+	if !hasMoved && !hasSpread {
 		return
 	}
 
-	r.ReportedNamespace = namespace
+	if hasMoved {
+		r.ReportedNamespace = namespace
+	}
+	if hasSpread {
+		r.ReportedAffected = r.Incident.AffectedNamespaces
+	}
 
 	// A return to the peak causes no event, so receivers must select by the peak.
 	located := r.Incident

@@ -49,21 +49,21 @@ func ParseSelector(query string) (Selector, error) {
 
 // MatchesIncident reports whether s selects an incident.
 func (s Selector) MatchesIncident(in event.Incident) bool {
-	return s.matches(in.Severity, in.Location, in.Cause.Fault)
+	return s.matches(in.Severity, in.Location, in.Cause.Fault, in.AffectedNamespaces)
 }
 
 // FilterAlerts returns the alerts whose labels s selects.
 func (s Selector) FilterAlerts(alerts []event.Alert) []event.Alert {
 	var selected []event.Alert
 	for _, a := range alerts {
-		if s.matches(a.Labels.Severity, a.Labels.Location, a.Labels.Fault) {
+		if s.matches(a.Labels.Severity, a.Labels.Location, a.Labels.Fault, a.Event.Incident.AffectedNamespaces) {
 			selected = append(selected, a)
 		}
 	}
 	return selected
 }
 
-func (s Selector) matches(severity string, location event.Location, cause event.Fault) bool {
+func (s Selector) matches(severity string, location event.Location, cause event.Fault, affected []string) bool {
 	if event.SeverityRank(severity) < event.SeverityRank(s.MinSeverity) {
 		return false
 	}
@@ -71,6 +71,10 @@ func (s Selector) matches(severity string, location event.Location, cause event.
 		return true
 	}
 
-	serviceNamespace := entity.ParseService(cause.ServiceID).Namespace
-	return serviceNamespace != "" && slices.Contains(s.Namespaces, serviceNamespace)
+	if namespace := entity.ParseService(cause.ServiceID).Namespace; namespace != "" {
+		return slices.Contains(s.Namespaces, namespace)
+	}
+
+	// A cause without a namespace, such as a shared database, concerns every namespace that it affects.
+	return slices.ContainsFunc(affected, func(namespace string) bool { return slices.Contains(s.Namespaces, namespace) })
 }
