@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"path"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/deploys"
-	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/changelist"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -44,9 +42,7 @@ func (a API) listChanges(ctx context.Context, in changesArguments) (string, erro
 
 	var changes []*diagnosisv1.Change
 	for _, c := range all {
-		// A reported change can have a name where the argument is an ID.
-		isOfService := entity.MatchService(in.Service, c.GetServiceId()) || c.GetServiceId() == entity.ServiceName(in.Service)
-		if isOfService && inRange(c.GetTime(), start, end) {
+		if inRange(c.GetTime(), start, end) {
 			changes = append(changes, c)
 		}
 	}
@@ -60,13 +56,11 @@ func (a API) listChanges(ctx context.Context, in changesArguments) (string, erro
 		return b.String() + noResults, a.checkService(ctx, in.Service)
 	}
 
-	slices.SortStableFunc(changes, func(a, b *diagnosisv1.Change) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
 	writeSection(&b, "Changes", changes, maxChanges, formatChange)
 	return b.String(), nil
 }
 
-// readChanges returns reported changes, the changes of incidents and observed deploys. Some can be
-// of other services or outside the range.
+// readChanges returns the changes of a service, latest first. Some can be outside the range.
 func (a API) readChanges(ctx context.Context, service string, start, end *timestamppb.Timestamp) (changes []*diagnosisv1.Change, isPartial bool, err error) {
 	reported, err := a.Diagnosis.ListChanges(ctx, &diagnosisv1.ListChangesRequest{Service: service, StartTime: start, EndTime: end, PageSize: maxReportedChanges})
 	if err != nil {
@@ -86,29 +80,8 @@ func (a API) readChanges(ctx context.Context, service string, start, end *timest
 		return nil, false, err
 	}
 
-	changes = reported.GetChanges()
-	for _, incident := range incidents.GetIncidents() {
-		for _, c := range incident.GetChanges() {
-			if !containsChange(changes, c) {
-				changes = append(changes, c)
-			}
-		}
-	}
-
 	isPartial = reported.GetNextPageToken() != "" || versions.GetNextPageToken() != ""
-	return append(changes, deploys.Observed(versions.GetEntities(), changes)...), isPartial, nil
-}
-
-// containsChange reports whether one of changes describes the same event as c.
-func containsChange(changes []*diagnosisv1.Change, c *diagnosisv1.Change) bool {
-	for _, other := range changes {
-		isSameEvent := other.GetKind() == c.GetKind() && other.GetTime().GetSeconds() == c.GetTime().GetSeconds()
-		isSameTarget := other.GetInstance() == c.GetInstance() && other.GetObject().GetName() == c.GetObject().GetName()
-		if isSameEvent && isSameTarget && entity.MatchService(other.GetServiceId(), c.GetServiceId()) {
-			return true
-		}
-	}
-	return false
+	return changelist.Merge(service, reported.GetChanges(), incidents.GetIncidents(), versions.GetEntities()), isPartial, nil
 }
 
 // inRange reports whether t is in [start, end). A nil bound is open.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,14 +11,14 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/pkg/deploys"
+	"github.com/triflow/triflow/pkg/changelist"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // Changes holds the change commands. Without a subcommand, it lists changes.
 type Changes struct {
-	List   listChangesCmd  `cmd:"" default:"withargs" help:"List reported changes and the deploys seen in telemetry, latest first (default)."`
+	List   listChangesCmd  `cmd:"" default:"withargs" help:"List reported changes, the changes of incidents and the deploys seen in telemetry, latest first (default)."`
 	Report reportChangeCmd `cmd:"" help:"Report a deploy, configuration change or feature flag change."`
 }
 
@@ -29,7 +28,7 @@ type listChangesCmd struct {
 	Service string `help:"List only the changes of the service with this name or ID."`
 }
 
-// Run prints the matching reported changes and observed deploys.
+// Run prints the matching changes.
 func (c listChangesCmd) Run(ctx context.Context, k *kong.Context) error {
 	req := &diagnosisv1.ListChangesRequest{Service: c.Service}
 	all, err := cli.AllPages(ctx, "changes", c.Diagnosis().ListChanges, req, &req.PageToken)
@@ -37,14 +36,20 @@ func (c listChangesCmd) Run(ctx context.Context, k *kong.Context) error {
 		return err
 	}
 
+	// An incident also has changes of services that it does not affect.
+	incidentQuery := &diagnosisv1.ListIncidentsRequest{PageSize: 200}
+	incidents, err := cli.AllPages(ctx, "incidents", c.Diagnosis().ListIncidents, incidentQuery, &incidentQuery.PageToken)
+	if err != nil {
+		return err
+	}
+
 	query := &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_VERSION, Service: c.Service, PageSize: 1000}
 	versions, err := cli.AllPages(ctx, "versions", c.Assembly().ListEntities, query, &query.PageToken)
 	if err != nil {
-		cli.Warn(k.Stderr, "only reported changes are listed: "+err.Error())
+		cli.Warn(k.Stderr, "deploys seen in telemetry may be missing: "+err.Error())
 	}
 
-	all.Changes = append(all.Changes, deploys.Observed(versions.GetEntities(), all.GetChanges())...)
-	slices.SortStableFunc(all.Changes, func(a, b *diagnosisv1.Change) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
+	all.Changes = changelist.Merge(c.Service, all.GetChanges(), incidents.GetIncidents(), versions.GetEntities())
 	if len(all.GetChanges()) == 0 {
 		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
 	}

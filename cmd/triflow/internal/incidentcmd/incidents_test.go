@@ -44,7 +44,7 @@ func TestIncidentAndChangeRequests(t *testing.T) {
 		"changes --service cart":                          `{"service": "cart"}`,
 		"changes report deploy cart --version 2":          `{"kind": "CHANGE_KIND_DEPLOY", "service": "cart", "version": "2"}`,
 	} {
-		requests := make(chan string, 3)
+		requests := make(chan string, 4)
 		runAgainst(t, args, func(request proto.Message) connect.AnyResponse {
 			requests <- protojson.Format(request)
 			return connect.NewResponse(new(emptypb.Empty))
@@ -158,7 +158,7 @@ func TestWarnsAboutUnknownService(t *testing.T) {
 	}
 }
 
-func TestChangesIncludeObservedDeploys(t *testing.T) {
+func TestChangesIncludeThoseThatWereNotReported(t *testing.T) {
 	at := func(minute int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(60*minute, 0)) }
 	version := func(service, name string, first, last int64) *assemblyv1.Entity {
 		return &assemblyv1.Entity{ServiceIds: []string{service}, Name: name, FirstSeenTime: at(first), LastSeenTime: at(last)}
@@ -169,6 +169,11 @@ func TestChangesIncludeObservedDeploys(t *testing.T) {
 				{Time: at(14), ServiceId: "api", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, Version: "2"},
 			}})
 		}
+		if _, ok := request.(*diagnosisv1.ListIncidentsRequest); ok {
+			flag := &diagnosisv1.Change{Time: at(50), ServiceId: "api", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_FLAG, Description: "dark=on"}
+			incident := &diagnosisv1.Incident{Changes: []*diagnosisv1.Change{flag}}
+			return connect.NewResponse(&diagnosisv1.ListIncidentsResponse{Incidents: []*diagnosisv1.Incident{incident, incident}})
+		}
 		return connect.NewResponse(&assemblyv1.ListEntitiesResponse{Entities: []*assemblyv1.Entity{
 			version("api,namespace=shop", "1", 0, 15), version("api,namespace=shop", "2", 15, 59),
 			version("cart,namespace=shop", "1", 0, 40), version("cart,namespace=shop", "2", 10, 20),
@@ -177,6 +182,7 @@ func TestChangesIncludeObservedDeploys(t *testing.T) {
 		}})
 	})
 	require.Equal(t, strings.Fields(`TIME SERVICE KIND DETAILS
+		1970-01-01T00:50:00Z api flag dark=on
 		1970-01-01T00:40:00Z cart [shop] deploy first seen in telemetry; 1 -> 4
 		1970-01-01T00:30:00Z cart [shop] deploy rollback seen in telemetry; 3 -> 1
 		1970-01-01T00:20:00Z cart [shop] deploy first seen in telemetry; 2 -> 3

@@ -1,5 +1,4 @@
-// Package deploys infers deploys from the times at which the versions of a service sent telemetry.
-package deploys
+package changelist
 
 import (
 	"slices"
@@ -19,10 +18,10 @@ const (
 	exportInterval = time.Minute
 )
 
-// Observed returns the deploys that were not reported, in no particular order: the first telemetry
+// observedDeploys returns the deploys that were not reported, in no particular order: the first telemetry
 // of each version but the oldest, and the last telemetry of a version after which only older ones
 // run. versions holds entities of kind VERSION, and is reordered.
-func Observed(versions []*assemblyv1.Entity, reported []*diagnosisv1.Change) (deploys []*diagnosisv1.Change) {
+func observedDeploys(versions []*assemblyv1.Entity, reported []*diagnosisv1.Change) (deploys []*diagnosisv1.Change) {
 	add := func(at time.Time, from, to *assemblyv1.Entity, description string) {
 		service := to.GetServiceIds()[0]
 		for _, c := range reported {
