@@ -452,7 +452,7 @@ faults:
     contradicting: [new_version, one_node]
     why: The fault is specific to {instance}, since the other instances of {entity} are healthy.
     next_steps:
-      - Remove {instance} from load balancing, then restart or replace it.
+      - Remove {instance} from load balancing before a restart or replacement.
 
   - kind: bad_node
     title: Node {node} is faulty

@@ -2,7 +2,6 @@ package rank
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -36,7 +35,7 @@ func (a *analysis) deriveInstances(n *node) {
 	})
 	for _, f := range own {
 		if len(f.Instances) > 0 && (f.Kind == symptom.Silence || slices.Contains(family(own[0].Kind), f.Kind)) {
-			o := derived(n, someInstances, "The symptoms of %s are confined to %s.", n.name(), strings.Join(f.Instances, ", "))
+			o := derived(n, someInstances, "The symptoms of %s are confined to %s.", n.name(), enumerate(f.Instances))
 			o.Instances = f.Instances
 			a.addFinding(n, o)
 			return

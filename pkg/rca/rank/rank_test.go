@@ -86,6 +86,12 @@ func TestCauseNamesInstanceOrVersion(t *testing.T) {
 	require.Equal(t, "2", c.Version)
 }
 
+func TestTitleStatesThatSeveralInstancesFail(t *testing.T) {
+	s := shop().failingAPI().with(symptom.ErrorOrigin, "pay").
+		with(symptom.OwnErrors, "pay", "pay-0", "pay-1").with(symptom.ErrorLogs, "pay", "pay-0", "pay-1")
+	require.Equal(t, "Instances pay-0 and pay-1 of pay are failing", s.rank().Causes[0].Title)
+}
+
 func TestChangeAloneIsNoCause(t *testing.T) {
 	d := shop().change(evidence.Deploy, "pay", time.Second, 2).rank()
 	require.Empty(t, d.Causes)

@@ -223,20 +223,48 @@ func (n *node) expand(text string) string {
 		peer = cmp.Or(peer, f.Peer)
 	}
 
-	condition := "faulty"
-	if f := n.visibleFinding(); f.present() {
-		condition = f.condition()
+	instances := enumerate(n.instances())
+	subject := fmt.Sprintf("Instance %s of %s is ", instances, n.name())
+	if len(n.instances()) > 1 {
+		subject = fmt.Sprintf("Instances %s of %s are ", instances, n.name())
 	}
 	return strings.NewReplacer(
-		"{condition}", condition,
+		"Instance {instance} of {entity} is ", subject,
+		"{condition}", n.condition(),
 		"{entity}", n.name(),
 		"{peer}", cmp.Or(entity.ServiceName(peer), "a dependency"),
-		"{instance}", strings.Join(n.instances(), ", "),
+		"{instance}", instances,
 		"Version {version}", versionPhrase("Version ", n.version, "The new version"),
 		"version {version}", versionPhrase("version ", n.version, "the new version"),
 		"{version}", cmp.Or(n.version, "unknown"),
 		"{node}", n.host,
 	).Replace(text)
+}
+
+// condition describes n in a phrase that follows "is". It prefers the harm to requests to other symptoms.
+func (n *node) condition() string {
+	f := n.visibleFinding()
+
+	switch {
+	case n.has(symptom.Errors, symptom.CallErrors, symptom.Latency, symptom.CallLatency) && f.present():
+		return f.condition()
+	case n.has(symptom.OwnErrors, symptom.ErrorOrigin):
+		return "failing"
+	case n.has(symptom.SelfTime):
+		return "slow"
+	case f.present():
+		return f.condition()
+	}
+	return "faulty"
+}
+
+// enumerate returns a phrase such as "a, b and c".
+func enumerate(names []string) string {
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 func versionPhrase(prefix, version, unknown string) string {
