@@ -62,6 +62,9 @@ type Series struct {
 	Meaning *semantics.Meaning `json:"-"`
 	// Rate is true if Values is the increase per second of a counter.
 	Rate bool `json:"rate,omitempty"`
+	// Derived is Requests, Errors or Latency if Values has that quantity, computed from the metric
+	// Name. It is only for display.
+	Derived Signal `json:"-"`
 
 	// Times is strictly increasing and need not be evenly spaced. A value that covers a window has
 	// the time of its end. Windows without spans or log records are absent.

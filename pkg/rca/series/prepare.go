@@ -77,10 +77,20 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	prepared = withoutSharedNodes(prepared, snapshot.Entities)
 	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
 	deriveErrorRatios(prepared)
+	markErrorRatios(prepared)
 	linkLoads(prepared)
 	setEffects(prepared)
 	linkPredecessors(prepared)
 	return prepared
+}
+
+// markErrorRatios sets Derived in the metrics whose values have become error ratios.
+func markErrorRatios(prepared []Prepared) {
+	for i := range prepared {
+		if p := &prepared[i]; p.Ratio && p.Signal == "" {
+			p.Derived = evidence.Errors
+		}
+	}
 }
 
 func fromSpans(s *evidence.Series) Prepared {

@@ -72,6 +72,7 @@ func (t *requestTotals) outcomes(group []*Prepared) (all []Prepared) {
 	}
 	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == semantics.Latency }); i >= 0 {
 		latency := t.perRequest(*group[i], t.duration)
+		latency.Derived = evidence.Latency
 		latency.P50 = combinedMedians(group, &latency)
 		all = append(all, latency)
 	}
@@ -154,6 +155,7 @@ func (t *requestTotals) traffic(p Prepared) Prepared {
 	p.P90 = nil
 	p.Attributes = nil
 	p.Class = semantics.Traffic
+	p.Derived = evidence.Requests
 	p.Harmful = semantics.Either
 	p.Rate = true
 	p.MinChange = 0

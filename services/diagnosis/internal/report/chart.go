@@ -215,15 +215,35 @@ func chartTitle(s *evidence.Series) string {
 	if signal := words(s.Signal); signal != "" {
 		return subject + ": " + signal
 	}
-	return subject + ": " + s.Name
+	return subject + ": " + metricTitle(s)
+}
+
+// metricTitle returns the name of a metric, with the quantity that s has if that was computed from it.
+func metricTitle(s *evidence.Series) string {
+	switch {
+	case s.Derived == evidence.Errors:
+		return "error ratio from " + s.Name
+	case s.Derived == evidence.Latency:
+		return "mean latency from " + s.Name
+	case s.Derived == evidence.Requests:
+		return "request rate from " + s.Name
+	case s.Rate:
+		return "rate of " + s.Name
+	}
+	return s.Name
 }
 
 func chartUnit(s *evidence.Series) string {
-	switch s.Signal {
+	switch cmp.Or(s.Signal, s.Derived) {
 	case evidence.Requests, evidence.LogRecords, evidence.Items:
 		return "1/s"
 	case evidence.Errors, evidence.OwnErrors, evidence.ConnectErrors:
 		return "1"
+	}
+
+	// The rate of a counter has the unit of the counter.
+	if s.Rate && !strings.HasSuffix(s.Unit, "/s") {
+		return cmp.Or(s.Unit, "1") + "/s"
 	}
 	return s.Unit
 }
