@@ -123,13 +123,17 @@ func (f *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...
 	return nil, rpc.NotFound("trace", in.GetTraceId())
 }
 
-// ListServices returns two services named cart, a service without traces and a database.
+// ListServices returns two services named cart, a service without stored traces, one that sends no
+// spans and a database.
 func (f *Fake) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
+	red := new(assemblyv1.Red)
+
 	return &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{
-		{Id: "cart,namespace=a", Name: "cart", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
-		{Id: "cart,namespace=b", Name: "cart", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
-		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
-		{Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
+		{Id: "cart,namespace=a", Name: "cart", Red: red, Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Id: "cart,namespace=b", Name: "cart", Red: red, Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Name: "quiet", Red: red, Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Name: "logs-only", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Name: "postgresql", Red: red, Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
 	}}, nil
 }
 

@@ -42,7 +42,8 @@ func Services(ctx context.Context, client Assembly, start, end *timestamppb.Time
 
 	known := make(map[string]bool)
 	for _, s := range active.GetServices() {
-		if s.GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE && !s.GetLastSeenTime().AsTime().Before(start.AsTime()) {
+		sendsSpans := s.GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE && s.GetRed() != nil
+		if sendsSpans && !s.GetLastSeenTime().AsTime().Before(start.AsTime()) {
 			known[s.GetName()] = true
 		}
 	}

@@ -58,7 +58,7 @@ func (a API) getService(ctx context.Context, in serviceArguments) (string, error
 
 	out, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: in.Service, StartTime: start, EndTime: end})
 	if status.Code(err) == codes.NotFound {
-		return "The service has no spans in the time range.", a.checkService(ctx, in.Service)
+		return "The service has no telemetry in the time range.", a.checkService(ctx, in.Service)
 	}
 	if err != nil {
 		return "", err
@@ -111,6 +111,10 @@ func formatService(s *assemblyv1.Service) string {
 
 // formatRed returns a name with its rate, errors and duration.
 func formatRed(name string, r *assemblyv1.Red) string {
+	if r == nil {
+		return quote(name) + " (no traces)"
+	}
+
 	text := fmt.Sprintf("%s requests=%d", quote(name), r.GetRequests())
 	if r.GetRequests() == 0 {
 		return text

@@ -219,6 +219,14 @@ func TestLongServiceListKeepsFailingServices(t *testing.T) {
 	require.Contains(t, text, "Services (first 80 of 500):\n"+`"api-499" requests=600 rate=10/s errors=300 (50%) p50=1ms p99=2000ms`+"\n")
 }
 
+func TestServiceWithoutTracesHasNoRequestCount(t *testing.T) {
+	all := &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{{Id: "web", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE}}}
+	api, _ := newTestAPI(map[string]any{assemblyv1.AssemblyService_ListServices_FullMethodName: all})
+	text, err := api.listServices(t.Context(), statsRange{})
+	require.NoError(t, err)
+	require.Contains(t, text, `"web" (no traces)`+"\n")
+}
+
 func TestQueryMetricsWritesCommonLabelsOnce(t *testing.T) {
 	api, backend := newTestAPI(map[string]any{anomalyv1.SeriesService_QueryPrometheus_FullMethodName: &anomalyv1.QueryPrometheusResponse{Data: []byte(`{"result":[
 		{"metric":{"job":"api","pod":"a"},"values":[[1767355170,"NaN"],[1767355200,"0.123456"]]},

@@ -134,7 +134,11 @@ func redHeader(first ...string) []string {
 	return append(first, "REQUESTS", "RATE", "ERRORS", "P50", "P90", "P99")
 }
 
+// redCells appends the statistics to first. r is nil for a service without traces.
 func redCells(r *assemblyv1.Red, first ...string) []string {
+	if r == nil {
+		return append(first, "-", "-", "-", "-", "-", "-")
+	}
 	return append(first, fmt.Sprint(r.GetRequests()), fmt.Sprintf("%.2f/s", r.GetRate()), fmt.Sprintf("%.1f %%", 100*r.GetErrorRatio()),
 		durationCell(r.GetP50()), durationCell(r.GetP90()), durationCell(r.GetP99()))
 }

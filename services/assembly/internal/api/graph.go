@@ -19,11 +19,16 @@ import (
 const defaultStatsWindow = time.Minute
 
 func (srv *Server) ListServices(ctx context.Context, req *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
-	g, err := srv.GetGraph(ctx, &assemblyv1.GetGraphRequest{Window: req.GetWindow(), StartTime: req.GetStartTime(), EndTime: req.GetEndTime()})
-	if err != nil {
+	r, violations := parseRange(req, defaultStatsWindow)
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	return &assemblyv1.ListServicesResponse{Services: g.GetServices()}, nil
+
+	services, err := srv.history.Services(ctx, r)
+	if err != nil {
+		return nil, historyStatus(err)
+	}
+	return &assemblyv1.ListServicesResponse{Services: services}, nil
 }
 
 func (srv *Server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {

@@ -38,7 +38,7 @@ func (rd *Reader) Charges(ctx context.Context, filter ChargeQuery) (*assemblyv1.
 
 	var serviceID string
 	if filter.Service != "" {
-		serviceID, err = q.graph.find(filter.Service)
+		serviceID, err = findService(q.graph.nodes, filter.Service)
 		if err != nil {
 			return nil, err
 		}

@@ -32,6 +32,15 @@ type query struct {
 	graph        *graph
 }
 
+// listed returns the interval whose services are listed. A range without an end also lists idle ones.
+func (r Range) listed(now int64) interval {
+	in, _ := r.resolve(now)
+	if r.End.IsZero() {
+		in.start = min(in.start, roundDown(now-idleListing, step))
+	}
+	return in
+}
+
 // discover returns a query whose graph has the nodes and edges to list, without statistics.
 func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 	now := rd.Now().UnixMilli()
@@ -40,16 +49,13 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 		Reader: rd, aligner: aligner{now, length, make(map[sender]progress)}, in: in,
 		relative: r.Start.IsZero() && r.End.IsZero(), graph: newGraph(now, length),
 	}
-	if r.End.IsZero() {
-		in.start = min(in.start, roundDown(now-idleListing, step))
-	}
 
 	names := []string{spanseries.Spans, spanseries.EdgeClient, spanseries.EdgeConnect, tracedResources}
 	if q.relative {
 		names = append(names, spanseries.InstanceRequests)
 	}
 
-	found, err := rd.read(ctx, in, total, names...)
+	found, err := rd.read(ctx, r.listed(now), total, names...)
 	if err != nil {
 		return nil, err
 	}

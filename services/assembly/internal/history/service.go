@@ -21,7 +21,8 @@ var (
 	ErrAmbiguous = errors.New("several services have this name")
 )
 
-// Service returns the service with the given ID, else the only service with that name.
+// Service returns the service with the given ID, else the only service with that name. Among
+// names, services with spans take precedence. One without spans has only instances and no statistics.
 func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assemblyv1.GetServiceResponse, error) {
 	q, err := rd.discover(ctx, r)
 	if err != nil {
@@ -29,7 +30,23 @@ func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assem
 	}
 
 	g := q.graph
-	id, err := g.find(idOrName)
+
+	var untraced map[string]*assemblyv1.GetServiceResponse
+	if g.nodes[idOrName] == nil {
+		untraced, err = rd.untraced(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if details := untraced[idOrName]; details != nil {
+		return details, nil
+	}
+
+	id, err := findService(g.nodes, idOrName)
+	if errors.Is(err, ErrNotFound) {
+		id, err = findService(untraced, idOrName)
+		return untraced[id], err
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -54,13 +71,13 @@ func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assem
 	return resp, nil
 }
 
-func (g *graph) find(idOrName string) (id string, err error) {
-	if g.nodes[idOrName] != nil {
+func findService[T any](byID map[string]*T, idOrName string) (id string, err error) {
+	if byID[idOrName] != nil {
 		return idOrName, nil
 	}
 
 	var ids []string
-	for id := range g.nodes {
+	for id := range byID {
 		if entity.MatchService(idOrName, id) {
 			ids = append(ids, id)
 		}

@@ -1133,10 +1133,11 @@ type Service struct {
 	// The service.name, or the name inferred for a dependency.
 	Name string   `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Kind NodeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
-	// Request statistics. For a dependency, they are measured by its callers.
+	// Request statistics. For a dependency, they are measured by its callers. Unset for a service that
+	// sends only metrics or logs. The graph omits such a service, and its details have only instances.
 	Red *Red `protobuf:"bytes,3,opt,name=red,proto3" json:"red,omitempty"`
 	// Time of its latest span, rounded up to 5 s but not in the future. Unset if the range has
-	// only calls from or to the service.
+	// only calls from or to the service. Without red, it is the time of the latest metric or log record.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
 	// Unique within the tenant, such as "api,namespace=shop,environment=prod". Without a namespace and
 	// an environment, it is the name.

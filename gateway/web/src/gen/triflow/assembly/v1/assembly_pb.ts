@@ -169,7 +169,8 @@ export type Service = Message<"triflow.assembly.v1.Service"> & {
   kind: NodeKind;
 
   /**
-   * Request statistics. For a dependency, they are measured by its callers.
+   * Request statistics. For a dependency, they are measured by its callers. Unset for a service that
+   * sends only metrics or logs. The graph omits such a service, and its details have only instances.
    *
    * @generated from field: triflow.assembly.v1.Red red = 3;
    */
@@ -177,7 +178,7 @@ export type Service = Message<"triflow.assembly.v1.Service"> & {
 
   /**
    * Time of its latest span, rounded up to 5 s but not in the future. Unset if the range has
-   * only calls from or to the service.
+   * only calls from or to the service. Without red, it is the time of the latest metric or log record.
    *
    * @generated from field: google.protobuf.Timestamp last_seen_time = 4;
    */
