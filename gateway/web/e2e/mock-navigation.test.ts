@@ -147,3 +147,17 @@ test("the approval dialog names the environment and the namespace", async () => 
   await page.getByRole("button", { name: "Approve plan" }).click();
   expect(await page.getByRole("dialog").textContent()).toContain("EnvironmentproductionNamespacestore");
 });
+
+test("the address and the links of every page have the tenant", async () => {
+  const page = await open("/");
+  const [request] = await Promise.all([page.waitForRequest(/GetService$/), page.goto("/services/cart?tenant=acme")]);
+  expect(request.headers()["x-scope-orgid"]).toBe("acme");
+  expect(await page.locator("a.brand").getAttribute("href")).toBe("/?tenant=acme");
+
+  await page.keyboard.press("g");
+  await page.keyboard.press("l");
+  await page.waitForURL("/logs?tenant=acme");
+
+  const [unscoped] = await Promise.all([page.waitForRequest(/GetService$/), page.goto("/services/cart")]);
+  expect(unscoped.headers()["x-scope-orgid"]).toBeUndefined();
+});

@@ -31,7 +31,7 @@ const paths = [
   "/remediations/r1",
   "/ingestion",
   ...["flow", "destinations", "faults"].map((view) => `/ingestion?view=${view}`),
-  "/ingestion/sender?signal=traces&tenant=default&service=cart&sdk=go+opentelemetry+1.47.0&address=10.0.0.7&credential=c355dce9",
+  "/ingestion/sender?signal=traces&sender_tenant=default&service=cart&sdk=go+opentelemetry+1.47.0&address=10.0.0.7&credential=c355dce9",
   `/sampling?trace=${traceId}&version=1`,
   ...["shadow", "agents"].map((view) => `/sampling?view=${view}`),
   "/settings",
@@ -212,7 +212,7 @@ test("charts show values on hover and follow the theme", async () => {
   await page.goto("/incidents/i1");
   const chart = page.getByRole("img", { name: "frontend: latency" });
   await chart.locator(".u-over").hover();
-  await page.getByText(/^200 ms at /).waitFor();
+  await page.getByText(/^190 ms of 200 ms at /).waitFor();
   const pixels = () => chart.locator("canvas").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
   const light = await pixels();
   await page.keyboard.press("d");

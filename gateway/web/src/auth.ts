@@ -1,11 +1,12 @@
 // Sign-in and the selected tenant. The session is an HttpOnly cookie, which all tabs share. The tenant
-// is kept in sessionStorage, so it is scoped to the tab, and applies only without authentication.
+// is kept in the URL, so that links can be shared, and applies only without authentication.
 
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import type { GetCallerResponse } from "./gen/triflow/gateway/v1/gateway_pb";
 import { createStore } from "./store";
 
-const tenantKey = "triflow.tenant";
+/** The selected tenant, or "" for the default one. */
+let tenant = "";
 
 /** The gateway's authentication error. A non-empty value opens the sign-in dialog. */
 export const authError = createStore("");
@@ -32,24 +33,33 @@ function switchUser(next: string): void {
 
 /** Returns the header that selects the tenant, if one is selected. */
 export function tenantHeader(): Record<string, string> {
-  const tenant = sessionStorage.getItem(tenantKey);
   return tenant ? { "X-Scope-OrgID": tenant } : {};
 }
 
 /** Selects a tenant while authentication is disabled, then loads the start page to discard all data. */
-export function setTenant(tenant: string): void {
-  sessionStorage.setItem(tenantKey, tenant);
-  location.assign("/");
+export function setTenant(name: string): void {
+  selectTenant(name);
+  location.assign(withTenant("/"));
 }
 
-/**
- * Selects the tenant named in the link of a notification. A session still takes precedence. Other
- * pages use the same parameter as a filter.
- */
+/** Selects the tenant that the URL names. A session still takes precedence. */
 export function selectLinkedTenant(): void {
-  const tenant = new URLSearchParams(location.search).get("tenant") ?? "";
-  if (/^\/(incidents|remediations)\b/.test(location.pathname) && /^(?!\.\.?$)[\w.-]{1,64}$/.test(tenant))
-    sessionStorage.setItem(tenantKey, tenant);
+  selectTenant(new URLSearchParams(location.search).get("tenant") ?? "");
+}
+
+function selectTenant(name: string): void {
+  const isValid = /^(?!\.\.?$)[\w.-]{1,64}$/.test(name);
+  tenant = isValid && name !== "default" ? name : "";
+}
+
+/** Returns the path and query of a page with the selected tenant. */
+export function withTenant(target: string): string {
+  const url = new URL(target, location.href);
+  if ((url.searchParams.get("tenant") ?? "") === tenant) return target;
+
+  if (tenant) url.searchParams.set("tenant", tenant);
+  else url.searchParams.delete("tenant");
+  return url.pathname + url.search + url.hash;
 }
 
 export interface SignInOptions {
@@ -105,7 +115,8 @@ export const withSession: Interceptor = (next) => async (request) => {
     const error = ConnectError.from(caught);
     // A link has selected a tenant other than that of the session, which takes precedence.
     if (request.header.has("X-Scope-OrgID") && error.rawMessage.endsWith("the request names another")) {
-      sessionStorage.removeItem(tenantKey);
+      selectTenant("");
+      history.replaceState(null, "", withTenant(location.href));
       request.header.delete("X-Scope-OrgID");
       if (!request.stream) return withSession(next)(request);
     }

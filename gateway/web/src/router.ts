@@ -1,6 +1,9 @@
 // Client-side routing. The path selects the page and the query holds its state, so URLs can be
 // shared.
 
+import { options } from "preact";
+import { withTenant } from "./auth";
+import { locate } from "./navigation";
 import { createStore, useStore } from "./store";
 
 export interface Route {
@@ -21,7 +24,8 @@ const route = createStore(parseLocation());
 
 function redirectMovedView(): void {
   const url = new URL(location.href);
-  const path = movedViews.get(`${url.pathname}?view=${url.searchParams.get("view")}`);
+  const isServiceList = /^\/services\/?$/.test(url.pathname);
+  const path = isServiceList ? "/" : movedViews.get(`${url.pathname}?view=${url.searchParams.get("view")}`);
   if (!path) return;
 
   url.pathname = path;
@@ -63,12 +67,12 @@ export function listHref(path: string): string {
   return path + (listQueries.get(path) ?? "");
 }
 
-/** Opens a URL. The time range is kept on the way to another page, unless the URL has its own. */
+/** Opens a URL. The tenant is kept. So is the time range on the way to another page, unless the URL has its own. */
 export function navigate(target: string): void {
   const url = new URL(target, location.href);
   if (url.pathname.startsWith(`${location.pathname}/`)) listQueries.set(location.pathname, location.search);
   const samePage = url.pathname === location.pathname;
-  history.pushState(null, "", samePage ? target : href(url.pathname, Object.fromEntries(url.searchParams)));
+  history.pushState(null, "", withTenant(samePage ? target : href(url.pathname, Object.fromEntries(url.searchParams))));
   route.set(parseLocation());
 }
 
@@ -104,8 +108,25 @@ export function href(path: string, query: Record<string, string | undefined> = {
   return path + (text ? `?${text}` : "");
 }
 
+/** Adds the tenant to every rendered link to a page, so that it can be copied or opened in another tab. */
+function addTenantToLinks(): void {
+  const previous = options.vnode;
+
+  options.vnode = (vnode) => {
+    const props = vnode.props as { href?: string };
+    if (vnode.type === "a" && props.href && isPage(props.href)) props.href = withTenant(props.href);
+    previous?.(vnode);
+  };
+}
+
+function isPage(target: string): boolean {
+  const [, first] = /^\/(?!\/)([^/?#]*)/.exec(target) ?? [];
+  return first !== undefined && locate([first]).place !== undefined;
+}
+
 /** Intercepts history navigation and clicks on same-origin links. Call once. */
 export function startRouter(): void {
+  addTenantToLinks();
   addEventListener("popstate", () => route.set(parseLocation()));
   document.addEventListener("click", (e) => {
     const hasModifier = [e.metaKey, e.ctrlKey, e.shiftKey, e.altKey].includes(true);

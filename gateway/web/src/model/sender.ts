@@ -35,7 +35,7 @@ export function senderQuery({
   address,
   credential,
 }: SenderKey): Record<string, string> {
-  return { signal: signalName(signal), tenant, service, sdk, address, credential };
+  return { signal: signalName(signal), sender_tenant: tenant, service, sdk, address, credential };
 }
 
 export function parseSenderKey(query: URLSearchParams): SenderKey {
@@ -43,7 +43,7 @@ export function parseSenderKey(query: URLSearchParams): SenderKey {
 
   return {
     signal: parseSignal(query.get("signal")),
-    tenant: text("tenant"),
+    tenant: text("sender_tenant"),
     serviceId: text("service"),
     sdk: text("sdk"),
     address: text("address"),
