@@ -1,5 +1,13 @@
 import { expect, test } from "vitest";
-import { distinctLabels, expandIntervals, matchedLabels, promqlSlotAt, relatedSearches, unitOf } from "./promql";
+import {
+  distinctLabels,
+  expandIntervals,
+  matchedLabels,
+  promqlSlotAt,
+  relatedSearches,
+  resourceMatchers,
+  unitOf,
+} from "./promql";
 
 test.each([
   ["rate(ht|", { kind: "metric", start: 5, prefix: "ht" }],
@@ -45,4 +53,11 @@ test("carries status patterns and errors into searches", () => {
 
 test("omits labels that all series share", () => {
   expect(distinctLabels([{ a: "1", b: "1" }, { a: "1" }])).toEqual([{ b: "1" }, {}]);
+});
+
+test("selects the metrics that a service sends", () => {
+  expect(resourceMatchers("web")).toBe('{service_name="web"}');
+  expect(resourceMatchers("web,environment=eu.1")).toBe(
+    String.raw`{service_name="web", deployment_environment_name=~"eu\\.1|"}`,
+  );
 });

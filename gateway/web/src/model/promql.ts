@@ -60,11 +60,11 @@ export function expandIntervals(query: string, stepMillis: number, rangeMillis: 
 }
 
 /** Returns a query that charts a metric of a Prometheus type. */
-export function defaultQuery(name: string, type: string): string {
-  const rate = `rate(${name}[$__rate_interval])`;
+export function defaultQuery(name: string, type: string, matchers = ""): string {
+  const rate = `rate(${name}${matchers}[$__rate_interval])`;
   if (name.endsWith("_bucket")) return `histogram_quantile(0.9, sum by (service_name, le) (${rate}))`;
   if (type === "histogram") return `histogram_quantile(0.9, sum by (service_name) (${rate}))`;
-  return type === "counter" || /_(total|count|sum)$/.test(name) ? `sum by (service_name) (${rate})` : name;
+  return type === "counter" || /_(total|count|sum)$/.test(name) ? `sum by (service_name) (${rate})` : name + matchers;
 }
 
 /** Returns the UCUM unit of a query's result if the form of the query determines it, or "". */
@@ -176,6 +176,20 @@ export function dependencyCondition(name: string, kind: NodeKind): string {
 export function serviceSelector(metric: string, label: string, id: string): string {
   const value = JSON.stringify(id);
   return `${metric}{${id === parseServiceId(id).name ? `${label}_id="", ${label}=${value}` : `${label}_id=${value}`}}`;
+}
+
+/**
+ * Returns the label matchers, in braces, for the metrics that a service sends. A label may be absent, because the
+ * namespace and the environment of an ID can come from other attributes.
+ */
+export function resourceMatchers(id: string): string {
+  const { name, namespace, environment } = parseServiceId(id);
+  const orAbsent = (value: string) => JSON.stringify(`${value.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}|`);
+
+  const matchers = [`service_name=${JSON.stringify(name)}`];
+  if (namespace) matchers.push(`service_namespace=~${orAbsent(namespace)}`);
+  if (environment) matchers.push(`deployment_environment_name=~${orAbsent(environment)}`);
+  return `{${matchers.join(", ")}}`;
 }
 
 /** Returns a query with one series per version of a service, which has a point for each step with requests. */

@@ -18,11 +18,13 @@ import {
   formatLabels,
   matchedLabels,
   relatedSearches,
+  resourceMatchers,
   serviceOf,
   unitOf,
 } from "../model/promql";
 import { last, rangeLabel } from "../model/range";
 import { colorCount, formatValue, toLine } from "../model/series";
+import { serviceLabel } from "../model/service";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
@@ -213,17 +215,19 @@ interface Metadata {
 /** The metrics with data in the time range, each linked to a query. */
 function MetricList({ range }: { range: PageRange }) {
   const [filter, setFilter] = useState("");
+  const service = useRoute().query.get("service") ?? "";
+  const matchers = service && resourceMatchers(service);
 
-  const metrics = useQuery(`metrics ${range.key}`, async () => {
+  const metrics = useQuery(`metrics ${matchers} ${range.key}`, async () => {
     const [names, { data }] = await Promise.all([
-      prometheusList("label/__name__/values", range),
+      prometheusList("label/__name__/values", range, matchers),
       getJson<Metadata>("/prometheus/api/v1/metadata"),
     ]);
 
     return names.map((name) => {
       const [own] = data[name] ?? [];
       const [family] = data[name.replace(/_(bucket|count|sum|total)$/, "")] ?? [];
-      return { name, query: defaultQuery(name, own?.type ?? ""), type: "", help: "", ...family, ...own };
+      return { name, query: defaultQuery(name, own?.type ?? "", matchers), type: "", help: "", ...family, ...own };
     });
   });
 
@@ -237,7 +241,8 @@ function MetricList({ range }: { range: PageRange }) {
         ))}
       </p>
       <Section
-        title="Available metrics"
+        title={service ? `Metrics of ${serviceLabel(service)}` : "Available metrics"}
+        note={service && <a href={withQuery({ service: undefined })}>Show those of all services</a>}
         flush
         actions={
           <label class="field">

@@ -1,4 +1,4 @@
-import { assembly, diagnosis } from "../api";
+import { assembly, diagnosis, isNotFound } from "../api";
 import { Chart } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
@@ -32,7 +32,7 @@ import { durationMillis, formatDuration, millis } from "../model/time";
 import { type QueryResult, useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
-import { useChanges } from "./change-sources";
+import { type ChangeList, useChanges } from "./change-sources";
 import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
 import { IncidentTable } from "./incidents";
@@ -57,7 +57,19 @@ export function ServicePage({ name }: { name: string }) {
       actions={<TimeRangePicker range={range} />}
     >
       <State id={id} />
-      <QueryView query={result}>{(data) => <Content id={id} data={data} range={range} />}</QueryView>
+      {result.error && isNotFound(result.error) ? (
+        <WithoutSpans id={id} range={range} />
+      ) : (
+        <QueryView query={result}>
+          {(data) =>
+            data.service?.red ? (
+              <Content id={id} data={data} range={range} />
+            ) : (
+              <WithoutSpans id={id} data={data} range={range} />
+            )
+          }
+        </QueryView>
+      )}
     </Page>
   );
 }
@@ -82,6 +94,51 @@ function State({ id }: { id: string }) {
       {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
       <a href={href("/diagnose", { service: id })}>Diagnose</a>
     </p>
+  );
+}
+
+/** The page of a service that sends only metrics or logs. Without data, it sent nothing in the range. */
+function WithoutSpans({ id, data, range }: { id: string; data?: GetServiceResponse; range: PageRange }) {
+  const changes = useChanges(id, range);
+  const incidents = useIncidents(id, range.selected ? range : allTime);
+
+  return (
+    <>
+      <Section
+        title="Requests"
+        actions={
+          <>
+            <a href={href("/logs", { q: condition("service", id) })}>Logs</a>
+            <a href={href("/explore", { service: id })}>Metrics</a>
+            <a href={href("/entities", { service: id })}>Entities</a>
+          </>
+        }
+      >
+        <p>
+          Request statistics need traces.{" "}
+          {data ? "This service sent only metrics or logs" : "No service with this name sent telemetry"} in this time
+          range.
+        </p>
+      </Section>
+      <Incidents id={id} query={incidents} range={range} />
+      <Changes id={id} query={changes} />
+      {data && <Instances instances={data.instances} />}
+    </>
+  );
+}
+
+function Changes({ id, query, note }: { id: string; query: QueryResult<ChangeList>; note?: string }) {
+  return (
+    <Section
+      title="Changes"
+      flush
+      note={note}
+      actions={<a href={href("/changes", { service: id, ...last("7d") })}>Last 7 days</a>}
+    >
+      <QueryView query={query} rows={2}>
+        {(list) => <ChangeTable list={list} step={5} />}
+      </QueryView>
+    </Section>
   );
 }
 
@@ -118,16 +175,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
       </dl>
       <Charts id={id} data={data} range={range} changes={changes.data?.changes} incidents={incidents.data} />
       <Incidents id={id} query={incidents} range={range} />
-      <Section
-        title="Changes"
-        flush
-        note="Marked on the charts by dashed lines"
-        actions={<a href={href("/changes", { service: id, ...last("7d") })}>Last 7 days</a>}
-      >
-        <QueryView query={changes} rows={2}>
-          {(list) => <ChangeTable list={list} step={5} />}
-        </QueryView>
-      </Section>
+      <Changes id={id} query={changes} note="Marked on the charts by dashed lines" />
       <Section
         title="Operations"
         flush
@@ -388,8 +436,9 @@ function Instances({ instances }: { instances: ServiceInstance[] }) {
         columns={[
           { title: "Instance", cell: (i) => nameOrUnknown(i.id) },
           { title: "Version", hideSmall: true, cell: (i) => nameOrUnknown(i.version) },
-          ...redColumns<ServiceInstance>((i) => i.red),
-          lastRequestColumn,
+          ...(instances.some((i) => i.red)
+            ? [...redColumns<ServiceInstance>((i) => i.red), lastRequestColumn]
+            : [{ ...lastRequestColumn, title: "Last seen" }]),
         ]}
       />
     </Section>

@@ -14,7 +14,7 @@ import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeHeading, faultLabel, formatPosterior } from "../model/incident";
 import { nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
-import { absolute, type Bounds, closedBounds, last, refreshMillis } from "../model/range";
+import { absolute, type Bounds, closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
 import { seriesServiceId, serviceHref } from "../model/service";
 import { durationMillis, formatDuration, formatTimestamp, millis, timestamp } from "../model/time";
@@ -46,9 +46,19 @@ export function ServicesPage() {
   const [filter, setFilter] = useState("");
   const { data } = map;
 
+  // The graph has only the services with spans.
+  const listed = useQuery(
+    `services ${range.key}`,
+    (signal) => assembly.listServices(statisticsTimes(range, Date.now()), { signal }),
+    { intervalMillis: refreshMillis(range, 15_000) },
+  );
+
+  const traced = new Set(data?.services.map((s) => s.id));
+  const untraced = listed.data?.services.filter((s) => !s.red && !traced.has(s.id)) ?? [];
+
   const rows =
     data &&
-    byImportance(data).map((service) => ({
+    byImportance({ ...data, services: [...data.services, ...untraced] }).map((service) => ({
       service,
       state: stateOf(data, service.id),
       health: data.health.get(service.id),
@@ -82,12 +92,14 @@ export function ServicesPage() {
                 trends={trends.data}
               />
             ) : (
-              <NoServices />
+              <QueryView query={listed} rows={3}>
+                {() => <NoServices />}
+              </QueryView>
             )
           }
         </QueryView>
       </Section>
-      {data && hasServices && <Graph data={data} />}
+      {data && traced.size > 0 && <Graph data={data} />}
     </Page>
   );
 }
@@ -273,9 +285,11 @@ function Totals({ services, current }: { services: Row[]; current: boolean }) {
       >
         {services.length}
       </Stat>
-      <Stat label="Requests" note="across all services">
-        {formatRate(rate)}
-      </Stat>
+      {services.some((r) => r.service.red) && (
+        <Stat label="Requests" note="across all services with traces">
+          {formatRate(rate)}
+        </Stat>
+      )}
     </dl>
   );
 }
@@ -309,7 +323,7 @@ function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined })
               title: "Kind",
               width: "100px",
               hideSmall: true,
-              cell: (r) => <span class="muted">{nodeLabels[r.service.kind]}</span>,
+              cell: (r) => <span class="muted">{r.service.red ? nodeLabels[r.service.kind] : "no traces"}</span>,
             },
             {
               title: "Rate",
