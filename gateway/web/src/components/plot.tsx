@@ -4,7 +4,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { absolute, type Bounds } from "../model/range";
 import { chartData, type Line, type Samples, stack, valueRange } from "../model/series";
-import { formatTime, formatTimeMillis, formatTimestamp } from "../model/time";
+import { formatTime, formatTimeMillis, formatTimestamp, tickStep } from "../model/time";
 import { zoomTo } from "../range";
 import { href } from "../router";
 import { theme } from "../theme";
@@ -59,8 +59,8 @@ export interface ChartProps {
   periods?: Bounds[];
   /** Events such as deploys. */
   markers?: { time: number; label: string }[];
-  /** The searches for the data behind the chart, and its PromQL query. */
-  related: { traces?: string; logs?: string; metrics?: string };
+  /** The searches for the data behind the chart, its PromQL query, and the URL of the signals of its incident. */
+  related: { traces?: string; logs?: string; metrics?: string; signals?: string };
 }
 
 /** The shortest drag that zooms, in CSS pixels. */
@@ -100,7 +100,14 @@ export function Chart(props: ChartProps) {
         ),
       ],
       axes: [
-        { ...axis, size: 22, space: 100, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
+        {
+          ...axis,
+          size: 22,
+          space: 1,
+          incrs: (_, _axis, min, max, width) => [tickStep(max - min, width)],
+          grid: { show: false },
+          values: (_, ticks) => timeLabels(ticks),
+        },
         {
           ...axis,
           size: 64,
@@ -153,6 +160,7 @@ export function Chart(props: ChartProps) {
         {link("Traces", "/traces", "q", related.traces)}
         {link("Logs", "/logs", "q", related.logs)}
         {link("Explore", "/explore", "expr", related.metrics)}
+        {related.signals && <a href={related.signals}>Signals</a>}
       </p>
     </div>
   );

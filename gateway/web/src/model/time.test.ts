@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatDuration, formatRelativeTime, timestamp } from "./time";
+import { formatDuration, formatRelativeTime, tickStep, timestamp } from "./time";
 
 test.each([
   [0, "0"],
@@ -22,4 +22,14 @@ test("pre-epoch timestamps have non-negative nanos", () => {
 test("formats past and future times", () => {
   expect(formatRelativeTime(0, 180_000)).toBe("3 min ago");
   expect(formatRelativeTime(180_000, 0)).toBe("in 3 min");
+});
+
+test("a time axis has at least two labels, which do not overlap", () => {
+  for (const width of [250, 330, 450, 1200]) {
+    for (let range = 5000; range < 30 * 86_400_000; range *= 1.1) {
+      const labels = range / tickStep(range, width);
+      expect(labels).toBeGreaterThanOrEqual(2);
+      expect(width / labels).toBeGreaterThan(58);
+    }
+  }
 });

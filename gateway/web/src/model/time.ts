@@ -94,3 +94,23 @@ function coarse(ms: number): string {
 function pad2(v: number): string {
   return String(v).padStart(2, "0");
 }
+
+const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000];
+
+/** The distances between the labels of a time axis, in milliseconds. */
+const tickSteps = [
+  ...[1, 2, 5, 10, 20, 50, 100, 200, 500],
+  ...[1, 2, 3, 5, 10, 15, 30].map((n) => n * second),
+  ...[1, 2, 3, 5, 10, 15, 30].map((n) => n * minute),
+  ...[1, 2, 3, 4, 6, 8, 12].map((n) => n * hour),
+  ...[1, 2, 3, 5, 7, 14, 30, 60, 90, 180, 365].map((n) => n * day),
+];
+
+/** The preferred distance between the labels of a time axis, in CSS pixels. */
+const tickPixels = 100;
+
+/** Returns the milliseconds between the labels of a time axis. An axis of any width has at least two. */
+export function tickStep(rangeMillis: number, widthPixels: number): number {
+  const fitting = tickSteps.filter((step) => 2 * step <= rangeMillis);
+  return fitting.find((step) => (step / rangeMillis) * widthPixels >= tickPixels) ?? fitting.at(-1) ?? 1;
+}
