@@ -55,6 +55,26 @@ export function impactChart({ impact, causes }: Incident): Chart | undefined {
   return impact?.chart ?? causes[0]?.evidence.find((e) => e.chart)?.chart;
 }
 
+/** Returns the charts of the evidence in some services, after that of the impact unless it is one of them. */
+export function signalCharts({ impact, causes }: Incident, services: string[]): Chart[] {
+  const evidence = causes.flatMap((c) => c.evidence).filter((e) => e.chart && services.includes(e.serviceId));
+  const charts = [...new Map(evidence.map((e) => [e.chart!.title, e.chart!])).values()];
+
+  const harm = impact?.chart;
+  if (!harm || charts.some((chart) => isSameSeries(chart, harm))) return charts;
+  return !impact.serviceId || services.includes(impact.serviceId) ? [harm, ...charts] : charts;
+}
+
+/** Reports whether two charts have one title, or the same values at the times that both have. */
+function isSameSeries(a: Chart, b: Chart): boolean {
+  if (a.title === b.title) return true;
+
+  const values = new Map(b.points.map((p) => [millis(p.time), p.value]));
+  const shared = a.points.filter((p) => values.has(millis(p.time)));
+  const isEqual = shared.every((p) => Math.abs(p.value - values.get(millis(p.time))!) < 1e-9);
+  return isEqual && shared.some((p) => p.value !== 0);
+}
+
 /** Returns the line of a chart with its baseline. A series that stops before end has a gap up to that time. */
 export function impactLine({ points, baseline }: Chart, end: number): Line {
   let { times, values } = toLine(points).samples;

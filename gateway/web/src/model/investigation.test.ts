@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ResourceSpansSchema, Status_StatusCode } from "../gen/opentelemetry/proto/trace/v1/trace_pb";
 import { SpanNoteSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { IncidentSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { faultRow, harmedQuery, logQuery, stackTrace } from "./investigation";
+import { availableView, faultRow, harmedQuery, logQuery, stackTrace } from "./investigation";
 import { buildTrace } from "./trace";
 
 const incident = (fields: MessageInitShape<typeof IncidentSchema>) => create(IncidentSchema, fields);
@@ -72,4 +72,14 @@ test("finds the span in which a slow service spends its time", () => {
 
   expect(faultRow(trace, "cart")).toBe(2);
   expect(faultRow(trace, "unknown")).toBe(-1);
+});
+
+test.each([
+  [true, true, "traces comparison flame_graph map logs service"],
+  [true, false, "traces comparison flame_graph map signals service"],
+  [false, true, "logs logs signals signals logs service"],
+  [false, false, "signals signals signals signals signals service"],
+])("leads to views with data if traces=%s and logs=%s", (hasTraces, hasLogs, want) => {
+  const views = ["traces", "comparison", "flame_graph", "map", "logs", "service"];
+  expect(views.map((view) => availableView(view, { hasTraces, hasLogs })).join(" ")).toBe(want);
 });

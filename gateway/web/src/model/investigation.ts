@@ -13,7 +13,7 @@ export function causeId({ feedback, causes }: Incident): string {
 }
 
 /** Returns the ID of the service whose callers are harmed most, or "". */
-function entryId({ impact, causes, serviceIds }: Incident): string {
+export function entryId({ impact, causes, serviceIds }: Incident): string {
   return impact?.serviceId || (causes[0]?.propagationPath.at(-1) ?? serviceIds[0] ?? "");
 }
 
@@ -65,6 +65,30 @@ export function logQuery(incident: Incident): string {
   const logsErrors = incident.causes[0]?.evidence.some((e) => e.serviceId === service && e.symptom === "error_logs");
 
   return [service && condition("service", service), logsErrors && "severity>=error"].filter(Boolean).join(" ");
+}
+
+/** Which data exists for the searches of an incident. */
+export interface Telemetry {
+  hasTraces: boolean;
+  hasLogs: boolean;
+}
+
+/** Returns a view of NextStep, or the closest one that has data. */
+export function availableView(view: string, { hasTraces, hasLogs }: Telemetry): string {
+  const logs = hasLogs ? "logs" : "signals";
+
+  switch (view) {
+    case "traces":
+    case "comparison":
+      return hasTraces ? view : logs;
+    case "flame_graph":
+    case "map":
+      return hasTraces ? view : "signals";
+    case "logs":
+      return logs;
+    default:
+      return view;
+  }
 }
 
 /** Returns the ID of the example trace of the first cause, or "". */

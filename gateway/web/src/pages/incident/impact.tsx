@@ -4,7 +4,8 @@ import { harmSummary, impactChart, impactLine, incidentMarkers, ownerLines } fro
 import { harmedQuery, logQuery } from "../../model/investigation";
 import { chartFormat } from "../../model/series";
 import { formatTime, millis } from "../../model/time";
-import { incidentRange } from "./links";
+import { incidentRange, viewHref } from "./links";
+import { useTelemetry } from "./telemetry";
 
 /** The harm of an incident as a sentence and a chart. */
 export function Impact({ incident }: { incident: Incident }) {
@@ -24,6 +25,13 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
   const period = { from: millis(incident.startTime), to: incidentRange(incident).to };
   const owners = ownerLines(chart);
   const isStacked = owners.length > 0;
+  const { hasTraces, hasLogs } = useTelemetry(incident);
+
+  const related = {
+    traces: hasTraces ? harmedQuery(incident) : undefined,
+    logs: hasLogs ? logQuery(incident) : undefined,
+    signals: hasTraces ? undefined : viewHref(incident, "signals"),
+  };
 
   return (
     <figure class="impact-chart">
@@ -54,7 +62,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
         format={format}
         periods={[period]}
         markers={markers}
-        related={{ traces: harmedQuery(incident), logs: logQuery(incident) }}
+        related={related}
       />
     </figure>
   );

@@ -9,7 +9,7 @@ import { TimeRangePicker } from "../../components/time-range";
 import type { Anomaly } from "../../gen/triflow/anomaly/v1/anomaly_pb";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { anomalyHref, hasMeasurement } from "../../model/anomaly";
-import { changeMarker, fixMarkers, rankChanges } from "../../model/incident";
+import { changeMarker, fixMarkers, rankChanges, signalCharts } from "../../model/incident";
 import { causeId } from "../../model/investigation";
 import { serviceSelector } from "../../model/promql";
 import { absolute, closedBounds } from "../../model/range";
@@ -61,17 +61,7 @@ export function Signals({ incident }: { incident: Incident }) {
             </button>
           ))}
         </div>
-        {requestSignals.map((signal, i) => (
-          <ServicesChart
-            key={signal.title}
-            signal={signal}
-            services={shown}
-            color={color}
-            range={range}
-            axis={i === 0 ? axis : withoutLabels(axis)}
-          />
-        ))}
-        <OtherMetrics incident={incident} services={shown} axis={withoutLabels(axis)} />
+        <SignalRows incident={incident} services={shown} color={color} range={range} axis={axis} />
       </Section>
       <Section title="Changes">
         {changes.length === 0 && <p class="muted">No deploy, edit or reported change is known near the start.</p>}
@@ -110,57 +100,63 @@ function derived(metric: string, aggregate: string): (id: string) => string {
   return (id) => `(${over("service", "service", id)} or ${over("edge", "server", id)})`;
 }
 
-const requestSignals: RequestSignal[] = [
-  { title: "Error rate", name: "error ratio", unit: "1", query: derived("error_ratio", "max") },
-  { title: "Latency (p90)", name: "", unit: "s", query: derived("latency_p90_seconds", "max") },
-  { title: "Request rate", name: "", unit: "/s", query: derived("request_rate", "sum") },
-  {
-    title: "Error logs",
-    name: "",
-    unit: "/s",
-    query: (id) => `sum(rate(triflow_log_records_total{service_id=${JSON.stringify(id)}, severity="error"}[30s]))`,
-  },
-];
+const errorRate = { title: "Error rate", name: "error ratio", unit: "1", query: derived("error_ratio", "max") };
+const latency = { title: "Latency (p90)", name: "", unit: "s", query: derived("latency_p90_seconds", "max") };
+const requestRate = { title: "Request rate", name: "", unit: "/s", query: derived("request_rate", "sum") };
 
-function ServicesChart({
-  signal,
-  services,
-  color,
-  range,
-  axis,
-}: {
-  signal: RequestSignal;
+const errorLogs: RequestSignal = {
+  title: "Error logs",
+  name: "",
+  unit: "/s",
+  query: (id) => `sum(rate(triflow_log_records_total{service_id=${JSON.stringify(id)}, severity="error"}[30s]))`,
+};
+
+interface SignalRowsProps {
+  incident: Incident;
   services: string[];
   color: (id: string) => string;
   range: PageRange;
   axis: Axis;
-}) {
-  const query = services.map((id, i) => `label_replace(${signal.query(id)}, "line", "${i}", "", "")`).join(" or ");
-  const chart = useMetricChart(query, range);
-  if (services.length === 0) return null;
+}
+
+/** The rows that have data. */
+function SignalRows({ incident, services, color, range, axis }: SignalRowsProps) {
+  const rows = [
+    useSignal(errorRate, services, range),
+    useSignal(latency, services, range),
+    useSignal(requestRate, services, range),
+    useSignal(errorLogs, services, range),
+  ].filter(({ chart }) => chart.loading || chart.error || chart.data?.series.length);
 
   return (
-    <Row title={signal.title}>
-      <QueryView query={chart} rows={2}>
-        {({ series }) =>
-          series.length === 0 ? (
-            <p class="muted">No data</p>
-          ) : (
-            <Chart
-              {...axis}
-              label={signal.title}
-              lines={series.map((s) => {
-                const id = services[Number(s.labels.line)] ?? "";
-                return { ...toLine(s.points), label: serviceLabel(id), color: `--${color(id)}` };
-              })}
-              format={(value) => formatValue(signal.name, value, signal.unit)}
-              related={{}}
-            />
-          )
-        }
-      </QueryView>
-    </Row>
+    <>
+      {rows.map(({ signal, chart }, i) => (
+        <Row key={signal.title} title={signal.title}>
+          <QueryView query={chart} rows={2}>
+            {({ series }) => (
+              <Chart
+                {...(i === 0 ? axis : withoutLabels(axis))}
+                label={signal.title}
+                lines={series.map((s) => {
+                  const id = services[Number(s.labels.line)] ?? "";
+                  return { ...toLine(s.points), label: serviceLabel(id), color: `--${color(id)}` };
+                })}
+                format={(value) => formatValue(signal.name, value, signal.unit)}
+                related={{}}
+              />
+            )}
+          </QueryView>
+        </Row>
+      ))}
+      <OtherMetrics incident={incident} services={services} axis={rows.length === 0 ? axis : withoutLabels(axis)} />
+    </>
   );
+}
+
+/** Loads one series per service, with the index of the service in the label "line". */
+function useSignal(signal: RequestSignal, services: string[], range: PageRange) {
+  const query = services.map((id, i) => `label_replace(${signal.query(id)}, "line", "${i}", "", "")`).join(" or ");
+  return { signal, chart: useMetricChart(query, range) };
 }
 
 function Row({ title, children }: { title: ComponentChildren; children: ComponentChildren }) {
@@ -175,12 +171,12 @@ function Row({ title, children }: { title: ComponentChildren; children: Componen
 /** Matches the names of the series that are derived from spans and logs. */
 const derivedName = /^(service|edge|log)\./;
 
-/** The evidence for all ranked causes, and the metrics in which the detector found an anomaly. */
+/** The impact, the evidence for all ranked causes, and the metrics in which the detector found an anomaly. */
 function OtherMetrics({ incident, services, axis }: { incident: Incident; services: string[]; axis: Axis }) {
   const [limit, setLimit] = useState(metricsPerPage);
 
   const evidence = incident.causes.flatMap((c) => c.evidence).filter((e) => e.chart && services.includes(e.serviceId));
-  const charts = [...new Map(evidence.map((e) => [e.chart!.title, e.chart!])).values()];
+  const charts = signalCharts(incident, services);
 
   const unusual = incident.anomalies.filter((a) => {
     const isMetric = a.series && hasMeasurement(a) && !derivedName.test(a.series.name);
@@ -190,10 +186,10 @@ function OtherMetrics({ incident, services, axis }: { incident: Incident; servic
 
   return (
     <>
-      {charts.map((chart) => (
+      {charts.map((chart, i) => (
         <Row key={chart.title} title={chart.title}>
           <Chart
-            {...axis}
+            {...(i === 0 ? axis : withoutLabels(axis))}
             label={chart.title}
             lines={[toLine(chart.points)]}
             format={chartFormat(chart)}
@@ -202,7 +198,7 @@ function OtherMetrics({ incident, services, axis }: { incident: Incident; servic
         </Row>
       ))}
       {unusual.slice(0, limit).map((a) => (
-        <UnusualMetric key={a.id} detected={a} axis={axis} />
+        <UnusualMetric key={a.id} detected={a} labels={distinguishingLabels(a, unusual)} axis={withoutLabels(axis)} />
       ))}
       {unusual.length > limit && (
         <button type="button" class="button is-small" onClick={() => setLimit(limit + metricsPerPage)}>
@@ -213,7 +209,22 @@ function OtherMetrics({ incident, services, axis }: { incident: Incident; servic
   );
 }
 
-function UnusualMetric({ detected, axis }: { detected: Anomaly; axis: Axis }) {
+/** Returns the labels in which a series differs from the others of its metric and service. */
+function distinguishingLabels(detected: Anomaly, all: Anomaly[]): string {
+  const { name, labels } = detected.series!;
+  const others = all.filter((a) => a.serviceId === detected.serviceId && a.series!.name === name);
+
+  const differing = Object.entries(labels).filter(([key, value]) =>
+    others.some((a) => a.series!.labels[key] !== value),
+  );
+
+  return differing
+    .filter(([key]) => key !== "resource_id")
+    .map(([key, value]) => `${key}=${value}`)
+    .join(", ");
+}
+
+function UnusualMetric({ detected, labels, axis }: { detected: Anomaly; labels: string; axis: Axis }) {
   const { id, series, unit, entities } = detected;
   const title = `${seriesSubject(series!, entities)}: ${seriesTitle(series!.name)}`;
 
@@ -224,10 +235,9 @@ function UnusualMetric({ detected, axis }: { detected: Anomaly; axis: Axis }) {
   return (
     <Row
       title={
-        <a
-          href={anomalyHref(detected)}
-          title={title}
-        >{`${parseServiceId(detected.serviceId).name}: ${series!.name}`}</a>
+        <a href={anomalyHref(detected)} title={title}>
+          {`${parseServiceId(detected.serviceId).name}: ${series!.name} ${labels}`.trimEnd()}
+        </a>
       }
     >
       <QueryView query={result} rows={2}>

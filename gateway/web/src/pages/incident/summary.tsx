@@ -3,6 +3,7 @@ import { RelativeTime } from "../../components/page";
 import { Status, StatusIcon } from "../../components/status";
 import { type Incident, Verdict } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { harmSummary, incidentDuration, incidentPlace, isDoubtful, nextSteps } from "../../model/incident";
+import { availableView } from "../../model/investigation";
 import { verdictLabels } from "../../model/labels";
 import { formatPercent } from "../../model/number";
 import { formatTimestamp, millis } from "../../model/time";
@@ -12,6 +13,7 @@ import { Answers } from "./answers";
 import { viewHref, viewLabels } from "./links";
 import { ReviewNotes } from "./review";
 import { UserActionNote } from "./state";
+import { useTelemetry } from "./telemetry";
 import "./incident.css";
 
 /**
@@ -94,7 +96,8 @@ export function Warnings({ warnings }: { warnings: string[] }) {
 
 /** The checks and mitigations for the cause, each with a link to the data that it needs. */
 export function NextSteps({ incident }: { incident: Incident }) {
-  const steps = nextSteps(incident);
+  const telemetry = useTelemetry(incident);
+  const steps = nextSteps(incident).map(({ text, view }) => ({ text, view: availableView(view, telemetry) }));
   if (steps.length === 0) return null;
 
   return (

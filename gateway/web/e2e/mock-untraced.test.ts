@@ -1,0 +1,95 @@
+import type { Page } from "playwright-core";
+import { expect, test } from "vitest";
+import { NodeKind } from "../src/gen/triflow/assembly/v1/assembly_pb";
+import { EntityKind } from "../src/gen/triflow/assembly/v1/entity_pb";
+import { timestamp } from "../src/model/time";
+import { openPage, waitForData } from "./browser";
+import { browser, mock, startSuite } from "./mock-suite";
+import { type Handlers, RpcError } from "./server";
+
+startSuite();
+
+const id = "web,environment=prod";
+const service = { id, name: "web", kind: NodeKind.SERVICE };
+const at = (seconds: number) => timestamp(Date.parse("2026-01-02T10:00:00Z") + 1000 * seconds);
+
+function chart(title: string, values: number[]) {
+  return { title, unit: "1", points: values.map((value, i) => ({ time: at(10 * i), value })) };
+}
+
+/** Returns the handlers of a service that sends one signal. harm has the values of the chart of the impact. */
+function handlers(signal: string, harm = [0, 0.5]): Handlers {
+  const cause = {
+    serviceId: id,
+    steps: [{ text: "Read the error message.", view: "traces" }],
+    evidence: [{ serviceId: id, chart: chart("web: error ratio from requests", [0, 0.5]) }],
+  };
+
+  const impact = { serviceId: id, harm: "failed", chart: chart("web: errors", harm) };
+
+  const incident = {
+    id: "i1",
+    title: "web fails",
+    startTime: at(0),
+    lastTime: at(10),
+    serviceIds: [id],
+    causes: [cause],
+    impact,
+  };
+
+  return {
+    "AssemblyService/ListServices": () => ({ services: [service] }),
+    "AssemblyService/GetService": () => ({ service, instances: [{ id: "web-0", lastSeenTime: at(10) }] }),
+    "AssemblyService/ListEntities": () => ({
+      entities: [{ kind: EntityKind.SERVICE, serviceIds: [id], signals: [signal] }],
+    }),
+    "DiagnosisService/GetIncident": () => ({ incident }),
+    "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
+  };
+}
+
+async function open(path: string, served: Handlers): Promise<Page> {
+  mock.handlers = served;
+  const { page } = await openPage(browser, mock.url);
+  await page.goto(path);
+  await waitForData(page);
+  return page;
+}
+
+test.each([
+  ["logs", "Logs", ["Logs", "Signals"]],
+  ["metrics", "Signals and changes", ["Signals"]],
+])("an incident with only %s does not link to traces", async (signal, step, chartLinks) => {
+  const page = await open("/incidents/i1", handlers(signal));
+
+  await page.getByRole("region", { name: "Next steps" }).getByRole("link", { name: step }).waitFor();
+  await expect.poll(() => page.locator(".impact-chart a").allTextContents(), { timeout: 30_000 }).toEqual(chartLinks);
+});
+
+test.each([
+  [[0, 0.5, 0], ["web: error ratio from requests"]],
+  [
+    [0, 0.9],
+    ["web: errors", "web: error ratio from requests"],
+  ],
+])("the signals have no empty or repeated row if the impact is %j", async (harm, titles) => {
+  const page = await open("/incidents/i1?view=signals", handlers("metrics", harm));
+  await expect.poll(() => page.locator(".signal h3").allTextContents(), { timeout: 30_000 }).toEqual(titles);
+});
+
+test("lists a service without spans and shows its page", async () => {
+  const page = await open("/services", handlers("metrics"));
+  await page.getByRole("table", { name: "Services" }).getByRole("link", { name: "web" }).click();
+
+  await page.getByText("Request statistics need traces.").waitFor();
+  await page.getByRole("table", { name: "Incidents" }).getByText("web fails").waitFor();
+  await page.getByRole("table", { name: "Instances" }).getByText("web-0").waitFor();
+
+  mock.handlers["AssemblyService/GetService"] = () => {
+    throw new RpcError("not_found", "service not found");
+  };
+
+  await page.reload();
+  await page.getByText("No service with this name sent telemetry").waitFor();
+  await page.getByRole("table", { name: "Incidents" }).getByText("web fails").waitFor();
+});
