@@ -188,22 +188,34 @@ func (p *profile) hasError(pattern string) bool {
 
 // intensified returns a clause that says how the harm of p is more intense than the earlier one, or "".
 func (p *profile) intensified(earlier *profile) string {
-	// A new incident has few requests, so its share is reduced by two standard errors.
-	minShare := p.failedShare - 2*math.Sqrt(p.failedShare*(1-p.failedShare)/max(p.requests, 1))
+	// The shares of a short incident are uncertain.
+	minShare := p.failedShare - margin(p.failedShare, p.requests)
+	maxEarlierShare := earlier.failedShare + margin(earlier.failedShare, earlier.requests)
+	earlierPeak := max(earlier.peak, maxEarlierShare)
+
+	minPeak := p.peak
+	if p.failedShare > 0 && p.peak <= 1 {
+		minPeak -= margin(p.peak, p.requests*peakDuration.Seconds()/max(p.duration, peakDuration).Seconds())
+	}
+
 	isSameHarm := p.harm == earlier.harm
-	earlierPeak := max(earlier.peak, earlier.failedShare)
 
 	switch {
 	case p.severity > earlier.severity:
 		return fmt.Sprintf("its severity is %s instead of %s", incidentreport.EnumWord(p.severity), incidentreport.EnumWord(earlier.severity))
-	case minShare > intensityTolerance*earlier.failedShare:
+	case minShare > intensityTolerance*maxEarlierShare:
 		return fmt.Sprintf("%.0f%% of the requests fail instead of %.0f%%", 100*p.failedShare, 100*earlier.failedShare)
 	case isSameHarm && p.delay.Seconds() > intensityTolerance*earlier.delay.Seconds():
 		return fmt.Sprintf("its delay is %v instead of %v", p.delay.Round(time.Millisecond), earlier.delay.Round(time.Millisecond))
-	case isSameHarm && earlierPeak > 0 && p.peak > intensityTolerance*earlierPeak:
-		return fmt.Sprintf("its worst %v are %.1f times as bad", peakDuration, p.peak/earlierPeak)
+	case isSameHarm && earlierPeak > 0 && minPeak > intensityTolerance*earlierPeak:
+		return fmt.Sprintf("its worst %v are %.1f times as bad", peakDuration, p.peak/max(earlier.peak, earlier.failedShare))
 	}
 	return ""
+}
+
+// margin returns two standard errors of a share of some requests.
+func margin(share, requests float64) float64 {
+	return 2 * math.Sqrt(share*(1-share)/max(requests, 1))
 }
 
 // extended returns a clause that says how the harm of p is more extensive than the earlier one, or "".

@@ -200,6 +200,19 @@ func TestFalseAlarmLowersOnlyIdenticalIncidentsWithoutGreaterHarm(t *testing.T) 
 	}
 }
 
+func TestChanceDoesNotReopenAnIncidentThatWasMarkedEarly(t *testing.T) {
+	marked, later := failures(1), failures(1)
+	marked.Incident.Impact = &diagnosisv1.Impact{Requests: 70, FailureRatio: 0.38, Harm: "failed"}
+	later.Incident.Impact = &diagnosisv1.Impact{Requests: 700, FailureRatio: 0.5, Harm: "failed"}
+
+	peak := &diagnosisv1.ChartPoint{Time: later.GetIncident().GetLastTime(), Value: 0.68}
+	later.Incident.Impact.Chart = &diagnosisv1.Chart{Points: []*diagnosisv1.ChartPoint{peak}}
+	require.Empty(t, Outgrows(later, marked))
+
+	peak.Value = 1
+	require.Contains(t, Outgrows(later, marked), "its worst 30s")
+}
+
 func TestLaterConfirmationOverridesFalseAlarm(t *testing.T) {
 	i, _ := apply(falseAlarm(1), failures(2), failures(3))
 	require.Equal(t, "00001", i.GetDowngrade().GetFalseAlarmId())
