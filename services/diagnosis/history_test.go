@@ -111,6 +111,7 @@ func TestMarkedIncidentReopens(t *testing.T) {
 
 	h.stream(6, 7, 0)
 	require.Contains(t, fmt.Sprint(h.latest().GetTimeline()), "No longer marked as a false alarm, because its ")
+	require.Contains(t, h.list().GetIncidents()[0].GetReopenReason(), "It was marked as a false alarm, but its delay")
 }
 
 func TestDuplicateNeedsAnotherIncident(t *testing.T) {

@@ -44,6 +44,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Muted:", fmt.Sprintf("until %s by %s: %s", incidentreport.FormatTime(m.GetEndTime()), m.GetActor(), m.GetReason()))
 	}
 	t.Field("Marked as:", formatDisposition(i.GetDisposition()))
+	t.Field("Reopened:", i.GetReopenReason())
 	t.Field("Severity:", incidentreport.EnumWord(i.GetSeverity()))
 	if d := i.GetDowngrade(); d != nil {
 		t.Field("Lowered:", "from "+incidentreport.EnumWord(d.GetOriginalSeverity())+", because an identical incident was a false alarm",

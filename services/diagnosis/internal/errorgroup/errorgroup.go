@@ -25,7 +25,10 @@ const (
 )
 
 // idLike matches hexadecimal and long decimal numbers, and UUIDs.
-var idLike = regexp.MustCompile(`\b[0-9a-fA-F][0-9a-fA-F-]{5,}\b`)
+var idLike = regexp.MustCompile(`\b[0-9a-fA-F][0-9a-fA-F-]{4,}[0-9a-fA-F]\b`)
+
+// wordPart matches a wildcard, a name, number or address, or any other character.
+var wordPart = regexp.MustCompile(`<\*>|[\pL\pN_.]+|.`)
 
 // Patterns returns the pattern of each message: its first line with Wildcard for each variable word.
 func Patterns(messages []string) map[string]string {
@@ -66,7 +69,17 @@ func Patterns(messages []string) map[string]string {
 
 // Covers reports whether a pattern matches every message that another pattern or message stands for.
 func Covers(pattern, other string) bool {
-	return slices.EqualFunc(strings.Fields(pattern), words(other), func(a, b string) bool { return a == Wildcard || a == b })
+	return slices.EqualFunc(strings.Fields(pattern), words(other), coversWord)
+}
+
+func coversWord(pattern, word string) bool {
+	prefix, _, hasWildcard := strings.Cut(pattern, Wildcard)
+	if !hasWildcard {
+		return pattern == word
+	}
+
+	rest, hasPrefix := strings.CutPrefix(word, prefix)
+	return hasPrefix && strings.HasSuffix(rest, pattern[strings.LastIndex(pattern, Wildcard)+len(Wildcard):])
 }
 
 // words returns the words of the first line of a message, with Wildcard for each ID.
@@ -103,9 +116,27 @@ func generalize(lines []string) string {
 	for _, line := range lines[1:] {
 		for i, word := range strings.Fields(line) {
 			if word != pattern[i] {
-				pattern[i] = Wildcard
+				pattern[i] = generalizeWord(pattern[i], word)
 			}
 		}
 	}
 	return strings.Join(pattern, " ")
+}
+
+// generalizeWord replaces the parts in which two words differ with one Wildcard. It keeps the equal parts at
+// both ends, such as the remote address in "10.0.0.4:51234->10.0.0.5:6379".
+func generalizeWord(a, b string) string {
+	x, y := wordPart.FindAllString(a, -1), wordPart.FindAllString(b, -1)
+	shortest := min(len(x), len(y))
+
+	first := 0
+	for first < shortest && x[first] == y[first] && x[first] != Wildcard {
+		first++
+	}
+
+	last := 0
+	for first+last < shortest && x[len(x)-1-last] == y[len(y)-1-last] && x[len(x)-1-last] != Wildcard {
+		last++
+	}
+	return strings.Join(x[:first], "") + Wildcard + strings.Join(x[len(x)-last:], "")
 }

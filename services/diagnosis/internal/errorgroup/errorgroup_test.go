@@ -1,6 +1,7 @@
 package errorgroup
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,6 +24,21 @@ func TestOnlyVaryingWordsAndIDsAreWildcards(t *testing.T) {
 	}
 
 	require.Equal(t, want, Patterns(messages))
+}
+
+func TestVariablePortKeepsTheRemoteAddress(t *testing.T) {
+	const format = "read tcp 10.0.0.4:%d->%s: i/o timeout"
+
+	var messages []string
+	for _, port := range []int{51234, 40001, 33333} {
+		messages = append(messages, fmt.Sprintf(format, port, "10.0.0.5:6379"))
+	}
+
+	pattern := Patterns(messages)[messages[0]]
+	require.Equal(t, "read tcp 10.0.0.4:<*>->10.0.0.5:6379: i/o timeout", pattern)
+	require.True(t, Covers(pattern, pattern))
+	require.True(t, Covers(pattern, fmt.Sprintf(format, 60000, "10.0.0.5:6379")))
+	require.False(t, Covers(pattern, fmt.Sprintf(format, 60000, "10.0.9.77:5432")))
 }
 
 func TestCovers(t *testing.T) {

@@ -147,6 +147,11 @@ func Outgrows(record, marked *diagnosisv1.IncidentRecord) string {
 	if now.cause.entity != then.cause.entity {
 		return "its cause is " + now.cause.String()
 	}
+
+	// The severity of measured harm also rises with its duration.
+	if then.failedShare > 0 || then.delay > 0 {
+		then.severity = now.severity
+	}
 	return cmp.Or(now.newHarm(&then), now.intensified(&then))
 }
 

@@ -207,6 +207,7 @@ func TestChanceDoesNotReopenAnIncidentThatWasMarkedEarly(t *testing.T) {
 
 	peak := &diagnosisv1.ChartPoint{Time: later.GetIncident().GetLastTime(), Value: 0.68}
 	later.Incident.Impact.Chart = &diagnosisv1.Chart{Points: []*diagnosisv1.ChartPoint{peak}}
+	later.Incident.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL // after five minutes
 	require.Empty(t, Outgrows(later, marked))
 
 	peak.Value = 1

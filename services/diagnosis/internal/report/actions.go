@@ -50,6 +50,7 @@ func SetDisposition(record *diagnosisv1.IncidentRecord, d *diagnosisv1.Dispositi
 
 	addEvent(i, userEvent(disposed, "Marked as "+incidentreport.DispositionPhrase(d), d.GetAction()))
 	i.Disposition = d
+	i.ReopenReason = ""
 
 	marked := Summary(proto.CloneOf(i))
 	marked.Impact = proto.CloneOf(i.GetImpact())
@@ -59,7 +60,10 @@ func SetDisposition(record *diagnosisv1.IncidentRecord, d *diagnosisv1.Dispositi
 // VoidDisposition removes the disposition of an incident whose harm has grown or changed. reason says how.
 func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
 	i := record.GetIncident()
-	addEvent(i, event(Fault(i).End, disposed, "No longer marked as "+incidentreport.DispositionPhrase(i.GetDisposition())+", because "+reason))
+	phrase := incidentreport.DispositionPhrase(i.GetDisposition())
+
+	addEvent(i, event(Fault(i).End, disposed, "No longer marked as "+phrase+", because "+reason))
+	i.ReopenReason = "It was marked as " + phrase + ", but " + reason + "."
 	i.Disposition = nil
 	record.AtDisposition = nil
 }
@@ -68,6 +72,7 @@ func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
 func KeepUserInput(i, previous *diagnosisv1.Incident) {
 	i.Acknowledgement = previous.GetAcknowledgement()
 	i.Notes = previous.GetNotes()
+	i.ReopenReason = previous.GetReopenReason()
 	setEvents(i, disposed, eventsOf(previous, disposed)...)
 }
 

@@ -159,19 +159,22 @@ func otherOperations(s *evidence.Snapshot, in rca.Incident) string {
 	if len(harmed) > maxNamedOperations {
 		harmed = append(harmed[:maxNamedOperations], fmt.Sprintf("%d more", len(harmed)-maxNamedOperations))
 	}
+	if unharmed > 0 {
+		sentences = append(sentences, fmt.Sprintf("The fault harms %s, but not the %.0f requests to %s of %s.",
+			worst.Entry.Operation, requests, otherPhrase(unharmed), entity.ServiceName(worst.Entry.Entity)))
+	}
+
 	if len(harmed) > 0 {
 		sentences = append(sentences, "Also harmed: "+strings.Join(harmed, ", ")+".")
 	}
-
-	if unharmed > 0 {
-		operations := fmt.Sprintf("the %d other operations", unharmed)
-		if unharmed == 1 {
-			operations = "the other operation"
-		}
-
-		sentences = append(sentences, fmt.Sprintf("The %.0f requests to %s of %s show no harm from this fault.", requests, operations, entity.ServiceName(worst.Entry.Entity)))
-	}
 	return strings.Join(sentences, " ")
+}
+
+func otherPhrase(operations int) string {
+	if operations == 1 {
+		return "the other operation"
+	}
+	return fmt.Sprintf("the %d other operations", operations)
 }
 
 func isHarmed(in rca.Incident, entry *evidence.Entry) bool {

@@ -311,6 +311,10 @@ func Redact(i *diagnosisv1.Incident) {
 		i.Impact.Errors = nil
 	}
 
+	// The reason for a reopening may quote an error.
+	i.ReopenReason = ""
+	i.Timeline = slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == disposed })
+
 	i.RejectedCauses, i.Anomalies = nil, nil
 	Warn(i, "Some evidence was removed when the traces or logs of the tenant were deleted.")
 }

@@ -26,8 +26,8 @@ export function Answers({ incident }: { incident: Incident }) {
       </Answer>
       <Answer question="How?">{cause ? <How cause={cause} incident={incident} /> : <Unknown />}</Answer>
       <Answer question="Which requests?">
-        {cause ? <Which cause={cause} incident={incident} /> : <Unknown />}
         {incident.impact?.otherOperations && <p>{incident.impact.otherOperations}</p>}
+        {cause ? <Which cause={cause} incident={incident} /> : <Unknown />}
       </Answer>
       <Answer question="What changed?">
         <Changed incident={incident} />

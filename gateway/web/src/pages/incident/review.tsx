@@ -43,6 +43,14 @@ export function ReviewNotes({ incident }: { incident: Incident }) {
           <RemoveMark id={id} viewedId={id} label="Remove mark" />
         </div>
       )}
+      {incident.reopenReason && (
+        <p class="state-line name" role="status">
+          <Status tone="warn" soft>
+            Reopened
+          </Status>
+          {incident.reopenReason}
+        </p>
+      )}
       {downgrade && (
         <div class="state-line name" role="status">
           <Status tone="warn" soft>

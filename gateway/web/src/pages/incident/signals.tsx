@@ -191,7 +191,7 @@ function OtherMetrics({ incident, services, axis }: { incident: Incident; servic
           <Chart
             {...(i === 0 ? axis : withoutLabels(axis))}
             label={chart.title}
-            lines={[toLine(chart.points)]}
+            lines={[{ ...toLine(chart.points), color: "--text-muted" }]}
             format={chartFormat(chart)}
             related={{}}
           />
@@ -245,7 +245,7 @@ function UnusualMetric({ detected, labels, axis }: { detected: Anomaly; labels: 
           <Chart
             {...axis}
             label={title}
-            lines={[toLine(points)]}
+            lines={[{ ...toLine(points), color: "--text-muted" }]}
             format={(value) => formatValue(series!.name, value, unit)}
             related={{}}
           />

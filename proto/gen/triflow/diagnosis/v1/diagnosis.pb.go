@@ -742,7 +742,9 @@ type Incident struct {
 	// Set if earlier incidents had the same cause.
 	History *History `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
 	// Set if severity is INFO because an identical incident was a false alarm. The incident gets no plan.
-	Downgrade     *Downgrade `protobuf:"bytes,32,opt,name=downgrade,proto3" json:"downgrade,omitempty"`
+	Downgrade *Downgrade `protobuf:"bytes,32,opt,name=downgrade,proto3" json:"downgrade,omitempty"`
+	// Set if the incident has lost its disposition: one sentence that says why.
+	ReopenReason  string `protobuf:"bytes,33,opt,name=reopen_reason,json=reopenReason,proto3" json:"reopen_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -999,6 +1001,13 @@ func (x *Incident) GetDowngrade() *Downgrade {
 		return x.Downgrade
 	}
 	return nil
+}
+
+func (x *Incident) GetReopenReason() string {
+	if x != nil {
+		return x.ReopenReason
+	}
+	return ""
 }
 
 // Disposition is the decision of a user that an incident needs no attention.
@@ -5809,7 +5818,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xbb\f\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xe0\f\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -5846,7 +5855,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x05notes\x18\x1d \x03(\v2 .triflow.diagnosis.v1.UserActionR\x05notes\x12C\n" +
 	"\vdisposition\x18\x1e \x01(\v2!.triflow.diagnosis.v1.DispositionR\vdisposition\x127\n" +
 	"\ahistory\x18\x1f \x01(\v2\x1d.triflow.diagnosis.v1.HistoryR\ahistory\x12=\n" +
-	"\tdowngrade\x18  \x01(\v2\x1f.triflow.diagnosis.v1.DowngradeR\tdowngrade\"\xa5\x01\n" +
+	"\tdowngrade\x18  \x01(\v2\x1f.triflow.diagnosis.v1.DowngradeR\tdowngrade\x12#\n" +
+	"\rreopen_reason\x18! \x01(\tR\freopenReason\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +

@@ -92,6 +92,8 @@ type Incident struct {
 	AcknowledgedBy string `json:"acknowledgedBy,omitempty"`
 	// Disposition is "a false alarm" or "a duplicate of ID" if a user resolved the incident as one.
 	Disposition string `json:"disposition,omitempty"`
+	// ReopenReason says why the incident has lost its disposition.
+	ReopenReason string `json:"reopenReason,omitempty"`
 	// History summarizes the earlier incidents with the same cause.
 	History string `json:"history,omitempty"`
 }
@@ -167,6 +169,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Location:    Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
 		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
 		Disposition: incidentreport.DispositionPhrase(in.GetDisposition()), History: clip(in.GetHistory().GetSummary()),
+		ReopenReason: clip(in.GetReopenReason()),
 	}
 	if in.GetFeedback() != nil {
 		out.Verdict = "confirmed"

@@ -139,6 +139,7 @@ func (m message) details() []string {
 	}
 
 	lines := []string{
+		labeled("Reopened", in.ReopenReason),
 		labeled("Cause", m.diagnosis()),
 		labeled("Requests", in.Cause.Cohort),
 		labeled("Error", in.Cause.ErrorText),
