@@ -149,6 +149,14 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 				c.set("client.version", "2")
 			}
 		}},
+		"masked in harmed requests": {fill: func(c *call) {
+			isMasked := c.chance(0.25)
+			c.harmIf(isMasked, harm.Failed)
+
+			if !isMasked {
+				c.set("user.name", "ann")
+			}
+		}},
 		"only in harmed requests": {fill: func(c *call) {
 			c.harmIf(c.chance(0.3), harm.Failed)
 

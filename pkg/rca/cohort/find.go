@@ -34,8 +34,9 @@ const (
 var callerKey = regexp.MustCompile(`(?i)(^|[._])((tenant|customer|account|org|organization|user|enduser|client)([._]?(id|name))?|version)$|` +
 	`^user_agent\.|^http\.request\.header\.`)
 
-// omitted stands for the value of an attribute that a span lacks. It is not valid UTF-8, unlike real values.
-const omitted = "\xff"
+// omitted stands for the value of an attribute that a span lacks. It is never a cohort, because masked
+// values are omitted too. Real values are valid UTF-8.
+const omitted = "\xfe"
 
 // placeholder matches the values that stand for one that could not be determined.
 var placeholder = regexp.MustCompile(`(?i)^[<(]?(unknown|undefined|unset|null|nil|none|anonymous|n/a|-|-1)[>)]?$`)
