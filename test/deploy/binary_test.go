@@ -43,8 +43,8 @@ func (b *binary) help(command string) string {
 
 // checkArgs describes the first unknown command or flag in words, or returns "" if there is none.
 func (b *binary) checkArgs(words []string) string {
-	// The command name ends at the first flag or file name.
-	end := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "./") })
+	// The command name ends at the first flag, file name or quoted text.
+	end := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "./'") })
 	if end < 0 {
 		end = len(words)
 	}

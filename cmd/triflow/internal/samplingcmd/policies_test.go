@@ -27,7 +27,7 @@ func TestSamplingGuideCommands(t *testing.T) {
 		require.NoError(t, os.WriteFile(m[1], []byte(m[2]), 0o600))
 	}
 
-	for _, m := range regexp.MustCompile(`(?m)^triflow (policies (?:check|import|try) .*)$`).FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^triflow settings (policies (?:check|import|try) .*)$`).FindAllStringSubmatch(string(text), -1) {
 		code, stdout, stderr := triflow(strings.Fields(m[1])...)
 		require.Zero(t, code, "%s: %s", m[1], stderr)
 		outputs[m[1]] = stdout
