@@ -35,8 +35,8 @@ var callerKey = regexp.MustCompile(`(?i)(^|[._])((tenant|customer|account|org|or
 	`^user_agent\.|^http\.request\.header\.`)
 
 // omitted stands for the value of an attribute that a span lacks. It is never a cohort, because masked
-// values are omitted too. Real values are valid UTF-8.
-const omitted = "\xfe"
+// values are omitted too.
+const omitted = "\x00omitted"
 
 // placeholder matches the values that stand for one that could not be determined.
 var placeholder = regexp.MustCompile(`(?i)^[<(]?(unknown|undefined|unset|null|nil|none|anonymous|n/a|-|-1)[>)]?$`)
@@ -203,7 +203,7 @@ func (s *sample) significantValues() (significant []attribute) {
 
 		var equivalent []attribute
 		for _, f := range features {
-			if f.Value != omitted {
+			if f.Value != omitted && f.Value != "" {
 				equivalent = append(equivalent, attribute{dimension: dimensions[f.Name], value: f.Value})
 			}
 		}
