@@ -47,7 +47,7 @@ test("shows the path, reason and payload of a rejected span", async () => {
   await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
   await page.keyboard.press("Enter");
   await page.getByRole("button", { name: "Tenant: acme" }).waitFor();
-  await page.goto("/ingestion");
+  await page.goto("/ingestion?tenant=acme");
   await senders.getByRole("row", { name: /billing.* 1 span_id / }).waitFor();
   await senders.getByRole("link").click();
 
@@ -57,9 +57,9 @@ test("shows the path, reason and payload of a rejected span", async () => {
   const quality = page.getByRole("region", { name: "Quality" });
   await quality.getByText("50 %").waitFor();
 
-  await page.goto("/ingestion?view=faults&class=response");
+  await page.goto("/ingestion?view=faults&class=response&tenant=acme");
   await page.getByRole("row", { name: /Response validation acme\/billing.*spans\[1\]\.span_id/ }).waitFor();
-  await page.goto("/tenants");
+  await page.goto("/tenants?tenant=acme");
   await page.getByRole("row", { name: /acme.*1 span_id/ }).waitFor();
   expect(errors).toEqual([]);
 });

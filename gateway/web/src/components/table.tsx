@@ -42,8 +42,9 @@ export function Table<T>({
   const className = (c: Column<T>) =>
     [c.alignRight && "right", responsiveClass(c)].filter(Boolean).join(" ") || undefined;
 
+  // A table that is too wide scrolls. Without links, it needs the focus for that.
   return (
-    <div class="table-box">
+    <div class="table-box" tabIndex={href ? undefined : 0}>
       <table class={href ? "table is-linked" : "table"} aria-label={label}>
         <colgroup>
           {columns.map((c) => (
