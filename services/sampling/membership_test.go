@@ -47,6 +47,16 @@ func votersOf(t *testing.T, v *voter) map[string]bool {
 	return votes
 }
 
+// hasVotedInAllGroups reports whether v has finished joining. A removal before that does not end the join.
+func (v *voter) hasVotedInAllGroups() bool {
+	for _, r := range v.node.Replicas() {
+		if !r.HasVoted() {
+			return false
+		}
+	}
+	return true
+}
+
 // member returns the named member of the primary group, as v knows it.
 func (v *voter) member(name string) transport.Member {
 	list, _ := raftgroup.Servers(v.node.Primary().Raft())
@@ -73,7 +83,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	for _, name := range []string{"v2", "v3", "v4", "v5"} {
 		v, member := startJoining(t, name, at.GetRaftAddress())
 		all, members = append(all, v), append(members, member)
-		require.Eventually(t, func() bool { return v.Ready() == nil && votersOf(t, v)[name] }, testTimeout, testTick)
+		require.Eventually(t, func() bool { return v.Ready() == nil && v.hasVotedInAllGroups() }, testTimeout, testTick)
 		awaitProgress()
 	}
 	require.Len(t, votersOf(t, first), 5)

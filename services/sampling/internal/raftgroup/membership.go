@@ -196,6 +196,9 @@ func (r *Replica) maintainMembership(ctx context.Context, node *raft.Raft) {
 		switch err := r.requestJoin(ctx, node); {
 		case errors.Is(err, ErrChangePending):
 			wait = pollInterval
+		case err == nil && !r.voted.Load():
+			// The promotion is on its way. Until it is recorded, a removal would be followed by another join.
+			wait = pollInterval
 		case errors.Is(err, ErrRemoved):
 			if !r.removed.Swap(true) {
 				r.deps.Log.Warn("removed from the cluster", "raft_group", r.Group)
@@ -205,6 +208,10 @@ func (r *Replica) maintainMembership(ctx context.Context, node *raft.Raft) {
 		}
 	}
 }
+
+// HasVoted reports whether this replica has recorded that it has had voting rights. From then on, it
+// does not join again after a removal.
+func (r *Replica) HasVoted() bool { return r.voted.Load() }
 
 // checkMembership reports whether this replica is a voter and has a leader. It also persists
 // votedKey.
