@@ -40,10 +40,13 @@ func TestIntegrationRollbackThatWorsensIsUndone(t *testing.T) {
 			version := pods.Items[0].GetLabels()["version"]
 			traffic.sendUntil(time.Now(), pods.Items[0].GetName(), version, map[string]float64{"1.0": 1, "2.0": 0.3}[version])
 		}
-		return strings.Contains(notifications.String(), `"state":"not_recovered"`)
+
+		// After a quick undo, plan.worsened already has the final state, so the state does not show the last event.
+		_, later, _ := strings.Cut(notifications.String(), "plan.worsened")
+		return strings.Contains(later, "plan.finished")
 	})
 	awaitCartPod(t, cluster, "2.0")
-	require.Regexp(t, `(?s)plan.started.*plan.worsened.*plan.finished`, notifications.String())
+	require.Regexp(t, `(?s)plan.started.*plan.worsened.*plan.finished.*"state":"not_recovered"`, notifications.String())
 	var list struct{ Remediations []struct{ Reason string } }
 	require.Equal(t, http.StatusOK, s.get("/api/v1/remediations?state=REMEDIATION_STATE_NOT_RECOVERED", &list))
 	require.Contains(t, list.Remediations[0].Reason, "worse than before the change")
