@@ -137,6 +137,27 @@ func TestDuplicateNeedsAnotherIncident(t *testing.T) {
 	}
 }
 
+func TestDiagnosisOfAnOpenIncidentHasItsLoweredVerdict(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(3, 6)})
+	h.stream(0, 20, 0)
+
+	_, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: h.latest().GetId(), Service: "nas-1", FaultType: "disk"})
+	require.NoError(t, err)
+
+	h.slow["cart"] = minutes(21, 99)
+	h.stream(20, 23, 0)
+
+	confirm := func(r *diagnosisv1.IncidentRecord) error {
+		r.Incident.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
+		return nil
+	}
+	require.NoError(t, h.store.Edit(tenant.Default, h.latest().GetId(), confirm))
+
+	out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: "cart"})
+	require.NoError(t, err)
+	require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, out.GetDiagnosis().GetVerdict())
+}
+
 func TestCorrectionHasItsOwnSteps(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(5, 7)})
 	h.send(0, 10)

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -69,8 +70,11 @@ func (srv *server) diagnoseFromIncidents(ctx context.Context, r evidence.Range, 
 
 	var incidents []*diagnosisv1.Incident
 	var answer *diagnosisv1.Incident
+	precedents := srv.Store.View(tenant.FromContext(ctx)).Precedents()
+
 	for _, record := range records {
 		i := report.Public(record)
+		history.Apply(i, record, precedents) // an earlier correction lowers the verdict
 		incidents = append(incidents, i)
 
 		isMostSevere := answer == nil || i.GetSeverity() > answer.GetSeverity()
