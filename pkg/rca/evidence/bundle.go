@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/gob"
 	"errors"
@@ -12,11 +13,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A bundle consists of bundleMagic, a bundleHeader and a payload, which is a gob-encoded Snapshot
-// compressed with Zstandard.
+// A bundle consists of bundleMagic, a bundleHeader and a payload, which is a gob stream compressed with
+// Zstandard. The stream has a Snapshot without its large lists, followed by the length and the elements of each.
+// A gob encoder holds each whole value in memory. In version 1, the Snapshot is the only value.
 const (
 	bundleMagic   = "TRIFLOWB"
-	bundleVersion = 1
+	bundleVersion = 2
 	// maxBundleBytes limits the payload after decompression.
 	maxBundleBytes = 1 << 30
 )
@@ -34,11 +36,11 @@ func IsBundle(prefix []byte) bool { return bytes.HasPrefix(prefix, []byte(bundle
 // Write writes s to w as a compressed and checksummed bundle.
 func Write(w io.Writer, s *Snapshot) error {
 	var payload bytes.Buffer
-	compressor, err := zstd.NewWriter(&payload, zstd.WithEncoderConcurrency(1))
+	compressor, err := zstd.NewWriter(&payload, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	if err != nil {
 		return fmt.Errorf("compress bundle: %w", err)
 	}
-	if err := errors.Join(gob.NewEncoder(compressor).Encode(s), compressor.Close()); err != nil {
+	if err := errors.Join(encodeSnapshot(gob.NewEncoder(compressor), s), compressor.Close()); err != nil {
 		return fmt.Errorf("encode bundle: %w", err)
 	}
 
@@ -59,7 +61,7 @@ func Read(r io.Reader) (*Snapshot, error) {
 		return nil, fmt.Errorf("read bundle: %w", err)
 	}
 
-	payload, err := verifiedPayload(file)
+	payload, version, err := verifiedPayload(file)
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +72,8 @@ func Read(r io.Reader) (*Snapshot, error) {
 	}
 	defer decompressor.Close()
 
-	s := new(Snapshot)
-	if err := gob.NewDecoder(io.LimitReader(decompressor, maxBundleBytes)).Decode(s); err != nil {
+	s, err := decodeSnapshot(gob.NewDecoder(io.LimitReader(decompressor, maxBundleBytes)), version)
+	if err != nil {
 		return nil, fmt.Errorf("decode bundle: %w", err)
 	}
 	if err := s.Validate(); err != nil {
@@ -80,22 +82,72 @@ func Read(r io.Reader) (*Snapshot, error) {
 	return s, nil
 }
 
-func verifiedPayload(file []byte) ([]byte, error) {
+func verifiedPayload(file []byte) (payload []byte, version uint32, err error) {
 	if !IsBundle(file) {
-		return nil, ErrNotBundle
+		return nil, 0, ErrNotBundle
 	}
 	var header bundleHeader
 	n, err := binary.Decode(file[len(bundleMagic):], binary.BigEndian, &header)
 	switch payload := file[len(bundleMagic)+n:]; {
 	case err != nil:
-		return nil, errors.New("bundle is truncated: the header is incomplete")
-	case header.Version != bundleVersion:
-		return nil, fmt.Errorf("bundle version must be %d, got %d", bundleVersion, header.Version)
+		return nil, 0, errors.New("bundle is truncated: the header is incomplete")
+	case header.Version < 1 || header.Version > bundleVersion:
+		return nil, 0, fmt.Errorf("bundle version must be between 1 and %d, got %d", bundleVersion, header.Version)
 	case uint32(len(payload)) < header.PayloadBytes:
-		return nil, fmt.Errorf("bundle is truncated: expected %d bytes of data, got %d", header.PayloadBytes, len(payload))
+		return nil, 0, fmt.Errorf("bundle is truncated: expected %d bytes of data, got %d", header.PayloadBytes, len(payload))
 	case uint32(len(payload)) > header.PayloadBytes || crc32.ChecksumIEEE(payload) != header.PayloadCRC:
-		return nil, errors.New("bundle is damaged: checksum mismatch")
+		return nil, 0, errors.New("bundle is damaged: checksum mismatch")
 	default:
-		return payload, nil
+		return payload, header.Version, nil
 	}
+}
+
+func encodeSnapshot(e *gob.Encoder, s *Snapshot) error {
+	rest := *s
+	rest.Series = nil
+	rest.Entries = nil
+	rest.Traces = nil
+	rest.Earlier = nil
+
+	return errors.Join(e.Encode(&rest), encodeList(e, s.Series), encodeList(e, s.Entries), encodeList(e, s.Traces), encodeList(e, s.Earlier))
+}
+
+func encodeList[T any](e *gob.Encoder, list []T) error {
+	if err := e.Encode(len(list)); err != nil {
+		return err
+	}
+
+	for i := range list {
+		if err := e.Encode(&list[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func decodeSnapshot(d *gob.Decoder, version uint32) (*Snapshot, error) {
+	s := new(Snapshot)
+	if err := d.Decode(s); err != nil || version == 1 {
+		return s, err
+	}
+
+	// The first error causes the others.
+	return s, cmp.Or(decodeList(d, &s.Series), decodeList(d, &s.Entries), decodeList(d, &s.Traces), decodeList(d, &s.Earlier))
+}
+
+func decodeList[T any](d *gob.Decoder, list *[]T) error {
+	var length int
+	if err := d.Decode(&length); err != nil {
+		return err
+	}
+
+	for range length {
+		var element T
+		if err := d.Decode(&element); err != nil {
+			return err
+		}
+
+		*list = append(*list, element)
+	}
+	return nil
 }
