@@ -23,13 +23,7 @@ import (
 // findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
 // ignores the harms of a fault that lie outside that range.
 func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
-	var abnormal []evidence.Range
-	var dismissed []evidence.Time
-	for _, k := range known {
-		abnormal = append(abnormal, k.Until(s.Range.Start))
-		dismissed = append(dismissed, k.Dismissed)
-	}
-
+	abnormal, dismissed := knownTimes(s, known)
 	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
 	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) })
 

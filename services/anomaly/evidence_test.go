@@ -21,10 +21,16 @@ import (
 )
 
 // readEvidence reads the windows in (from, to] with history. Series are keyed by their non-empty names.
-func (h *harness) readEvidence(source evidencev1.Source, from, to int, services ...string) (map[string]*evidencev1.Series, []string) {
-	out, err := h.evidence.ReadSeries(h.t.Context(), &evidencev1.ReadSeriesRequest{
-		Source: source, History: true, Services: services, Range: &evidencev1.Range{Start: windowEnd(from).UnixMilli(), End: windowEnd(to).UnixMilli()},
-	})
+func (h *harness) readEvidence(source evidencev1.Source, from, to int) (map[string]*evidencev1.Series, []string) {
+	return h.readSeries(&evidencev1.ReadSeriesRequest{Source: source}, from, to)
+}
+
+// readSeries is like readEvidence for a request whose range it sets.
+func (h *harness) readSeries(in *evidencev1.ReadSeriesRequest, from, to int) (map[string]*evidencev1.Series, []string) {
+	in.History = true
+	in.Range = &evidencev1.Range{Start: windowEnd(from).UnixMilli(), End: windowEnd(to).UnixMilli()}
+
+	out, err := h.evidence.ReadSeries(h.t.Context(), in)
 	require.NoError(h.t, err)
 
 	byName := map[string]*evidencev1.Series{}
@@ -83,33 +89,6 @@ func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
 	require.Equal(t, want, got["pay fast"].GetValues())
 }
 
-func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
-	h := newHarness(t, nil)
-	var metrics []*metricsv1.Metric
-
-	for i := range 5001 {
-		metrics = append(metrics, gauge(fmt.Sprint("m", i), windowEnd(1), 1))
-	}
-	h.deliver(metricsBatch(t, 1, metrics...))
-	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "cart", "host.name": "a"}, metrics[:1]))
-	got, warnings := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "cart")
-	require.Equal(t, []string{"cart items", "cart m0", "pay items"}, slices.Sorted(maps.Keys(got)))
-	require.Contains(t, warnings[0], "more than 5000 metric series")
-
-	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "pay")
-	require.Len(t, got, 5001+2, "an affected service is read in full")
-
-	h.send(load{window: 1, service: "web", server: "cart", ok: 5})
-	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "web")
-	require.Contains(t, got, "cart m0", "a neighbor")
-
-	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m4999"}})
-	require.NoError(t, h.s.anomalies.Flush())
-	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
-	require.Equal(t, 502, len(got))
-	require.NotNil(t, got["pay m4999"])
-}
-
 func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
 	h := newHarness(t, nil)
 	var metrics []*metricsv1.Metric
@@ -154,7 +133,7 @@ func TestMetricEvidenceHasInitialTotal(t *testing.T) {
 	require.Nil(t, got["pay old"].InitialTotal, "its history is truncated")
 }
 
-func TestLargeTenantGetsStateMetrics(t *testing.T) {
+func TestOtherMetricsDoNotDisplaceStateMetrics(t *testing.T) {
 	h := newHarness(t, nil)
 	var metrics []*metricsv1.Metric
 
@@ -174,4 +153,103 @@ func TestLargeTenantGetsStateMetrics(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.True(t, slices.ContainsFunc(out.GetSeries(), func(s *evidencev1.Series) bool { return s.GetName() == "backup_age_hours" }))
+}
+
+// readNames returns the sorted keys of the result of readSeries for the first window.
+func (h *harness) readNames(in *evidencev1.ReadSeriesRequest) []string {
+	got, warnings := h.readSeries(in, 0, 1)
+	require.Empty(h.t, warnings)
+	return slices.Sorted(maps.Keys(got))
+}
+
+func TestLimitPrefersRequestedAndAnomalousMetrics(t *testing.T) {
+	h := newHarness(t, nil)
+
+	var metrics []*metricsv1.Metric
+	for i := range 5100 {
+		metrics = append(metrics, gauge(fmt.Sprint("m", i), windowEnd(1), 1))
+	}
+
+	h.deliver(metricsBatch(t, 1, metrics...))
+	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "cart"}, metrics[:1]))
+
+	ofPod := gauge("throttled", windowEnd(1), 1)
+	ofPod.GetGauge().GetDataPoints()[0].Attributes = []*commonv1.KeyValue{
+		{Key: "pod", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "cart-7d9f8b6c5-x2k4p"}}},
+	}
+	h.deliver(resourceBatch(t, 3, map[string]string{"service.name": "kubelet"}, []*metricsv1.Metric{ofPod}))
+
+	got, warnings := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
+	require.Contains(t, warnings[0], "Only 5000 metric series")
+
+	preferred := []string{"cart m0", "kubelet throttled", "pay m5098", "pay m5099"}
+	for _, name := range preferred {
+		require.NotContains(t, got, name)
+	}
+
+	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m5099"}})
+	require.NoError(t, h.s.anomalies.Flush())
+
+	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, Services: []string{"cart", "pay"}, HealthMetrics: []string{"m5098"}}
+	got, _ = h.readSeries(in, 0, 1)
+
+	for _, name := range preferred {
+		require.Contains(t, got, name)
+	}
+}
+
+func TestOmittedServiceHasOnlyItsSummarizedMetrics(t *testing.T) {
+	h := newHarness(t, nil)
+	metrics := []*metricsv1.Metric{gauge("memory", windowEnd(1), 1), gauge("restarts", windowEnd(1), 1), gauge("other", windowEnd(1), 1)}
+	h.deliver(metricsBatch(t, 1, metrics...))
+	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "cart"}, metrics[2:]))
+
+	in := &evidencev1.ReadSeriesRequest{
+		Source: evidencev1.Source_SOURCE_METRICS, OmittedServices: []string{"pay"},
+		HealthMetrics: []string{"memory"}, StateMetrics: []string{"restarts"},
+	}
+	require.Equal(t, []string{"cart items", "cart other"}, h.readNames(in))
+
+	in.Summarize = true
+	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
+
+	in.Summarize = false
+	in.OmittedServices = nil
+	in.PeripheralServices = []string{"pay"}
+	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
+}
+
+func TestOmittedServiceHasOnlyItsCallsToOtherServices(t *testing.T) {
+	h := newHarness(t, nil)
+	h.send(
+		load{window: 1, service: "web", instance: "web-1", ok: 5},
+		load{window: 1, service: "web", server: "cart", ok: 5},
+		load{window: 1, service: "web", server: "ads", ok: 5},
+	)
+
+	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, OmittedServices: []string{"ads", "web"}}
+	require.Equal(t, []string{"web cart errors", "web cart latency", "web cart requests"}, h.readNames(in))
+
+	in.Summarize = true
+	got, _ := h.readSeries(in, 0, 1)
+	require.Contains(t, got, "web requests")
+	require.NotContains(t, got, "web ads requests")
+
+	for name, s := range got {
+		require.Empty(t, s.GetResource().GetInstance(), name)
+	}
+}
+
+func TestViewsDivideSpanEvidence(t *testing.T) {
+	h := newHarness(t, nil)
+	h.addEvents(1, spanseries.Entries, "web", spanseries.SpanName, "GET /")
+	h.addEvents(1, spanseries.InferredRequests, "legacy", spanseries.Instance, "")
+
+	names := func(view evidencev1.SpanView) []string {
+		return h.readNames(&evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: view})
+	}
+
+	require.Equal(t, []string{"web GET / errors", "web GET / latency"}, names(evidencev1.SpanView_SPAN_VIEW_ENTRIES))
+	require.Equal(t, []string{"ledger " + spanseries.Entries}, names(evidencev1.SpanView_SPAN_VIEW_LEDGER))
+	require.Equal(t, []string{"legacy errors", "legacy latency", "legacy requests"}, names(evidencev1.SpanView_SPAN_VIEW_SERVICES))
 }

@@ -52,6 +52,11 @@ type fakeCollector struct {
 	emptySeries int
 	// generated, if not nil, replaces the default system.
 	generated *week
+	// hasLedger adds the request ledger, in which each service is an entry.
+	hasLedger bool
+	// isLarge omits the services that a request does not name, and scopes records the scope of each call.
+	isLarge bool
+	scopes  []collect.Scope
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -99,14 +104,47 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
 		}
 
+		if f.hasLedger {
+			s.Entries = append(s.Entries, entryOf(series))
+		}
+
+		isOmitted := f.isLarge && (req.Scope == collect.Overview || !slices.Contains(req.Causes, service))
+		if isOmitted {
+			s.Omitted = append(s.Omitted, service)
+		}
+
+		if isOmitted && req.Scope == collect.Neighborhood {
+			continue
+		}
+
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
 			s.Series = append(s.Series, series)
 		}
 	}
 
+	f.scopes = append(f.scopes, req.Scope)
+	s.AttributesSince = req.AttributesSince
+
 	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
-	f.collected++
+	if req.Scope != collect.Entries && req.Scope != collect.Ledger {
+		f.collected++
+	}
 	return s, cmp.Or(f.err, f.collectErr)
+}
+
+// entryOf returns an entry whose requests spend the given mean time in its own service.
+func entryOf(latency evidence.Series) evidence.Entry {
+	c := evidence.Charge{Owner: latency.Entity, OwnerKind: evidence.Service, Part: evidence.PartSelf}
+	for _, column := range c.Columns() {
+		*column = make([]float64, len(latency.Times))
+	}
+
+	for i, seconds := range latency.Values {
+		c.Calls[i] = latency.Counts[i]
+		c.Seconds[i] = seconds * latency.Counts[i]
+	}
+
+	return evidence.Entry{Entity: latency.Entity, Times: latency.Times, Requests: latency.Counts, Timed: latency.Counts, Charges: []evidence.Charge{c}}
 }
 
 func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
 
 func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
@@ -31,7 +32,7 @@ func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
 	require.NotContains(t, h.log.String(), "falling behind")
 
 	h.anomalies = anomaly("service.latency.p90", 8)
-	require.Equal(t, 6, stream(8, 8.5), "one every 5 s")
+	require.Equal(t, 4, stream(8, 8.5), "one after 15 s, and from then on one every 5 s")
 	h.expect("cart 8-8 OPEN")
 	h.anomalies = []*anomalyv1.Anomaly{}
 	require.Equal(t, 6, stream(8.5, 9), "the incident is open")
@@ -55,4 +56,64 @@ func TestOverloadSkipsNoTelemetry(t *testing.T) {
 	h.collectErr = nil
 	h.run(time.Minute)
 	h.expect("cart 5-7 RESOLVED")
+}
+
+// countScopes sends one window every 5 s, and returns the number of calls of Collect in each scope.
+func (h *harness) countScopes(from, to float64) map[collect.Scope]int {
+	h.scopes = nil
+
+	for step := from * 12; step < to*12; step++ {
+		h.send(step/12, (step+1)/12)
+	}
+
+	calls := map[collect.Scope]int{}
+	for _, scope := range h.scopes {
+		calls[scope]++
+	}
+	return calls
+}
+
+func newLargeHarness(t *testing.T, slow faults) *harness {
+	h := newHarness(t, slow)
+	h.emptySeries = 10_000
+	h.anomalies = []*anomalyv1.Anomaly{}
+	h.isLarge = true
+	return h
+}
+
+func TestWorkFollowsHarm(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
+	h.hasLedger = true
+
+	calls := h.countScopes(0, 3)
+	require.Equal(t, 4, calls[collect.Overview], "one every 45 s")
+	require.NotZero(t, calls[collect.Entries])
+	require.Zero(t, calls[collect.Ledger]+calls[collect.Neighborhood])
+	h.expectStates("HEALTHY", "HEALTHY")
+
+	h.countScopes(3, 3.25)
+	h.expect()
+
+	// The fourth slow window makes the harm significant.
+	h.scopes = nil
+	h.written = append(h.written, minutes(3.25, 3.25+1.0/12))
+	h.run(time.Second)
+	require.Equal(t, []collect.Scope{collect.Entries, collect.Ledger, collect.Neighborhood}, h.scopes[:3])
+	require.NotContains(t, h.scopes, collect.Overview)
+	h.expect("cart 3-3 OPEN")
+
+	calls = h.countScopes(3.25+1.0/12, 5)
+	require.LessOrEqual(t, calls[collect.Overview], 3)
+	require.GreaterOrEqual(t, calls[collect.Neighborhood], 20)
+	h.expect("cart 3-5 OPEN")
+	h.expectStates("DEGRADED", "HEALTHY")
+}
+
+func TestOverviewFindsFaultOutsideTheLedger(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(2, 4)})
+	h.countScopes(0, 3.5)
+	h.expect("cart 2-4 OPEN")
+
+	h.countScopes(3.5, 5)
+	h.expect("cart 2-4 RESOLVED")
 }

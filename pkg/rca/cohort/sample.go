@@ -118,6 +118,10 @@ type sample struct {
 func newSample(s *evidence.Snapshot, h harm.Harm, owners []string) *sample {
 	out := &sample{harm: h}
 	for i := range s.Traces {
+		if s.Traces[i].Start <= s.AttributesSince {
+			continue
+		}
+
 		for _, r := range requestsOf(&s.Traces[i], h.Entry, owners) {
 			switch {
 			case !isComparable(&r, h.Kind):

@@ -73,6 +73,11 @@ type Snapshot struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
 	Earlier []Earlier `json:"earlier,omitempty"`
+	// Omitted has the sorted IDs of the services that are too far from any harm to be read in detail. The
+	// snapshot has their part of the ledger, and at most a summary of their other telemetry.
+	Omitted []string `json:"omitted,omitempty"`
+	// AttributesSince, if set, is the start before which traces may lack their attributes.
+	AttributesSince Time `json:"attributesSince,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.
 	Warnings []string `json:"warnings,omitempty"`
 	// Partial is true if traces or logs are missing because their store was unavailable.

@@ -245,6 +245,23 @@ func (f *Finder) Series(h Harm, charges []*evidence.Charge) *evidence.Series {
 	return s
 }
 
+// IsElevated reports whether the error ratio or the mean duration of an entry operation is abnormal at a
+// time, whether or not that is significant enough for an incident. known is as in NewFinder.
+func IsElevated(s *evidence.Series, known []evidence.Range, now evidence.Time) bool {
+	h := Harm{Entry: &evidence.Entry{}, Kind: Failed}
+	if s.Signal == evidence.Latency {
+		h.Kind = Slow
+	}
+
+	track := trackOf(h, s, 0)
+	if track == nil || now.Sub(s.Times[len(s.Times)-1]) > baseline.Staleness {
+		return false
+	}
+
+	runs := track.Scan(known, func(baseline.Run) bool { return false })
+	return len(runs) > 0 && runs[len(runs)-1].Open
+}
+
 // trackOf returns the track of a series of h, or nil if that is empty.
 func trackOf(h Harm, s *evidence.Series, minSeconds float64) *baseline.Track {
 	if len(s.Times) == 0 {

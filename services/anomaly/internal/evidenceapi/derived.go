@@ -2,7 +2,6 @@ package evidenceapi
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +27,8 @@ type family struct {
 	rate, ratio, mean evidence.Signal
 	// detail, if set, names a family that is restricted to some services when it is too large.
 	detail string
+	// summary, if set, returns the subject that stands for that of an omitted service, or false to skip it.
+	summary func(subject) (subject, bool)
 }
 
 // subject is what an evidence series describes.
@@ -42,7 +43,8 @@ func (s *subject) hash() uint64 {
 	r := &s.resource
 	return xxhash.Sum64String(strings.Join([]string{
 		r.id, r.kind, r.instance, r.version, r.host, r.pod, r.container, r.containerID, r.namespace,
-		r.workload, r.ip, r.process, r.executable, r.target, r.cluster, r.commit, s.peer.id, s.peer.kind, s.operation, s.name, strconv.FormatBool(s.async),
+		r.workload, r.ip, r.process, r.executable, r.target, r.cluster, r.commit, r.workloadKind,
+		s.peer.id, s.peer.kind, s.operation, s.name, strconv.FormatBool(s.async),
 	}, "\xff"))
 }
 
@@ -71,14 +73,14 @@ func (r resource) proto() *evidencev1.Resource {
 	}
 }
 
-// readDerived adds the Items series of a signal and the given families to the response.
-func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families ...family) error {
+// readFamilies adds families that are derived from a signal to the response.
+func (r *reader) readFamilies(ctx context.Context, signal entity.Signal, families ...family) error {
 	start, err := r.derivedStart(ctx, signal)
 	if err != nil {
 		return err
 	}
 
-	for _, f := range append(families, itemsFamily(signal)) {
+	for _, f := range families {
 		err := r.store.ViewDerived(ctx, f.matchers, func(stored []metricstore.DerivedSeries) error {
 			return r.readFamily(ctx, &f, stored, start)
 		})
@@ -90,23 +92,19 @@ func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families
 }
 
 func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
-	groups := make(map[subject][]metricstore.DerivedSeries, min(len(stored), maxSubjects))
+	groups := map[subject][]metricstore.DerivedSeries{}
 	for _, s := range stored {
-		key, ok := f.subject(s.Labels)
-		if !ok {
-			continue
-		}
-		if !r.in.GetExclusive() || slices.Contains(r.in.GetServices(), key.resource.id) {
+		if key, ok := r.subjectOf(f, s.Labels); ok {
 			groups[key] = append(groups[key], s)
 		}
 	}
-	if err := r.limitDetail(ctx, f, groups); err != nil {
-		return err
-	}
+	r.limitDetail(f, groups)
 
 	points := 0
+	var windows spanseries.Windows
+
 	for key, group := range groups {
-		var windows spanseries.Windows
+		windows = windows[:0]
 		for _, s := range group {
 			s.AddTo(&windows, start, r.end)
 		}
@@ -120,6 +118,36 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 		}
 	}
 	return ctx.Err()
+}
+
+// subjectOf returns the subject to which a stored series is added, or false if it is not needed.
+func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
+	isSummarized := r.in.GetSummarize() && f.summary != nil
+	if r.omitted[ls.Get(spanseries.Service)] && !isSummarized {
+		return subject{}, false // spares the cost of the subject
+	}
+
+	s, ok := f.subject(ls)
+
+	switch {
+	case !ok, r.isExcluded(s.resource.id):
+		return subject{}, false
+	case !r.omitted[s.resource.id], r.needsCallsTo(s.peer):
+		return s, true
+	case isSummarized:
+		return f.summary(s)
+	}
+	return subject{}, false
+}
+
+func (r *reader) isExcluded(service string) bool {
+	return r.in.GetExclusive() && !r.preferred[service]
+}
+
+// needsCallsTo reports whether the calls to a peer are read although their client is omitted.
+func (r *reader) needsCallsTo(peer resource) bool {
+	isService := peer.id != "" && peer.kind == ""
+	return r.preferred[peer.id] || isService && !r.omitted[peer.id]
 }
 
 func (f *family) series(key subject, windows spanseries.Windows) (out []*evidencev1.Series) {

@@ -9,11 +9,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
 func itemsFamily(signal entity.Signal) family {
 	values := map[string]string{} // reused
-	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", subject: func(ls labels.Labels) (subject, bool) {
+	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", summary: withoutInstance, subject: func(ls labels.Labels) (subject, bool) {
 		clear(values)
 		ls.Range(func(l labels.Label) { values[l.Name] = l.Value })
 
@@ -23,16 +24,35 @@ func itemsFamily(signal entity.Signal) family {
 }
 
 func (r *reader) readLogs(ctx context.Context) error {
-	return r.readDerived(ctx, entity.Logs, family{
-		matchers: metricstore.Selector("triflow_log_records_total"), subject: byTemplate, rate: evidence.LogRecords, detail: "log templates",
-	})
+	templates := family{
+		matchers: metricstore.Selector("triflow_log_records_total"),
+		subject:  byTemplate,
+		rate:     evidence.LogRecords,
+		detail:   "log templates",
+		summary:  unchanged,
+	}
+
+	return r.readFamilies(ctx, entity.Logs, templates, itemsFamily(entity.Logs))
 }
 
 func (r *reader) readSpans(ctx context.Context) error {
+	switch r.in.GetView() {
+	case evidencev1.SpanView_SPAN_VIEW_ENTRIES:
+		return r.readEntries(ctx)
+	case evidencev1.SpanView_SPAN_VIEW_LEDGER:
+		return r.readLedger(ctx)
+	case evidencev1.SpanView_SPAN_VIEW_SERVICES:
+		return r.readServices(ctx)
+	case evidencev1.SpanView_SPAN_VIEW_UNSPECIFIED:
+	}
+
 	if err := r.readLedger(ctx); err != nil {
 		return err
 	}
+	return r.readServices(ctx)
+}
 
+func (r *reader) readServices(ctx context.Context) error {
 	hasKinds := map[string]bool{}
 	err := r.store.ViewDerived(ctx, metricstore.Selector(spanseries.InstanceRequests, spanseries.Excluded, ""), func(stored []metricstore.DerivedSeries) error {
 		for _, s := range stored {
@@ -43,7 +63,7 @@ func (r *reader) readSpans(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.readDerived(ctx, entity.Traces, spanFamilies(hasKinds)...)
+	return r.readFamilies(ctx, entity.Traces, spanFamilies(hasKinds)...)
 }
 
 // spanFamilies uses inferred requests only for services without server or consumer spans. In other
@@ -52,7 +72,10 @@ func spanFamilies(hasKinds map[string]bool) []family {
 	type subjectFunc = func(labels.Labels) (subject, bool)
 	included := func(name string) [][]*labels.Matcher { return metricstore.Selector(name, spanseries.Excluded, "") }
 	requests := func(name string, by subjectFunc, detail string) family {
-		return family{included(name), by, evidence.Requests, evidence.Errors, evidence.Latency, detail}
+		return family{
+			matchers: included(name), subject: by, detail: detail,
+			rate: evidence.Requests, ratio: evidence.Errors, mean: evidence.Latency,
+		}
 	}
 	inferred := func(by subjectFunc, detail string) family {
 		return requests(spanseries.InferredRequests, func(ls labels.Labels) (subject, bool) {
@@ -61,14 +84,17 @@ func spanFamilies(hasKinds map[string]bool) []family {
 		}, detail)
 	}
 	return []family{
-		requests(spanseries.InstanceRequests, byService, ""),
+		requests(spanseries.InstanceRequests, byService, "").summarizedBy(unchanged),
 		requests(spanseries.InstanceRequests, byInstance, "instances"),
 		requests(spanseries.Spans, byRequestOperation, "operations"),
-		requests(spanseries.EdgeClient, byEdge, "edges"),
-		inferred(byService, ""), inferred(byInstance, "instances"), inferred(byOperation, "operations"),
-		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
+		requests(spanseries.EdgeClient, byEdge, "edges").summarizedBy(ifDependency),
+		inferred(byService, "").summarizedBy(unchanged),
+		inferred(byInstance, "instances"),
+		inferred(byOperation, "operations"),
+		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime, summary: unchanged},
 		{matchers: included(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
 		{matchers: included(spanseries.EdgeConnect), subject: byEdge, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
+		itemsFamily(entity.Traces),
 	}
 }
 
@@ -101,4 +127,28 @@ func byEdge(ls labels.Labels) (subject, bool) {
 		peer:     resource{id: ls.Get(spanseries.Server), kind: ls.Get(spanseries.ServerKind)},
 		async:    ls.Get(spanseries.Connection) == "messaging_system",
 	}, true
+}
+
+func (f family) summarizedBy(summary func(subject) (subject, bool)) family {
+	f.summary = summary
+	return f
+}
+
+func unchanged(s subject) (subject, bool) { return s, true }
+
+// ifDependency keeps the calls to a peer without spans, because nothing else measures that peer.
+func ifDependency(s subject) (subject, bool) { return s, s.peer.kind != "" }
+
+// withoutInstance keeps the fields that the instances of one version of a service have in common.
+func withoutInstance(s subject) (subject, bool) {
+	r := s.resource
+	common := resource{
+		id: r.id, kind: r.kind, version: r.version,
+		cluster: r.cluster, namespace: r.namespace, workload: r.workload, workloadKind: r.workloadKind,
+	}
+
+	if r.workloadKind == "" && entity.TemplateHash(r.pod) != "" {
+		common.workloadKind = "Deployment"
+	}
+	return subject{resource: common}, true
 }

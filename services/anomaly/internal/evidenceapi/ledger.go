@@ -3,10 +3,8 @@ package evidenceapi
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -15,25 +13,10 @@ import (
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
-// entryID identifies an entry operation.
-type entryID struct{ service, name, kind string }
-
-func entryOf(ls labels.Labels) entryID {
-	return entryID{ls.Get(spanseries.Service), ls.Get(spanseries.SpanName), ls.Get(spanseries.SpanKind)}
-}
-
 // readLedger adds the stored series of the request ledger to the response, each with its labels as
 // attributes. The values are the increments, which for a histogram are those of its count.
-//
-// Outcomes are rare, so they are read for all entries. In a large tenant, time and calls are read only
-// for the entries that an affected service takes part in.
 func (r *reader) readLedger(ctx context.Context) error {
 	start, err := r.derivedStart(ctx, entity.Traces)
-	if err != nil {
-		return err
-	}
-
-	timed, err := r.timedEntries(ctx)
 	if err != nil {
 		return err
 	}
@@ -41,10 +24,9 @@ func (r *reader) readLedger(ctx context.Context) error {
 	var out []*evidencev1.Series
 	points := 0
 	for _, name := range []string{spanseries.Entries, spanseries.ChargedEntries, spanseries.ChargedSeconds, spanseries.ChargedCalls} {
-		isLimited := timed != nil && (name == spanseries.ChargedSeconds || name == spanseries.ChargedCalls)
 		err := r.store.ViewDerived(ctx, metricstore.Selector(name), func(stored []metricstore.DerivedSeries) error {
 			for _, s := range stored {
-				if e := entryOf(s.Labels); r.isExcluded(e.service) || isLimited && !timed[e] {
+				if r.isExcluded(s.Labels.Get(spanseries.Service)) {
 					continue
 				}
 
@@ -72,39 +54,6 @@ func (r *reader) readLedger(ctx context.Context) error {
 	return nil
 }
 
-func (r *reader) isExcluded(service string) bool {
-	return r.in.GetExclusive() && !slices.Contains(r.in.GetServices(), service)
-}
-
-// timedEntries returns the entries whose time and calls are read, or nil for all.
-func (r *reader) timedEntries(ctx context.Context) (map[entryID]bool, error) {
-	var active []labels.Labels
-	err := r.store.ViewDerived(ctx, metricstore.Selector(spanseries.ChargedCalls, spanseries.Failed, ""), func(stored []metricstore.DerivedSeries) error {
-		for _, s := range stored {
-			if len(stored) > maxSubjects && s.Increased(r.in.GetRange().GetStart(), r.end) {
-				active = append(active, s.Labels)
-			}
-		}
-		return nil
-	})
-	if err != nil || len(active) <= maxSubjects || r.in.GetExclusive() {
-		return nil, err
-	}
-
-	focus, err := r.focus()
-	affected := focus.services[:focus.affected]
-
-	timed := map[entryID]bool{}
-	for _, ls := range active {
-		if slices.Contains(affected, ls.Get(spanseries.Owner)) || slices.Contains(affected, ls.Get(spanseries.Client)) {
-			timed[entryOf(ls)] = true
-		}
-	}
-
-	r.restrict("charges", maxSubjects, affected)
-	return timed, err
-}
-
 func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidencev1.Series {
 	var windows spanseries.Windows
 	s.AddTo(&windows, start, r.end)
@@ -124,4 +73,14 @@ func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidenc
 		}
 	}
 	return out
+}
+
+// readEntries adds the error ratio and the mean duration of each entry operation to the response.
+func (r *reader) readEntries(ctx context.Context) error {
+	return r.readFamilies(ctx, entity.Traces, family{
+		matchers: metricstore.Selector(spanseries.Entries, spanseries.Excluded, ""),
+		subject:  byOperation,
+		ratio:    evidence.Errors,
+		mean:     evidence.Latency,
+	})
 }

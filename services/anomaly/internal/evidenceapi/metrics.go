@@ -17,34 +17,59 @@ import (
 const historyPoints = 360
 
 func (r *reader) readMetrics(ctx context.Context) error {
-	q, err := r.streamQuery(ctx)
+	others, anomalyIDs, err := r.streamSelector(ctx)
 	if err != nil {
 		return err
 	}
 
-	byID := map[uint64]*evidencev1.Series{}
-	streams, truncated, err := r.store.ReadStreams(ctx, q)
-	if err != nil {
-		return err
-	}
-	if truncated {
-		r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("Only %d metric series were read.", q.Limit))
-	}
-
-	for i := range streams {
-		r.prepend(byID, &streams[i], len(streams[i].Times))
-	}
-	if r.history {
-		err := r.store.ViewDerived(ctx, itemsSelector(entity.Metrics), func(items []metricstore.DerivedSeries) error {
-			return r.readMetricHistory(ctx, q, items, byID)
-		})
+	// A bad state need not have an anomaly, so other metrics must not displace the state metrics.
+	for _, s := range []selector{r.stateSelector(ctx), others} {
+		truncated, err := r.readStreams(ctx, s)
 		if err != nil {
 			return err
+		}
+
+		if truncated {
+			warning := fmt.Sprintf("Only %d metric series were read, beginning with those of the affected services and those with anomalies.", maxStreams)
+			r.reportLimit(warning, slices.Concat(r.in.GetServices(), anomalyIDs))
 		}
 	}
 
 	r.out.Series = slices.DeleteFunc(r.out.Series, func(s *evidencev1.Series) bool { return len(s.GetTimes()) == 0 })
-	return r.readDerived(ctx, entity.Metrics)
+	return r.readFamilies(ctx, entity.Metrics, itemsFamily(entity.Metrics))
+}
+
+// readStreams adds up to maxStreams of the selected streams that the response does not have yet, and reports
+// whether there are more.
+func (r *reader) readStreams(ctx context.Context, s selector) (truncated bool, err error) {
+	if len(s) == 0 {
+		return false, nil
+	}
+
+	isRead := map[uint64]bool{}
+	for _, series := range r.out.GetSeries() {
+		isRead[series.GetId()] = true
+	}
+
+	q := metricstore.StreamQuery{Start: r.start, End: r.end, Matchers: s, Limit: maxStreams}
+	q.Keep = func(id uint64) bool { return !isRead[id] }
+
+	streams, truncated, err := r.store.ReadStreams(ctx, q)
+	if err != nil {
+		return false, err
+	}
+
+	byID := map[uint64]*evidencev1.Series{}
+	for i := range streams {
+		r.prepend(byID, &streams[i], len(streams[i].Times))
+	}
+
+	if r.history {
+		err = r.store.ViewDerived(ctx, itemsSelector(entity.Metrics), func(items []metricstore.DerivedSeries) error {
+			return r.readMetricHistory(ctx, q, items, byID)
+		})
+	}
+	return truncated, err
 }
 
 // readMetricHistory reads increasingly long periods backward, each only for the streams that still
@@ -52,6 +77,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 // omitted.
 func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuery, items []metricstore.DerivedSeries, byID map[uint64]*evidencev1.Series) error {
 	points := map[uint64]int{}
+	isNew := q.Keep
 	for i, length := range []time.Duration{10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour} {
 		q.End = lastWindow(items, q.Start)
 		if q.End == 0 {
@@ -61,7 +87,7 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 		q.Start = q.End - length.Milliseconds()
 		q.Keep = func(id uint64) bool {
 			if i == 0 {
-				return true
+				return isNew(id)
 			}
 			return byID[id] != nil && points[id] < historyPoints
 		}

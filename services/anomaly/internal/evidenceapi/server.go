@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -45,7 +44,8 @@ type reader struct {
 	// Points in (start, end] are returned, and earlier ones if history is set.
 	start, end int64
 	history    bool
-	focus      func() (focus, error) // computed once
+	// preferred and omitted have the services of the request.
+	preferred, omitted map[string]bool
 }
 
 func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest) (*evidencev1.ReadSeriesResponse, error) {
@@ -53,7 +53,8 @@ func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequ
 		server: srv, in: in, out: &evidencev1.ReadSeriesResponse{},
 		start: max(in.GetRange().GetStart(), in.GetAfter()), end: in.GetRange().GetEnd(), history: in.GetHistory() && in.GetAfter() == 0,
 	}
-	r.focus = sync.OnceValues(func() (focus, error) { return r.findFocus(ctx) })
+	r.preferred = setOf(in.GetServices())
+	r.omitted = setOf(in.GetOmittedServices())
 	var err error
 	switch in.GetSource() {
 	case evidencev1.Source_SOURCE_SPANS:
@@ -119,4 +120,15 @@ func toStatus(err error) error {
 		return status.FromContextError(err).Err()
 	}
 	return status.Error(codes.Unavailable, err.Error())
+}
+
+func setOf(ids []string) map[string]bool {
+	set := make(map[string]bool, len(ids))
+
+	for _, id := range ids {
+		if id != "" {
+			set[id] = true
+		}
+	}
+	return set
 }

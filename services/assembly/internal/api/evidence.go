@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -24,14 +25,9 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 		return nil, rpc.InvalidArgument("limit", fmt.Sprintf("must be between 1 and %d, got %d", sampleCandidates, limit))
 	}
 
-	picks, more, err := srv.pickTraces(ctx, req.GetRange(), limit)
+	selected, more, err := srv.selectSample(ctx, req)
 	if err != nil {
-		return nil, toStatus(err)
-	}
-
-	selected := make([]query.Selected, len(picks))
-	for i, p := range picks {
-		selected[i] = query.Selected{ID: p.ID(), Weight: p.Weight * max(p.Proto.GetAdjustedCount(), 1)}
+		return nil, err
 	}
 
 	resp := &evidencev1.SampleTracesResponse{More: more}
@@ -48,6 +44,35 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 		return nil, toStatus(err)
 	}
 	return resp, nil
+}
+
+// selectSample returns the traces that a request names, or else a sample, and whether there are more.
+func (srv *Server) selectSample(ctx context.Context, req *evidencev1.SampleTracesRequest) (selected []query.Selected, more bool, err error) {
+	if n := len(req.GetTraceIds()); n > int(req.GetLimit()) {
+		return nil, false, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", req.GetLimit(), n))
+	}
+
+	for _, trace := range req.GetTraceIds() {
+		if len(trace) != len(id.Trace{}) {
+			return nil, false, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have %d bytes each, got %d", len(id.Trace{}), len(trace)))
+		}
+
+		selected = append(selected, query.Selected{ID: id.Trace(trace), Weight: 1})
+	}
+
+	if len(selected) > 0 {
+		return selected, false, nil
+	}
+
+	picks, more, err := srv.pickTraces(ctx, req.GetRange(), int(req.GetLimit()))
+	if err != nil {
+		return nil, false, toStatus(err)
+	}
+
+	for _, p := range picks {
+		selected = append(selected, query.Selected{ID: p.ID(), Weight: p.Weight * max(p.Proto.GetAdjustedCount(), 1)})
+	}
+	return selected, more, nil
 }
 
 func (srv *Server) pickTraces(ctx context.Context, r *evidencev1.Range, limit int) (picks []tracesample.Pick, more bool, err error) {

@@ -82,6 +82,16 @@ func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
 	}
 }
 
+// discard removes the entry of a key, if there is one.
+func (c *cache) discard(key cacheKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if element := c.byKey[key]; element != nil {
+		c.remove(element)
+	}
+}
+
 // expire removes idle entries.
 func (c *cache) expire() {
 	c.mu.Lock()

@@ -1,7 +1,8 @@
 // Package collect reads evidence snapshots from the anomaly, assembly and logs services.
 //
 // The metric store records which event-time ranges were written at which revision. A Collector
-// caches what it has read and, on the next call, reads only the ranges that have changed since.
+// caches what it has read and, on the next call, reads only the ranges that have changed since. It reads the
+// request ledger first, and other telemetry only for the services near a harm; see Scope.
 package collect
 
 import (
@@ -13,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -48,19 +50,25 @@ func New(clients Clients, base *knowledge.Base, now func() time.Time) *Collector
 	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now)}
 }
 
+// AllTraces is the value of Request.AttributesSince that precedes all traces.
+const AllTraces evidence.Time = 1
+
 // Request selects the contents of a snapshot.
 type Request struct {
 	// Range is the time to analyze. The latest earlier data is added as history, whatever its age.
 	Range evidence.Range
 	// Baselines lists further ranges to include, such as the time before a long incident.
 	Baselines []evidence.Range
-	// Services lists the IDs of services whose series are read even if the tenant has too many.
-	Services []string
-	// OnlySeries omits history, traces and events. Series derived from spans and logs are then limited
-	// to Services.
-	OnlySeries bool
-	// WithAttributes adds the attributes of the sampled traces. Without it, only cached traces may have them.
-	WithAttributes bool
+	Scope     Scope
+	// Causes and Services list the IDs of entities that are known to cause or to have harm. The collector
+	// adds those that the ledger shows, given the Known incidents.
+	Causes, Services []string
+	Known            []incident.Known
+	// Omitted lists the services whose metrics are not needed in the scope OnlySeries.
+	Omitted []string
+	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
+	// have them only if they are cached.
+	AttributesSince evidence.Time
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
 }
@@ -74,6 +82,12 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
+	// preferred has the IDs of the entities that are read first if a limit is reached.
+	preferred []string
+	// peripheral has the sorted services of a neighborhood that are not adjacent to a cause.
+	peripheral []string
+	// reachesHarm tells for each entry whether its traces are needed. If it is nil, all are.
+	reachesHarm map[operation]bool
 }
 
 // Collect returns a snapshot of the context's tenant. It fails if series cannot be read, and adds a
@@ -85,18 +99,35 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
+	run.Causes = c.knowledge.WithAliases(req.Causes)
 	run.Services = c.knowledge.WithAliases(req.Services)
 	if req.Fresh {
 		run.cache = newCache(0, c.now)
 	}
 
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
-	if err := run.readSeries(ctx); err != nil {
+
+	if req.Scope == Entries {
+		return run.readEntries(ctx)
+	}
+
+	ledger, err := run.readLedger(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	if req.Scope == Ledger {
+		return run.buildLedger(ledger), nil
+	}
+
+	run.selectServices(ledger)
+
+	if err := run.readSeries(ctx, ledger); err != nil {
 		return nil, err
 	}
 
 	withLogs := run.activeStrata(evidence.Logs)
-	if !req.OnlySeries {
+	if req.Scope != OnlySeries {
 		run.readTraces(ctx, withLogs)
 		run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
 	}
@@ -106,7 +137,11 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return snapshot.Build(&run.input), nil
+
+	s := snapshot.Build(&run.input)
+	s.Omitted = run.Omitted
+	s.AttributesSince = req.AttributesSince
+	return s, nil
 }
 
 // Forget discards the cached telemetry of a tenant.

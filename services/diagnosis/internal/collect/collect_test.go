@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -30,6 +32,11 @@ type fakeStores struct {
 	watermark int64
 	now       time.Time
 	traceErr  error
+	ledger    []*evidencev1.Series
+	// roots has the service of some traces, by their time.
+	roots map[int64]string
+	// requests has those for other series than the ledger.
+	requests []*evidencev1.ReadSeriesRequest
 	// The number of points and strata that were read.
 	points, strata int
 }
@@ -71,6 +78,12 @@ func (*fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, 
 }
 
 func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest, _ ...grpc.CallOption) (*evidencev1.ReadSeriesResponse, error) {
+	if in.GetView() == evidencev1.SpanView_SPAN_VIEW_LEDGER {
+		return &evidencev1.ReadSeriesResponse{Series: f.ledger}, nil
+	}
+
+	f.requests = append(f.requests, proto.CloneOf(in))
+
 	start := in.GetRange().GetStart()
 	if in.GetHistory() {
 		start -= time.Minute.Milliseconds()
@@ -94,8 +107,15 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 	}
 
 	out := new(evidencev1.SampleTracesResponse)
-	for _, t := range f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
-		span := &evidencev1.Span{Parent: -1, Entity: tenant.FromContext(ctx)}
+	times := f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd())
+
+	for _, id := range in.GetTraceIds() {
+		t, _ := strconv.ParseInt(string(id), 10, 64)
+		times = append(times, t)
+	}
+
+	for _, t := range times {
+		span := &evidencev1.Span{Parent: -1, Entity: cmp.Or(f.roots[t], tenant.FromContext(ctx))}
 		if in.GetWithAttributes() {
 			span.Attributes = []*evidencev1.Attribute{{Key: "customer.id", Value: tenant.FromContext(ctx)}}
 		}
@@ -239,10 +259,10 @@ func TestAttributesAreReadOnRequestAndPerTenant(t *testing.T) {
 	require.Empty(t, attributes("a", Request{}))
 
 	for _, name := range []string{"a", "b"} {
-		require.Equal(t, []evidence.Attribute{{Key: "customer.id", Value: name}}, attributes(name, Request{WithAttributes: true}))
+		require.Equal(t, []evidence.Attribute{{Key: "customer.id", Value: name}}, attributes(name, Request{AttributesSince: AllTraces}))
 	}
 
 	read := f.strata
-	attributes("a", Request{WithAttributes: true})
+	attributes("a", Request{AttributesSince: AllTraces})
 	require.Equal(t, read, f.strata, "attributes are cached")
 }

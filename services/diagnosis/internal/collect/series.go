@@ -1,12 +1,13 @@
 package collect
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
@@ -15,96 +16,195 @@ import (
 // startAlignment rounds the start of a read, so that a sliding range reuses its cached history.
 const startAlignment = 5 * time.Minute
 
-// seriesSet holds the series of one source up to a time.
+// seriesSet holds the result of one request up to a time.
 type seriesSet struct {
-	byID      map[uint64]snapshot.Series
-	end       evidence.Time
-	selection uint64
-	warnings  []string
+	series []*snapshot.Series // immutable, and sorted by ID
+	end    evidence.Time
+	// omitted and peripheral are those of the request.
+	omitted, peripheral []string
+	selection           uint64
+	warnings            []string
+	sizeBytes           int
 }
 
-func (c *collection) readSeries(ctx context.Context) error {
-	stateMetrics, err := c.stateMetrics(ctx)
-	if err != nil {
-		return err
-	}
-
-	for _, source := range []evidencev1.Source{evidencev1.Source_SOURCE_SPANS, evidencev1.Source_SOURCE_METRICS, evidencev1.Source_SOURCE_LOGS} {
-		aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
-		requests := []*evidencev1.ReadSeriesRequest{{Source: source, Range: toProto(aligned), History: !c.OnlySeries, Services: c.Services, Exclusive: c.OnlySeries}}
-		for _, r := range union(slices.Clone(c.Baselines)) {
-			requests = append(requests, &evidencev1.ReadSeriesRequest{Source: source, Range: toProto(r), Services: c.Services, Exclusive: c.OnlySeries})
-		}
-
-		byID := map[uint64]snapshot.Series{}
-		for _, req := range requests {
-			if source == evidencev1.Source_SOURCE_METRICS {
-				req.StateMetrics = stateMetrics
-			}
-
-			set, err := c.cachedSeries(ctx, req)
-			if err != nil {
-				return err
-			}
-
-			for id, s := range set.byID {
-				byID[id] = s.Overlay(byID[id])
-			}
-
-			c.input.Warnings = append(c.input.Warnings, set.warnings...)
-		}
-
-		for _, id := range slices.Sorted(maps.Keys(byID)) {
-			c.input.Series = append(c.input.Series, byID[id])
-		}
-	}
-	return nil
-}
-
-// stateMetrics returns the names of the tenant's metrics that bad states depend on. The anomaly service
-// cannot select them, because it does not have the users' tables.
-func (c *collection) stateMetrics(ctx context.Context) ([]string, error) {
-	out, err := call(ctx, "list metrics", c.clients.Series.ListMetrics, &evidencev1.ListMetricsRequest{})
+// readEntries returns the snapshot of the scope Entries.
+func (c *collection) readEntries(ctx context.Context) (*evidence.Snapshot, error) {
+	entries, err := c.read(ctx, &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_ENTRIES})
 	if err != nil {
 		return nil, err
 	}
 
+	s := &evidence.Snapshot{Range: c.Range, Complete: c.input.Complete, Series: make([]evidence.Series, len(entries))}
+	for i, e := range entries {
+		s.Series[i] = e.Series
+	}
+	return s, nil
+}
+
+func (c *collection) readLedger(ctx context.Context) ([]*snapshot.Series, error) {
+	req := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_LEDGER}
+	if c.Scope == OnlySeries {
+		req.Services = c.Services
+	}
+	return c.read(ctx, req)
+}
+
+// buildLedger returns the snapshot of the scope Ledger.
+func (c *collection) buildLedger(ledger []*snapshot.Series) *evidence.Snapshot {
+	return snapshot.Build(&snapshot.Input{Range: c.Range, Complete: c.input.Complete, Aliases: c.input.Aliases, Ledger: ledger})
+}
+
+// readSeries sets the series of the input.
+func (c *collection) readSeries(ctx context.Context, ledger []*snapshot.Series) error {
+	stateMetrics, healthMetrics, err := c.listMetrics(ctx)
+	if err != nil {
+		return err
+	}
+
+	requests := []*evidencev1.ReadSeriesRequest{
+		{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_SERVICES},
+		{Source: evidencev1.Source_SOURCE_METRICS, StateMetrics: stateMetrics, HealthMetrics: healthMetrics, PeripheralServices: c.peripheral},
+		{Source: evidencev1.Source_SOURCE_LOGS},
+	}
+
+	var all []*snapshot.Series
+
+	for _, req := range requests {
+		req.Services = c.preferred
+		req.OmittedServices = c.Omitted
+		req.Summarize = len(c.Omitted) > 0 && (c.Scope == Overview || c.Scope == NeighborhoodAndOverview)
+
+		series, err := c.read(ctx, req)
+		if err != nil {
+			return err
+		}
+
+		all = append(all, series...)
+	}
+
+	c.input.Ledger = ledger
+	c.input.Series = make([]snapshot.Series, len(all))
+
+	for i, s := range all {
+		c.input.Series[i] = *s
+	}
+	return nil
+}
+
+// listMetrics returns the names of the tenant's metrics that bad states depend on, and of those that measure
+// requests or resources. The anomaly service cannot select them, because it does not have the users' tables.
+func (c *collection) listMetrics(ctx context.Context) (states, health []string, err error) {
+	out, err := call(ctx, "list metrics", c.clients.Series.ListMetrics, &evidencev1.ListMetricsRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+
 	var names []string
+
 	for _, m := range out.GetMetrics() {
 		names = append(names, m.GetName())
+
+		class := c.metrics.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()}).Class
+		if !slices.Contains([]semantics.Class{semantics.Unknown, semantics.Ignored, semantics.Network}, class) {
+			health = append(health, m.GetName())
+		}
 	}
-	return c.metrics.StateMetrics(names), nil
+	return c.metrics.StateMetrics(names), health, nil
+}
+
+// read returns the series that req selects in the range, its history and the baselines, sorted by ID. It sets
+// the other fields of req.
+func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest) (all []*snapshot.Series, err error) {
+	aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
+	req.Exclusive = c.Scope == OnlySeries
+
+	for i, r := range append([]evidence.Range{aligned}, union(slices.Clone(c.Baselines))...) {
+		req.Range = toProto(r)
+		req.History = i == 0 && c.Scope != OnlySeries
+		req.After = 0
+
+		set, err := c.cachedSeries(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+
+		all = overlay(set.series, all)
+		c.input.Warnings = append(c.input.Warnings, set.warnings...)
+	}
+	return all, nil
+}
+
+// overlay merges two lists that are sorted by ID. Where both have points, it uses those of top.
+func overlay(top, base []*snapshot.Series) []*snapshot.Series {
+	if len(base) == 0 {
+		return top
+	}
+
+	merged := make([]*snapshot.Series, 0, max(len(top), len(base)))
+
+	for _, s := range top {
+		for len(base) > 0 && base[0].ID < s.ID {
+			merged = append(merged, base[0])
+			base = base[1:]
+		}
+
+		if len(base) > 0 && base[0].ID == s.ID {
+			s = new(s.Overlay(*base[0]))
+			base = base[1:]
+		}
+
+		merged = append(merged, s)
+	}
+	return append(merged, base...)
+}
+
+// seriesKey returns the key of the result of req. Requests that omit different services have the same key, so
+// that a neighborhood replaces its predecessor.
+func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest) cacheKey {
+	parts := []string{req.GetSource().String(), req.GetView().String()}
+	if req.GetHistory() {
+		parts = append(parts, "with history")
+	}
+	if req.GetSummarize() {
+		parts = append(parts, "with summaries")
+	}
+	if req.GetExclusive() {
+		parts = append(parts, req.GetServices()...)
+	}
+	return cacheKey{c.tenant, strings.Join(parts, " "), evidence.Time(req.GetRange().GetStart())}
 }
 
 // cachedSeries returns the result of req, reading only the points after the first change.
 func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSeriesRequest) (seriesSet, error) {
 	r := fromProto(req.GetRange())
-	key := cacheKey{c.tenant, req.GetSource().String(), r.Start}
-	if req.GetHistory() {
-		key.kind += " with history"
-	}
-	if req.GetExclusive() {
-		key.kind += " of " + strings.Join(req.GetServices(), ",")
+	key := c.seriesKey(req)
+	entry := c.cache.get(key)
+
+	set, isCached := entry.value.(seriesSet)
+	if !isCached && req.GetHistory() {
+		// A sliding range does not return to its previous start.
+		c.cache.discard(cacheKey{key.tenant, key.kind, key.start.Add(-startAlignment)})
 	}
 
-	entry := c.cache.get(key)
-	set, _ := entry.value.(seriesSet)
+	if !slices.Equal(set.omitted, req.GetOmittedServices()) || !slices.Equal(set.peripheral, req.GetPeripheralServices()) {
+		c.cache.discard(key)
+		entry = c.cache.get(key)
+		set = seriesSet{}
+	}
+
 	valid := c.unchangedUntil(req.GetSource(), evidence.Range{End: min(set.end, r.End)}, entry.revision)
 	if valid < r.End || set.end != r.End || set.selection != 0 {
 		if valid > r.Start {
 			req.After = int64(valid) - 1 // a point just after valid is stored at that millisecond
 		}
+
 		var err error
 		if set, err = c.refreshSeries(ctx, req, set); err != nil {
 			return set, err
 		}
 	}
 
-	sizeBytes := 0
-	for _, s := range set.byID {
-		sizeBytes += s.SizeBytes()
-	}
-	c.cache.put(entry, set, sizeBytes, c.updates.GetRevision())
+	c.cache.put(entry, set, set.sizeBytes, c.updates.GetRevision())
 	return set, nil
 }
 
@@ -114,32 +214,44 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 	if err != nil {
 		return seriesSet{}, err
 	}
+
 	if req.GetAfter() != 0 && out.GetSelection() != old.selection {
 		req.After = 0
 		return c.refreshSeries(ctx, req, old) // only its meanings remain
 	}
 
-	capacity := len(old.byID)
-	if capacity == 0 {
-		capacity = len(out.GetSeries())
-	}
+	kept := make([]*snapshot.Series, 0, len(old.series))
+	meanings := map[uint64]*semantics.Meaning{}
 
-	byID := make(map[uint64]snapshot.Series, capacity)
-	for id, s := range old.byID {
-		s = s.Until(evidence.Time(req.GetAfter()))
-		if len(s.Times) > 0 {
-			byID[id] = s
+	for _, s := range old.series {
+		if s.Meaning != nil {
+			meanings[s.ID] = s.Meaning
+		}
+		if earlier := s.Until(evidence.Time(req.GetAfter())); len(earlier.Times) > 0 {
+			kept = append(kept, &earlier)
 		}
 	}
 
-	for _, s := range out.GetSeries() {
-		series := snapshot.NewSeries(req.GetSource(), s).Overlay(byID[s.GetId()])
-		series.Meaning = old.byID[s.GetId()].Meaning
-		if series.Meaning == nil && series.Signal == "" {
-			series.Meaning = series.Resolve(c.metrics)
+	read := make([]*snapshot.Series, len(out.GetSeries()))
+
+	for i, stored := range out.GetSeries() {
+		s := snapshot.NewSeries(req.GetSource(), stored)
+		s.Meaning = meanings[s.ID]
+
+		if s.Meaning == nil && s.Signal == "" {
+			s.Meaning = s.Resolve(c.metrics)
 		}
 
-		byID[s.GetId()] = series
+		read[i] = &s
 	}
-	return seriesSet{byID, evidence.Time(req.GetRange().GetEnd()), out.GetSelection(), out.GetWarnings()}, nil
+
+	slices.SortFunc(read, func(a, b *snapshot.Series) int { return cmp.Compare(a.ID, b.ID) })
+
+	set := seriesSet{
+		series: overlay(read, kept), end: evidence.Time(req.GetRange().GetEnd()),
+		omitted: req.GetOmittedServices(), peripheral: req.GetPeripheralServices(),
+		selection: out.GetSelection(), warnings: out.GetWarnings(),
+	}
+	set.sizeBytes = snapshot.ShareColumns(set.series)
+	return set, nil
 }

@@ -2,11 +2,13 @@ package collect
 
 import (
 	"context"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
@@ -28,8 +30,6 @@ const (
 type stratum struct {
 	traces []snapshot.Trace
 	quota  int
-	// hasAttributes is true if the attributes of the traces were requested.
-	hasAttributes bool
 	// logRange is the range that was searched for the logs of the traces.
 	logRange evidence.Range
 }
@@ -77,32 +77,98 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	c.warn("The logs of traces", s.logErr)
 }
 
-func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace {
+// cached returns the relevant traces of a stratum.
+func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snapshot.Trace) {
 	entry := s.cache.get(cacheKey{s.tenant, "traces", r.Start})
 	st, _ := entry.value.(stratum)
-	lacksAttributes := s.WithAttributes && !st.hasAttributes
-	if st.quota != s.quota || lacksAttributes ||
-		s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) ||
-		s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) {
+
+	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
+	isRead := st.quota != s.quota || hasChanged
+
+	if isRead {
 		st = s.read(ctx, r)
-		if s.traceErr != nil || s.logErr != nil {
-			return st.traces
-		}
+	}
+
+	if s.needsAttributes(r) && s.traceErr == nil {
+		st.traces = s.withAttributes(ctx, st.traces)
 	}
 
 	sizeBytes := 0
+
 	for i := range st.traces {
 		sizeBytes += st.traces[i].SizeBytes()
+
+		if s.isRelevant(&st.traces[i]) {
+			relevant = append(relevant, st.traces[i])
+		}
 	}
-	s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
-	return st.traces
+
+	if isIncomplete := isRead && (s.traceErr != nil || s.logErr != nil); !isIncomplete {
+		s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
+	}
+	return relevant
+}
+
+// withAttributes returns traces, or a copy in which the relevant ones have their attributes.
+func (s *sampler) withAttributes(ctx context.Context, traces []snapshot.Trace) []snapshot.Trace {
+	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: true}
+
+	for i := range traces {
+		if t := &traces[i]; !t.HasAttributes && len(t.Spans) > 0 && s.isRelevant(t) {
+			id, _ := hex.DecodeString(t.ID) // encoded by package snapshot
+			req.TraceIds = append(req.TraceIds, id)
+		}
+	}
+
+	if len(req.TraceIds) == 0 {
+		return traces
+	}
+
+	var out *evidencev1.SampleTracesResponse
+
+	out, s.traceErr = call(ctx, "read trace attributes", s.clients.Traces.SampleTraces, req)
+	traces = slices.Clone(traces)
+	snapshot.AddAttributes(traces, out.GetTraces())
+	return traces
+}
+
+// isRelevant reports whether t may concern a harm. A trace is selected by its entries alone, so that the sample of
+// an entry stays unbiased.
+func (s *sampler) isRelevant(t *snapshot.Trace) bool {
+	if s.reachesHarm == nil {
+		return true
+	}
+
+	hasEntry := false
+
+	for i := range t.Spans {
+		span := &t.Spans[i]
+		if span.Parent >= 0 && span.Kind != int(otlp.KindConsumer) {
+			continue
+		}
+
+		reaches, isEntry := s.reachesHarm[operation{service: span.Entity, name: span.Name}]
+		if reaches {
+			return true
+		}
+
+		hasEntry = hasEntry || isEntry
+	}
+	return !hasEntry
+}
+
+func (s *sampler) needsAttributes(stratum evidence.Range) bool {
+	return s.AttributesSince != 0 && stratum.End > s.AttributesSince
 }
 
 // read samples the stored traces, and fills the rest of the quota with traces known only from logs.
 func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
+	// If only some traces are relevant, it is cheaper to read those again.
+	withAttributes := s.needsAttributes(r) && s.reachesHarm == nil
+
 	var sample *evidencev1.SampleTracesResponse
 	if s.traceErr == nil {
-		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: s.WithAttributes}
+		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: withAttributes}
 		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
 	}
 
@@ -123,5 +189,10 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	if hasLogs := s.changed(evidencev1.Source_SOURCE_LOGS, logRange, 0); hasLogs && s.logErr == nil {
 		logs, s.logErr = call(ctx, "read trace logs", s.clients.Logs.ReadTraceLogs, req)
 	}
-	return stratum{traces: snapshot.NewTraces(sample.GetTraces(), logs), quota: s.quota, hasAttributes: s.WithAttributes, logRange: logRange}
+
+	traces := snapshot.NewTraces(sample.GetTraces(), logs)
+	for i := range traces {
+		traces[i].HasAttributes = withAttributes
+	}
+	return stratum{traces: traces, quota: s.quota, logRange: logRange}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
@@ -32,8 +34,8 @@ const (
 	healthInterval = 15 * time.Second
 	// maxStored limits the stored incidents that one analysis can change.
 	maxStored = 1000
-	// Without incidents or anomalies, live data waits in proportion to the cost of its analysis, which
-	// then only looks for bad states and changed code paths. Service states expire soon after maxIdle.
+	// The time between overviews of live data is proportional to their size. Service states expire soon
+	// after maxIdle.
 	idlePerSeries, maxIdle = 5 * time.Millisecond, 45 * time.Second
 )
 
@@ -42,73 +44,185 @@ var (
 	errPanic = errors.New("analysis panicked")
 )
 
-// analyze updates the incidents in the range of a task. It recovers from a panic, because the same
-// stored telemetry would otherwise crash the process after every restart.
+// analyze updates the incidents in the range of a task.
 func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome schedule.Outcome, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
-		}
-	}()
+	defer recoverAsError(&err)
 
 	view := m.deps.Store.View(task.Tenant)
 	state := m.prepare(task.Tenant, view)
-	in, err := m.input(ctx, state, state.coverage.Expand(task.Range, view.Known()), view)
+	run := &taskRun{Monitor: m, task: task, state: state, view: view, started: m.deps.Now()}
+	run.snapshotRange = state.coverage.Expand(task.Range, view.Known())
+
+	return run.analyze(ctx)
+}
+
+// recoverAsError turns a panic into an error, because the same stored telemetry would otherwise crash the process
+// after every restart. It must be deferred.
+func recoverAsError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
+	}
+}
+
+// taskRun holds the state of one call to Monitor.analyze.
+type taskRun struct {
+	*Monitor
+	task          schedule.Task
+	state         *tenantState
+	view          store.View
+	started       time.Time
+	snapshotRange evidence.Range
+}
+
+// findings is the result of analyzing one snapshot.
+type findings struct {
+	analysis.Input
+	model     rca.Model
+	incidents []rca.Incident
+	// points is the most that a series has in the range of the task.
+	points int
+}
+
+// analyze looks for faults in an overview if that is due. It diagnoses them, and those in the request ledger,
+// in their neighborhood. An overview that omits no service is that neighborhood too.
+func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
+	state := t.state
+	needsOverview := t.needsOverview()
+	state.isHastened = false
+
+	if needsOverview {
+		overview, err := t.find(ctx, collect.Overview)
+		if err != nil {
+			return schedule.Outcome{}, err
+		}
+
+		state.setOverview(overview, t.started)
+
+		if len(overview.Snapshot.Omitted) == 0 {
+			return t.conclude(ctx, overview, collect.Overview)
+		}
+
+		t.assess(t.task.Tenant, state, overview, collect.Overview)
+
+		if len(overview.incidents) == 0 && !t.hasStoredIncidents() {
+			state.isActive = false
+			state.attributesSince = 0
+			return t.outcome(overview), nil
+		}
+	}
+
+	found, err := t.find(ctx, collect.Neighborhood)
+	if err == nil && state.addSuspects(found) {
+		found, err = t.find(ctx, collect.Neighborhood)
+	}
 	if err != nil {
-		return outcome, err
+		return schedule.Outcome{}, err
 	}
 
-	s := in.Snapshot
-	points := mostPoints(s, task.Range)
-	if task.Range.Duration() > schedule.MinChunk && points > densePoints {
-		return outcome, errDense
+	outcome, err := t.conclude(ctx, found, collect.Neighborhood)
+	if !needsOverview {
+		outcome.Unsettled = t.task.Range.Duration()
+	}
+	return outcome, err
+}
+
+// needsOverview reports whether the task must look at all services. A new harm does not wait for that.
+func (t *taskRun) needsOverview() bool {
+	if !t.state.omitsServices || !t.task.Provisional {
+		return true
+	}
+	return !t.state.isHastened && !t.started.Before(t.state.nextOverview)
+}
+
+func (t *taskRun) hasStoredIncidents() bool {
+	return slices.ContainsFunc(t.view.Entries, func(e store.Entry) bool { return e.Ongoing || e.Window.Fault.Overlaps(t.snapshotRange) })
+}
+
+// find reads and analyzes a snapshot.
+func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, err error) {
+	req := collect.Request{Range: t.snapshotRange, Scope: scope}
+	if scope == collect.Neighborhood {
+		req.Causes = slices.Clone(t.state.causes)
+		req.Services = slices.Clone(t.state.suspects)
+	}
+	if scope == collect.Neighborhood || !t.state.omitsServices {
+		req.AttributesSince = t.state.attributesSince
 	}
 
-	model, err := in.Model()
-	if err != nil {
-		return outcome, err
+	if f.Input, err = t.input(ctx, t.state, req, t.view); err != nil {
+		return f, err
 	}
 
-	found, err := m.findUnusual(ctx, state, in, model)
-	if err != nil {
-		return outcome, err
+	f.points = mostPoints(f.Snapshot, t.task.Range)
+	if t.task.Range.Duration() > schedule.MinChunk && f.points > densePoints {
+		return f, errDense
 	}
 
-	// The first analysis that finds harmed requests is repeated with attributes, so that a new incident
-	// has its cohort.
-	hadAttributes := state.needsAttributes
-	state.needsAttributes = hasHarmedRequests(found)
-
-	if state.needsAttributes && !hadAttributes {
-		return m.analyze(ctx, task)
+	if f.model, err = f.Model(); err != nil {
+		return f, err
 	}
 
-	stored, err := m.storedNear(task.Tenant, s.Range, found)
+	f.incidents, err = t.findUnusual(ctx, t.state, f.Input, f.model)
+	return f, err
+}
+
+// conclude stores the changes to incidents and service states that follow from f.
+func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope) (outcome schedule.Outcome, err error) {
+	task, state := t.task, t.state
+
+	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
+	if hasHarmedRequests(f.incidents) && f.Snapshot.AttributesSince == 0 {
+		state.attributesSince = collect.AllTraces
+
+		if f, err = t.find(ctx, scope); err != nil {
+			return outcome, err
+		}
+	}
+
+	state.attributesSince = 0
+	if hasHarmedRequests(f.incidents) {
+		state.attributesSince = collect.AllTraces
+	}
+
+	s := f.Snapshot
+
+	stored, err := t.storedNear(task.Tenant, s.Range, f.incidents)
 	if err != nil {
 		return outcome, err
 	}
 
 	updates, deferred := reconcile.Reconcile(reconcile.Pass{
-		Snapshot: s, Found: found, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(in.Examples)+len(in.Outcomes) > 0,
-		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: m.deps.Now(),
+		Snapshot: s, Found: f.incidents, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(f.Examples)+len(f.Outcomes) > 0,
+		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: t.deps.Now(),
 	})
-	if err := m.commit(ctx, view, in, updates); err != nil {
+	if err := t.commit(ctx, t.view, f.Input, updates); err != nil {
 		return outcome, err
 	}
 
-	healthDue := len(updates) > 0 || !task.Provisional || m.deps.Now().Sub(state.health.Time) >= healthInterval
+	healthDue := len(updates) > 0 || !task.Provisional || t.deps.Now().Sub(state.assessed) >= healthInterval
 	if healthDue {
-		m.assess(task.Tenant, state, s, model)
+		t.assess(task.Tenant, state, f, scope)
 	}
 
-	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints, Urgent: deferred}
-	if !deferred && !hasActiveIncident(found) {
-		outcome.Idle = min(time.Duration(len(s.Series))*idlePerSeries, maxIdle)
-	}
+	state.isActive = deferred || hasActiveIncident(f.incidents)
+
+	outcome = t.outcome(f)
+	outcome.Urgent = deferred
+
 	if deferred || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}
 	return outcome, nil
+}
+
+func (t *taskRun) outcome(f findings) schedule.Outcome {
+	s := f.Snapshot
+	outcome := schedule.Outcome{Unsettled: t.task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: f.points <= sparsePoints}
+
+	if !t.state.isActive {
+		outcome.Idle = max(0, t.state.nextOverview.Sub(t.started))
+	}
+	return outcome
 }
 
 // hasActiveIncident reports whether any incident is ongoing. It ignores a chronic bad state, which has
@@ -144,6 +258,8 @@ func (m *Monitor) prepare(name string, view store.View) *tenantState {
 		m.deps.Source.Forget(name)
 
 		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
+		state.assessed = time.Time{}
+		state.nextOverview = time.Time{}
 	}
 	return state
 }
@@ -152,6 +268,10 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 	for i := range s.Series {
 		from, to := s.Series[i].Bounds(r)
 		most = max(most, to-from)
+	}
+
+	for i := range s.Entries {
+		most = max(most, len(r.Select(s.Entries[i].Times)))
 	}
 	return most
 }
@@ -164,18 +284,29 @@ func (m *Monitor) storedNear(name string, r evidence.Range, found []rca.Incident
 	return m.deps.Store.Select(name, maxStored, func(e store.Entry) bool { return e.Ongoing || e.Window.Fault.Overlaps(r) })
 }
 
-// assess updates the service states if s has the latest telemetry, not counting future timestamps.
-func (m *Monitor) assess(name string, state *tenantState, s *evidence.Snapshot, model rca.Model) {
-	now := m.deps.Now()
+// assess updates the service states if f has the latest telemetry, not counting future timestamps.
+func (m *Monitor) assess(name string, state *tenantState, f findings, scope collect.Scope) {
+	s, now := f.Snapshot, m.deps.Now()
 	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
 
-	assessment := assessHealth(s, model, m.deps.Store.View(name).Known(), now)
+	assessment := assessHealth(s, scope, f.model, m.deps.Store.View(name).Known(), now)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	if scope == collect.Neighborhood && len(s.Omitted) > 0 {
+		assessment = state.health.updated(assessment.Services, s.Omitted)
+	}
+
 	state.health = assessment
+
+	// An overview that omits services leaves the neighborhood to be assessed.
+	state.assessed = now
+	if scope == collect.Overview && len(s.Omitted) > 0 {
+		state.assessed = time.Time{}
+	}
 }
 
 // commit stores updates with their bundles. Missing anomalies or bundles do not prevent it.

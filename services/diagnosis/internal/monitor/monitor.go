@@ -1,5 +1,8 @@
 // Package monitor keeps the incidents and service states of all tenants up to date.
 //
+// Its work follows harm. While no entry operation is harmed, it watches the entries and now and then looks at an
+// overview of all services. It diagnoses a harm in the neighborhood of its owner.
+//
 // It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
 // the last checkpoint.
 package monitor
@@ -89,8 +92,14 @@ type tenantState struct {
 	invalidated []evidence.Time
 	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
 	usual []incident.Incident
-	// needsAttributes is true if the last analysis found harmed requests.
-	needsAttributes bool
+	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
+	attributesSince evidence.Time
+	// assessed is the wall-clock time at which health last changed.
+	assessed time.Time
+	// isActive is true while an incident is ongoing or about to open.
+	isActive bool
+	overviewState
+	watchState
 }
 
 // following returns the first data after t, unless it has future timestamps.
@@ -130,7 +139,10 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err != nil {
 		m.reportFailure(ctx, m.pollErr == nil, err)
 	}
-	m.wake(ctx)
+	if err == nil {
+		m.watch(ctx)
+	}
+
 	m.mu.Lock()
 	m.pollErr = err
 	task, due := m.schedule.Next(m.deps.Now())
@@ -145,21 +157,6 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	}
 	m.run(tenant.NewContext(ctx, task.Tenant), task)
 	return true
-}
-
-// wake resumes the analysis of the idle tenants in which the streaming detector has found a symptom.
-func (m *Monitor) wake(ctx context.Context) {
-	m.mu.Lock()
-	idle := m.schedule.Idle(m.deps.Now())
-	m.mu.Unlock()
-
-	for name, end := range idle {
-		if anomalies.HasNewHarm(tenant.NewContext(ctx, name), m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
-			m.mu.Lock()
-			m.schedule.Wake(name, m.deps.Now())
-			m.mu.Unlock()
-		}
-	}
 }
 
 // reportDelay logs when analysis falls behind and when it has caught up.
@@ -223,6 +220,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 			if r, ok := state.following(t, now); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
+				state.nextOverview = time.Time{}
 			}
 		}
 

@@ -15,10 +15,10 @@ import (
 // maxUsual limits tenantState.usual. The latest elements are kept.
 const maxUsual = 8
 
-// input returns the input for r. It includes the baseline of each usual deviation that continues in r,
+// input returns the input for req. It includes the baseline of each usual deviation that continues in its range,
 // which would otherwise become normal and could then last for any time.
-func (m *Monitor) input(ctx context.Context, state *tenantState, r evidence.Range, view store.View) (analysis.Input, error) {
-	req := collect.Request{Range: r, WithAttributes: state.needsAttributes}
+func (m *Monitor) input(ctx context.Context, state *tenantState, req collect.Request, view store.View) (analysis.Input, error) {
+	r := req.Range
 	var known []incident.Known
 	for _, u := range state.usual {
 		if u.Window.Fault.Start < r.Start && u.Window.Fault.Overlaps(r) {

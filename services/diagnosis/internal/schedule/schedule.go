@@ -177,6 +177,37 @@ func (s *Schedule) Idle(now time.Time) map[string]evidence.Time {
 	return idle
 }
 
+// Waiting returns the live ranges whose next analysis is not due yet, by tenant.
+func (s *Schedule) Waiting(now time.Time) map[string]evidence.Range {
+	waiting := map[string]evidence.Range{}
+
+	for name, q := range s.tenants {
+		for _, j := range q.jobs {
+			if s.isProvisional(j, now) && later(j.due, q.idleUntil).After(now) {
+				waiting[name] = j.Range
+			}
+		}
+	}
+	return waiting
+}
+
+// Hasten makes the live data of a tenant due at once.
+func (s *Schedule) Hasten(tenant string, now time.Time) {
+	q := s.tenants[tenant]
+	if q == nil {
+		return
+	}
+
+	s.Wake(tenant, now)
+	q.nextLive = earlier(q.nextLive, now)
+
+	for _, j := range q.jobs {
+		if s.isProvisional(j, now) && j.failures == 0 {
+			j.due = earlier(j.due, now)
+		}
+	}
+}
+
 // Wake ends the postponement of the live data of a tenant.
 func (s *Schedule) Wake(tenant string, now time.Time) {
 	if q := s.tenants[tenant]; q != nil {

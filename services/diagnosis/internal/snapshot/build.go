@@ -19,9 +19,11 @@ const maxOperations = 30
 
 // Input is the stored telemetry of a snapshot.
 type Input struct {
-	Range     evidence.Range
-	Complete  evidence.Time
-	Series    []Series
+	Range    evidence.Range
+	Complete evidence.Time
+	Series   []Series
+	// Ledger has the series with the signal evidence.Ledger. They are not modified.
+	Ledger    []*Series
 	Traces    []Trace
 	Templates []*logsv1.LogTemplate
 	Events    []*evidencev1.KubernetesEvent
@@ -57,7 +59,6 @@ func Build(in *Input) *evidence.Snapshot {
 		in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && s.resource.IsUnnamed() })
 	}
 
-	ledger := takeLedger(in)
 	entities, templates := newDirectory(in), newTemplateTable(in.Templates)
 	overhead := findOverhead(in)
 	kept := in.Series[:0]
@@ -79,7 +80,7 @@ func Build(in *Input) *evidence.Snapshot {
 	}
 	out.Traces, out.Edges = buildTraces(in, entities, templates)
 	out.Edges = edges(in.Series, entities, out.Edges)
-	out.Entries = buildEntries(ledger, entities)
+	out.Entries = buildEntries(in.Ledger, entities)
 
 	// A problem can make its workload an entity, whose edits and events then count.
 	watched := newLocator(in, entities)

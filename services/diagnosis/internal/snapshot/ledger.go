@@ -16,33 +16,18 @@ var spanKinds = map[string]uint8{
 	"SPAN_KIND_PRODUCER": otlp.KindProducer, "SPAN_KIND_CONSUMER": otlp.KindConsumer,
 }
 
-// takeLedger removes the series of the request ledger from in and returns them.
-func takeLedger(in *Input) (ledger []evidence.Series) {
-	others := in.Series[:0]
-	for i := range in.Series {
-		if s := &in.Series[i]; s.Signal == evidence.Ledger {
-			ledger = append(ledger, s.Series)
-		} else {
-			others = append(others, *s)
-		}
-	}
-
-	in.Series = others
-	return ledger
-}
-
 type entryKey struct {
 	entity, operation string
 	kind              uint8
 }
 
 // buildEntries returns the entries of the ledger, sorted by entity, operation and kind.
-func buildEntries(ledger []evidence.Series, entities *directory) []evidence.Entry {
+func buildEntries(ledger []*Series, entities *directory) []evidence.Entry {
 	byEntry := map[entryKey][]*evidence.Series{}
 	for i := range ledger {
 		labels := ledger[i].Attributes
 		key := entryKey{entities.id(labels[spanseries.Service], ""), labels[spanseries.SpanName], spanKinds[labels[spanseries.SpanKind]]}
-		byEntry[key] = append(byEntry[key], &ledger[i])
+		byEntry[key] = append(byEntry[key], &ledger[i].Series)
 	}
 
 	var entries []evidence.Entry

@@ -12,6 +12,8 @@ import (
 // Series is a stored series whose entity and peer are not resolved yet. Its points are immutable.
 type Series struct {
 	evidence.Series
+	// ID identifies the series within its tenant and source.
+	ID uint64
 	// resource is the sender, and after attribution the subject.
 	resource entity.Resource
 	cluster  string // of the sender
@@ -39,7 +41,7 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Pod: r.GetPod(), IP: r.GetIp(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
-	out := Series{resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
+	out := Series{ID: in.GetId(), resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{
 		Entity: in.GetResource().GetServiceId(), Instance: in.GetResource().GetInstance(), Peer: in.GetPeer().GetServiceId(),
 		Source: sources[source], Signal: evidence.Signal(in.GetSignal()), Operation: in.GetOperation(),
 		Name: in.GetName(), Unit: in.GetUnit(), Attributes: in.GetAttributes(), Rate: in.GetRate(),
@@ -47,12 +49,6 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 	}}
 	out.initialTotal = in.InitialTotal // nil differs from 0
 	return out
-}
-
-// SizeBytes estimates the memory that s uses.
-func (s Series) SizeBytes() int {
-	const overhead = 1536
-	return overhead + 8*(len(s.Times)+len(s.Values)+len(s.Counts)+len(s.P50)+len(s.P90))
 }
 
 // Until returns s without the points after t.

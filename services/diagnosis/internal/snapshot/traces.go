@@ -14,6 +14,8 @@ import (
 // Trace is an immutable trace whose templates and unanswered calls are not resolved yet.
 type Trace struct {
 	evidence.Trace
+	// HasAttributes is true if the attributes of the spans were read.
+	HasAttributes bool
 	// templates holds the template ID of each element of Logs.
 	templates []string
 	// responses lists the services that responded to the calls of the trace.
@@ -106,6 +108,31 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 		})
 	}
 	return t
+}
+
+// AddAttributes replaces elements of traces with copies that have the attributes of the same stored trace. A trace
+// that has gained spans since it was sampled is not changed.
+func AddAttributes(traces []Trace, stored []*evidencev1.Trace) {
+	texts, byID := interner{}, map[string]*evidencev1.Trace{}
+	for _, t := range stored {
+		byID[hex.EncodeToString(t.GetId())] = t
+	}
+
+	for i := range traces {
+		t := &traces[i]
+
+		spans := byID[t.ID].GetSpans()
+		if len(spans) == 0 || len(spans) != len(t.Spans) {
+			continue
+		}
+
+		t.HasAttributes = true
+		t.Spans = slices.Clone(t.Spans)
+
+		for j, s := range spans {
+			t.Spans[j].Attributes = newAttributes(s.GetAttributes(), texts)
+		}
+	}
 }
 
 func newAttributes(in []*evidencev1.Attribute, texts interner) []evidence.Attribute {

@@ -37,9 +37,17 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 		return nil, nil
 	}
 
+	var omitted []string
+
+	for _, id := range snapshot.Omitted {
+		if !slices.Contains(today.Services, id) {
+			omitted = append(omitted, id)
+		}
+	}
+
 	var days []evidence.Earlier
 	for _, lag := range lags {
-		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, OnlySeries: true}
+		req := collect.Request{Range: shift(today.Range, lag), Scope: collect.OnlySeries, Services: today.Services, Omitted: omitted}
 		for _, onset := range today.Baselines {
 			req.Baselines = append(req.Baselines, shift(onset, lag))
 		}

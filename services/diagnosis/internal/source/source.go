@@ -58,9 +58,9 @@ func New(c Collector, db *store.Store, files []knowledge.File, aliases map[strin
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
 func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
-	req := collect.Request{Range: r, WithAttributes: true, Fresh: true}
+	req := collect.Request{Range: r, Scope: collect.NeighborhoodAndOverview, AttributesSince: collect.AllTraces, Fresh: true}
 	if service != "" {
-		req.Services = []string{service}
+		req.Causes = []string{service}
 	}
 	return s.withInput(ctx, req, use)
 }
@@ -114,6 +114,7 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 		mayContinue := e.Ongoing && fault.Overlaps(withHistory(req.Range))
 		active := fault.Overlaps(req.Range) || mayContinue
 		if active {
+			req.Causes = append(req.Causes, e.Cause)
 			req.Services = append(req.Services, e.Services...)
 		}
 
@@ -130,6 +131,8 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 	}
 
 	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
+	req.Known = in.Known
+
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
 		return in, err
 	}

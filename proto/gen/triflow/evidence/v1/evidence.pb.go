@@ -82,6 +82,63 @@ func (Source) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{0}
 }
 
+// SpanView is a part of the series that are derived from spans.
+type SpanView int32
+
+const (
+	// Both SPAN_VIEW_LEDGER and SPAN_VIEW_SERVICES.
+	SpanView_SPAN_VIEW_UNSPECIFIED SpanView = 0
+	// The error ratio and the mean duration of each entry operation.
+	SpanView_SPAN_VIEW_ENTRIES SpanView = 1
+	// The request ledger.
+	SpanView_SPAN_VIEW_LEDGER SpanView = 2
+	// The series of services, instances, operations and edges.
+	SpanView_SPAN_VIEW_SERVICES SpanView = 3
+)
+
+// Enum value maps for SpanView.
+var (
+	SpanView_name = map[int32]string{
+		0: "SPAN_VIEW_UNSPECIFIED",
+		1: "SPAN_VIEW_ENTRIES",
+		2: "SPAN_VIEW_LEDGER",
+		3: "SPAN_VIEW_SERVICES",
+	}
+	SpanView_value = map[string]int32{
+		"SPAN_VIEW_UNSPECIFIED": 0,
+		"SPAN_VIEW_ENTRIES":     1,
+		"SPAN_VIEW_LEDGER":      2,
+		"SPAN_VIEW_SERVICES":    3,
+	}
+)
+
+func (x SpanView) Enum() *SpanView {
+	p := new(SpanView)
+	*p = x
+	return p
+}
+
+func (x SpanView) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SpanView) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_evidence_v1_evidence_proto_enumTypes[1].Descriptor()
+}
+
+func (SpanView) Type() protoreflect.EnumType {
+	return &file_triflow_evidence_v1_evidence_proto_enumTypes[1]
+}
+
+func (x SpanView) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SpanView.Descriptor instead.
+func (SpanView) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{1}
+}
+
 // Range is the event-time range (start, end] in Unix milliseconds.
 type Range struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -142,17 +199,28 @@ type ReadSeriesRequest struct {
 	Range  *Range                 `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
 	// Whether to add the latest data before the range.
 	History bool `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`
-	// IDs of the services to prefer if the tenant has too many series.
+	// IDs of the entities whose series are preferred if a limit is reached, most important first.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
 	// If set, only points after this time in the range are returned.
 	After int64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
 	// Whether to omit the series that are derived from the spans and logs of other services.
 	Exclusive bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
-	// Names of the OTLP metrics to read for all services if the tenant has too many series, in order of
-	// priority. The caller has the table that defines bad states.
-	StateMetrics  []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Names of the OTLP metrics that bad states depend on, in order of priority. The caller has the table
+	// that defines them. They have a limit of their own.
+	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
+	// The part of SOURCE_SPANS to read.
+	View SpanView `protobuf:"varint,8,opt,name=view,proto3,enum=triflow.evidence.v1.SpanView" json:"view,omitempty"`
+	// IDs of the services whose series are not needed. This does not apply to the request ledger.
+	OmittedServices []string `protobuf:"bytes,9,rep,name=omitted_services,json=omittedServices,proto3" json:"omitted_services,omitempty"`
+	// Whether to return a summary of each omitted service: its totals, its calls to dependencies, its log
+	// templates, and its state metrics and health metrics.
+	Summarize bool `protobuf:"varint,10,opt,name=summarize,proto3" json:"summarize,omitempty"`
+	// Names of the OTLP metrics that measure requests or resources. They are preferred to the others.
+	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
+	// IDs of the services whose OTLP metrics are not needed, except for state metrics and health metrics.
+	PeripheralServices []string `protobuf:"bytes,12,rep,name=peripheral_services,json=peripheralServices,proto3" json:"peripheral_services,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ReadSeriesRequest) Reset() {
@@ -230,6 +298,41 @@ func (x *ReadSeriesRequest) GetExclusive() bool {
 func (x *ReadSeriesRequest) GetStateMetrics() []string {
 	if x != nil {
 		return x.StateMetrics
+	}
+	return nil
+}
+
+func (x *ReadSeriesRequest) GetView() SpanView {
+	if x != nil {
+		return x.View
+	}
+	return SpanView_SPAN_VIEW_UNSPECIFIED
+}
+
+func (x *ReadSeriesRequest) GetOmittedServices() []string {
+	if x != nil {
+		return x.OmittedServices
+	}
+	return nil
+}
+
+func (x *ReadSeriesRequest) GetSummarize() bool {
+	if x != nil {
+		return x.Summarize
+	}
+	return false
+}
+
+func (x *ReadSeriesRequest) GetHealthMetrics() []string {
+	if x != nil {
+		return x.HealthMetrics
+	}
+	return nil
+}
+
+func (x *ReadSeriesRequest) GetPeripheralServices() []string {
+	if x != nil {
+		return x.PeripheralServices
 	}
 	return nil
 }
@@ -1061,8 +1164,11 @@ type SampleTracesRequest struct {
 	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Whether to set Span.attributes.
 	WithAttributes bool `protobuf:"varint,3,opt,name=with_attributes,json=withAttributes,proto3" json:"with_attributes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If set, these traces are returned instead of a sample, each with the weight 1. At most limit IDs of 16
+	// bytes each. A trace that is no longer stored is omitted.
+	TraceIds      [][]byte `protobuf:"bytes,4,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SampleTracesRequest) Reset() {
@@ -1114,6 +1220,13 @@ func (x *SampleTracesRequest) GetWithAttributes() bool {
 		return x.WithAttributes
 	}
 	return false
+}
+
+func (x *SampleTracesRequest) GetTraceIds() [][]byte {
+	if x != nil {
+		return x.TraceIds
+	}
+	return nil
 }
 
 // SampleTracesResponse contains the sample.
@@ -2024,7 +2137,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\x89\x02\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xdd\x03\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2032,7 +2145,13 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\bservices\x18\x04 \x03(\tR\bservices\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x03R\x05after\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
-	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\"\x83\x01\n" +
+	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x121\n" +
+	"\x04view\x18\b \x01(\x0e2\x1d.triflow.evidence.v1.SpanViewR\x04view\x12)\n" +
+	"\x10omitted_services\x18\t \x03(\tR\x0fomittedServices\x12\x1c\n" +
+	"\tsummarize\x18\n" +
+	" \x01(\bR\tsummarize\x12%\n" +
+	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12/\n" +
+	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
@@ -2105,11 +2224,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
 	"\x19ReportStoredTracesRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"\x1c\n" +
-	"\x1aReportStoredTracesResponse\"\x86\x01\n" +
+	"\x1aReportStoredTracesResponse\"\xa3\x01\n" +
 	"\x13SampleTracesRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
-	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\"^\n" +
+	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x1b\n" +
+	"\ttrace_ids\x18\x04 \x03(\fR\btraceIds\"^\n" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"v\n" +
@@ -2187,7 +2307,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
 	"\x0eSOURCE_METRICS\x10\x02\x12\x0f\n" +
 	"\vSOURCE_LOGS\x10\x03\x12\x18\n" +
-	"\x14SOURCE_STORED_TRACES\x10\x042\xb1\x03\n" +
+	"\x14SOURCE_STORED_TRACES\x10\x04*j\n" +
+	"\bSpanView\x12\x19\n" +
+	"\x15SPAN_VIEW_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11SPAN_VIEW_ENTRIES\x10\x01\x12\x14\n" +
+	"\x10SPAN_VIEW_LEDGER\x10\x02\x12\x16\n" +
+	"\x12SPAN_VIEW_SERVICES\x10\x032\xb1\x03\n" +
 	"\x15SeriesEvidenceService\x12]\n" +
 	"\n" +
 	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\x12`\n" +
@@ -2213,81 +2338,83 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 	return file_triflow_evidence_v1_evidence_proto_rawDescData
 }
 
-var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
-	(*Range)(nil),                        // 1: triflow.evidence.v1.Range
-	(*ReadSeriesRequest)(nil),            // 2: triflow.evidence.v1.ReadSeriesRequest
-	(*ReadSeriesResponse)(nil),           // 3: triflow.evidence.v1.ReadSeriesResponse
-	(*Resource)(nil),                     // 4: triflow.evidence.v1.Resource
-	(*Series)(nil),                       // 5: triflow.evidence.v1.Series
-	(*ListMetricsRequest)(nil),           // 6: triflow.evidence.v1.ListMetricsRequest
-	(*ListMetricsResponse)(nil),          // 7: triflow.evidence.v1.ListMetricsResponse
-	(*Metric)(nil),                       // 8: triflow.evidence.v1.Metric
-	(*ListUpdatesRequest)(nil),           // 9: triflow.evidence.v1.ListUpdatesRequest
-	(*ListUpdatesResponse)(nil),          // 10: triflow.evidence.v1.ListUpdatesResponse
-	(*Update)(nil),                       // 11: triflow.evidence.v1.Update
-	(*ReportStoredTracesRequest)(nil),    // 12: triflow.evidence.v1.ReportStoredTracesRequest
-	(*ReportStoredTracesResponse)(nil),   // 13: triflow.evidence.v1.ReportStoredTracesResponse
-	(*SampleTracesRequest)(nil),          // 14: triflow.evidence.v1.SampleTracesRequest
-	(*SampleTracesResponse)(nil),         // 15: triflow.evidence.v1.SampleTracesResponse
-	(*Trace)(nil),                        // 16: triflow.evidence.v1.Trace
-	(*Span)(nil),                         // 17: triflow.evidence.v1.Span
-	(*Attribute)(nil),                    // 18: triflow.evidence.v1.Attribute
-	(*ReadTraceLogsRequest)(nil),         // 19: triflow.evidence.v1.ReadTraceLogsRequest
-	(*ReadTraceLogsResponse)(nil),        // 20: triflow.evidence.v1.ReadTraceLogsResponse
-	(*TraceLogs)(nil),                    // 21: triflow.evidence.v1.TraceLogs
-	(*Log)(nil),                          // 22: triflow.evidence.v1.Log
-	(*ListKubernetesEventsRequest)(nil),  // 23: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 24: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 25: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 26: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 27: triflow.evidence.v1.Series.AttributesEntry
+	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
+	(*Range)(nil),                        // 2: triflow.evidence.v1.Range
+	(*ReadSeriesRequest)(nil),            // 3: triflow.evidence.v1.ReadSeriesRequest
+	(*ReadSeriesResponse)(nil),           // 4: triflow.evidence.v1.ReadSeriesResponse
+	(*Resource)(nil),                     // 5: triflow.evidence.v1.Resource
+	(*Series)(nil),                       // 6: triflow.evidence.v1.Series
+	(*ListMetricsRequest)(nil),           // 7: triflow.evidence.v1.ListMetricsRequest
+	(*ListMetricsResponse)(nil),          // 8: triflow.evidence.v1.ListMetricsResponse
+	(*Metric)(nil),                       // 9: triflow.evidence.v1.Metric
+	(*ListUpdatesRequest)(nil),           // 10: triflow.evidence.v1.ListUpdatesRequest
+	(*ListUpdatesResponse)(nil),          // 11: triflow.evidence.v1.ListUpdatesResponse
+	(*Update)(nil),                       // 12: triflow.evidence.v1.Update
+	(*ReportStoredTracesRequest)(nil),    // 13: triflow.evidence.v1.ReportStoredTracesRequest
+	(*ReportStoredTracesResponse)(nil),   // 14: triflow.evidence.v1.ReportStoredTracesResponse
+	(*SampleTracesRequest)(nil),          // 15: triflow.evidence.v1.SampleTracesRequest
+	(*SampleTracesResponse)(nil),         // 16: triflow.evidence.v1.SampleTracesResponse
+	(*Trace)(nil),                        // 17: triflow.evidence.v1.Trace
+	(*Span)(nil),                         // 18: triflow.evidence.v1.Span
+	(*Attribute)(nil),                    // 19: triflow.evidence.v1.Attribute
+	(*ReadTraceLogsRequest)(nil),         // 20: triflow.evidence.v1.ReadTraceLogsRequest
+	(*ReadTraceLogsResponse)(nil),        // 21: triflow.evidence.v1.ReadTraceLogsResponse
+	(*TraceLogs)(nil),                    // 22: triflow.evidence.v1.TraceLogs
+	(*Log)(nil),                          // 23: triflow.evidence.v1.Log
+	(*ListKubernetesEventsRequest)(nil),  // 24: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 25: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 26: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 27: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 28: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
-	1,  // 1: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
-	5,  // 2: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
-	4,  // 3: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
-	4,  // 4: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	27, // 5: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
-	8,  // 6: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	11, // 7: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 8: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	1,  // 9: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	1,  // 10: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
-	1,  // 11: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	16, // 12: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	17, // 13: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	18, // 14: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	1,  // 15: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
-	1,  // 16: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
-	21, // 17: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
-	22, // 18: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
-	1,  // 19: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	26, // 20: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	25, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	25, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	2,  // 23: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	6,  // 24: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	9,  // 25: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	12, // 26: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	14, // 27: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	19, // 28: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	23, // 29: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	3,  // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	7,  // 31: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	10, // 32: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	13, // 33: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	15, // 34: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	20, // 35: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	24, // 36: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	30, // [30:37] is the sub-list for method output_type
-	23, // [23:30] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	2,  // 1: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
+	1,  // 2: triflow.evidence.v1.ReadSeriesRequest.view:type_name -> triflow.evidence.v1.SpanView
+	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
+	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
+	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
+	28, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	9,  // 7: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	12, // 8: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 9: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	2,  // 10: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	2,  // 11: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
+	2,  // 12: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	17, // 13: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	18, // 14: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	19, // 15: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	2,  // 16: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
+	2,  // 17: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
+	22, // 18: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
+	23, // 19: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
+	2,  // 20: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	27, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	26, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	26, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	3,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	7,  // 25: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	10, // 26: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	13, // 27: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	15, // 28: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	20, // 29: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
+	24, // 30: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	4,  // 31: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	8,  // 32: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	11, // 33: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	14, // 34: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	16, // 35: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	21, // 36: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
+	25, // 37: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	31, // [31:38] is the sub-list for method output_type
+	24, // [24:31] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2301,7 +2428,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   3,

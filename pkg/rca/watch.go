@@ -1,0 +1,44 @@
+package rca
+
+import (
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/owner"
+)
+
+// MayBeHarmed reports whether an entry operation is failing or slow at the end of s. It needs only the
+// error ratio and the mean duration of each entry, as s.Series. It is more sensitive than Analyze, and costs
+// far less.
+func MayBeHarmed(s *evidence.Snapshot, known ...incident.Known) bool {
+	abnormal, _ := knownTimes(s, withBaseline(known))
+
+	for i := range s.Series {
+		if harm.IsElevated(&s.Series[i], abnormal, s.Range.End) {
+			return true
+		}
+	}
+	return false
+}
+
+// Locate returns the faults that are ongoing or overlap s.Range, sorted by start. It needs only the request
+// ledger, and so tells which other telemetry is worth reading. Analyze decides which faults are incidents.
+func Locate(s *evidence.Snapshot, known ...incident.Known) (faults []owner.Fault) {
+	abnormal, dismissed := knownTimes(s, withBaseline(known))
+
+	for _, f := range owner.Find(s, harm.NewFinder(s, nil, abnormal), dismissed) {
+		if f.Ongoing || f.Range.Overlaps(s.Range) {
+			faults = append(faults, f)
+		}
+	}
+	return faults
+}
+
+// knownTimes returns the times of known incidents, and those at which users resolved them.
+func knownTimes(s *evidence.Snapshot, known []incident.Known) (abnormal []evidence.Range, dismissed []evidence.Time) {
+	for _, k := range known {
+		abnormal = append(abnormal, k.Until(s.Range.Start))
+		dismissed = append(dismissed, k.Dismissed)
+	}
+	return abnormal, dismissed
+}

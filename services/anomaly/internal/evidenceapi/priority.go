@@ -1,0 +1,174 @@
+package evidenceapi
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+)
+
+// The strongest maxPreferredAnomalies among the latest maxAnomalies of the range are preferred.
+const maxPreferredAnomalies, maxAnomalies = 20, 200
+
+// selector is a union of matcher sets. A limit prefers the streams of earlier sets.
+type selector [][]*labels.Matcher
+
+// and returns the part of s that also satisfies one of the sets of other.
+func (s selector) and(other selector) (both selector) {
+	for _, second := range other {
+		for _, first := range s {
+			both = append(both, slices.Concat(first, second))
+		}
+	}
+	return both
+}
+
+// stateSelector selects the state metrics.
+func (r *reader) stateSelector(ctx context.Context) (states selector) {
+	for _, name := range r.in.GetStateMetrics() {
+		states = append(states, r.store.MetricMatchers(ctx, "", []string{name}, nil)...)
+	}
+	return r.unlessOmitted(states)
+}
+
+// streamSelector selects the streams that the request needs, most important first. It also returns the IDs
+// of the anomalies that determined the order.
+func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs []string, err error) {
+	anomalies, err := r.strongestAnomalies(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var anomalous []string
+
+	for _, a := range anomalies {
+		// An anomaly of one instance is compared with the same stream of the others.
+		all = append(all, r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), metricNames(a), a.GetSeries().GetLabels())...)
+		anomalyIDs = append(anomalyIDs, a.GetId())
+
+		if r.needsAllMetrics(a.GetServiceId()) {
+			anomalous = append(anomalous, a.GetServiceId())
+		}
+	}
+
+	health := selector(r.store.MetricMatchers(ctx, "", r.in.GetHealthMetrics(), nil))
+	slices.SortFunc(health, func(a, b []*labels.Matcher) int { return cmp.Compare(a[0].Value, b[0].Value) })
+
+	var central []string
+
+	for _, id := range r.in.GetServices() {
+		if !slices.Contains(r.in.GetPeripheralServices(), id) {
+			central = append(central, id)
+		}
+	}
+
+	return slices.Concat(
+		all,
+		ofServices(central[:min(1, len(central))]),
+		health.and(ofServices(r.in.GetServices())),
+		ofServices(central),
+		ofServices(anomalous),
+		r.unlessOmitted(health),
+		exceptServices(slices.Concat(r.in.GetOmittedServices(), r.in.GetPeripheralServices())),
+	), anomalyIDs, nil
+}
+
+// unlessOmitted limits s, which is a part of the summary, to the services that the request needs it for.
+func (r *reader) unlessOmitted(s selector) selector {
+	if r.in.GetSummarize() {
+		return s
+	}
+	return s.and(exceptServices(r.in.GetOmittedServices()))
+}
+
+// strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics that the request needs.
+func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
+	inRange, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
+		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
+		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
+	})
+
+	isHealthMetric := func(name string) bool { return slices.Contains(r.in.GetHealthMetrics(), name) }
+
+	var needed []*anomalyv1.Anomaly
+
+	for _, a := range inRange {
+		isSummarized := r.in.GetSummarize() && slices.ContainsFunc(metricNames(a), isHealthMetric)
+		isNeeded := isSummarized || r.needsAllMetrics(a.GetServiceId())
+
+		if isNeeded && !derive.IsReserved(a.GetSeries().GetName()) {
+			needed = append(needed, a)
+		}
+	}
+
+	slices.SortStableFunc(needed, func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
+	return needed[:min(len(needed), maxPreferredAnomalies)], err
+}
+
+func (r *reader) needsAllMetrics(service string) bool {
+	return !r.omitted[service] && !slices.Contains(r.in.GetPeripheralServices(), service)
+}
+
+// metricNames returns the possible names of the metric of an anomaly. The series of histograms have a suffix.
+func metricNames(a *anomalyv1.Anomaly) []string {
+	name := a.GetSeries().GetName()
+	return []string{name, strings.TrimSuffix(name, path.Ext(name))}
+}
+
+// serviceLabels returns the labels of a stream that can have the name of its service.
+func serviceLabels() []string {
+	return []string{"service_name", "k8s_deployment_name", "k8s_statefulset_name", "k8s_daemonset_name"}
+}
+
+// ofServices selects the streams of some services, and those that an agent reports for their pods.
+func ofServices(ids []string) (s selector) {
+	if len(ids) == 0 {
+		return nil
+	}
+
+	names := namePattern(ids)
+
+	for _, label := range serviceLabels() {
+		s = append(s, []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, label, names)})
+	}
+
+	for _, label := range []string{"k8s_pod_name", "pod"} {
+		s = append(s, []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, label, "("+names+")-.+")})
+	}
+	return s
+}
+
+// exceptServices selects the streams that do not belong to some services.
+func exceptServices(ids []string) selector {
+	matchers := []*labels.Matcher{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}
+	if len(ids) == 0 {
+		return selector{matchers}
+	}
+
+	names := namePattern(ids)
+
+	for _, label := range serviceLabels() {
+		matchers = append(matchers, labels.MustNewMatcher(labels.MatchNotRegexp, label, names))
+	}
+	return selector{matchers}
+}
+
+// namePattern returns a regular expression that matches the names of the services with the given IDs.
+func namePattern(ids []string) string {
+	var names []string
+
+	for _, id := range ids {
+		names = append(names, regexp.QuoteMeta(entity.ServiceName(id)))
+	}
+	return strings.Join(names, "|")
+}

@@ -1,0 +1,237 @@
+package collect
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
+)
+
+// Scope determines how much of the telemetry of a tenant a snapshot has.
+//
+// Only services in the request ledger are ever omitted, because the ledger shows their harm. None is omitted
+// if there are at most neighborhoodSize.
+type Scope int
+
+// The scopes.
+const (
+	// Neighborhood has the ledger, and all telemetry of the services that are nearest to a harm.
+	Neighborhood Scope = iota
+	// Overview has the ledger, and a summary of each service. It shows the faults that harm no request.
+	Overview
+	// NeighborhoodAndOverview has both.
+	NeighborhoodAndOverview
+	// Ledger has only Snapshot.Entries.
+	Ledger
+	// Entries has only the error ratio and the mean duration of each entry operation, as Snapshot.Series.
+	Entries
+	// OnlySeries omits history, traces and events. The ledger and the series that are derived from spans
+	// and logs are limited to Request.Services.
+	OnlySeries
+)
+
+const (
+	// neighborhoodSize is the number of services that a diagnosis reads in detail, unless more are harmed.
+	// It covers the largest application in the evaluation.
+	neighborhoodSize = 32
+	// maxHarmed limits the harmed entities that are read in detail.
+	maxHarmed = 128
+)
+
+// callGraph has the calls in the request ledger.
+type callGraph struct {
+	// neighbors has the callers and callees of each entity.
+	neighbors map[string]map[string]bool
+	services  map[string]bool
+}
+
+func newCallGraph(ledger []*snapshot.Series) callGraph {
+	g := callGraph{neighbors: map[string]map[string]bool{}, services: map[string]bool{}}
+
+	for _, s := range ledger {
+		g.services[s.Attributes[spanseries.Service]] = true
+
+		owner, client := s.Attributes[spanseries.Owner], s.Attributes[spanseries.Client]
+		if s.Attributes[spanseries.OwnerKind] == "" {
+			g.services[owner] = true
+		}
+
+		if client != "" {
+			g.link(client, owner)
+			g.link(owner, client)
+		}
+	}
+
+	delete(g.services, "")
+	return g
+}
+
+func (g callGraph) link(from, to string) {
+	if g.neighbors[from] == nil {
+		g.neighbors[from] = map[string]bool{}
+	}
+
+	g.neighbors[from][to] = true
+}
+
+// adjacent returns the sorted callers and callees of some entities.
+func (g callGraph) adjacent(ids []string) []string {
+	all := map[string]bool{}
+
+	for _, id := range ids {
+		maps.Copy(all, g.neighbors[id])
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// byDistance returns the entities in the order of their distance from the origins, which come first. The
+// services that are not connected to them come last.
+func (g callGraph) byDistance(origins []string) []string {
+	ordered := slices.Clone(origins)
+
+	for from := 0; from < len(ordered); {
+		next := g.adjacent(ordered[from:])
+		from = len(ordered)
+		ordered = appendNew(ordered, next...)
+	}
+	return appendNew(ordered, slices.Sorted(maps.Keys(g.services))...)
+}
+
+// withIDs returns the given names or IDs, each followed by the IDs of the services that have that name.
+func (g callGraph) withIDs(names []string) (ids []string) {
+	for _, name := range names {
+		ids = appendNew(ids, name)
+		if g.services[name] {
+			continue
+		}
+
+		for _, id := range slices.Sorted(maps.Keys(g.services)) {
+			if entity.MatchService(name, id) {
+				ids = appendNew(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+// appendNew appends the IDs that list does not have.
+func appendNew(list []string, ids ...string) []string {
+	for _, id := range ids {
+		if id != "" && !slices.Contains(list, id) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// selectServices sets the services that are preferred and those that are omitted.
+func (c *collection) selectServices(ledger []*snapshot.Series) {
+	if c.Scope == OnlySeries {
+		c.preferred = c.Services
+		return
+	}
+
+	g := newCallGraph(ledger)
+	canOmit := len(g.services) > neighborhoodSize
+
+	if canOmit && c.Scope == Overview {
+		c.Omitted = slices.Sorted(maps.Keys(g.services))
+		return
+	}
+
+	if canOmit {
+		c.addOwners(ledger)
+	}
+
+	harmed := g.withIDs(slices.Concat(c.Causes, c.Services))
+	harmed = harmed[:min(len(harmed), maxHarmed)]
+
+	origins := g.withIDs(c.Causes)
+	if len(origins) == 0 {
+		origins = harmed
+	}
+
+	adjacent := g.adjacent(origins)
+
+	if canOmit {
+		c.Omitted = g.outsideNeighborhood(harmed, origins)
+		c.reachesHarm = entriesReaching(ledger, origins)
+
+		for _, id := range slices.Sorted(maps.Keys(g.services)) {
+			if !c.isOmitted(id) && !slices.Contains(origins, id) && !slices.Contains(adjacent, id) {
+				c.peripheral = append(c.peripheral, id)
+			}
+		}
+	}
+
+	c.preferred = slices.DeleteFunc(appendNew(slices.Clone(harmed), adjacent...), c.isOmitted)
+}
+
+func (c *collection) isOmitted(id string) bool {
+	_, found := slices.BinarySearch(c.Omitted, id)
+	return found
+}
+
+type operation struct{ service, name string }
+
+// entriesReaching reports for each entry in the ledger whether one of the entities takes part in its requests.
+// It returns nil if there are no entities.
+func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool {
+	if len(ids) == 0 {
+		return nil
+	}
+
+	reaches := map[operation]bool{}
+
+	for _, s := range ledger {
+		entry := operation{service: s.Attributes[spanseries.Service], name: s.Attributes[spanseries.SpanName]}
+		takesPart := slices.Contains(ids, entry.service) || slices.Contains(ids, s.Attributes[spanseries.Owner])
+		reaches[entry] = reaches[entry] || takesPart
+	}
+	return reaches
+}
+
+// addOwners adds the owners of the faults in the ledger to the causes, and their entries to the services.
+func (c *collection) addOwners(ledger []*snapshot.Series) {
+	// The latest fault is the most urgent.
+	for _, f := range rca.Locate(c.buildLedger(ledger), c.Known...) {
+		c.Causes = slices.Concat([]string{entity.Identified(f.Owner)}, c.Causes)
+
+		for _, share := range f.Shares {
+			c.Services = appendNew(c.Services, share.Entry.Entity, entity.Identified(share.Owner))
+		}
+	}
+}
+
+// outsideNeighborhood returns the sorted services that are not harmed, and not among those nearest to the
+// origins of the harm.
+func (g callGraph) outsideNeighborhood(harmed, origins []string) []string {
+	outside := maps.Clone(g.services)
+	if len(harmed) == 0 {
+		return slices.Sorted(maps.Keys(outside))
+	}
+
+	for _, id := range harmed {
+		delete(outside, id)
+	}
+
+	// Many harmed entries must not displace the neighbors of their cause.
+	const minNearest = neighborhoodSize / 2
+
+	nearest := 0
+
+	for _, id := range g.byDistance(origins) {
+		if nearest >= minNearest && len(g.services)-len(outside) >= neighborhoodSize {
+			break
+		}
+
+		if g.services[id] {
+			delete(outside, id)
+			nearest++
+		}
+	}
+	return slices.Sorted(maps.Keys(outside))
+}

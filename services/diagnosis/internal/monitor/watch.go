@@ -1,0 +1,189 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+)
+
+const (
+	// The entries of a tenant are watched for at most one part in watchCostFactor of the time.
+	watchCostFactor = 4
+	// An anomaly divides the time between overviews by anomalySpeedup.
+	anomalySpeedup = 3
+	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
+	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
+	firstCohortBaseline = 3 * time.Minute
+)
+
+// overviewState is the result of the last overview of a tenant.
+type overviewState struct {
+	omitsServices bool
+	// lastOverview and nextOverview are wall-clock times.
+	lastOverview, nextOverview time.Time
+	// causes and suspects have the IDs of the entities that the next neighborhood must include.
+	causes, suspects []string
+}
+
+func (s *overviewState) setOverview(f findings, now time.Time) {
+	*s = overviewState{
+		omitsServices: len(f.Snapshot.Omitted) > 0,
+		lastOverview:  now,
+		nextOverview:  now.Add(min(time.Duration(size(f.Snapshot))*idlePerSeries, maxIdle)),
+	}
+
+	s.addSuspects(f)
+}
+
+// size returns about the number of stored series behind s.
+func size(s *evidence.Snapshot) int {
+	n := len(s.Series)
+	for i := range s.Entries {
+		n += len(s.Entries[i].Charges)
+	}
+	return n
+}
+
+// addSuspects adds the entities of the incidents of f, and reports whether f omits a new cause among them.
+func (s *overviewState) addSuspects(f findings) (lacksCause bool) {
+	for _, i := range f.incidents {
+		s.suspects = append(s.suspects, i.Impact.Entities...)
+
+		if len(i.Diagnosis.Causes) == 0 {
+			continue
+		}
+
+		if id := i.Diagnosis.Causes[0].Entity; !slices.Contains(s.causes, id) {
+			s.causes = append(s.causes, id)
+			lacksCause = lacksCause || slices.Contains(f.Snapshot.Omitted, id)
+		}
+	}
+
+	slices.Sort(s.suspects)
+	s.suspects = slices.Compact(s.suspects)
+	return lacksCause
+}
+
+// watchState is the result of watching the entries of a tenant.
+type watchState struct {
+	// watched is the value of tenantState.written at the last look, and nextWatch the earliest time of the next.
+	watched, nextWatch time.Time
+	// owners has those of the ongoing faults at the last look.
+	owners []string
+	// isHastened is true if a new fault awaits its first analysis.
+	isHastened bool
+}
+
+// watch brings forward the analysis of the tenants that have new harm. A failure only leaves that harm to the
+// regular analysis, which reports the error.
+func (m *Monitor) watch(ctx context.Context) {
+	m.mu.Lock()
+	waiting := m.schedule.Waiting(m.deps.Now())
+	idle := m.schedule.Idle(m.deps.Now())
+	m.mu.Unlock()
+
+	for name, r := range waiting {
+		ctx := tenant.NewContext(ctx, name)
+		state := m.tenants[name]
+
+		if state == nil || state.isActive {
+			continue
+		}
+
+		m.watchEntries(ctx, state, r)
+
+		if _, isIdle := idle[name]; isIdle && !state.isHastened {
+			m.watchAnomalies(ctx, state, r.End)
+		}
+	}
+}
+
+// watchEntries hastens the analysis of a tenant if the request ledger has a fault with a new owner.
+func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written evidence.Range) {
+	started := m.deps.Now()
+	if state.written.Equal(state.watched) || started.Before(state.nextWatch) {
+		return
+	}
+
+	owners, onset, err := m.findOwners(ctx, state, written)
+	now := m.deps.Now()
+	state.watched = state.written
+	state.nextWatch = started.Add(watchCostFactor * now.Sub(started))
+
+	if err != nil {
+		state.nextWatch = now.Add(retryDelay)
+		return
+	}
+
+	isNew := slices.ContainsFunc(owners, func(id string) bool { return !slices.Contains(state.owners, id) })
+	state.owners = owners
+
+	if !isNew {
+		return
+	}
+
+	state.isHastened = true
+	if state.attributesSince == 0 {
+		state.attributesSince = onset.Add(-firstCohortBaseline)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.schedule.Hasten(tenant.FromContext(ctx), now)
+}
+
+// findOwners returns the owners of the ongoing faults in the request ledger, and the earliest onset. It reads the
+// ledger only if an entry is abnormal.
+func (m *Monitor) findOwners(ctx context.Context, state *tenantState, written evidence.Range) (owners []string, onset evidence.Time, err error) {
+	defer recoverAsError(&err)
+
+	known := m.deps.Store.View(tenant.FromContext(ctx)).Known()
+	req := collect.Request{Range: state.coverage.Expand(written, known), Scope: collect.Entries}
+
+	entries, err := m.deps.Source.Collect(ctx, req)
+	if err != nil || !rca.MayBeHarmed(entries, known...) {
+		return nil, 0, err
+	}
+
+	req.Scope = collect.Ledger
+
+	ledger, err := m.deps.Source.Collect(ctx, req)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	onset = req.Range.End
+
+	for _, f := range rca.Locate(ledger, known...) {
+		if f.Ongoing {
+			owners = append(owners, f.Owner)
+			onset = min(onset, f.Range.Start)
+		}
+	}
+	return owners, onset, nil
+}
+
+// watchAnomalies brings forward the overview of a tenant in which the streaming detector has found a symptom.
+// This covers the harm that the entries do not show, such as that in metrics.
+func (m *Monitor) watchAnomalies(ctx context.Context, state *tenantState, end evidence.Time) {
+	now := m.deps.Now()
+	earliest := state.lastOverview.Add(state.nextOverview.Sub(state.lastOverview) / anomalySpeedup)
+
+	if now.Before(earliest) || !anomalies.HasNewHarm(ctx, m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
+		return
+	}
+
+	state.nextOverview = now
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.schedule.Wake(tenant.FromContext(ctx), now)
+}
