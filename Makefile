@@ -191,6 +191,11 @@ bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sam
 	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") \
 		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 
+.PHONY: bench-day
+bench-day: ## Replay a day of 200 services and update docs/benchmarks.md (about an hour and 12 GiB of disk)
+	go build -tags replay -o $(BIN)/triflow-replay ./cmd/triflow
+	go -C test run ./bench -only day -triflow $(BIN)/triflow-replay -out ../docs/benchmarks.md
+
 .PHONY: format-fixture
 format-fixture: build ## Write the data directory of the current format that later versions must open (Linux)
 	TRIFLOW_TEST_BINARY=$(BIN)/triflow unshare --user --map-root-user --uts sh -c \

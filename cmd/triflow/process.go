@@ -209,7 +209,6 @@ func (p *process) dir(service string) (string, error) {
 
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }
 func (p *process) meter(service string) metric.Meter  { return p.metrics.Meter(service) }
-func now() time.Time                                  { return time.Now() }
 
 // publishChange notifies connected web UI clients.
 func (p *process) publishChange(tenant, kind, id string) {

@@ -51,6 +51,7 @@ type options struct {
 	// rounds applies to the sdk and insert benchmarks.
 	rounds int
 	fleet  system.FleetSuite
+	day    system.DaySuite
 }
 
 func parse(args []string) (o options, err error) {
@@ -58,7 +59,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, insert, search, cluster or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, day, insert, search, cluster or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -70,7 +71,7 @@ func parse(args []string) (o options, err error) {
 	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query, insert and search benchmarks")
 	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only insert and -only search")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds of the sdk suite and of -only insert, for which -collector needs the clickhouse exporter")
-	flags.IntVar(&o.fleet.Services, "services", 200, "number of services in the fleet suite")
+	flags.IntVar(&o.fleet.Services, "services", 200, "number of services in the fleet and day suites")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
@@ -82,9 +83,11 @@ func parse(args []string) (o options, err error) {
 
 	o.decisions, o.incidents = 10_000_000, 10
 	o.fleet.Baseline = o.baseline
+	o.day = system.DaySuite{Services: o.fleet.Services, Duration: 24 * time.Hour}
 	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
 		o.fleet.Phases = system.FleetPhases{History: 10 * time.Second, Steady: 5 * time.Second}
+		o.day.Duration = 48 * time.Minute
 		o.rounds = 1
 		o.row, o.decisions, o.live, o.stored, o.incidents = time.Second, 500_000, 50_000, 200_000, 1
 	}
@@ -102,7 +105,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, insert, search, cluster or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "day", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, day, insert, search, cluster or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
@@ -177,6 +180,14 @@ func run(ctx context.Context, args []string) error {
 		section, err := o.fleet.Measure(ctx, env, o.binary, o.data, os.Stderr)
 		if err != nil {
 			return fmt.Errorf("fleet: %w", err)
+		}
+
+		sections = append(sections, section)
+	}
+	if o.only == "day" {
+		section, err := o.day.Measure(ctx, env, o.binary, o.data, os.Stderr)
+		if err != nil {
+			return fmt.Errorf("day: %w", err)
 		}
 
 		sections = append(sections, section)

@@ -34,6 +34,8 @@ type service struct {
 	pods     []*pod
 	routes   []route
 	requests int
+	// rollouts counts the replacements of all pods.
+	rollouts int
 }
 
 type route struct {
@@ -50,6 +52,8 @@ type callee struct {
 
 type pod struct {
 	resource *resource.Resource
+	node     string
+	start    time.Time
 	totals   []float64
 	spans    []*trace.Span
 	records  []*logs.LogRecord
@@ -75,11 +79,12 @@ type Counts struct{ Spans, Points, Records int }
 type System struct {
 	// Fault is the current fault. The zero value is none.
 	Fault Fault
+	// RolloutInterval, if set, is the time after which each service replaces its pods with a new version.
+	RolloutInterval time.Duration
 	// Exported counts the items that Second has returned.
 	Exported Counts
 
 	rand    *rand.Rand
-	start   time.Time
 	layers  [layers][]*service
 	all     []*service
 	seconds int
@@ -89,15 +94,11 @@ type System struct {
 // topology and the traffic depend only on n.
 func New(n int, start time.Time) *System {
 	r := rand.New(rand.NewPCG(1, 0))
-	s := &System{rand: r, start: start}
+	s := &System{rand: r}
 	for i := range n {
 		v := &service{name: fmt.Sprintf("svc-%03d", i), layer: int(math.Sqrt(float64(i)/float64(n)) * layers)}
 		for j := range PodsPerService {
-			name := fmt.Sprintf("%s-7d9f8b6c5-%05x", v.name, r.IntN(1<<20))
-			v.pods = append(v.pods, &pod{totals: make([]float64, SeriesPerPod), resource: &resource.Resource{Attributes: attributes(
-				"service.name", v.name, "service.version", "1.4.2", "service.instance.id", name, "k8s.pod.name", name,
-				"k8s.namespace.name", "prod", "k8s.deployment.name", v.name, "k8s.node.name", fmt.Sprint("node-", (i*PodsPerService+j)%(n/8+1)),
-				"telemetry.sdk.language", "java", "telemetry.sdk.name", "opentelemetry")}})
+			v.pods = append(v.pods, s.newPod(v, fmt.Sprint("node-", (i*PodsPerService+j)%(n/8+1)), start))
 		}
 
 		s.all = append(s.all, v)
@@ -122,6 +123,39 @@ func New(n int, start time.Time) *System {
 		}
 	}
 	return s
+}
+
+func (s *System) newPod(v *service, node string, start time.Time) *pod {
+	const hashAlphabet = "5679bcdf"
+
+	name := fmt.Sprintf("%s-7d9f8b6c%c-%05x", v.name, hashAlphabet[v.rollouts%len(hashAlphabet)], s.rand.IntN(1<<20))
+	r := &resource.Resource{Attributes: attributes(
+		"service.name", v.name, "service.version", fmt.Sprint("1.4.", 2+v.rollouts), "service.instance.id", name, "k8s.pod.name", name,
+		"k8s.namespace.name", "prod", "k8s.deployment.name", v.name, "k8s.node.name", node,
+		"telemetry.sdk.language", "java", "telemetry.sdk.name", "opentelemetry")}
+
+	return &pod{resource: r, node: node, start: start, totals: make([]float64, SeriesPerPod)}
+}
+
+// isReplaced reports whether pod j of service i is replaced now. The rollouts are spread evenly over time.
+func (s *System) isReplaced(i, j int) bool {
+	interval := int(s.RolloutInterval.Seconds())
+	if interval == 0 {
+		return false
+	}
+
+	// A pod is replaced when it has just exported its spans.
+	turn := s.seconds + i*PodsPerService + j
+	since := s.seconds%interval - i*interval/len(s.all) - j*metricInterval
+	return turn%spanInterval == 0 && since > 0 && since <= spanInterval
+}
+
+func (s *System) replace(v *service, j int, now time.Time) {
+	if j == 0 {
+		v.rollouts++
+	}
+
+	v.pods[j] = s.newPod(v, v.pods[j].node, now)
 }
 
 // Faults returns faults of four services, from the busiest to a quiet one, by the traffic so far.
@@ -159,6 +193,9 @@ func (s *System) Second(now time.Time) (b Batch) {
 			if turn%metricInterval == 0 {
 				b.Metrics = append(b.Metrics, &metrics.ResourceMetrics{Resource: p.resource, ScopeMetrics: []*metrics.ScopeMetrics{{Metrics: s.measure(p, now)}}})
 				s.Exported.Points += len(p.totals)
+			}
+			if s.isReplaced(i, j) {
+				s.replace(v, j, now)
 			}
 		}
 	}
@@ -238,7 +275,7 @@ func (s *System) serve(c callee, traceID, parent []byte, start uint64) (end uint
 func (s *System) measure(p *pod, now time.Time) (all []*metrics.Metric) {
 	point := func(v float64, pairs ...string) *metrics.NumberDataPoint {
 		return &metrics.NumberDataPoint{
-			StartTimeUnixNano: uint64(s.start.UnixNano()), TimeUnixNano: uint64(now.UnixNano()),
+			StartTimeUnixNano: uint64(p.start.UnixNano()), TimeUnixNano: uint64(now.UnixNano()),
 			Attributes: attributes(pairs...), Value: &metrics.NumberDataPoint_AsDouble{AsDouble: v},
 		}
 	}

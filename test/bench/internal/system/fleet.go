@@ -224,24 +224,30 @@ func (r *fleetRun) send(ctx context.Context, d time.Duration) error {
 			return err
 		}
 
-		b := r.system.Second(r.now)
-		err := errors.Join(
-			exportChunks(ctx, b.Spans, 200, func(ctx context.Context, chunk []*tracepb.ResourceSpans) error {
-				_, err := collectortrace.NewTraceServiceClient(r.conn).Export(ctx, &collectortrace.ExportTraceServiceRequest{ResourceSpans: chunk})
-				return err
-			}),
-			exportChunks(ctx, b.Metrics, 50, func(ctx context.Context, chunk []*metricspb.ResourceMetrics) error {
-				_, err := collectormetrics.NewMetricsServiceClient(r.conn).Export(ctx, &collectormetrics.ExportMetricsServiceRequest{ResourceMetrics: chunk})
-				return err
-			}),
-			exportChunks(ctx, b.Logs, 200, func(ctx context.Context, chunk []*logspb.ResourceLogs) error {
-				_, err := collectorlogs.NewLogsServiceClient(r.conn).Export(ctx, &collectorlogs.ExportLogsServiceRequest{ResourceLogs: chunk})
-				return err
-			}),
-		)
-		if err != nil {
-			return fmt.Errorf("export: %w", err)
+		if err := r.export(ctx, r.system.Second(r.now)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (r *fleetRun) export(ctx context.Context, b fleet.Batch) error {
+	err := errors.Join(
+		exportChunks(ctx, b.Spans, 200, func(ctx context.Context, chunk []*tracepb.ResourceSpans) error {
+			_, err := collectortrace.NewTraceServiceClient(r.conn).Export(ctx, &collectortrace.ExportTraceServiceRequest{ResourceSpans: chunk})
+			return err
+		}),
+		exportChunks(ctx, b.Metrics, 50, func(ctx context.Context, chunk []*metricspb.ResourceMetrics) error {
+			_, err := collectormetrics.NewMetricsServiceClient(r.conn).Export(ctx, &collectormetrics.ExportMetricsServiceRequest{ResourceMetrics: chunk})
+			return err
+		}),
+		exportChunks(ctx, b.Logs, 200, func(ctx context.Context, chunk []*logspb.ResourceLogs) error {
+			_, err := collectorlogs.NewLogsServiceClient(r.conn).Export(ctx, &collectorlogs.ExportLogsServiceRequest{ResourceLogs: chunk})
+			return err
+		}),
+	)
+	if err != nil {
+		return fmt.Errorf("export: %w", err)
 	}
 	return nil
 }

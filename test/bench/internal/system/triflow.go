@@ -21,6 +21,8 @@ type triflow struct {
 	otlpHTTP string // base URL
 	rest     string // base URL
 	data     string
+	binary   string
+	args     []string
 }
 
 // bannerPattern extracts the REST and OTLP addresses from the startup banner.
@@ -39,22 +41,33 @@ func startTriflow(ctx context.Context, binary, dir string, flags ...string) (*tr
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 
-	t := &triflow{data: data}
-	t.Program, err = program.Start(binary, nil, slices.Concat([]string{"all", "--data", data}, args, flags)...)
-	if err != nil {
+	t := &triflow{data: data, binary: binary, args: slices.Concat([]string{"all", "--data", data}, args, flags)}
+	if err := t.launch(ctx); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
+	}
+	return t, nil
+}
+
+// launch starts the process, which must not be running, and waits until it is ready.
+func (t *triflow) launch(ctx context.Context) error {
+	p, err := program.Start(t.binary, nil, t.args...)
+	if err != nil {
+		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 	defer cancel()
 
-	match, err := t.Match(ctx, regexp.MustCompile(bannerPattern))
+	match, err := p.Match(ctx, regexp.MustCompile(bannerPattern))
 	if err != nil {
-		return nil, errors.Join(err, t.stop())
+		return errors.Join(err, p.Stop())
 	}
 
-	t.rest, t.otlp, t.otlpHTTP = match[0], match[1], match[2]
-	return t, nil
+	t.Program = p
+	t.rest = match[0]
+	t.otlp = match[1]
+	t.otlpHTTP = match[2]
+	return nil
 }
 
 // ephemeralPortFlags returns flags that move every listener to port 0. It takes their names from

@@ -1,0 +1,8 @@
+//go:build !replay
+
+package main
+
+import "time"
+
+// now is the clock of all services.
+func now() time.Time { return time.Now() }
