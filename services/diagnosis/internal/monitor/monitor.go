@@ -220,6 +220,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 			if r, ok := state.following(t, now); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
+
 				state.nextOverview = time.Time{}
 			}
 		}
