@@ -5,7 +5,9 @@ package incrementstest
 import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -20,13 +22,16 @@ func Encode(series []*anomalyv1.IncrementSeries) (updates []*anomalyv1.SeriesUpd
 	return updates
 }
 
-// Decode reverses Encode.
-func Decode(updates []*anomalyv1.SeriesUpdate) (series []*anomalyv1.IncrementSeries) {
-	for _, u := range updates {
+// Decode returns the series of a request. It panics if the request is malformed.
+func Decode(in *anomalyv1.AddIncrementsRequest) (series []*anomalyv1.IncrementSeries) {
+	err := new(increments.Decoder).Each(in, func(u *anomalyv1.SeriesUpdate) {
 		ls := labelcodec.Read(&codec.Reader{Buf: u.GetLabels()}).Map()
 		name := ls[model.MetricNameLabel]
 		delete(ls, model.MetricNameLabel)
-		series = append(series, &anomalyv1.IncrementSeries{Name: name, Labels: ls, Increments: u.GetIncrements()})
+		series = append(series, &anomalyv1.IncrementSeries{Name: name, Labels: ls, Increments: proto.CloneOf(u).GetIncrements()})
+	})
+	if err != nil {
+		panic(err)
 	}
 	return series
 }

@@ -135,5 +135,8 @@ func (ws Windows) At(time int64) Totals {
 }
 
 func (ws Windows) search(time int64) (i int, found bool) {
+	if len(ws) == 0 || ws[len(ws)-1].Time < time {
+		return len(ws), false
+	}
 	return slices.BinarySearchFunc(ws, time, func(w Window, time int64) int { return cmp.Compare(w.Time, time) })
 }

@@ -50,7 +50,7 @@ func (a *fakeAnomaly) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrem
 
 	name := tenant.FromContext(ctx)
 	if key := [2]string{name, in.GetSource()}; in.GetSequence() > a.sequences[key] {
-		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], incrementstest.Decode(in.GetSeries())...)
+		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], incrementstest.Decode(in)...)
 	}
 	if a.loseResponses {
 		return nil, errDown

@@ -123,7 +123,7 @@ func TestFullOutboxIsCounted(t *testing.T) {
 	defer h.close()
 
 	h.anomaly.down = true
-	const traces = 200
+	const traces = 600
 	for i := range uint64(traces) {
 		h.push(i+1, ShopTrace(i+1)...)
 		h.countOnce(t.Context())

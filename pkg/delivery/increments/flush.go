@@ -2,115 +2,137 @@ package increments
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
-
-	"google.golang.org/protobuf/proto"
-
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// maxEntryBytes is the approximate size at which an entry is split.
-const maxEntryBytes = 1 << 20
+const (
+	// maxEntryBytes is the approximate size before compression at which an entry is split.
+	maxEntryBytes = 2 << 20
+	// Flush keeps the memory of up to maxReusedElements windows and observations. It releases it every
+	// releaseInterval calls, so that it shrinks after a peak.
+	maxReusedElements, releaseInterval = 1 << 18, 32
+)
 
-// Flush empties the accumulator and returns its contents as entries of about 1 MiB at most, numbered
+// Flush empties the accumulator and returns its contents as entries of about 2 MiB at most, numbered
 // from lastSequence+1. The entries of a tenant are ordered by time. Increments that cancel out are
 // omitted.
-func (a *Accumulator) Flush(lastSequence uint64) ([]Entry, error) {
-	windows := a.windows
-	for _, s := range a.handles {
-		s.first, s.last = nil, nil
-	}
+func (a *Accumulator) Flush(lastSequence uint64) (entries []Entry) {
+	// Sorting invalidates all positions of windows, which are not needed again.
+	slices.SortFunc(a.windows, a.compareWindows)
 
-	*a = Accumulator{}
-
-	slices.SortFunc(windows, compareWindows)
-	var entries []Entry
-	for len(windows) > 0 {
-		request, n := nextRequest(windows)
-		data, err := proto.Marshal(request)
-		if err != nil {
-			return nil, fmt.Errorf("encode increments: %w", err)
-		}
-
-		if len(data) > 0 {
+	for windows := a.windows; len(windows) > 0; {
+		n := a.countFitting(windows)
+		if data := a.encode(windows[:n]); len(data) > 0 {
 			lastSequence++
-			entries = append(entries, Entry{Sequence: lastSequence, Tenant: windows[0].series.tenant, Data: data})
+			entries = append(entries, Entry{Sequence: lastSequence, Tenant: a.series[windows[0].series].tenant, Data: data})
 		}
 
 		windows = windows[n:]
 	}
 
-	return entries, nil
+	a.reset()
+	return entries
+}
+
+func (a *Accumulator) reset() {
+	a.flushes++
+	if len(a.windows)+len(a.observations) > maxReusedElements || a.flushes%releaseInterval == 0 {
+		*a = Accumulator{flushes: a.flushes}
+		return
+	}
+
+	clear(a.series)
+	clear(a.byHash)
+	clear(a.byKey)
+	a.series = a.series[:0]
+	a.windows = a.windows[:0]
+	a.observations = a.observations[:0]
+	a.exemplars = a.exemplars[:0]
 }
 
 // compareWindows orders windows by tenant, then by end.
-func compareWindows(x, y *window) int {
-	if c := cmp.Compare(x.series.tenant, y.series.tenant); c != 0 {
-		return c
+func (a *Accumulator) compareWindows(x, y window) int {
+	if first, second := a.series[x.series].tenant, a.series[y.series].tenant; first != second {
+		return cmp.Compare(first, second)
 	}
 	return cmp.Compare(x.end, y.end)
 }
 
-// nextRequest converts the first n windows, which belong to one tenant.
-func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n int) {
-	const incrementBytes, bucketBytes, exemplarBytes = 48, 10, 48
-	request = new(anomalyv1.AddIncrementsRequest)
-	series := make(map[*Series]*anomalyv1.SeriesUpdate)
-	for size := 0; n < len(windows) && size < maxEntryBytes && windows[n].series.tenant == windows[0].series.tenant; n++ {
-		w := windows[n]
-		increment := w.increment()
-		if increment == nil && w.exemplar == nil {
+// countFitting returns the number of leading windows that belong to one tenant and fit in an entry.
+// It links those of each series.
+func (a *Accumulator) countFitting(windows []window) (n int) {
+	const incrementBytes, bucketBytes, maxBuckets, exemplarBytes = 40, 11, 1024, 48
+
+	tenant, size := a.series[windows[0].series].tenant, 0
+	for ; n < len(windows) && size < maxEntryBytes; n++ {
+		w := &windows[n]
+		s := &a.series[w.series]
+		if s.tenant != tenant {
+			break
+		}
+
+		size += incrementBytes + bucketBytes*int(min(w.observations, maxBuckets))
+		if w.exemplar != none {
+			size += exemplarBytes
+		}
+		if s.first == none {
+			s.first = int32(n)
+			size += len(s.labels)
+		} else {
+			windows[s.last].next = int32(n)
+		}
+
+		s.last = int32(n)
+		w.next = none
+	}
+	return n
+}
+
+// encode returns the request for windows that countFitting has linked, and unlinks them.
+func (a *Accumulator) encode(windows []window) []byte {
+	e := &a.encoder
+	for i := range windows {
+		s := &a.series[windows[i].series]
+		if s.first == none {
 			continue
 		}
 
-		out := series[w.series]
-		if out == nil {
-			out = &anomalyv1.SeriesUpdate{Labels: []byte(strings.TrimSuffix(w.series.key, w.series.tenant))}
-			series[w.series], request.Series = out, append(request.Series, out)
-			size += len(w.series.key)
+		e.beginSeries(s.labels)
+
+		for j := s.first; j != none; j = windows[j].next {
+			a.encodeWindow(&windows[j])
 		}
-		if increment != nil {
-			out.Increments = append(out.Increments, increment)
-			size += incrementBytes + bucketBytes*len(increment.GetDistribution().GetBucketCounts())
-		}
-		if w.exemplar != nil {
-			out.Exemplars = append(out.Exemplars, w.exemplar)
-			size += exemplarBytes
-		}
+		e.endSeries()
+
+		s.first = none
 	}
-	return request, n
+	return e.finish()
 }
 
-// increment returns nil if the window has no net change.
-func (w *window) increment() *anomalyv1.Increment {
-	if w.isZero() {
-		return nil
-	}
+func (a *Accumulator) encodeWindow(w *window) {
+	e := &a.encoder
+	switch {
+	case w.observations > 0:
+		e.buckets.Zero = 0
+		e.buckets.Buckets = e.buckets.Buckets[:0]
 
-	if !w.histogram {
-		return &anomalyv1.Increment{Time: w.end, Count: w.count + w.nanos/1e9}
-	}
-
-	d := &anomalyv1.Distribution{Sum: w.nanos / 1e9, ZeroCount: w.buckets.Zero}
-	for i, n := range w.buckets.Buckets {
-		if n != 0 {
-			// Prometheus numbers a bucket by its upper bound, and exphist by its lower bound.
-			d.BucketIndexes = append(d.BucketIndexes, int32(w.buckets.First+i+1))
-			d.BucketCounts = append(d.BucketCounts, n)
+		for i := w.lastObservation; i != none; i = a.observations[i].previous {
+			if o := a.observations[i]; o.bucket == zeroBucket {
+				e.buckets.Zero += o.weight
+			} else {
+				e.buckets.AddBucket(int(o.bucket), o.weight)
+			}
 		}
-	}
 
-	return &anomalyv1.Increment{Time: w.end, Count: w.count, Distribution: d}
-}
-
-// isZero reports whether the count, the sum and all positive buckets are zero.
-func (w *window) isZero() bool {
-	for _, n := range w.buckets.Buckets {
-		if n != 0 {
-			return false
+		hasBuckets := slices.ContainsFunc(e.buckets.Buckets, func(n float64) bool { return n != 0 })
+		if hasBuckets || w.count != 0 || w.nanos != 0 {
+			e.appendHistogram(w.end, w.count, w.nanos/1e9)
 		}
+	case w.count != 0 || w.nanos != 0:
+		e.appendCounter(w.end, w.count+w.nanos/1e9)
 	}
-	return w.count == 0 && w.nanos == 0
+
+	if w.exemplar != none {
+		e.appendExemplar(&a.exemplars[w.exemplar])
+	}
 }

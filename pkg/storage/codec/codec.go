@@ -1,6 +1,9 @@
 package codec
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // AppendBytes appends b with a length prefix.
 func AppendBytes[T string | []byte](dst []byte, b T) []byte {
@@ -13,6 +16,15 @@ func AppendBool(dst []byte, f bool) []byte {
 		return append(dst, 1)
 	}
 	return append(dst, 0)
+}
+
+// AppendFloat encodes f exactly. A non-negative integer is a varint of f+1, and any other value is
+// a zero byte followed by its bits.
+func AppendFloat(dst []byte, f float64) []byte {
+	if !math.Signbit(f) && f < 1<<53 && f == math.Trunc(f) {
+		return binary.AppendUvarint(dst, uint64(f)+1)
+	}
+	return binary.BigEndian.AppendUint64(append(dst, 0), math.Float64bits(f))
 }
 
 // Field reads one protobuf field.
@@ -86,6 +98,17 @@ func (r *Reader) Next(n uint64) []byte {
 	t := r.Buf[:n:n]
 	r.Buf = r.Buf[n:]
 	return t
+}
+
+// Float reads a value written by AppendFloat.
+func (r *Reader) Float() float64 {
+	if n := r.Uvarint(); n > 0 {
+		return float64(n - 1)
+	}
+	if b := r.Next(8); !r.Failed {
+		return math.Float64frombits(binary.BigEndian.Uint64(b))
+	}
+	return 0
 }
 
 // Bool reads a value written by AppendBool.

@@ -22,7 +22,7 @@ func exemplarKey(tenant string, slot uint64) []byte {
 
 func (x *transaction) addExemplar(series labels.Labels, e exemplar.Exemplar) {
 	row := binary.AppendVarint(make([]byte, 0, 512), e.Ts)
-	row = pointdb.AppendFloat(labelcodec.Append(labelcodec.Append(row, series), e.Labels), e.Value)
+	row = codec.AppendFloat(labelcodec.Append(labelcodec.Append(row, series), e.Labels), e.Value)
 	x.check(x.batch.Set(exemplarKey(x.tenant.name, x.tenant.exemplars%maxExemplars), row, nil))
 	x.tenant.exemplars++
 }
@@ -44,7 +44,7 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 
 		series := labelcodec.Read(&r)
 		if matchesAny(sets, series) {
-			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
+			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: r.Float(), Ts: at, HasTs: true}
 			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}
 

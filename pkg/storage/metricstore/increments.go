@@ -18,7 +18,6 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/spanseries"
-	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
@@ -64,17 +63,12 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 			x.relabel(in.GetRelabels())
 		}
 
-		spans, logs := updates.Windows{}, updates.Windows{}
-		for _, series := range in.GetSeries() {
-			ls := labelcodec.Read(&codec.Reader{Buf: series.GetLabels()})
-			if strings.HasPrefix(ls.Get(model.MetricNameLabel), logPrefix) || ls.Get(entity.SignalLabel) == string(entity.Logs) {
-				x.addSeries(ls, series, logs)
-			} else {
-				x.addSeries(ls, series, spans)
-			}
+		w := incrementWriter{transaction: x, spans: updates.Windows{}, logs: updates.Windows{}, ignored: Counts{}}
+		if s.decoder.Each(in, w.addSeries) != nil {
+			x.ledger.SpanIncrements[Invalid]++ // their number and their signal are unknown
 		}
-		x.recordUpdate(evidencev1.Source_SOURCE_SPANS, spans.Ranges())
-		x.recordUpdate(evidencev1.Source_SOURCE_LOGS, logs.Ranges())
+		x.recordUpdate(evidencev1.Source_SOURCE_SPANS, w.spans.Ranges())
+		x.recordUpdate(evidencev1.Source_SOURCE_LOGS, w.logs.Ranges())
 	})
 	if err != nil {
 		return fmt.Errorf("add increments: %w", err)
@@ -82,57 +76,95 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 	return nil
 }
 
-func (x *transaction) addSeries(ls labels.Labels, in *anomalyv1.SeriesUpdate, written updates.Windows) {
-	c, counts := classSpans, x.ledger.SpanIncrements
-	switch name := ls.Get(model.MetricNameLabel); {
-	case strings.HasPrefix(name, logPrefix):
-		c, counts = classLogs, x.ledger.LogIncrements
-	case strings.HasPrefix(name, resourcePrefix):
-		c, counts = classResources, Counts{} // they describe entities, not items in the ledger
-	case strings.HasPrefix(name, chargePrefix):
-		c = classCharges
-	}
+// incrementWriter writes the series of one request.
+type incrementWriter struct {
+	*transaction
+	spans, logs updates.Windows // those that were written
+	ignored     Counts
+	histogram   histogram.FloatHistogram
+}
 
-	if outcome := x.admitDerived(c, in, ls); outcome != Stored {
-		counts.add(outcome, len(in.GetIncrements()))
+func (w *incrementWriter) addSeries(in *anomalyv1.SeriesUpdate) {
+	if w.tenant == nil {
+		c := classOf(labelcodec.Get(in.GetLabels(), model.MetricNameLabel))
+		w.counts(c).add(TenantLimit, len(in.GetIncrements()))
 		return
 	}
 
+	series := w.rows.Lookup(in.GetLabels())
+	c := classOf(series.Labels.Get(model.MetricNameLabel))
+	if outcome := w.admitDerived(c, in, series); outcome != Stored {
+		w.counts(c).add(outcome, len(in.GetIncrements()))
+		return
+	}
+
+	written := w.spans
+	if c == classLogs || series.Labels.Get(entity.SignalLabel) == string(entity.Logs) {
+		written = w.logs
+	}
+
+	stored := 0
 	for _, increment := range in.GetIncrements() {
 		at := increment.GetTime()
-		v, ok := incrementValue(increment)
+		v, ok := incrementValue(increment, &w.histogram)
 		validTime := at >= 0 && at <= pointdb.MaxTime && at%eventtime.Step.Milliseconds() == 0
 		if !ok || !validTime {
-			counts[Invalid]++
 			continue
 		}
 
-		x.rows.AddIncrement(ls, at, v)
-		x.countLate(at)
+		w.rows.AddTo(series, at, v)
+		w.countLate(at)
 		written[at] = true
-		counts[Stored]++
+		stored++
 	}
+
+	counts := w.counts(c)
+	counts.add(Stored, stored)
+	counts.add(Invalid, len(in.GetIncrements())-stored)
 
 	for _, e := range in.GetExemplars() {
 		ids := labels.FromStrings("span_id", hex.EncodeToString(e.GetSpanId()), "trace_id", hex.EncodeToString(e.GetTraceId()))
-		x.addExemplar(ls, exemplar.Exemplar{Labels: ids, Value: e.GetValue(), Ts: e.GetTime()})
+		w.addExemplar(series.Labels, exemplar.Exemplar{Labels: ids, Value: e.GetValue(), Ts: e.GetTime()})
+	}
+}
+
+func classOf(name string) class {
+	switch {
+	case strings.HasPrefix(name, logPrefix):
+		return classLogs
+	case strings.HasPrefix(name, resourcePrefix):
+		return classResources
+	case strings.HasPrefix(name, chargePrefix):
+		return classCharges
+	}
+	return classSpans
+}
+
+// counts returns the part of the ledger for a class.
+func (w *incrementWriter) counts(c class) Counts {
+	switch c {
+	case classLogs:
+		return w.ledger.LogIncrements
+	case classResources:
+		return w.ignored // they describe entities, not items in the ledger
+	default:
+		return w.ledger.SpanIncrements
 	}
 }
 
 // admitDerived returns Stored if the series may be written, and otherwise the reason.
-func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, ls labels.Labels) Outcome {
+func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, series pointdb.Series) Outcome {
+	ls := series.Labels
 	name := ls.Get(model.MetricNameLabel)
 	switch {
-	case x.tenant == nil:
-		return TenantLimit
 	case name == "":
 		return Invalid
-	case len(in.GetIncrements()) == 0 || x.activeStream(ls.Hash()) != nil:
+	case len(in.GetIncrements()) == 0 || x.activeStream(series.ID()) != nil:
 		return Stored
 	}
 
 	service := cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client))
-	if x.admit(ls.Hash(), c, service, name, 1) == nil {
+	if x.admit(series.ID(), c, service, name, 1) == nil {
 		return SeriesLimit
 	}
 
@@ -145,15 +177,16 @@ func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, ls label
 	return Stored
 }
 
-// incrementValue converts an increment and reports whether it is valid. The result aliases it.
-func incrementValue(in *anomalyv1.Increment) (pointdb.Value, bool) {
+// incrementValue converts an increment and reports whether it is valid. The result aliases it and h.
+func incrementValue(in *anomalyv1.Increment, h *histogram.FloatHistogram) (pointdb.Value, bool) {
 	d := in.GetDistribution()
 	if d == nil {
 		return pointdb.Value{F: in.GetCount()}, translate.Finite(in.GetCount())
 	}
 
-	h := &histogram.FloatHistogram{
-		Schema: spanseries.Schema, Count: in.GetCount(), Sum: d.GetSum(), ZeroCount: d.GetZeroCount(), PositiveBuckets: d.GetBucketCounts(),
+	*h = histogram.FloatHistogram{
+		Schema: spanseries.Schema, Count: in.GetCount(), Sum: d.GetSum(), ZeroCount: d.GetZeroCount(),
+		PositiveSpans: h.PositiveSpans[:0], PositiveBuckets: d.GetBucketCounts(),
 	}
 
 	if len(d.GetBucketIndexes()) != len(h.PositiveBuckets) {
@@ -219,7 +252,8 @@ func (s DerivedSeries) describe(q IncrementQuery, increments []*anomalyv1.Increm
 	out := &anomalyv1.IncrementSeries{Name: s.Labels.Get(model.MetricNameLabel), Labels: s.Labels.Map(), Increments: increments}
 	delete(out.Labels, model.MetricNameLabel)
 	if q.Step == 0 {
-		out.UpdateTime, out.UpdateInterval = s.Writes.Last, s.Writes.Interval()
+		writes := s.reader.Writes(s.Series)
+		out.UpdateTime, out.UpdateInterval = writes.Last, writes.Interval()
 		for first := range s.reader.Points(s.Series, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
 			out.FirstTime = first.Time
 			break

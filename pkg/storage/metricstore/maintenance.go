@@ -90,7 +90,10 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit pointdb.Size) error {
 		return s.removeTenant(t)
 	}
 	t.samples.maxBytes.Store(limit.Bytes)
-	return t.samples.trimIdle(now)
+	if diskspace.CheckWritable(s.opts.Dir) != nil {
+		return t.samples.trimIdle(now)
+	}
+	return errors.Join(t.samples.trimIdle(now), t.derived.Checkpoint(now.UnixMilli()))
 }
 
 // removeTenant deletes a tenant whose tables are empty. Its ledger and positions remain.

@@ -22,13 +22,18 @@ func (x *transaction) relabel(relabels []*anomalyv1.Relabel) {
 	for _, in := range relabels {
 		for _, from := range x.tenant.derived.Select(Selector(in.GetName(), in.GetLabel(), in.GetFrom())...) {
 			to := labels.NewBuilder(from.Labels).Set(in.GetLabel(), in.GetTo()).Labels()
-			for p := range r.Points(from, -1, pointdb.MaxTime, 1) {
-				if p.H == nil {
-					x.rows.AddIncrement(from.Labels, p.Time, pointdb.Value{F: -p.F})
-					x.rows.AddIncrement(to, p.Time, p.Value)
-				}
-			}
+			x.addCounter(r, from, from.Labels, -1)
+			x.addCounter(r, from, to, 1)
 		}
 	}
 	x.check(r.Close())
+}
+
+// addCounter adds a multiple of the increments of a counter to the series with the given labels.
+func (x *transaction) addCounter(r *pointdb.Reader, from pointdb.Series, to labels.Labels, factor float64) {
+	for p := range r.Points(from, -1, pointdb.MaxTime, 1) {
+		if p.H == nil {
+			x.rows.AddIncrement(to, p.Time, pointdb.Value{F: factor * p.F})
+		}
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
@@ -62,6 +63,8 @@ type Store struct {
 	maintainMu sync.Mutex // held during maintenance, which replaces files; taken before writeMu
 	writeMu    sync.Mutex // serializes writes and deletions; never taken by reads
 	syncMu     sync.Mutex // serializes syncSamples
+
+	decoder increments.Decoder // guarded by writeMu
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool

@@ -3,6 +3,7 @@ package metricstore
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -35,9 +36,11 @@ func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view 
 	if err != nil {
 		return err
 	}
-	var found []DerivedSeries
-	for _, series := range t.derived.Select(sets...) {
-		found = append(found, DerivedSeries{series, r})
+
+	selected := t.derived.Select(sets...)
+	found := make([]DerivedSeries, len(selected))
+	for i, series := range selected {
+		found[i] = DerivedSeries{series, r}
 	}
 	return errors.Join(view(found), r.Close())
 }
@@ -49,21 +52,23 @@ func (s DerivedSeries) Increased(start, end int64) bool {
 
 // Last returns the time of the last increase in the range, or start if there is none.
 func (s DerivedSeries) Last(start, end int64) int64 {
-	last := start
-	for p := range s.reader.Points(s.Series, start, end, 0) {
-		last = p.Time
+	if sums := s.reader.Sums(s.Series, start, end, 0); len(sums) > 0 {
+		return sums[len(sums)-1].Time
 	}
-	return last
+	return start
 }
 
-// AddTo adds the increments in the range to windows, without their buckets.
+// AddTo adds the increments in the range to windows, without their buckets. It does not allocate if
+// windows has enough capacity.
 func (s DerivedSeries) AddTo(windows *spanseries.Windows, start, end int64) {
+	sums := s.reader.Sums(s.Series, start, end, 1)
+	if len(sums) == 0 {
+		return
+	}
+
+	*windows = slices.Grow(*windows, max(0, len(sums)-len(*windows)))
 	class := spanseries.Classify(s.Labels.Get)
-	for p := range s.reader.Points(s.Series, start, end, 1) {
-		var seconds float64
-		if p.H != nil {
-			seconds = p.H.Sum
-		}
-		windows.Ensure(p.Time).AddSum(class, p.Count(), seconds)
+	for _, sum := range sums {
+		windows.Ensure(sum.Time).AddSum(class, sum.Count, sum.Total)
 	}
 }

@@ -79,6 +79,11 @@ func (s *Store) update(ctx context.Context, d delivery, apply func(*transaction)
 	if x.tenant, err = s.tenantForWrite(name); err != nil {
 		return err
 	}
+	if x.tenant != nil {
+		if err := x.tenant.derived.Checkpoint(x.now); err != nil {
+			return err
+		}
+	}
 	apply(x)
 	if err = x.commit(name); err == nil {
 		x.publishUpdates()

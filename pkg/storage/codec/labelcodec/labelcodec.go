@@ -16,6 +16,17 @@ func Append(b []byte, ls labels.Labels) []byte {
 	return b
 }
 
+// Get returns the value of one label of an encoded set, or "" if it is absent.
+func Get(encoded []byte, name string) string {
+	r := codec.Reader{Buf: encoded}
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		if key, value := r.Bytes(), r.Bytes(); string(key) == name {
+			return string(value)
+		}
+	}
+	return ""
+}
+
 // Read reverses Append. The result does not alias r, and is empty if r fails.
 func Read(r *codec.Reader) labels.Labels {
 	text := string(r.Buf) // one copy serves all names and values

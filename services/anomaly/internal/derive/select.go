@@ -24,18 +24,19 @@ var (
 
 // Owner returns the signal and the service whose timestamps a stored series uses, or false if
 // nothing is derived from it. An edge belongs to its client, unless that is not a service.
-func Owner(ls labels.Labels) (signal handoffv1.Signal, serviceID string, ok bool) {
-	switch name := ls.Get("__name__"); {
+// label returns the value of one of its labels.
+func Owner(label func(name string) string) (signal handoffv1.Signal, serviceID string, ok bool) {
+	switch name := label("__name__"); {
 	case name == logRecords:
-		return handoffv1.Signal_SIGNAL_LOGS, ls.Get(spanseries.Service), true
+		return handoffv1.Signal_SIGNAL_LOGS, label(spanseries.Service), true
 	case slices.Contains(serviceInputs, name):
-		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Service), true
+		return handoffv1.Signal_SIGNAL_TRACES, label(spanseries.Service), true
 	case !slices.Contains(edgeInputs, name):
 		return 0, "", false
-	case ls.Get(spanseries.ClientKind) == "":
-		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Client), true
+	case label(spanseries.ClientKind) == "":
+		return handoffv1.Signal_SIGNAL_TRACES, label(spanseries.Client), true
 	default:
-		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Server), true
+		return handoffv1.Signal_SIGNAL_TRACES, label(spanseries.Server), true
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -37,31 +36,35 @@ func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequ
 	defer m.mu.Unlock()
 	m.stageMerges(tenant, in.GetRelabels())
 
-	for _, s := range in.GetSeries() {
-		ls := labelcodec.Read(&codec.Reader{Buf: s.GetLabels()})
-		signal, service, ok := derive.Owner(ls)
-		if !ok || len(s.GetIncrements()) == 0 {
+	// The store has counted malformed blocks.
+	_ = m.decoder.Each(in, func(s *anomalyv1.SeriesUpdate) { added = m.stageSeries(tenant, s, now) || added })
+	return added
+}
+
+func (m *Monitor) stageSeries(tenant string, s *anomalyv1.SeriesUpdate, now int64) (added bool) {
+	label := func(name string) string { return labelcodec.Get(s.GetLabels(), name) }
+	signal, service, ok := derive.Owner(label)
+	if !ok || len(s.GetIncrements()) == 0 {
+		return false
+	}
+
+	g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
+	if g == nil {
+		m.countUnevaluated(tenant, signal, reasonSeriesLimit, len(s.GetIncrements()))
+		return false
+	}
+
+	g.updatedAt = now
+	complete := m.current.Of(g.Key).Complete
+	for _, inc := range s.GetIncrements() {
+		at := inc.GetTime() * int64(time.Millisecond)
+		if at <= 0 {
 			continue
 		}
 
-		g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
-		if g == nil {
-			m.countUnevaluated(tenant, signal, reasonSeriesLimit, len(s.GetIncrements()))
-			continue
-		}
-
-		g.updatedAt = now
-		complete := m.current.Of(g.Key).Complete
-		for _, inc := range s.GetIncrements() {
-			at := inc.GetTime() * int64(time.Millisecond)
-			if at <= 0 {
-				continue
-			}
-
-			added = g.Windows.Add(at) || added
-			if at <= complete && at > complete-maxLateness && derive.CountsArrivals(ls.Get("__name__")) {
-				g.addLate(at, now)
-			}
+		added = g.Windows.Add(at) || added
+		if at <= complete && at > complete-maxLateness && derive.CountsArrivals(label("__name__")) {
+			g.addLate(at, now)
 		}
 	}
 	return added

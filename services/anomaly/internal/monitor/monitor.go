@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
@@ -83,6 +84,7 @@ type Monitor struct {
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
 	merges      map[string]map[string]string      // pending, by tenant and merged template
 	logPosition []byte
+	decoder     increments.Decoder // reused by StageIncrements
 
 	streams        map[string]*seqmap.Map[stream] // by tenant and ID
 	streamsCreated uint64

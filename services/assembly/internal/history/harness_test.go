@@ -63,10 +63,7 @@ func (h *harness) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncremen
 }
 
 func (h *harness) flush() {
-	entries, err := h.sums.Flush(h.sequence)
-	require.NoError(h.t, err)
-
-	for _, e := range entries {
+	for _, e := range h.sums.Flush(h.sequence) {
 		req := new(anomalyv1.AddIncrementsRequest)
 		require.NoError(h.t, proto.Unmarshal(e.Data, req))
 		req.Source, req.Sequence, h.sequence = "test", e.Sequence, e.Sequence

@@ -168,10 +168,10 @@ func (c *Counter) recount(keys []uint64, since uint64) {
 }
 
 // Flush ends a round. Its entries are numbered from lastSequence+1.
-func (c *Counter) Flush(lastSequence uint64) (changes Changes, err error) {
+func (c *Counter) Flush(lastSequence uint64) (changes Changes) {
 	c.countBusy()
 	changes, c.changes = c.changes, Changes{Uncounted: Uncounted{}}
 	changes.Facts, c.facts.dirty = c.facts.dirty, make(map[uint64]*Fact)
-	changes.Entries, err = c.sums.Flush(lastSequence)
-	return changes, err
+	changes.Entries = c.sums.Flush(lastSequence)
+	return changes
 }

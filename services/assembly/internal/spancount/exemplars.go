@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // OfferExemplars offers the spans and calls of a counted trace as exemplars.
@@ -30,9 +29,6 @@ func (c *Counter) OfferExemplars(tenant string, t id.Trace) {
 }
 
 func (c *Counter) offer(series *increments.Series, t id.Trace, s *span, nanos uint64) {
-	seconds := time.Duration(nanos).Seconds()
-	c.sums.OfferExemplar(series, eventtime.WindowEnd(s.end), seconds, func() *anomalyv1.SpanExemplar {
-		traceID, spanID := t, s.id // s is reused
-		return &anomalyv1.SpanExemplar{TraceId: traceID[:], SpanId: spanID[:], Value: seconds, Time: time.Duration(s.end).Milliseconds()}
-	})
+	e := increments.Exemplar{Trace: t, Span: s.id, Value: time.Duration(nanos).Seconds(), Time: time.Duration(s.end).Milliseconds()}
+	c.sums.OfferExemplar(series, eventtime.WindowEnd(s.end), e)
 }

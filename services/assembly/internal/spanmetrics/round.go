@@ -24,8 +24,6 @@ type round struct {
 
 	kept    map[string][]id.Trace // by tenant
 	changes spancount.Changes
-	// err is permanent, because the journal no longer matches the outbox. A restart recovers from it.
-	err error
 }
 
 type origin struct {
@@ -119,7 +117,7 @@ func (rec *Recorder) count(r *round) {
 		}
 	}
 
-	r.changes, r.err = rec.counter.Flush(cp.Sequence)
+	r.changes = rec.counter.Flush(cp.Sequence)
 	for i, o := range r.origins {
 		if discard {
 			r.changes.Uncounted.Add(o.tenant, ReasonOutboxFull, int64(r.batches[i].Len()))
@@ -138,9 +136,6 @@ func (rec *Recorder) finish() error {
 	r := rec.unfinished
 	if r == nil {
 		return nil
-	}
-	if r.err != nil {
-		return r.err
 	}
 	if err := rec.persist(&r.changes); err != nil {
 		return err

@@ -85,9 +85,12 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	}
 
 	moves := t.catalog.mine(admitted, c, t.store.NextNumber())
-	counts := newCounter(t.name)
+	if t.counts == nil || t.counts.commits >= maxCounterCommits {
+		t.counts = newCounter(t.name)
+	}
+
 	for _, j := range admitted {
-		t.count(&j, counts, &c.Checkpoint.Ledger)
+		t.count(&j, &c.Checkpoint.Ledger)
 		c.Batches = append(c.Batches, j.batch)
 	}
 	if t.shared != nil {
@@ -97,7 +100,7 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 		moves = nil
 	}
 
-	c.Outbox, err = counts.flush(moves, c.Checkpoint.Sequence)
+	c.Outbox, err = t.counts.flush(moves, c.Checkpoint.Sequence)
 	c.Checkpoint.Sequence += uint64(len(c.Outbox))
 	return c, err
 }
@@ -134,7 +137,7 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 }
 
 // count adds the mined records of a job to the template rates and counts.
-func (t *Tenant) count(j *job, counts *counter, ledger *logstore.Ledger) {
+func (t *Tenant) count(j *job, ledger *logstore.Ledger) {
 	for i, template := range j.batch.Templates {
 		l := &j.lines[i]
 		if l.unusable == "" {
@@ -147,7 +150,7 @@ func (t *Tenant) count(j *job, counts *counter, ledger *logstore.Ledger) {
 		case t.checkpoint.Sequence-t.sent >= maxOutbox:
 			ledger.Uncounted[reasonOutboxFull]++
 		default:
-			counts.add(l, template)
+			t.counts.add(l, template)
 		}
 	}
 }

@@ -19,6 +19,8 @@ import (
 const (
 	recordsSeries = "triflow_log_records_total"
 	templateLabel = "template_id"
+	// maxCounterCommits is the number of commits after which a counter is replaced, to release unused series.
+	maxCounterCommits = 64
 	// maxRelabels limits the moves per outbox entry.
 	maxRelabels = 1000
 	// The lowest OTLP severity numbers of warnings and errors.
@@ -33,12 +35,13 @@ type seriesKey struct {
 	severity string
 }
 
-// counter sums the records of one commit by series and event-time window.
+// counter sums the records of each commit by series and event-time window.
 type counter struct {
 	tenant    string
 	series    map[seriesKey]*increments.Series
 	resources map[*entity.Resolved]*increments.Series
 	sums      increments.Accumulator
+	commits   int
 }
 
 func newCounter(tenant string) *counter {
@@ -68,6 +71,7 @@ func (c *counter) add(l *line, template drain.ID) {
 
 // flush returns outbox entries, numbered from last+1, that move earlier counts and then add the sums.
 func (c *counter) flush(moves []lineage.Move, last uint64) (entries []increments.Entry, err error) {
+	c.commits++
 	for part := range slices.Chunk(moves, maxRelabels) {
 		request := new(anomalyv1.AddIncrementsRequest)
 		for _, m := range part {
@@ -82,8 +86,7 @@ func (c *counter) flush(moves []lineage.Move, last uint64) (entries []increments
 		entries = append(entries, increments.Entry{Sequence: last, Tenant: c.tenant, Data: data})
 	}
 
-	sums, err := c.sums.Flush(last)
-	return append(entries, sums...), err
+	return append(entries, c.sums.Flush(last)...), nil
 }
 
 func severityLabel(n int32) string {

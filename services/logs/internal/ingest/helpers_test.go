@@ -72,7 +72,7 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 			}
 		}
 
-		for _, series := range incrementstest.Decode(in.GetSeries()) {
+		for _, series := range incrementstest.Decode(in) {
 			if series.GetName() != recordsSeries {
 				continue
 			}

@@ -40,6 +40,7 @@ type Tenant struct {
 
 	mu         sync.Mutex // guards the fields below; acquired after writeSlot
 	catalog    *catalog
+	counts     *counter            // nil until the next commit
 	checkpoint logstore.Checkpoint // as committed
 	others     logstore.Ledger     // sum of the other replicas
 	sent       uint64              // sequence number of the last outbox entry known to be delivered
@@ -67,6 +68,7 @@ func (t *Tenant) restore() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	t.counts = nil
 	t.catalog, t.checkpoint, t.sent = newCatalog(t.cfg, rec), rec.Checkpoint, rec.Checkpoint.Sequence
 	if pending {
 		t.sent = oldest.Sequence - 1

@@ -71,7 +71,7 @@ func (it *iterator) finish() chunkenc.ValueType {
 
 // skipTo consumes all points up to t.
 func (it *iterator) skipTo(t int64) {
-	if it.series.kind != kindSample {
+	if it.series.entry.kind != kindSample {
 		for p := range it.reader.Points(it.series, it.at, t, 0) {
 			it.value.Add(p.Value)
 			it.previous = p.Time
@@ -89,7 +89,7 @@ func (it *iterator) advance() chunkenc.ValueType {
 	}
 
 	next := it.peek()
-	if it.series.kind == kindSample {
+	if it.series.entry.kind == kindSample {
 		it.at, it.value = next.Time, next.Value
 	} else {
 		it.accumulate(next)
@@ -111,7 +111,7 @@ func (it *iterator) advance() chunkenc.ValueType {
 // accumulate moves to the next running total, which is at next or before it.
 func (it *iterator) accumulate(next Point) {
 	at, interval := next.Time, window
-	if it.series.kind == kindDelta {
+	if it.series.entry.kind == kindDelta {
 		interval = deltaRepeat
 	}
 
@@ -189,7 +189,7 @@ func (it *iterator) AtFloatHistogram(h *histogram.FloatHistogram) (int64, *histo
 		h = new(histogram.FloatHistogram)
 	}
 	it.value.H.CopyTo(h)
-	if it.series.kind != kindSample {
+	if it.series.entry.kind != kindSample {
 		h.CounterResetHint = histogram.NotCounterReset
 	}
 	return it.at, h

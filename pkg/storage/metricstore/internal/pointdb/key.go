@@ -1,6 +1,9 @@
 package pointdb
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 const (
 	minute = 60_000
@@ -10,6 +13,9 @@ const (
 	topLevel        = 3
 
 	sectionModified, sectionSeries = 'm', 's'
+
+	// logPartition follows all others and holds the log of the head.
+	logPartition = math.MaxUint32
 
 	// MaxTime is the latest supported time, in the year 2527. The earliest is zero.
 	MaxTime = 1 << 44

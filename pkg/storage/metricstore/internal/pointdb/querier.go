@@ -67,7 +67,7 @@ func (s *selectedSeries) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 	return &iterator{reader: s.q.Reader, series: s.series, mint: s.q.mint, maxt: s.q.maxt, at: never, previous: never}
 }
 
-func (s *selectedSeries) IsTotal() bool { return s.series.kind != kindSample }
+func (s *selectedSeries) IsTotal() bool { return s.series.entry.kind != kindSample }
 
 func (s *selectedSeries) InitialTotal() (total Value) {
 	for p := range s.q.Points(s.series, -1, s.q.mint-1, 0) {
@@ -79,7 +79,7 @@ func (s *selectedSeries) InitialTotal() (total Value) {
 // hasSamples reports whether s exists during the querier's range.
 func (q querier) hasSamples(s Series) bool {
 	margin := int64(idleLimit)
-	if s.kind == kindSample {
+	if s.entry.kind == kindSample {
 		margin = 0
 	}
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // Point is a stored point, or the sum of consecutive points at the time of the last one.
@@ -20,36 +22,90 @@ type Point struct {
 // Reader reads a snapshot of a table, for series that are selected after its creation. It is not safe
 // for concurrent use. After an error, it returns no more points, and Close returns the error.
 type Reader struct {
-	table   *Table
-	it      *pebble.Iterator
-	commit  uint64 // number of the last commit in the snapshot, or 0 if it is unknown
-	scratch histogram.FloatHistogram
+	table *Table
+	it    *pebble.Iterator
+	// saved holds the pending windows of the series that have changed since the snapshot. It is guarded
+	// by Table.mu.
+	saved   map[*entry]chunk
+	input   codec.Reader
+	scratch [2]histogram.FloatHistogram
+	sums    []Sum
 	err     error
 }
 
 // NewReader returns a Reader, which the caller must close.
 func (t *Table) NewReader() (*Reader, error) {
-	commit := t.published.Load()
-	it, err := t.db.NewIter(t.bounds())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	it, err := t.view.NewIter(t.bounds())
 	if err != nil {
 		return nil, err
 	}
-	if t.begun.Load() != commit {
-		commit = 0
-	}
-	return &Reader{table: t, it: it, commit: commit}, nil
+
+	r := &Reader{table: t, it: it}
+	t.readers = append(t.readers, r)
+	return r, nil
 }
 
 // Close releases the snapshot.
-func (r *Reader) Close() error { return errors.Join(r.err, r.it.Close()) }
+func (r *Reader) Close() error {
+	t := r.table
+	t.mu.Lock()
+	t.readers = slices.DeleteFunc(t.readers, func(open *Reader) bool { return open == r })
+	t.mu.Unlock()
+	return errors.Join(r.err, r.it.Close())
+}
 
 // Points yields the points of s in (from, to] in time order. It may yield a sum in place of points
 // that lie in the same epoch-aligned interval of length step. A zero step permits any sum, and a
 // step of 1 none. A histogram is valid until the next iteration. Loops must not be nested.
 func (r *Reader) Points(s Series, from, to, step int64) iter.Seq[Point] {
+	return func(yield func(Point) bool) { r.read(s, from, to, step, ReadValue, yield) }
+}
+
+// HasPoints reports whether s has a point in (from, to].
+func (r *Reader) HasPoints(s Series, from, to int64) (found bool) {
+	r.read(s, from, to, 1, readWithoutBuckets, func(Point) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// Sum is a point without buckets.
+type Sum struct {
+	Time int64
+	// Count is as in Value. Total is the sum of the observations of a histogram, and otherwise zero.
+	Count, Total float64
+}
+
+// Sums is like Points, but does not decode buckets. The result is valid until the next call.
+func (r *Reader) Sums(s Series, from, to, step int64) []Sum {
+	r.sums = r.sums[:0]
+	r.read(s, from, to, step, readWithoutBuckets, func(p Point) bool {
+		sum := Sum{Time: p.Time, Count: p.Count()}
+		if p.H != nil {
+			sum.Total = p.H.Sum
+		}
+
+		r.sums = append(r.sums, sum)
+		return true
+	})
+	return r.sums
+}
+
+// decoder decodes a value. A histogram is decoded into h.
+type decoder func(r *codec.Reader, h *histogram.FloatHistogram) Value
+
+func (r *Reader) read(s Series, from, to, step int64, decode decoder, yield func(Point) bool) {
 	from, to = min(max(from, -1), MaxTime), min(to, MaxTime)
+	w := walker{Reader: r, state: r.stateOf(s.entry), decode: decode}
+	w.head = w.pending.first()
+	w.head.skipThrough(from)
+
 	var level byte
-	for s.kind != kindSample && level < topLevel {
+	for w.kind != kindSample && level < topLevel {
 		length := levelLength(level + 1)
 		if step%length != 0 || to-from < length {
 			break
@@ -57,101 +113,179 @@ func (r *Reader) Points(s Series, from, to, step int64) iter.Seq[Point] {
 		level++
 	}
 
-	return func(yield func(Point) bool) {
-		w := walker{Reader: r, series: s, yield: yield}
-		first, _ := slices.BinarySearch(s.partitions, partitionOf(from+1))
-		for _, p := range s.partitions[first:] {
-			if r.err != nil || p.start() >= to || !w.walk(level, max(from, p.start()), min(to, p.end())) {
-				return
-			}
+	// Rollups do not include the head, so they are used only before its first window.
+	if level > 0 {
+		until := min(to, w.head.at-1)
+		if !w.walkPartitions(level, from, until, yield) {
+			return
 		}
+
+		from = until
 	}
+	w.walkPartitions(0, from, to, yield)
 }
 
-// HasPoints reports whether s has a point in (from, to].
-func (r *Reader) HasPoints(s Series, from, to int64) bool {
-	for range r.Points(s, from, to, 1) {
-		return true
+func (r *Reader) stateOf(e *entry) state {
+	r.table.mu.RLock()
+	defer r.table.mu.RUnlock()
+
+	s := e.state
+	if pending, changed := r.saved[e]; changed {
+		s.pending = pending
 	}
-	return false
+	return s
 }
 
-// walker covers a time range with the coarsest rows available.
+// walker covers ascending time ranges of one series with the coarsest rows available. Its methods
+// report whether to continue.
 type walker struct {
 	*Reader
-	series Series
-	yield  func(Point) bool
+	state
+	head   cursor // the next pending window
+	decode decoder
 }
 
-// walk yields (from, to], which lies in one partition, from rows of at most the given level. It
-// reports whether to continue.
-func (w *walker) walk(level byte, from, to int64) bool {
-	if from >= to {
-		return true
+func (w *walker) walkPartitions(level byte, from, to int64, yield func(Point) bool) bool {
+	first, _ := slices.BinarySearch(w.partitions, partitionOf(from+1))
+	for _, p := range w.partitions[first:] {
+		if p.start() >= to {
+			break
+		}
+		if w.err != nil || !w.walk(level, max(from, p.start()), min(to, p.end()), yield) {
+			return false
+		}
 	}
-	if level == 0 {
-		_, more := w.rows(0, from, to)
+	return true
+}
+
+// walk yields (from, to], which lies in one partition, from rows of at most the given level.
+func (w *walker) walk(level byte, from, to int64, yield func(Point) bool) bool {
+	switch {
+	case from >= to:
+		return true
+	case level == 0 && w.kind == kindIncrement:
+		return w.windows(from, to, yield)
+	case level == 0:
+		_, more := w.rows(0, from, to, yield)
 		return more
 	}
 
 	aligned := IntervalEnd(max(from, 0), levelLength(level))
 	if aligned+levelLength(level) > to {
-		return w.walk(level-1, from, to)
+		return w.walk(level-1, from, to, yield)
 	}
-	if !w.walk(level-1, from, aligned) {
+	if !w.walk(level-1, from, aligned, yield) {
 		return false
 	}
 
-	covered, more := w.rows(level, aligned, to)
-	return more && w.walk(level-1, covered, to)
+	covered, more := w.rows(level, aligned, to, yield)
+	return more && w.walk(level-1, covered, to, yield)
 }
 
 // rows yields the rows of one level that end in (from, to], and returns the end of the last one.
-func (w *walker) rows(level byte, from, to int64) (covered int64, more bool) {
+func (w *walker) rows(level byte, from, to int64, yield func(Point) bool) (covered int64, more bool) {
 	covered = from
 	for end, row := range w.scan(level, from) {
 		if end > to {
 			break
 		}
 
-		covered = end
-		age, v, err := decodeRow(row, &w.scratch)
-		if err != nil {
-			w.err = err
-			break
-		}
-
-		point := Point{end - age, end, v}
+		r := codec.Reader{Buf: row}
+		age := r.Varint()
+		point := Point{Start: end - age, Time: end, Value: w.value(r.Buf, &w.scratch[0])}
 		if level > 0 {
 			point.Time = point.Start
 		}
-		if (w.series.kind != kindIncrement || v.Count() > 0) && !w.yield(point) {
+
+		covered = end
+		if !w.emit(point, yield) {
 			return covered, false
 		}
-	}
-	if err := w.it.Error(); err != nil {
-		w.err = err
 	}
 	return covered, w.err == nil
 }
 
-// scan yields the times and encodings of the rows of one level after from, at least to the end of
-// their partition.
+// windows yields the increments in (from, to], which are the sums of the rows and the head.
+func (w *walker) windows(from, to int64, yield func(Point) bool) bool {
+	w.head.skipThrough(from)
+
+	for last, row := range w.scan(0, from) {
+		stored := firstOfRow(last, row)
+		for stored.skipThrough(from); stored.at <= to; stored.next() {
+			if !w.headWindows(stored.at-1, yield) {
+				return false
+			}
+
+			v := w.value(stored.value, &w.scratch[0])
+			if w.head.at == stored.at {
+				v.Add(w.value(w.head.value, &w.scratch[1]))
+				v.round()
+				w.head.next()
+			}
+			if !w.emit(Point{Start: stored.at, Time: stored.at, Value: v}, yield) {
+				return false
+			}
+		}
+
+		if stored.rest.Failed {
+			w.err = ErrCorrupt
+		}
+		if last >= to {
+			break
+		}
+	}
+	return w.err == nil && w.headWindows(to, yield)
+}
+
+// headWindows yields the pending windows up to a time.
+func (w *walker) headWindows(to int64, yield func(Point) bool) bool {
+	for ; w.head.at <= to; w.head.next() {
+		point := Point{Start: w.head.at, Time: w.head.at, Value: w.value(w.head.value, &w.scratch[0])}
+		if !w.emit(point, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *walker) value(encoded []byte, h *histogram.FloatHistogram) Value {
+	w.input = codec.Reader{Buf: encoded}
+	v := w.decode(&w.input, h)
+	if w.input.Failed {
+		w.err = ErrCorrupt
+	}
+	return v
+}
+
+// emit yields p unless it is an increment that has been retracted.
+func (w *walker) emit(p Point, yield func(Point) bool) bool {
+	if w.err != nil {
+		return false
+	}
+
+	if w.kind != kindIncrement || p.Count() > 0 {
+		return yield(p)
+	}
+	return true
+}
+
+// scan yields the times and encodings of the rows of one level after from, to the end of their
+// partition.
 func (w *walker) scan(level byte, from int64) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
-		if rows, ok := w.series.recent.from(from + 1); ok && level == 0 && w.series.recent.commit <= w.commit {
-			for len(rows) > 0 && yield(rows[0].at, rows[0].encoded) {
-				rows = rows[1:]
-			}
+		if from >= w.newest {
 			return
 		}
 
-		p, key := partitionOf(from+1), w.table.rowKey(level, w.series.id, from+1)
+		p, key := partitionOf(from+1), w.table.rowKey(level, w.id, from+1)
 		prefix := key[:len(key)-4]
 		for ok := w.it.SeekGE(key); ok && bytes.HasPrefix(w.it.Key(), prefix); ok = w.it.Next() {
 			if !yield(p.rowTime(w.it.Key()[len(prefix):]), w.it.Value()) {
 				return
 			}
+		}
+		if err := w.it.Error(); err != nil {
+			w.err = err
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	prommodel "github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
@@ -27,44 +27,60 @@ const (
 	kindIncrement
 )
 
-// Series is a snapshot of one series' index entry.
+// Series refers to a series of a table.
 type Series struct {
-	Labels     labels.Labels
-	Writes     Writes
-	id         uint64
-	kind       kind
-	partitions []partition // sorted; replaced instead of modified
-	recent     recentRows
+	Labels labels.Labels
+	entry  *entry
 }
 
+// ID returns a hash of the labels and the kind of the series.
+func (s Series) ID() uint64 { return s.entry.id }
+
 // IsDelta reports whether the series was written by PutDelta.
-func (s Series) IsDelta() bool { return s.kind == kindDelta }
+func (s Series) IsDelta() bool { return s.entry.kind == kindDelta }
 
 // entry is a series in the index.
 type entry struct {
-	Series
-	newest int64 // time of the newest point, or 0 if not loaded; used only by the writer
+	labels labels.Labels
+	writes Writes
+	state
 }
 
+// The values of state.newest for a series without rows, and before it is loaded.
+const noRows, notLoaded = -1, math.MaxInt64
+
+// state locates the points of a series. Its id and kind never change.
+type state struct {
+	id         uint64
+	kind       kind
+	partitions []partition // sorted; replaced instead of modified
+	newest     int64       // time of the newest point in a row
+	pending    chunk       // the increments in the head
+}
+
+// postings lists the series of one metric by label. The zero Label lists all of them.
+type postings map[labels.Label][]*entry
+
 // Table is a set of series under one key prefix. Readers may run concurrently with one writer,
-// which is either a Txn or Trim.
+// which is a Txn, Checkpoint or Trim.
 type Table struct {
 	db     *pebble.DB
 	prefix []byte
-	// The numbers of the last commit that has begun, and of the last one that the index reflects.
-	begun, published atomic.Uint64
+	head   head
 
-	mu       sync.RWMutex // guards the fields below; the writer reads them without it
+	mu       sync.RWMutex // guards the fields below and the entries; the writer reads both without it
 	byID     map[uint64]*entry
-	postings map[labels.Label][]*entry // the zero Label lists every series
-	modified map[partition]int64       // wall time of the last write
+	byName   map[string]postings
+	modified map[partition]int64 // wall time of the last write
+	view     pebble.Reader       // the rows that match the head
+	readers  []*Reader           // the open ones; the writer needs mu to read it
 }
 
-// Open loads the index of the table with the given prefix, which no other key may start with.
+// Open loads the index and the head of the table with the given prefix, which no other key may start with.
 func Open(db *pebble.DB, prefix []byte) (*Table, error) {
 	t := &Table{
-		db: db, prefix: prefix, byID: map[uint64]*entry{},
-		postings: map[labels.Label][]*entry{}, modified: map[partition]int64{},
+		db: db, view: db, prefix: prefix, byID: map[uint64]*entry{},
+		byName: map[string]postings{}, modified: map[partition]int64{},
 	}
 	it, err := db.NewIter(t.bounds())
 	if err != nil {
@@ -74,11 +90,14 @@ func Open(db *pebble.DB, prefix []byte) (*Table, error) {
 	for it.First(); it.Valid() && err == nil; {
 		err = t.loadPartition(it, partition(binary.BigEndian.Uint32(it.Key()[len(prefix):])))
 	}
-	return t, errors.Join(err, it.Close())
+	if err := errors.Join(err, it.Close()); err != nil {
+		return nil, err
+	}
+	return t, t.replayLog()
 }
 
 func (t *Table) bounds() *pebble.IterOptions {
-	return &pebble.IterOptions{LowerBound: t.prefix, UpperBound: t.partitionKey(math.MaxUint32)}
+	return &pebble.IterOptions{LowerBound: t.prefix, UpperBound: t.partitionKey(logPartition)}
 }
 
 // loadPartition indexes p and leaves it at the next partition.
@@ -93,7 +112,8 @@ func (t *Table) loadPartition(it *pebble.Iterator, p partition) error {
 
 		id := binary.BigEndian.Uint64(suffix[1:])
 		if t.byID[id] == nil {
-			t.index(&entry{Series: Series{id: id, kind: kind(r.Byte()), Labels: labelcodec.Read(&r)}})
+			s := state{id: id, kind: kind(r.Byte()), newest: notLoaded}
+			t.index(&entry{labels: labelcodec.Read(&r), state: s})
 		}
 		if r.Failed {
 			return ErrCorrupt
@@ -106,9 +126,20 @@ func (t *Table) loadPartition(it *pebble.Iterator, p partition) error {
 
 func (t *Table) index(e *entry) {
 	t.byID[e.id] = e
-	post := func(l labels.Label) { t.postings[l] = append(t.postings[l], e) }
-	post(labels.Label{})
-	e.Labels.Range(post)
+
+	name := e.labels.Get(prommodel.MetricNameLabel)
+	p := t.byName[name]
+	if p == nil {
+		p = postings{}
+		t.byName[name] = p
+	}
+
+	p[labels.Label{}] = append(p[labels.Label{}], e)
+	e.labels.Range(func(l labels.Label) {
+		if l.Name != prommodel.MetricNameLabel {
+			p[l] = append(p[l], e)
+		}
+	})
 }
 
 // Select returns the series that match any of the matcher sets, sorted by labels. It includes
@@ -118,29 +149,67 @@ func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
 	t.mu.RLock()
 
 	for _, matchers := range sets {
-		for _, e := range t.candidates(matchers) {
-			if labels.Selector(matchers).Matches(e.Labels) {
-				found = append(found, e.Series)
+		if i := slices.IndexFunc(matchers, isNameEquality); i >= 0 {
+			found = t.byName[matchers[i].Value].appendMatches(found, matchers)
+			continue
+		}
+
+		for name, p := range t.byName {
+			if matchesName(matchers, name) {
+				found = p.appendMatches(found, matchers)
 			}
 		}
 	}
 	t.mu.RUnlock()
+
 	slices.SortFunc(found, func(a, b Series) int { return labels.Compare(a.Labels, b.Labels) })
-	return slices.CompactFunc(found, func(a, b Series) bool { return a.id == b.id })
+	return slices.CompactFunc(found, func(a, b Series) bool { return a.entry == b.entry })
 }
 
-// candidates returns the shortest postings list that contains all matching series.
-func (t *Table) candidates(matchers []*labels.Matcher) []*entry {
-	shortest := t.postings[labels.Label{}]
+func isNameEquality(m *labels.Matcher) bool {
+	return m.Type == labels.MatchEqual && m.Name == prommodel.MetricNameLabel
+}
+
+func matchesName(matchers []*labels.Matcher, name string) bool {
 	for _, m := range matchers {
-		if m.Type != labels.MatchEqual || m.Value == "" {
+		if m.Name == prommodel.MetricNameLabel && !m.Matches(name) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p postings) appendMatches(found []Series, matchers []*labels.Matcher) []Series {
+	candidates := p.candidates(matchers)
+	found = slices.Grow(found, len(candidates))
+
+	for _, e := range candidates {
+		if labels.Selector(matchers).Matches(e.labels) {
+			found = append(found, Series{Labels: e.labels, entry: e})
+		}
+	}
+	return found
+}
+
+// candidates returns the shortest list that contains all matching series.
+func (p postings) candidates(matchers []*labels.Matcher) []*entry {
+	shortest := p[labels.Label{}]
+	for _, m := range matchers {
+		if m.Type != labels.MatchEqual || m.Value == "" || m.Name == prommodel.MetricNameLabel {
 			continue
 		}
-		if list := t.postings[labels.Label{Name: m.Name, Value: m.Value}]; len(list) < len(shortest) {
+		if list := p[labels.Label{Name: m.Name, Value: m.Value}]; len(list) < len(shortest) {
 			shortest = list
 		}
 	}
 	return shortest
+}
+
+// Writes returns when s was written.
+func (r *Reader) Writes(s Series) Writes {
+	r.table.mu.RLock()
+	defer r.table.mu.RUnlock()
+	return s.entry.writes
 }
 
 // Size measures a table on disk and its index in memory.
@@ -182,6 +251,11 @@ func (t *Table) Trim(cutoff int64, limit Size) error {
 			}
 		}
 
+		if t.head.overlaps(p) {
+			if err := t.checkpoint(math.MaxInt64); err != nil {
+				return err
+			}
+		}
 		if err := t.db.DeleteRange(t.partitionKey(p), t.partitionKey(p+1), pebble.NoSync); err != nil {
 			return err
 		}
@@ -208,18 +282,27 @@ func (t *Table) unindex(p partition) {
 
 	for id, e := range t.byID {
 		if i, found := slices.BinarySearch(e.partitions, p); found {
-			e.partitions, e.newest = slices.Concat(e.partitions[:i], e.partitions[i+1:]), 0
-			e.recent = recentRows{}
+			e.partitions = slices.Concat(e.partitions[:i], e.partitions[i+1:])
+			e.newest = notLoaded
 		}
 		if len(e.partitions) == 0 {
 			delete(t.byID, id)
 		}
 	}
 
-	for l, list := range t.postings {
-		t.postings[l] = slices.DeleteFunc(list, func(e *entry) bool { return len(e.partitions) == 0 })
-		if len(t.postings[l]) == 0 {
-			delete(t.postings, l)
+	for name, lists := range t.byName {
+		lists.removeEmptySeries()
+		if len(lists) == 0 {
+			delete(t.byName, name)
+		}
+	}
+}
+
+func (p postings) removeEmptySeries() {
+	for l, list := range p {
+		p[l] = slices.DeleteFunc(list, func(e *entry) bool { return len(e.partitions) == 0 })
+		if len(p[l]) == 0 {
+			delete(p, l)
 		}
 	}
 }

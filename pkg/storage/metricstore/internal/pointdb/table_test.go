@@ -68,6 +68,11 @@ func (m *model) Reopen(t *rapid.T) {
 	m.table = table
 }
 
+// Checkpoint keeps recent windows in the head if the series is active.
+func (m *model) Checkpoint(t *rapid.T) {
+	require.NoError(t, m.table.checkpoint(m.now-rapid.Int64Range(0, 1).Draw(t, "active")))
+}
+
 func (m *model) Trim(t *rapid.T) {
 	cutoff := rapid.Int64Range(0, m.now).Draw(t, "cutoff")
 	require.NoError(t, m.table.Trim(cutoff, Size{math.MaxInt64, math.MaxInt64}))
@@ -91,8 +96,13 @@ func (m *model) checkPoints(t *rapid.T) {
 
 	r, err := m.table.NewReader()
 	require.NoError(t, err)
-	if rapid.Bool().Draw(t, "write after snapshot") {
-		m.Write(t)
+
+	for range rapid.IntRange(0, 3).Draw(t, "changes after snapshot") {
+		if rapid.Bool().Draw(t, "write") {
+			m.Write(t)
+		} else {
+			m.Checkpoint(t)
+		}
 	}
 
 	for _, s := range m.table.Select(nil) {

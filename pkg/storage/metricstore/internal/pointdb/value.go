@@ -31,6 +31,14 @@ func (v *Value) Add(o Value) {
 	}
 }
 
+// round rounds the float or the sum to 1e-9, which makes the addition of durations in seconds associative.
+func (v *Value) round() {
+	v.F = math.Round(v.F*1e9) / 1e9
+	if v.H != nil {
+		v.H.Sum = math.Round(v.H.Sum*1e9) / 1e9
+	}
+}
+
 // Zero returns the zero value of v's type.
 func (v Value) Zero() Value {
 	if v.H == nil {
@@ -57,10 +65,12 @@ func (v Value) Equal(o Value) bool {
 
 // Append appends the encoding of v to b.
 func (v Value) Append(b []byte) []byte {
-	b = AppendFloat(b, v.Count())
+	b = codec.AppendFloat(b, v.Count())
 	if h := v.H; h != nil {
 		b = binary.AppendVarint(b, int64(h.Schema))
-		b = AppendFloat(AppendFloat(AppendFloat(b, h.Sum), h.ZeroCount), h.ZeroThreshold)
+		b = codec.AppendFloat(b, h.Sum)
+		b = codec.AppendFloat(b, h.ZeroCount)
+		b = codec.AppendFloat(b, h.ZeroThreshold)
 		b = appendBuckets(b, h.PositiveSpans, h.PositiveBuckets)
 		b = appendBuckets(b, h.NegativeSpans, h.NegativeBuckets)
 	}
@@ -84,17 +94,28 @@ func decodeRow(b []byte, h *histogram.FloatHistogram) (age int64, v Value, err e
 
 // ReadValue reverses Value.Append for a value at the end of r. A histogram is decoded into h.
 func ReadValue(r *codec.Reader, h *histogram.FloatHistogram) Value {
-	f := ReadFloat(r)
+	v := readWithoutBuckets(r, h)
+	if v.H != nil {
+		h.ZeroCount = r.Float()
+		h.ZeroThreshold = r.Float()
+		h.PositiveSpans, h.PositiveBuckets = readBuckets(r, h.PositiveSpans, h.PositiveBuckets)
+		h.NegativeSpans, h.NegativeBuckets = readBuckets(r, h.NegativeSpans, h.NegativeBuckets)
+	}
+	return v
+}
+
+// readWithoutBuckets is like ReadValue, but decodes only the count and the sum of a histogram.
+func readWithoutBuckets(r *codec.Reader, h *histogram.FloatHistogram) Value {
+	f := r.Float()
 	if len(r.Buf) == 0 {
 		return Value{F: f}
 	}
 
 	h.Count, h.Schema = f, int32(r.Varint())
-	h.Sum = ReadFloat(r)
-	h.ZeroCount = ReadFloat(r)
-	h.ZeroThreshold = ReadFloat(r)
-	h.PositiveSpans, h.PositiveBuckets = readBuckets(r, h.PositiveSpans[:0], h.PositiveBuckets[:0])
-	h.NegativeSpans, h.NegativeBuckets = readBuckets(r, h.NegativeSpans[:0], h.NegativeBuckets[:0])
+	h.Sum = r.Float()
+	h.ZeroCount, h.ZeroThreshold = 0, 0
+	h.PositiveSpans, h.PositiveBuckets = h.PositiveSpans[:0], h.PositiveBuckets[:0]
+	h.NegativeSpans, h.NegativeBuckets = h.NegativeSpans[:0], h.NegativeBuckets[:0]
 	return Value{H: h}
 }
 
@@ -103,7 +124,7 @@ func appendBuckets(b []byte, spans []histogram.Span, counts []float64) []byte {
 	for _, s := range spans {
 		b = binary.AppendUvarint(binary.AppendVarint(b, int64(s.Offset)), uint64(s.Length))
 		for _, c := range counts[:s.Length] {
-			b = AppendFloat(b, c)
+			b = codec.AppendFloat(b, c)
 		}
 
 		counts = counts[s.Length:]
@@ -116,28 +137,8 @@ func readBuckets(r *codec.Reader, spans []histogram.Span, counts []float64) ([]h
 		s := histogram.Span{Offset: int32(r.Varint()), Length: uint32(r.Uvarint())}
 		spans = append(spans, s)
 		for i := s.Length; i > 0 && !r.Failed; i-- {
-			counts = append(counts, ReadFloat(r))
+			counts = append(counts, r.Float())
 		}
 	}
 	return spans, counts
-}
-
-// AppendFloat encodes f exactly. A non-negative integer is a varint of f+1, and any other value is
-// a zero byte followed by its bits.
-func AppendFloat(b []byte, f float64) []byte {
-	if !math.Signbit(f) && f < 1<<53 && f == math.Trunc(f) {
-		return binary.AppendUvarint(b, uint64(f)+1)
-	}
-	return binary.BigEndian.AppendUint64(append(b, 0), math.Float64bits(f))
-}
-
-// ReadFloat reverses AppendFloat.
-func ReadFloat(r *codec.Reader) float64 {
-	if n := r.Uvarint(); n > 0 {
-		return float64(n - 1)
-	}
-	if b := r.Next(8); !r.Failed {
-		return math.Float64frombits(binary.BigEndian.Uint64(b))
-	}
-	return 0
 }

@@ -439,6 +439,9 @@ type AddIncrementsRequest struct {
 	// above the last one applied for its tenant and source is ignored.
 	Sequence uint64          `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Series   []*SeriesUpdate `protobuf:"bytes,5,rep,name=series,proto3" json:"series,omitempty"`
+	// More series, in the compressed encoding of the Go package pkg/delivery/increments. Triflow's
+	// services send these, because decoding messages would cost more than storing them.
+	Blocks [][]byte `protobuf:"bytes,6,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	// Applied simultaneously to the increments of earlier requests. A series must not match two.
 	Relabels      []*Relabel `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -492,6 +495,13 @@ func (x *AddIncrementsRequest) GetSequence() uint64 {
 func (x *AddIncrementsRequest) GetSeries() []*SeriesUpdate {
 	if x != nil {
 		return x.Series
+	}
+	return nil
+}
+
+func (x *AddIncrementsRequest) GetBlocks() [][]byte {
+	if x != nil {
+		return x.Blocks
 	}
 	return nil
 }
@@ -1058,11 +1068,12 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc3\x01\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xdb\x01\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
-	"\x06series\x18\x05 \x03(\v2 .triflow.anomaly.v1.SeriesUpdateR\x06series\x127\n" +
+	"\x06series\x18\x05 \x03(\v2 .triflow.anomaly.v1.SeriesUpdateR\x06series\x12\x16\n" +
+	"\x06blocks\x18\x06 \x03(\fR\x06blocks\x127\n" +
 	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabelsJ\x04\b\x03\x10\x04\"\xa5\x01\n" +
 	"\fSeriesUpdate\x12\x16\n" +
 	"\x06labels\x18\x01 \x01(\fR\x06labels\x12=\n" +

@@ -1,0 +1,146 @@
+package pointdb
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
+)
+
+// chunk holds windows of one series of increments in time order. Each is encoded as the distance from
+// the previous window, or from zero, and its length-prefixed value.
+type chunk []byte
+
+// A level 0 row of increments starts with one of these bytes.
+const (
+	// rowWindow precedes a single value. Only earlier versions write it.
+	rowWindow = 0
+	rowChunk  = 1
+)
+
+// chunkWriter builds a chunk.
+type chunkWriter struct {
+	chunk chunk
+	last  int64
+}
+
+func (w *chunkWriter) reset() { *w = chunkWriter{chunk: w.chunk[:0]} }
+
+// append adds a window that follows the previous one.
+func (w *chunkWriter) append(at int64, value []byte) {
+	w.chunk = binary.AppendUvarint(w.chunk, uint64(at-w.last))
+	w.chunk = codec.AppendBytes(w.chunk, value)
+	w.last = at
+}
+
+// exhausted is the time of a cursor that has passed the last window.
+const exhausted = math.MaxInt64
+
+// cursor is a position in a chunk.
+type cursor struct {
+	at    int64
+	value []byte
+	rest  codec.Reader
+}
+
+func (c chunk) first() cursor {
+	first := cursor{rest: codec.Reader{Buf: c}}
+	first.next()
+	return first
+}
+
+// firstOfRow returns the first window of a level 0 row of increments whose key has the given time.
+func firstOfRow(at int64, row []byte) cursor {
+	r := codec.Reader{Buf: row}
+	switch r.Byte() {
+	case rowWindow:
+		return cursor{at: at, value: r.Buf}
+	case rowChunk:
+		return chunk(r.Buf).first()
+	}
+	return cursor{at: exhausted, rest: codec.Reader{Failed: true}}
+}
+
+func (c *cursor) next() {
+	if len(c.rest.Buf) == 0 {
+		c.at = exhausted
+		return
+	}
+
+	c.at += int64(c.rest.Uvarint())
+	c.value = c.rest.Bytes()
+	if c.rest.Failed {
+		c.at = exhausted
+	}
+}
+
+// skipThrough advances to the first window after a time.
+func (c *cursor) skipThrough(at int64) {
+	for c.at <= at {
+		c.next()
+	}
+}
+
+func (c chunk) lastTime() (last int64) {
+	for w := c.first(); w.at != exhausted; w.next() {
+		last = w.at
+	}
+	return last
+}
+
+// merger adds chunks, reusing its buffers.
+type merger struct {
+	tail    chunkWriter
+	value   []byte
+	scratch [2]histogram.FloatHistogram
+}
+
+// add adds the windows from b on to those of c, in place.
+func (m *merger) add(c chunk, b cursor) (chunk, error) {
+	m.tail.reset()
+
+	// Most additions change only the end of c.
+	a, unchanged := c.first(), 0
+	for a.at < b.at {
+		unchanged = len(c) - len(a.rest.Buf)
+		m.tail.last = a.at
+		a.next()
+	}
+
+	for a.at != exhausted || b.at != exhausted {
+		switch {
+		case a.at < b.at:
+			m.tail.append(a.at, a.value)
+			a.next()
+		case b.at < a.at:
+			m.tail.append(b.at, b.value)
+			b.next()
+		default:
+			if err := m.appendSum(a.at, a.value, b.value); err != nil {
+				return c, err
+			}
+			a.next()
+			b.next()
+		}
+	}
+	if a.rest.Failed || b.rest.Failed {
+		return c, ErrCorrupt
+	}
+	return append(c[:unchanged], m.tail.chunk...), nil
+}
+
+func (m *merger) appendSum(at int64, x, y []byte) error {
+	a, b := codec.Reader{Buf: x}, codec.Reader{Buf: y}
+	sum, addend := ReadValue(&a, &m.scratch[0]), ReadValue(&b, &m.scratch[1])
+	if a.Failed || b.Failed {
+		return ErrCorrupt
+	}
+
+	sum.Add(addend)
+	sum.round()
+	m.value = sum.Append(m.value[:0])
+	m.tail.append(at, m.value)
+	return nil
+}
