@@ -77,9 +77,10 @@ type Deps struct {
 
 const (
 	countInterval     = time.Second
-	publishInterval   = 500 * time.Millisecond
 	retentionInterval = time.Second
 	drainTimeout      = 3 * time.Second
+	// publishInterval applies to reports and retries. Increments are sent when their round is committed.
+	publishInterval = time.Second
 	// maxFlushInterval spreads the fixed cost of a flush, mainly its syncs, over many traces.
 	maxFlushInterval = 250 * time.Millisecond
 	// clickHouseFlushInterval limits the rate of inserts, each of which creates a data part.
@@ -159,7 +160,7 @@ func (s *Service) Run(ctx context.Context) error {
 	g, run := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.flushLoop(run) })
 	g.Go(func() error { return every(run, countInterval, s.countOnce) })
-	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
+	g.Go(func() error { return s.publishLoop(run) })
 	err := g.Wait()
 	s.stopped.Store(true)
 	s.tails.Close()
@@ -262,9 +263,25 @@ func (s *Service) countOnce(ctx context.Context) {
 	s.lastCount = s.deps.Now()
 }
 
+func (s *Service) publishLoop(ctx context.Context) error {
+	ticker := time.NewTicker(publishInterval)
+	defer ticker.Stop()
+
+	for {
+		s.publishOnce(ctx)
+
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		case <-s.spanMetrics.Commits():
+		}
+	}
+}
+
 func (s *Service) publishOnce(ctx context.Context) {
-	s.notifyTask.Report(ctx, s.deps.Log, s.notifier.Report(ctx))
 	s.publishTask.Report(ctx, s.deps.Log, s.spanMetrics.Publish(ctx))
+	s.notifyTask.Report(ctx, s.deps.Log, s.notifier.Report(ctx))
 }
 
 // Ready returns nil if the service is running and the store accepts commits.

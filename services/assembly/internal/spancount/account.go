@@ -134,8 +134,8 @@ type accountKey struct {
 type accountTable struct {
 	limits   Limits
 	limiter  limiter
-	byKey    cache[accountKey, *account]
-	byFields cache[accountFields, *account]
+	byKey    cache[accountKey, account]
+	byFields cache[accountFields, account]
 }
 
 // get returns the account of an entry for a subject, which is empty for the entry itself.
@@ -151,7 +151,7 @@ func (t *accountTable) get(entry *span, marks spanclass.Marks, s subject, o outc
 	if s.client != nil {
 		key.client = s.client.key
 	}
-	if a := t.byKey[key]; a != nil {
+	if a := t.byKey.get(key); a != nil {
 		return a
 	}
 
@@ -168,7 +168,7 @@ func (t *accountTable) get(entry *span, marks spanclass.Marks, s subject, o outc
 		}
 	}
 
-	a := t.byFields[f]
+	a := t.byFields.get(f)
 	if a == nil {
 		a = newAccount(f)
 		t.byFields.put(f, a)

@@ -46,7 +46,7 @@ type Counter struct {
 	traces  traceStore
 	facts   *factTable
 	graph   graphBuilder
-	loads   cache[uint64, *loadSeries]
+	loads   cache[uint64, loadSeries]
 
 	// The state of the current round.
 	sums        increments.Accumulator
@@ -55,9 +55,10 @@ type Counter struct {
 	consumers   []uint64 // traces that link to a producer that has now arrived
 
 	// Reused buffers.
-	current, part trace
-	byTrace       map[uint64]*fragment
-	arrived       []span
+	current, part    trace
+	byTrace          map[uint64]*fragment
+	arrived          []span
+	spareLoadWindows []*loadWindow
 }
 
 // NewCounter returns a counter that continues from a journal and the saved facts. salt must be that of
@@ -174,4 +175,18 @@ func (c *Counter) Flush(lastSequence uint64) (changes Changes) {
 	changes.Facts, c.facts.dirty = c.facts.dirty, make(map[uint64]*Fact)
 	changes.Entries = c.sums.Flush(lastSequence)
 	return changes
+}
+
+// Expire releases the operations, edges and accounts that have not been used since the previous call.
+// It must be called between rounds, and does not change what is counted.
+func (c *Counter) Expire() {
+	c.spareLoadWindows = nil
+	c.loads.expire()
+	c.traces.operations.expire()
+	c.traces.edges.expire()
+	c.traces.accounts.expire()
+	c.graph.edges.byKey.expire()
+	c.graph.edges.byFields.expire()
+	c.graph.ledger.accounts.byKey.expire()
+	c.graph.ledger.accounts.byFields.expire()
 }

@@ -58,8 +58,8 @@ type edgeKey struct {
 type edgeTable struct {
 	limits   Limits
 	limiter  limiter
-	byKey    cache[edgeKey, *edge]
-	byFields cache[edgeFields, *edge]
+	byKey    cache[edgeKey, edge]
+	byFields cache[edgeFields, edge]
 }
 
 // get returns the edge on which s is counted, or nil if an end is unknown or both are the same.
@@ -73,7 +73,7 @@ func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
 		s.op.TenantKey, r.client.key, r.server.key, uint32(s.end >> periodBits),
 		r.messaging, r.failed, marks,
 	}
-	e := t.byKey[key]
+	e := t.byKey.get(key)
 	if e != nil {
 		return e
 	}
@@ -86,7 +86,7 @@ func (t *edgeTable) get(s *span, r route, marks spanclass.Marks) *edge {
 	default:
 		f.Server = spanseries.Overflow
 	}
-	if e = t.byFields[f]; e == nil {
+	if e = t.byFields.get(f); e == nil {
 		e = newEdge(f)
 		t.byFields.put(f, e)
 	}

@@ -37,9 +37,9 @@ type symbol struct{ key, generation uint64 }
 type traceStore struct {
 	journal    Journal
 	salt       string
-	operations cache[uint64, *operation]
-	edges      cache[uint64, *edge]
-	accounts   cache[uint64, *account]
+	operations cache[uint64, operation]
+	edges      cache[uint64, edge]
+	accounts   cache[uint64, account]
 	buffer     []byte
 }
 
@@ -198,9 +198,9 @@ func (ts *traceStore) readSpan(r *codec.Reader, flags uint16, previousEnd uint64
 }
 
 // readSymbol reads a key and returns its value from the cache or the journal.
-func readSymbol[F, T any](r *codec.Reader, j Journal, known *cache[uint64, *T], build func(F) *T) *T {
+func readSymbol[F, T any](r *codec.Reader, j Journal, known *cache[uint64, T], build func(F) *T) *T {
 	key := readUint64(r)
-	if value := (*known)[key]; value != nil {
+	if value := known.get(key); value != nil {
 		return value
 	}
 	var fields F

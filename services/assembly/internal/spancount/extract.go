@@ -36,13 +36,22 @@ type Request struct {
 // Batch holds the spans of a request until they are counted. It does not alias the request.
 type Batch struct {
 	// Cost is proportional to the memory needed to count the batch. It is one for a typical span.
-	Cost      int
+	Cost int
+	// Surge reports whether a service has unusually many failed or slow requests.
+	Surge     bool
 	spans     []span
 	fragments []fragment
 }
 
 // Len returns the number of spans.
 func (b *Batch) Len() int { return len(b.spans) }
+
+// Reset empties the batch, so that it retains only its own buffers.
+func (b *Batch) Reset() {
+	clear(b.spans)
+	clear(b.fragments)
+	*b = Batch{spans: b.spans[:0], fragments: b.fragments[:0]}
+}
 
 // fragment is a run of spans of one trace.
 type fragment struct {
@@ -58,8 +67,9 @@ type Extractor struct {
 	limits   Limits
 	salt     string
 	limiter  limiter
-	byKey    cache[string, *operation]
-	byFields cache[operationFields, *operation]
+	byKey    cache[string, operation]
+	byFields cache[operationFields, operation]
+	bad      cache[uint64, badRequests] // by service
 
 	key       []byte
 	resources []resource
@@ -77,6 +87,13 @@ type resource struct {
 // NewExtractor returns an extractor. salt is a secret random string.
 func NewExtractor(limits Limits, salt string) *Extractor {
 	return &Extractor{limits: limits, salt: salt}
+}
+
+// Expire releases the operations that have not been used since the previous call.
+func (x *Extractor) Expire() {
+	x.byKey = cache[string, operation]{} // its keys are valid for only one period
+	x.byFields.expire()
+	x.bad.expire()
 }
 
 // Extract replaces the contents of b with the spans of r.
@@ -104,6 +121,10 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 		}
 		if s.op = x.operation(r, i, s); in.Links > 0 && s.op.consumes() {
 			s.setLink(r.View, in)
+		}
+
+		if s.op.isRequest() && x.isInSurge(s, r.Received) {
+			b.Surge = true
 		}
 
 		b.Cost += 1 + int(min(s.duration(), maxLoadDuration)/step)
@@ -171,7 +192,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 
 	x.key = append(key, t.name...)
 
-	op := x.byKey[string(x.key)]
+	op := x.byKey.current[string(x.key)] // unlike get, this does not copy the key
 	if op == nil {
 		op = x.intern(x.describe(r, in, s.end, &t))
 		x.byKey.put(string(x.key), op)
@@ -185,7 +206,7 @@ func mayHaveLocalAddress(s *otlp.Span) bool {
 }
 
 func (x *Extractor) intern(f operationFields) *operation {
-	op := x.byFields[f]
+	op := x.byFields.get(f)
 	if op == nil {
 		op = newOperation(f)
 		x.byFields.put(f, op)

@@ -18,7 +18,7 @@ type graphBuilder struct {
 	traces *traceStore
 	edges  edgeTable
 	// producers holds the producer spans of linked traces during one round.
-	producers cache[uint64, map[id.Span]*span]
+	producers map[uint64]map[id.Span]*span
 
 	// tags lists the facts and traces on which the last results depend.
 	tags []uint64

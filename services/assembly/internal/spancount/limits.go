@@ -30,7 +30,7 @@ const (
 	slotLifetime = uint64(15 * time.Minute)
 	// periodBits divides event time into periods of 69 s. Limits are checked once per period.
 	periodBits = 36
-	// maxCacheEntries is the size at which a cache is emptied.
+	// maxCacheEntries is the size of one generation of a cache.
 	maxCacheEntries = 1 << 15
 	// maxSlots bounds the label values of all tenants. At the limit, all slots are released.
 	maxSlots = 1 << 20
@@ -104,13 +104,37 @@ func combine(a, b uint64) uint64 {
 	return xxhash.Sum64(buf[:])
 }
 
-// cache is a map that is emptied when it is full. The zero value is ready to use.
-type cache[K comparable, V any] map[K]V
+// cache holds the values that were used in the current or the previous generation. The zero value is
+// ready to use.
+type cache[K comparable, V any] struct{ current, previous map[K]*V }
 
-func (c *cache[K, V]) put(key K, value V) {
-	if *c == nil || len(*c) >= maxCacheEntries {
-		*c = make(cache[K, V])
+// get returns nil if there is no value.
+func (c *cache[K, V]) get(key K) *V {
+	value := c.current[key]
+	if value != nil {
+		return value
 	}
 
-	(*c)[key] = value
+	if value = c.previous[key]; value != nil {
+		delete(c.previous, key)
+		c.put(key, value)
+	}
+	return value
+}
+
+func (c *cache[K, V]) put(key K, value *V) {
+	if len(c.current) >= maxCacheEntries {
+		c.expire()
+	}
+	if c.current == nil {
+		c.current = make(map[K]*V)
+	}
+
+	c.current[key] = value
+}
+
+// expire starts a new generation.
+func (c *cache[K, V]) expire() {
+	c.previous = c.current
+	c.current = nil
 }

@@ -22,7 +22,7 @@ const (
 type loadSeries struct {
 	inFlight, busy *increments.Series
 	key            uint64
-	last           *loadWindow // most recently used in this round
+	last           *loadWindow // most recently used; it may have been reused for another series
 }
 
 // loadWindow holds the changes to one window in this round.
@@ -31,12 +31,11 @@ type loadWindow struct {
 	end    int64
 	// deltas holds the differences between the numbers of requests at consecutive samples.
 	deltas [samplesPerWindow + 1]int32
-	closed bool
 }
 
 func (c *Counter) loadSeries(tenant string, labels ...string) *loadSeries {
 	key := hash(tenantKey(c.salt, tenant), labels...)
-	s := c.loads[key]
+	s := c.loads.get(key)
 	if s == nil {
 		s = &loadSeries{
 			inFlight: increments.NewSeries(tenant, spanseries.InFlight, labels...),
@@ -71,14 +70,26 @@ func (c *Counter) countLoad(s *span, sign float64, series ...*loadSeries) {
 }
 
 func (c *Counter) loadWindow(s *loadSeries, end int64) *loadWindow {
-	if s.last == nil || s.last.end != end || s.last.closed {
-		key := combine(s.key, uint64(end))
-		if s.last = c.loadWindows[key]; s.last == nil {
-			s.last = &loadWindow{series: s, end: end}
-			c.loadWindows[key] = s.last
-		}
+	if w := s.last; w != nil && w.series == s && w.end == end {
+		return w
 	}
-	return s.last
+
+	key := combine(s.key, uint64(end))
+	w := c.loadWindows[key]
+	if w == nil {
+		if n := len(c.spareLoadWindows); n > 0 {
+			w = c.spareLoadWindows[n-1]
+			c.spareLoadWindows = c.spareLoadWindows[:n-1]
+		} else {
+			w = new(loadWindow)
+		}
+
+		*w = loadWindow{series: s, end: end}
+		c.loadWindows[key] = w
+	}
+
+	s.last = w
+	return w
 }
 
 // countBusy applies this round's changes to the samples in the journal. Busy time changes where a
@@ -98,7 +109,8 @@ func (c *Counter) countBusy() {
 		}
 		c.journal.Put(key, samples)
 		c.sums.AddDuration(w.series.busy, w.end, sampleInterval, float64(busy))
-		w.closed = true
+		w.series = nil
+		c.spareLoadWindows = append(c.spareLoadWindows, w)
 	}
 	clear(c.loadWindows)
 }

@@ -143,6 +143,10 @@ func (g *graphBuilder) loadProducers(key uint64) map[id.Span]*span {
 			producers[spans[i].id] = new(spans[i])
 		}
 	}
-	g.producers.put(key, producers)
+	if g.producers == nil || len(g.producers) >= maxCacheEntries {
+		g.producers = make(map[uint64]map[id.Span]*span)
+	}
+
+	g.producers[key] = producers
 	return producers
 }

@@ -145,6 +145,8 @@ type operation struct {
 	peerFact, hostFact uint64
 	// childFact is the key of the fact about the children of the spans, and parentFact that about their parents.
 	childFact, parentFact uint64
+	// duration belongs to the Extractor.
+	duration movingMean
 	// The remaining fields belong to the Counter.
 	symbol symbol
 	// series and failedSeries are indexed by marks. The latter are for the flag failedWithoutStatus.

@@ -33,6 +33,9 @@ const (
 	// The traces per tenant and round that provide exemplars. Each yields about 25 in a large system,
 	// so more would only replace the 20,000 that the metric store keeps within a minute.
 	maxExemplarTraces, maxErrorExemplarTraces = 16, 256
+	// urgentPeriod is how long rounds are short after a surge. The other spans of its traces, and the
+	// requests that confirm it, arrive meanwhile.
+	urgentPeriod = 20 * time.Second
 	// outboxPollInterval is how often Reserve checks a full outbox.
 	outboxPollInterval = 50 * time.Millisecond
 )
@@ -60,12 +63,14 @@ type Recorder struct {
 	recovered map[string]uint64
 	batches   sync.Pool     // of *spancount.Batch
 	committed atomic.Uint64 // number of the last committed round
+	commits   chan struct{}
 
-	mu        sync.Mutex // guards the fields below
-	extractor *spancount.Extractor
-	next      *round
-	stats     Stats
-	uncounted spancount.Uncounted
+	mu          sync.Mutex // guards the fields below
+	extractor   *spancount.Extractor
+	next        *round
+	stats       Stats
+	uncounted   spancount.Uncounted
+	urgentUntil time.Time
 
 	roundMu    sync.Mutex // serializes rounds and guards the fields below; acquired before mu
 	journal    *journal.Journal
@@ -109,6 +114,7 @@ func Open(cfg Config) (*Recorder, error) {
 		extractor: spancount.NewExtractor(cfg.Limits, cp.Salt), counter: spancount.NewCounter(cfg.Limits, cp.Salt, j, facts),
 		publisher: publisher{sender: increments.Sender{Source: cp.Source, Outbox: s, Client: cfg.Series}, untracked: cp.Sequence},
 		batches:   sync.Pool{New: func() any { return new(spancount.Batch) }},
+		commits:   make(chan struct{}, 1),
 		stats:     Stats{JournalStart: j.Oldest()}, uncounted: spancount.Uncounted{},
 	}
 	rec.uncounted.Merge(cp.Uncounted)
@@ -167,6 +173,10 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	rec.extractor.Extract(b, r)
+	if b.Surge {
+		rec.urgentUntil = rec.cfg.Now().Add(urgentPeriod)
+	}
+
 	next := rec.next
 	if len(next.batches) == 0 {
 		next.opened = rec.cfg.Now()

@@ -37,14 +37,19 @@ type origin struct {
 func (rec *Recorder) Commit() error { return rec.Sync(math.MaxUint64) }
 
 // CommitDue is like Commit, but lets a busy round collect a whole window. Each series is then written
-// about once per window, and fewer traces are counted before their last spans arrive.
+// about once per window, and fewer traces are counted before their last spans arrive. It does not
+// wait after a surge of failed or slow requests, which may be the start of an incident.
 func (rec *Recorder) CommitDue() error {
 	const busyCostPerSecond = 500
 	rec.mu.Lock()
-	age := rec.cfg.Now().Sub(rec.next.opened)
+	now := rec.cfg.Now()
+	age := now.Sub(rec.next.opened)
+	isUrgent := now.Before(rec.urgentUntil)
 	busy := float64(rec.next.cost) > busyCostPerSecond*max(age.Seconds(), 1)
 	rec.mu.Unlock()
-	if busy && age >= 0 && age < eventtime.Step-time.Second {
+
+	isCollecting := busy && age >= 0 && age < eventtime.Step-time.Second
+	if isCollecting && !isUrgent {
 		return nil
 	}
 	return rec.Commit()
@@ -76,12 +81,17 @@ func (rec *Recorder) Sync(number uint64) error {
 	return rec.finish()
 }
 
-// rotate expires the oldest traces. It also runs on a full disk, because it frees space.
+// rotate expires the oldest traces and unused series. It also runs on a full disk, because it frees space.
 func (rec *Recorder) rotate() error {
 	rotated, err := rec.journal.Rotate(rec.cfg.Now())
 	if !rotated {
 		return err
 	}
+
+	rec.counter.Expire()
+	rec.mu.Lock()
+	rec.extractor.Expire()
+	rec.mu.Unlock()
 	return errors.Join(err, rec.persist(&spancount.Changes{}))
 }
 
@@ -124,6 +134,7 @@ func (rec *Recorder) count(r *round) {
 		}
 
 		cp.Positions[o.sender] = max(cp.Positions[o.sender], o.position)
+		r.batches[i].Reset()
 		rec.batches.Put(r.batches[i])
 	}
 
@@ -147,6 +158,12 @@ func (rec *Recorder) finish() error {
 		o.counted()
 	}
 	rec.publisher.track(rec.checkpoint.Sequence, r.times)
+
+	select {
+	case rec.commits <- struct{}{}:
+	default:
+	}
+
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	rec.uncounted.Merge(r.changes.Uncounted)
@@ -167,3 +184,7 @@ func (rec *Recorder) persist(changes *spancount.Changes) (err error) {
 	}
 	return nil
 }
+
+// Commits returns a channel that receives a value if a round has been committed since the last one was
+// received. Publish should then be called.
+func (rec *Recorder) Commits() <-chan struct{} { return rec.commits }
