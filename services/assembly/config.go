@@ -45,7 +45,7 @@ func defaultTuning() *tuning {
 		maxTraceBytes:    64 << 20,
 		provisionalAfter: time.Minute,
 		orphanTimeout:    5 * time.Minute,
-		spanMetrics:      spancount.Limits{Services: 1000, Operations: 500, Series: 20_000, Edges: 10_000, Accounts: 10_000},
+		spanMetrics:      spancount.Limits{Services: 2000, Operations: 500, Series: 40_000, Edges: 20_000, Accounts: 50_000},
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -243,4 +244,94 @@ func TestBusyTrafficIsCountedOncePerWindow(t *testing.T) {
 		h.clock.advance(time.Second)
 	}
 	require.Equal(t, []int{4, 5, 6}, commits)
+}
+
+func TestSurgeIsCountedWithoutDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		// The numbers of requests per second: those that always fail, and those added by a fault.
+		usuallyFailed, failed, slow int
+		wantRounds                  int
+	}{
+		"healthy":          {wantRounds: 1},
+		"constant errors":  {usuallyFailed: 5, wantRounds: 1},
+		"first errors":     {failed: 3, wantRounds: 5},
+		"many more errors": {usuallyFailed: 1, failed: 30, wantRounds: 5},
+		"slow requests":    {slow: 3, wantRounds: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			defer h.close()
+
+			var position uint64
+			push := func(total, failed, slow int) {
+				position++
+				var spans []*tracev1.Span
+				for i := range total {
+					s := NewSpan(1000*position+uint64(i), 1, 0, "GET", KindServer, 0, 1)
+					switch {
+					case i < failed:
+						WithError(s, "failed")
+					case i < failed+slow:
+						s.EndTimeUnixNano += uint64(100 * time.Millisecond)
+					}
+
+					spans = append(spans, s)
+				}
+				h.push(position, ServiceSpans("cart", spans...))
+			}
+
+			for range 300 {
+				push(10, c.usuallyFailed, 0)
+				h.clock.advance(time.Second)
+			}
+			h.publish()
+			<-h.spanMetrics.Commits()
+
+			rounds := 0
+			for range 5 {
+				push(1000, c.usuallyFailed+c.failed, c.slow)
+				h.countOnce(t.Context())
+				h.clock.advance(time.Second)
+
+				select {
+				case <-h.spanMetrics.Commits():
+					rounds++
+				default:
+				}
+			}
+			require.Equal(t, c.wantRounds, rounds)
+		})
+	}
+}
+
+// Each of 1,250 entry operations calls 16 services, which makes 33 accounts.
+func TestThousandServicesFitTheDefaultLimits(t *testing.T) {
+	const services, routes, entries, calls = 1000, 5, 1250, 16
+	h := newHarness(t).withMetricStore(t)
+	defer h.close()
+
+	service := func(i int) string { return fmt.Sprint("service-", i%services) }
+	route := func(i int) string { return fmt.Sprint("GET /", i%routes) }
+	for entry := range entries {
+		trace := uint64(entry + 1)
+		root := []*tracev1.Span{NewSpan(trace, 1, 0, route(entry), KindServer, 0, 1000)}
+
+		var parts []*tracev1.ResourceSpans
+		for call := range calls {
+			n, start := uint64(2*call+2), 10*call
+			callee := entries/routes + (entry*calls+call)%(services-entries/routes)
+			root = append(root, NewSpan(trace, n, 1, "GET", KindClient, start, start+5))
+			parts = append(parts, ServiceSpans(service(callee), NewSpan(trace, n+1, n, route(entry/50), KindServer, start+1, start+4)))
+		}
+		h.push(trace, append(parts, ServiceSpans(service(entry/routes), root...))...)
+	}
+	h.publish()
+
+	owners := h.totals(spanseries.ChargedCalls, spanseries.Owner)
+	require.Len(t, owners, services)
+	require.Zero(t, h.spanMetrics.Stats().Overflow)
+
+	ledger, err := h.anomaly.store.Ledger(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, ledger.SpanIncrements[metricstore.SeriesLimit])
 }

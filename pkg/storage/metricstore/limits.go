@@ -10,8 +10,11 @@ import (
 const (
 	// activePeriod is how long a series counts toward the limits after its last write.
 	activePeriod = 2 * time.Hour
-	// minReserved is the least capacity of each class of derived series.
+	// minReserved is the least capacity of a class of derived series.
 	minReserved = 50_000
+	// 1,000 services have up to 70,000 span series, and more after rollouts. Each of their 40,000
+	// accounts in the request ledger has two series, and five after a failure.
+	minSpanSeries, minChargeSeries = 150_000, 200_000
 )
 
 // class selects one of the independent pools of series capacity.
@@ -45,8 +48,14 @@ func newLimiter(maxSeries int) *limiter {
 	l := new(limiter)
 	for c := range numClasses {
 		n := max(maxSeries/3, minReserved)
-		if c == classMetrics {
+		switch c {
+		case classMetrics:
 			n = maxSeries
+		case classSpans:
+			n = max(n, minSpanSeries)
+		case classCharges:
+			n = max(n, minChargeSeries)
+		default:
 		}
 
 		l.pools[c] = fairshare.New(n)
