@@ -38,6 +38,9 @@ func (c *counter) add(value, gap float64) float64 {
 		copy(c.rates[:], c.rates[1:])
 		c.rates[minPoints-1] = rateOf(increase, gap)
 	}
+	if !c.active && c.decreases == maxDecreases {
+		clear(c.rates[:]) // they are no longer needed, and zeros are not encoded
+	}
 	return increase
 }
 

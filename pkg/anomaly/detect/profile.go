@@ -15,6 +15,7 @@ const (
 type profile struct {
 	means   []float32 // NaN until visited
 	spreads []float32 // mean absolute error per bin; optional
+	kept    binSet    // the valid bins after trim; empty if all are valid
 	visits  int32     // completed, over all bins
 
 	// The current visit.
@@ -57,13 +58,17 @@ func (p *profile) at(phase float64) (mean, spread float64) {
 	return mean, spread
 }
 
+func (p *profile) binAt(phase float64) int {
+	n := len(p.means)
+	return min(int(phase*float64(n)), n-1)
+}
+
 // add records y, for which the profile predicted mean. scale is the typical error, or 0 if unknown.
 func (p *profile) add(phase, y, mean, scale float64) {
-	n := len(p.means)
-	if n == 0 {
+	if len(p.means) == 0 {
 		return
 	}
-	if bin := int32(min(int(phase*float64(n)), n-1)); bin != p.bin {
+	if bin := int32(p.binAt(phase)); bin != p.bin {
 		p.commit(scale)
 		p.bin = bin
 	}

@@ -70,6 +70,7 @@ func (s *Series) Add(p Point) Result {
 		r.Status = Late
 	default:
 		r = s.add(p)
+		s.round()
 	}
 
 	r.Open = s.episode.open

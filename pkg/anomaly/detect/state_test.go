@@ -2,6 +2,8 @@ package detect
 
 import (
 	"math"
+	"math/rand/v2"
+	"reflect"
 	"testing"
 	"unsafe"
 
@@ -24,8 +26,101 @@ func TestRestoredSeriesGivesSameResults(t *testing.T) {
 			}
 		}
 		require.NotZero(t, s.Anomaly())
-		require.Equal(t, s.Series, restored)
+		require.Equal(t, encode(s.Series), encode(restored))
 	}
+}
+
+func encode(s *Series) []byte {
+	data, _ := s.AppendBinary(nil)
+	return data
+}
+
+// The trimmed series is decoded into memory that another series has used, so a field that the
+// encoding omits or a bin that Trim discards too early changes its results.
+func TestTrimmedSeriesGivesSameResults(t *testing.T) {
+	other := map[Kind][]byte{}
+	for k := range Untyped + 1 {
+		s := newStream(k, 900)
+		s.feed(900, sine(24).plus(500))
+		other[k] = encode(s.Series)
+	}
+
+	rapid.Check(t, func(t *rapid.T) {
+		kind := Kind(rapid.IntRange(0, int(Untyped)).Draw(t, "kind"))
+		s := newStream(kind, rapid.SampledFrom([]int64{300, 1700, 4000}).Draw(t, "interval"))
+		period := rapid.Int64Range(0, 5*3600e9).Draw(t, "period")
+		trimmed, original := New(kind, DefaultOptions()), New(kind, DefaultOptions())
+		var until int64
+		for range 12 {
+			s.n += rapid.SampledFrom([]int{0, 0, 1, 70}).Draw(t, "gap")
+			offset := rapid.SampledFrom([]float64{0, 0, 50, 900}).Draw(t, "offset")
+			growth := rapid.SampledFrom([]float64{0, 0, 0, 1000}).Draw(t, "growth")
+			for i := range 60 {
+				p := s.next(sine(24).plus(offset + growth*float64(i)))
+				if p.At > until {
+					trimmed.Untrim(original)
+				}
+				if want, got := s.Add(p), trimmed.Add(p); want != got {
+					t.Fatalf("got %+v, want %+v", got, want)
+				}
+				if trimmed.CanTrim() {
+					trimmed.Untrim(original)
+					original, until = trimmed.Clone(), p.At+period
+					trimmed.Trim(until)
+				}
+
+				data := encode(trimmed)
+				require.NoError(t, trimmed.UnmarshalBinary(other[kind]))
+				require.NoError(t, trimmed.UnmarshalBinary(data))
+			}
+		}
+		trimmed.Untrim(original)
+		require.Equal(t, encode(s.Series), encode(trimmed))
+	})
+}
+
+func TestLargestStateFitsMaxEncodedBytes(t *testing.T) {
+	s := New(Ratio, Options{Silence: true})
+	s.forecaster.first = new([warmUpPoints]float64)
+	s.forecaster.allocate(cyclic, cycleBins, cycleBins)
+	s.forecaster.allocate(daily, dailyBins, dailyBins)
+	s.forecaster.allocate(weekly, weeklyBins, 0)
+	fillNumbers(reflect.ValueOf(s))
+	t.Log(len(encode(s)))
+	require.LessOrEqual(t, len(encode(s)), MaxEncodedBytes)
+}
+
+// fillNumbers sets the signed numbers in v to values without zero bytes.
+func fillNumbers(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		fillNumbers(reflect.NewAt(v.Type().Elem(), v.UnsafePointer()).Elem()) // permits setting unexported fields
+	case reflect.Struct:
+		for i := range v.NumField() {
+			fillNumbers(v.Field(i).Addr())
+		}
+	case reflect.Array:
+		for i := range v.Len() {
+			fillNumbers(v.Index(i))
+		}
+	case reflect.Int32, reflect.Int64:
+		v.SetInt(-1 - rand.Int64())
+	case reflect.Float32, reflect.Float64:
+		v.SetFloat(math.Pi)
+	}
+}
+
+func TestEncodedSize(t *testing.T) {
+	s := newStream(Untyped, 30)
+	s.feed(40, stationary)
+	young := len(encode(s.Series))
+	s.feed(3000, stationary)
+	s.Trim(s.LastAt() + 6000e9)
+	old := len(encode(s.Series))
+
+	t.Logf("%d bytes, initially %d", old, young)
+	require.LessOrEqual(t, young, 500)
+	require.LessOrEqual(t, old, 660)
 }
 
 func TestMalformedStateIsRejected(t *testing.T) {
@@ -64,7 +159,7 @@ func TestStateSize(t *testing.T) {
 		size += int(unsafe.Sizeof(p)) + 4*(cap(p.means)+cap(p.spreads))
 	}
 	t.Logf("%d bytes, initially %d", size, unsafe.Sizeof(*s.Series))
-	require.LessOrEqual(t, size, 2700)
+	require.LessOrEqual(t, size, 2800)
 	require.Zero(t, testing.AllocsPerRun(100, func() { s.feed(1, stationary) }))
 }
 
@@ -83,6 +178,18 @@ func TestResultsAreFinite(t *testing.T) {
 			}
 		}
 	})
+}
+
+func BenchmarkEncodeAndDecode(b *testing.B) {
+	s := newStream(Untyped, 30)
+	s.feed(40, stationary)
+	var data []byte
+	for b.Loop() {
+		data, _ = s.AppendBinary(data[:0])
+		if err := s.UnmarshalBinary(data); err != nil {
+			b.Fatal(err)
+		}
+	}
 }
 
 func BenchmarkAdd(b *testing.B) {

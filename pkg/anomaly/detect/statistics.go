@@ -112,7 +112,7 @@ func side(x float64) int { return int(math.Float64bits(x) >> 63) }
 func (s *statistics) record(ev *evidence) {
 	for i, x := range &ev.values {
 		if t, size := &s.tails[i][side(x)], float32(math.Abs(x)); size > t.peak {
-			t.peak = size
+			t.peak = roundToBits(size, coarseBits)
 		}
 	}
 }

@@ -12,6 +12,26 @@ type tail struct {
 	limit           float32
 }
 
+// The numbers of high bits that a tail keeps of a float32, because tails are most of the encoded
+// state. The rounding errors are up to 0.4% and 0.002%. The latter is for the values that move by a
+// small fraction per block, which coarse rounding would undo.
+const coarseBits, fineBits = 16, 24
+
+func (t *tail) round() {
+	t.peak = roundToBits(t.peak, coarseBits)
+	t.deviation = roundToBits(t.deviation, coarseBits)
+	t.limit = roundToBits(t.limit, coarseBits)
+	t.mean = roundToBits(t.mean, fineBits)
+	t.first = roundToBits(t.first, fineBits)
+	t.second = roundToBits(t.second, fineBits)
+}
+
+// roundToBits returns the closest value in which only the high n bits are set.
+func roundToBits(x float32, n int) float32 {
+	unit := uint32(1) << (32 - n)
+	return math.Float32frombits((math.Float32bits(x) + unit/2) &^ (unit - 1))
+}
+
 // tailFit holds the parameters of an update.
 type tailFit struct {
 	blocks     float64 // completed, including this one
@@ -50,4 +70,5 @@ func (t *tail) endBlock(fit tailFit, margin, tailWeight float64) {
 	limit := max(mean+tailWeight*fit.deviations*deviation, margin*second)
 	limit = max(limit, min(margin*first, 4*limit))
 	*t = tail{0, float32(mean), float32(deviation), float32(first), float32(second), float32(limit)}
+	t.round()
 }
