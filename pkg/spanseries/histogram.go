@@ -1,9 +1,11 @@
 package spanseries
 
 import (
-	"maps"
+	"cmp"
 	"math"
 	"slices"
+
+	"github.com/prometheus/prometheus/model/histogram"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
@@ -13,21 +15,55 @@ import (
 type Histogram struct {
 	// Count is the number of observations and Sum their total in seconds.
 	Count, Sum float64
-	buckets    map[int32]float64
+	buckets    []bucket // by index
+}
+
+type bucket struct {
+	index int32
+	count float64
 }
 
 // addBuckets adds the buckets of d, which is nil for a counter.
 func (h *Histogram) addBuckets(d *anomalyv1.Distribution) {
-	if d == nil {
+	h.reserve(len(d.GetBucketIndexes()))
+	h.addBucket(zeroBucket, d.GetZeroCount())
+
+	for i, index := range d.GetBucketIndexes() {
+		h.addBucket(index, d.GetBucketCounts()[i])
+	}
+}
+
+// AddNativeBuckets adds the buckets of a native histogram with Schema, but not its count and sum.
+func (h *Histogram) AddNativeBuckets(native *histogram.FloatHistogram) {
+	h.reserve(len(native.PositiveBuckets))
+	h.addBucket(zeroBucket, native.ZeroCount)
+
+	var index int32
+	counts := native.PositiveBuckets
+	for _, span := range native.PositiveSpans {
+		index += span.Offset
+		for _, count := range counts[:span.Length] {
+			h.addBucket(index, count)
+			index++
+		}
+
+		counts = counts[span.Length:]
+	}
+}
+
+// reserve makes room for at least n buckets in total.
+func (h *Histogram) reserve(n int) { h.buckets = slices.Grow(h.buckets, max(0, n-len(h.buckets))) }
+
+func (h *Histogram) addBucket(index int32, count float64) {
+	if count == 0 {
 		return
 	}
-	if h.buckets == nil {
-		h.buckets = make(map[int32]float64, len(d.GetBucketIndexes()))
-	}
 
-	h.buckets[zeroBucket] += d.GetZeroCount()
-	for i, index := range d.GetBucketIndexes() {
-		h.buckets[index] += d.GetBucketCounts()[i]
+	i, found := slices.BinarySearchFunc(h.buckets, index, func(b bucket, index int32) int { return cmp.Compare(b.index, index) })
+	if found {
+		h.buckets[i].count += count
+	} else {
+		h.buckets = slices.Insert(h.buckets, i, bucket{index, count})
 	}
 }
 
@@ -38,16 +74,18 @@ const zeroBucket = math.MinInt32
 // PromQL's histogram_quantile, it interpolates exponentially within a bucket and counts ranks from
 // the top if q >= 0.5, which determines the result for a rank between two buckets.
 func (h *Histogram) Quantile(q float64) (seconds float64, ok bool) {
-	indexes, rank := slices.Sorted(maps.Keys(h.buckets)), q*h.Count
+	rank := q * h.Count
 	fromTop := q >= 0.5
 	if fromTop {
-		slices.Reverse(indexes)
-
 		rank = (1 - q) * h.Count
 	}
 	var seen, position float64
-	for _, index := range indexes {
-		count := h.buckets[index]
+	for i := range h.buckets {
+		if fromTop {
+			i = len(h.buckets) - 1 - i
+		}
+
+		index, count := h.buckets[i].index, h.buckets[i].count
 		if count <= 0 {
 			continue
 		}

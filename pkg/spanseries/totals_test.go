@@ -3,6 +3,7 @@ package spanseries
 import (
 	"testing"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -31,6 +32,16 @@ func TestLabelsDetermineHowEventsCount(t *testing.T) {
 			require.Equal(t, test.timed, got.Durations.Sum)
 		})
 	}
+}
+
+func TestNativeBucketsEqualThoseOfAnIncrement(t *testing.T) {
+	native, listed := Histogram{Count: 10}, Histogram{Count: 10}
+	native.AddNativeBuckets(&histogram.FloatHistogram{
+		ZeroCount: 1, PositiveSpans: []histogram.Span{{Offset: -3, Length: 2}, {Offset: 4, Length: 1}}, PositiveBuckets: []float64{2, 3, 4},
+	})
+	listed.addBuckets(&anomalyv1.Distribution{BucketIndexes: []int32{-2, 3}, BucketCounts: []float64{3, 1}})
+	listed.addBuckets(&anomalyv1.Distribution{ZeroCount: 1, BucketIndexes: []int32{-3, 3}, BucketCounts: []float64{2, 3}})
+	require.Equal(t, listed, native)
 }
 
 func TestWindowsStayInTimeOrder(t *testing.T) {
