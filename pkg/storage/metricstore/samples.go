@@ -110,10 +110,25 @@ func (w *sampleWriter) prepare() {
 // only the sample's timestamp.
 func (w *sampleWriter) tryAppend(s *streamSeries, at int64, v pointdb.Value) bool {
 	ref, err := w.appender.Append(s.ref, s.labels, 0, at, v.F, nil, v.H, storage.AOptions{})
-	if err == nil {
-		s.ref, w.uncommitted = ref, true
+	if err != nil {
+		return false
 	}
-	return err == nil
+	if s.ref == 0 {
+		w.shareLabels(s)
+	}
+
+	s.ref = ref
+	w.uncommitted = true
+	return true
+}
+
+// shareLabels replaces the labels of s with the TSDB's, which are a separate copy after a restart.
+func (w *sampleWriter) shareLabels(s *streamSeries) {
+	if head, ok := w.appender.(storage.GetRef); ok {
+		if ref, ls := head.GetRef(s.labels, s.labels.Hash()); ref != 0 {
+			s.labels = ls
+		}
+	}
 }
 
 // writeOutOfOrder stores a sample in Pebble unless the TSDB has one with the same timestamp.

@@ -52,7 +52,7 @@ func (t *tenantStore) newStreamRef(ls labels.Labels, delta bool) *StreamRef {
 		return nil
 	}
 
-	id, _ := ls.HashWithoutLabels(nil, d.BoundLabel())
+	id, _ := ls.HashWithoutLabels(make([]byte, 0, 1024), d.BoundLabel())
 	_, rest := d.Attributes(ls)
 	r := translate.Entities(rest)
 	resource := unique.Make(entity.Resolved{Resource: r, ServiceID: r.Service.ID()})

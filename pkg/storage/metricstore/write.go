@@ -85,8 +85,8 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 	resources := resourceCounts{points: map[resourceWindow]*float64{}}
 	stored := 0
 	for p := range translate.Points(b.Metrics) {
-		if outcome := w.writePoint(p); outcome == Stored {
-			resources.add(p, w.activeStream(p.Stream))
+		if st, outcome := w.writePoint(p); outcome == Stored {
+			resources.add(p, st)
 			x.countLate(int64(p.Time / 1e6))
 			stored++
 		} else {
@@ -104,23 +104,24 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 	}
 }
 
-func (w *pointWriter) writePoint(p *translate.Point) Outcome {
+// writePoint also returns the stream of a point that is Stored.
+func (w *pointWriter) writePoint(p *translate.Point) (*stream, Outcome) {
 	switch {
 	case p.Invalid:
-		return Invalid
+		return nil, Invalid
 	case p.Time == 0:
-		return NoTimestamp
+		return nil, NoTimestamp
 	case p.Time > w.latest:
-		return Future
+		return nil, Future
 	}
 
 	st := w.activeStream(p.Stream)
 	if st == nil {
 		if p.Name() == "" {
-			return Invalid
+			return nil, Invalid
 		}
 		if st = w.admit(p.Stream, classMetrics, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
-			return SeriesLimit
+			return nil, SeriesLimit
 		}
 
 		for i, ls := range p.Labels() {
@@ -136,16 +137,16 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 
 	switch outcome {
 	case pointdb.Duplicate:
-		return Duplicate
+		return nil, Duplicate
 	case pointdb.Conflict:
-		return Conflict
+		return nil, Conflict
 	}
 	w.report(st, p, int64(p.Time/1e6), p.Values)
 
 	for i, e := range p.Exemplars {
 		w.addExemplar(st.series[i].labels, e)
 	}
-	return Stored
+	return st, Stored
 }
 
 func (w *pointWriter) writeValues(st *stream, p *translate.Point) (outcome pointdb.Outcome) {
