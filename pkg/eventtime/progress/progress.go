@@ -68,6 +68,7 @@ func (s *Sender) Observe(unixNano uint64) {
 type senderState struct {
 	windows  recentWindows
 	received int64 // of the last batch
+	changed  bool  // since the last report
 }
 
 // Tracker holds the progress of one consumer. The zero value is ready to use and safe for
@@ -100,6 +101,7 @@ func (t *Tracker) Accept(b *Batch) {
 		}
 
 		state.received = max(state.received, b.received)
+		state.changed = true
 		for _, e := range s.windows {
 			state.windows.add(e)
 		}
@@ -133,6 +135,16 @@ func (t *Tracker) Release(batches ...*Batch) {
 
 // Report returns the current progress and removes idle senders.
 func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.ReportProgressRequest {
+	return t.report(source, signal, func(*senderState) bool { return true })
+}
+
+// ReportChanges is like Report, but omits the senders without data since the last report. It is for
+// a receiver that gets every report and does not restart separately.
+func (t *Tracker) ReportChanges(source string, signal handoffv1.Signal) *anomalyv1.ReportProgressRequest {
+	return t.report(source, signal, func(s *senderState) bool { return s.changed })
+}
+
+func (t *Tracker) report(source string, signal handoffv1.Signal, include func(*senderState) bool) *anomalyv1.ReportProgressRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var oldest int64
@@ -148,12 +160,15 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 
 	for tenant, senders := range t.tenants {
 		for key, s := range senders {
-			latest, confirmed := s.windows.latest()
-			out.Senders = append(out.Senders, &anomalyv1.SenderProgress{
-				Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
-				LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received),
-			})
+			if include(s) {
+				latest, confirmed := s.windows.latest()
+				out.Senders = append(out.Senders, &anomalyv1.SenderProgress{
+					Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
+					LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received),
+				})
+			}
 
+			s.changed = false
 			if t.received-s.received > int64(idleTimeout) {
 				delete(senders, key)
 			}

@@ -82,21 +82,30 @@ func (q *queues) delivered(signal handoffv1.Signal, accepted int64) (until int64
 	return until, queued
 }
 
+// frontier returns the frontier of a signal, or 0 if no consumer has reported.
+func (q *queues) frontier(now int64, signal handoffv1.Signal) int64 {
+	if len(q.consumers[signal]) == 0 {
+		return 0
+	}
+
+	frontier := now
+	for _, c := range q.consumers[signal] {
+		frontier = min(frontier, c.frontier)
+	}
+	return frontier
+}
+
 // frontiers returns the frontier of each signal, and the lowest among those that may have queued data
 // and have been down for at most hold.
 func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64, lowest int64) {
 	bySignal = map[handoffv1.Signal]int64{}
 	lowest = now
 	for signal, replicas := range q.consumers {
-		frontier := now
+		frontier := q.frontier(now, signal)
 		reported := q.started
-		if len(replicas) == 0 {
-			frontier = 0
-		}
 
 		_, queued := q.delivered(signal, 0)
 		for _, c := range replicas {
-			frontier = min(frontier, c.frontier)
 			reported = max(reported, c.at)
 			queued = queued || c.pending
 		}

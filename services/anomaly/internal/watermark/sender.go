@@ -36,13 +36,16 @@ func (r Report) position(frontier int64) int64 {
 
 // sender is one instance of a service.
 type sender struct {
+	instance  string
 	reports   []Report // by receive time; never empty
 	intervals [4]int64 // between the last reports
 	anchor    Report   // first report with the current delay
 	first     Report
 }
 
-func newSender(r Report) *sender { return &sender{reports: []Report{r}, anchor: r, first: r} }
+func newSender(instance string, r Report) *sender {
+	return &sender{instance: instance, reports: []Report{r}, anchor: r, first: r}
+}
 
 func (s *sender) last() Report { return s.reports[len(s.reports)-1] }
 
@@ -78,9 +81,12 @@ func (s *sender) asOf(received int64) (Report, bool) {
 
 // trim removes the reports that asOf does not need from the given time on.
 func (s *sender) trim(received int64) {
-	for len(s.reports) > 1 && s.reports[1].Received <= received {
-		s.reports = s.reports[1:]
+	n := 0
+	for n+1 < len(s.reports) && s.reports[n+1].Received <= received {
+		n++
 	}
+
+	s.reports = slices.Delete(s.reports, 0, n)
 }
 
 // silenceTimeout returns the time without data after which the sender is silent.

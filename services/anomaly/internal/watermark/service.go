@@ -41,8 +41,14 @@ func (m Marks) Delivered(at int64) float64 {
 	return 1 - float64(missing)/float64(max(1, m.active+len(m.stalled)))
 }
 
-// service holds the senders of one signal by instance.
-type service map[string]*sender
+// service holds the senders of one signal.
+type service struct {
+	senders    []*sender // oldest first; never empty
+	byInstance map[string]*sender
+}
+
+// typicalReplicas is the number of replicas for which marks allocates no memory.
+const typicalReplicas = 8
 
 // replica is a sender as of a frontier.
 type replica struct {
@@ -52,8 +58,8 @@ type replica struct {
 	realTime bool
 }
 
-func (s service) replicas(frontier int64) (all []replica) {
-	for _, sender := range s {
+func (s *service) appendReplicas(all []replica, frontier int64) []replica {
+	for _, sender := range s.senders {
 		if r, ok := sender.asOf(frontier); ok {
 			all = append(all, replica{r, r.position(frontier), frontier-r.Received > sender.silenceTimeout(), sender.realTime()})
 		}
@@ -62,8 +68,8 @@ func (s service) replicas(frontier int64) (all []replica) {
 }
 
 // marks returns the watermarks as of a frontier. tenant is the watermark of the service's tenant.
-func (s service) marks(frontier, tenant int64) Marks {
-	all := s.replicas(frontier)
+func (s *service) marks(frontier, tenant int64) Marks {
+	all := s.appendReplicas(make([]replica, 0, typicalReplicas), frontier)
 	if len(all) == 0 {
 		return Marks{}
 	}
@@ -114,26 +120,40 @@ func anyLive(replicas []replica, frontier int64) bool {
 	return false
 }
 
-// prefer returns the replicas that satisfy ok, or all of them if none does.
+// prefer returns the replicas that satisfy ok, or all of them if none does. It reorders all.
 func prefer(all []replica, ok func(replica) bool) []replica {
-	preferred := make([]replica, 0, len(all))
-	for _, r := range all {
+	n := 0
+	for i, r := range all {
 		if ok(r) {
-			preferred = append(preferred, r)
+			all[n], all[i] = r, all[n]
+			n++
 		}
 	}
-	if len(preferred) == 0 {
+	if n == 0 {
 		return all
 	}
-	return preferred
+	return all[:n]
 }
 
-// newest returns the instance that reported last.
-func (s service) newest() (instance string, last Report) {
-	for name, sender := range s {
-		if r := sender.last(); r.Received > last.Received {
-			instance, last = name, r
+// newest returns the sender that reported last.
+func (s *service) newest() *sender {
+	newest := s.senders[0]
+	for _, sender := range s.senders[1:] {
+		if sender.last().Received > newest.last().Received {
+			newest = sender
 		}
 	}
-	return instance, last
+	return newest
+}
+
+// removeIdle removes the senders whose last report precedes a receive time, except for the newest.
+func (s *service) removeIdle(before int64) {
+	newest := s.newest()
+	s.senders = slices.DeleteFunc(s.senders, func(sender *sender) bool {
+		isIdle := sender != newest && sender.last().Received < before
+		if isIdle {
+			delete(s.byInstance, sender.instance)
+		}
+		return isIdle
+	})
 }

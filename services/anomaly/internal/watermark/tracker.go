@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -44,14 +45,14 @@ type SenderCheckpoint struct {
 type Tracker struct {
 	mu        sync.Mutex // guards the fields below
 	queues    queues
-	services  map[Key]service
+	services  map[Key]*service
 	ingesting int64
 	outages   [][2]int64
 }
 
 // New returns a Tracker that continues from a checkpoint, which may be empty.
 func New(now int64, from Checkpoint) *Tracker {
-	t := &Tracker{services: map[Key]service{}, ingesting: from.Ingesting, outages: from.Outages}
+	t := &Tracker{services: map[Key]*service{}, ingesting: from.Ingesting, outages: from.Outages}
 	t.queues = queues{started: now, ingesters: map[string]ingester{}, consumers: map[handoffv1.Signal]map[string]consumer{
 		handoffv1.Signal_SIGNAL_TRACES: {}, handoffv1.Signal_SIGNAL_LOGS: {}, handoffv1.Signal_SIGNAL_METRICS: {},
 	}}
@@ -67,12 +68,12 @@ func (t *Tracker) Checkpoint() Checkpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	c := Checkpoint{Ingesting: t.ingesting, Outages: slices.Clone(t.outages)}
+	c := Checkpoint{Ingesting: t.ingesting, Outages: slices.Clone(t.outages), Senders: make([]SenderCheckpoint, 0, len(t.services))}
 	for key, s := range t.services {
-		newest, last := s.newest()
-		for instance, sender := range s {
-			if offset := sender.last().delay() - last.delay(); instance == newest || max(offset, -offset) > maxDelay {
-				c.Senders = append(c.Senders, SenderCheckpoint{key, instance, sender.last()})
+		newest := s.newest()
+		for _, sender := range s.senders {
+			if offset := sender.last().delay() - newest.last().delay(); sender == newest || max(offset, -offset) > maxDelay {
+				c.Senders = append(c.Senders, SenderCheckpoint{key, sender.instance, sender.last()})
 			}
 		}
 	}
@@ -105,28 +106,37 @@ func (t *Tracker) OutageEnd(from, to int64) int64 {
 	return 0
 }
 
-// AddProgress records the report of a consumer. Its signal must be valid.
-func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) {
+// AddProgress records the report of a consumer. Its signal must be valid. It reports whether the
+// watermark of the punctual senders of that signal has passed the end of a window.
+func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) (completesWindow bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	before := t.queues.frontier(now, in.GetSignal())
 	t.queues.addProgress(now, in)
+	after := t.queues.frontier(now, in.GetSignal())
 
 	for _, s := range in.GetSenders() {
 		tenantID := cmp.Or(s.GetTenant(), tenant.Default)
 		key := Key{tenantID, in.GetSignal(), s.GetServiceId()}
 		t.add(key, s.GetInstance(), Report{unixNano(s.GetLatestTime()), unixNano(s.GetReceiveTime()), s.GetTentative()})
 	}
+	return (after-Grace)/int64(eventtime.Step) > (before-Grace)/int64(eventtime.Step)
 }
 
 func (t *Tracker) add(key Key, instance string, r Report) {
-	switch s := t.services[key]; {
-	case s == nil:
-		t.services[key] = service{instance: newSender(r)}
-	case s[instance] == nil:
-		s[instance] = newSender(r)
-	default:
-		s[instance].add(r)
+	s := t.services[key]
+	if s == nil {
+		s = &service{byInstance: map[string]*sender{}}
+		t.services[key] = s
 	}
+	if known := s.byInstance[instance]; known != nil {
+		known.add(r)
+		return
+	}
+
+	added := newSender(instance, r)
+	s.senders = append(s.senders, added)
+	s.byInstance[instance] = added
 }
 
 // Frontier returns the receive time up to which all signals have been stored, or 0 if it is unknown.
@@ -177,14 +187,12 @@ func (t *Tracker) Compute(now int64) Watermarks {
 	for key, s := range t.services {
 		frontier := frontiers[key.Signal]
 		w.Services[key] = s.marks(frontier, w.Tenants[key.Tenant])
-		newest, last := s.newest()
-		for instance, sender := range s {
+		for _, sender := range s.senders {
 			sender.trim(min(frontier, lowest) - minSilence)
-			if instance != newest && frontier-sender.last().Received > senderTTL {
-				delete(s, instance)
-			}
 		}
-		if frontier-last.Received > serviceTTL {
+
+		s.removeIdle(frontier - senderTTL)
+		if frontier-s.newest().last().Received > serviceTTL {
 			delete(t.services, key)
 		}
 	}
@@ -197,7 +205,11 @@ func (t *Tracker) Compute(now int64) Watermarks {
 func (t *Tracker) tenants(frontier int64) map[string]int64 {
 	confirmed, tentative := map[string]int64{}, map[string]int64{}
 	for key, s := range t.services {
-		for _, sender := range s {
+		if confirmed[key.Tenant] == frontier-Grace { // no sender can raise it
+			continue
+		}
+
+		for _, sender := range s.senders {
 			r, ok := sender.asOf(frontier - minSilence)
 			if !ok {
 				continue

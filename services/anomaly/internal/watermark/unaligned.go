@@ -39,10 +39,11 @@ func (s Intervals) With(added Interval) (union Intervals) {
 // unaligned returns, for each recent start or stop of a replica, the interval between the times of
 // that change on the slowest and the fastest clock. Its windows mix data from before and after the
 // load was redistributed.
-func (s service) unaligned(frontier int64) (out Intervals) {
-	var delays, changes []int64
-	_, newest := s.newest()
-	for _, sender := range s {
+func (s *service) unaligned(frontier int64) (out Intervals) {
+	delays := make([]int64, 0, typicalReplicas)
+	changes := make([]int64, 0, typicalReplicas)
+	newest := s.newest().last()
+	for _, sender := range s.senders {
 		first, last, delay := sender.first, sender.last(), sender.anchor.delay()
 		if !sender.realTime() || frontier-last.Received > changePeriod || delay > maxLateness {
 			continue
