@@ -150,6 +150,44 @@ func TestOldOrCorruptSnapshotIsCompletedFromRecentData(t *testing.T) {
 	}
 }
 
+// The file has the baselines of threads and of the requests of pay, from the history up to window 0.
+func TestSnapshotOfDetectorVersion5IsRestored(t *testing.T) {
+	h := newHarness(t, nil)
+	h.export("a", threads(0, 0, steady))
+	h.replay(0, 0, healthy("pay"))
+	h.wait(13 * time.Second)
+	require.NoError(t, h.s.close())
+
+	old, err := os.ReadFile(filepath.Join("testdata", "baselines-detector-v5"))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(h.deps.Dir, "anomalies", "baselines"), old, 0o600))
+	h.open()
+	h.export("a", threads(1, 3, noisy(2, 3, 3)))
+	h.live(1, 5, failing("pay", 2, 9))
+	require.Equal(t, []string{"pay service.error.ratio 2-", "pay threads 2-"}, h.anomalies())
+}
+
+func TestIdleStreamKeepsItsBaselineUntilItExpires(t *testing.T) {
+	h := newHarness(t, nil)
+	scratch := h.s.anomalies.Scratch()
+	h.export("a", threads(-4, 0, steady)) // too few to be absent
+	h.export("a", gauges("queue", time.Hour, -40, 0, steady))
+	h.wait(time.Second)
+	before := scratch.Len()
+	h.wait(time.Hour)
+	require.Equal(t, before+1, scratch.Len(), "threads is evicted, and queue replaces its record")
+
+	h.export("a", gauges("queue", time.Hour, 1, 1, noisy(1, 1, 5)))
+	require.Equal(t, []string{"pay queue 720-"}, h.anomalies())
+
+	h.replay(500, 720, healthy("pay"))
+	for range 3 {
+		h.wait(48 * time.Hour)
+	}
+	require.Zero(t, h.s.monitor.Stats().Series)
+	require.Zero(t, scratch.Len())
+}
+
 func TestLongOutageIsNotLearnedByARestart(t *testing.T) {
 	h := newHarness(t, nil)
 	h.replay(-1100, 0, failing("pay", -1000, 9))

@@ -34,6 +34,17 @@ func TestLateAndSkewedServicesAreDetectedAsFastAsPunctualOnes(t *testing.T) {
 	require.Equal(t, windowEnd(21).UnixMilli(), updates.GetWatermark())
 }
 
+func TestOnlyACompletedWindowTriggersAnEvaluation(t *testing.T) {
+	h := newHarness(t, nil)
+	h.live(1, 4, healthy("pay"))
+	<-h.s.monitor.WindowCompleted()
+
+	h.wait(time.Second)
+	require.Empty(t, h.s.monitor.WindowCompleted())
+	h.wait(time.Second) // the window that ended 7 s ago
+	require.Len(t, h.s.monitor.WindowCompleted(), 1)
+}
+
 func TestOutlierTimestampsHaveNoEffect(t *testing.T) {
 	h := newHarness(t, nil)
 	h.live(1, 30, func(n int) []load {

@@ -15,7 +15,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
@@ -223,12 +222,29 @@ func (s *Service) run(ctx context.Context) {
 		export.Go(func() { s.remote.Run(ctx) })
 	}
 
-	for range ctxtime.Ticks(ctx, evaluationInterval) {
+	timer := time.NewTimer(evaluationInterval)
+	defer timer.Stop()
+
+	for s.awaitEvaluation(ctx, timer) {
 		if err := s.evaluate(ctx); err != nil && ctx.Err() == nil {
 			s.deps.Log.Error("failed to evaluate series", "error", err)
 		}
 	}
 	export.Wait()
+}
+
+// awaitEvaluation waits until a window is complete or the timer expires, and restarts the timer. It
+// returns false if ctx is done.
+func (s *Service) awaitEvaluation(ctx context.Context, timer *time.Timer) bool {
+	select {
+	case <-timer.C:
+	case <-s.monitor.WindowCompleted():
+	case <-ctx.Done():
+		return false
+	}
+
+	timer.Reset(evaluationInterval)
+	return true
 }
 
 func (s *Service) evaluate(ctx context.Context) (err error) {

@@ -3,6 +3,7 @@ package anomalystore
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync"
 
@@ -46,15 +47,16 @@ type Store struct {
 	onChange     func(tenant, id string)
 	flushMu      sync.Mutex // keeps writes in order
 
-	table  *table.Table[*anomalyv1.Anomaly]
-	charts *table.Table[*anomalyv1.GetAnomalyResponse] // only points; separate so that List does not read them
+	scratch *Scratch
+	table   *table.Table[*anomalyv1.Anomaly]
+	charts  *table.Table[*anomalyv1.GetAnomalyResponse] // only points; separate so that List does not read them
 
 	mu     sync.Mutex         // guards staged
 	staged map[string]changes // by tenant
 }
 
 // Open opens a store for up to limit anomalies per tenant. Unless shared is nil, everything but the
-// snapshot is kept there. onChange is called after a change is durable.
+// snapshot and the scratch file is kept there. onChange is called after a change is durable.
 func Open(dir string, shared *table.Shared, limit int, onChange func(tenant, id string)) (*Store, error) {
 	t, err := table.Open(shared, "anomaly_records", filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
 	if err != nil {
@@ -67,11 +69,19 @@ func Open(dir string, shared *table.Shared, limit int, onChange func(tenant, id 
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
+
+	scratch, err := openScratch(dir)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("create scratch file: %w", err), t.Close(), charts.Close())
+	}
 	return &Store{
 		snapshotPath: SnapshotPath(dir), limit: limit, onChange: onChange,
-		table: t, charts: charts, staged: map[string]changes{},
+		scratch: scratch, table: t, charts: charts, staged: map[string]changes{},
 	}, nil
 }
+
+// Scratch returns the scratch file, which is valid until Close.
+func (s *Store) Scratch() *Scratch { return s.scratch }
 
 // Stage buffers a write, or a deletion if a is nil. It does not block on I/O. Callers must stop
 // producing changes while Flush fails.
@@ -195,5 +205,5 @@ func (s *Store) SaveCheckpoint(checkpoint []byte) error {
 
 // Close discards staged changes and closes the store. It must be called once.
 func (s *Store) Close() error {
-	return errors.Join(s.table.Close(), s.charts.Close())
+	return errors.Join(s.table.Close(), s.charts.Close(), s.scratch.close())
 }

@@ -10,8 +10,11 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// inputs holds the sums of one service, edge or log template by the name of the stored series.
-type inputs map[string]spanseries.Windows
+// inputs holds the sums of one service, edge or log template in the order of allInputs.
+type inputs []spanseries.Windows
+
+// of returns the sums of the stored series with a name from allInputs.
+func (in inputs) of(name string) *spanseries.Windows { return &in[slices.Index(allInputs, name)] }
 
 // probability returns the effective sampling probability Σw/Σw² of a window. Multiplying a weighted
 // count by it gives the effective sample size (Kish 1965).
@@ -21,7 +24,7 @@ func (in inputs) probability(rate Key, time int64) float64 {
 		name = spanseries.EdgeVariance
 	}
 
-	count, variance := in[definitions[rate.Name].input].At(time).Count, in[name].At(time).Count
+	count, variance := in.of(definitions[rate.Name].input).At(time).Count, in.of(name).At(time).Count
 	if count <= 0 || variance <= 0 {
 		return 1
 	}
@@ -29,9 +32,9 @@ func (in inputs) probability(rate Key, time int64) float64 {
 }
 
 // points computes a series of the service, edge or template with the given rate.
-func (in inputs) points(key, rate Key) (points []detect.Point) {
-	d := definitions[key.Name]
-	windows := in[d.input]
+func (in inputs) points(name string, d definition, rate Key) []detect.Point {
+	windows := *in.of(d.input)
+	points := make([]detect.Point, 0, len(windows))
 	for i := range windows {
 		value, count := d.measure(&windows[i].Totals)
 		if count <= 0 {
@@ -40,7 +43,7 @@ func (in inputs) points(key, rate Key) (points []detect.Point) {
 
 		p := in.probability(rate, windows[i].Time)
 		point := detect.Point{At: windows[i].Time * int64(time.Millisecond), Value: value, Weight: count * p}
-		if key == rate {
+		if name == rate.Name {
 			point.Exposure = eventtime.Step.Seconds() * p
 		}
 
@@ -49,56 +52,70 @@ func (in inputs) points(key, rate Key) (points []detect.Point) {
 	return points
 }
 
-// rateKey returns the key of the rate of the service, edge or template that s describes.
-func rateKey(s *anomalyv1.IncrementSeries) Key {
-	switch l := s.GetLabels(); {
-	case s.GetName() == logRecords:
-		return Key{Name: LogRate, Service: l[spanseries.Service], Template: l[templateLabel], Severity: l[severityLabel]}
-	case slices.Contains(edgeInputs, s.GetName()):
-		return Key{Name: EdgeRate, Service: l[spanseries.Server], Client: l[spanseries.Client]}
+// rateKey returns the key of the rate of the service, edge or template of a stored series.
+func rateKey(name string, label func(name string) string) Key {
+	switch {
+	case name == logRecords:
+		return Key{Name: LogRate, Service: label(spanseries.Service), Template: label(templateLabel), Severity: label(severityLabel)}
+	case slices.Contains(edgeInputs, name):
+		return Key{Name: EdgeRate, Service: label(spanseries.Server), Client: label(spanseries.Client)}
 	default:
-		return Key{Name: ServiceRate, Service: l[spanseries.Service]}
+		return Key{Name: ServiceRate, Service: label(spanseries.Service)}
 	}
+}
+
+// Sums holds the sums of stored series by the rate of their service, edge or log template.
+type Sums map[Key]inputs
+
+// Windows returns the windows to which the increments of a stored series must be added. The series
+// must be selected by OwnedBy or Inputs. label returns the value of one of its labels.
+func (s Sums) Windows(name string, label func(name string) string) *spanseries.Windows {
+	rate := rateKey(name, label)
+	in := s[rate]
+	if in == nil {
+		in = make(inputs, len(allInputs))
+		s[rate] = in
+	}
+	return in.of(name)
 }
 
 // Series holds points by series, oldest first.
 type Series map[Key][]detect.Point
 
-// Compute returns the points of the windows in stored. Rates have no points where they are zero.
-// earlier holds the time of the last point of each rate before these windows.
+// Compute returns the points of the windows in stored, as Sums.Compute does.
 func Compute(stored []*anomalyv1.IncrementSeries, earlier map[Key]int64) Series {
-	sums := map[Key]inputs{}
-	for key := range earlier {
-		sums[key] = inputs{}
-	}
-
+	sums := Sums{}
 	for _, s := range stored {
-		rate := rateKey(s)
-		if sums[rate] == nil {
-			sums[rate] = inputs{}
-		}
-
-		windows := sums[rate][s.GetName()]
-		windows.Add(s)
-		sums[rate][s.GetName()] = windows
+		sums.Windows(s.GetName(), func(name string) string { return s.GetLabels()[name] }).Add(s)
 	}
+	return sums.Compute(earlier)
+}
 
+// Compute returns the points of the windows in s. Rates have no points where they are zero. earlier
+// holds the time of the last point of each rate before these windows.
+func (s Sums) Compute(earlier map[Key]int64) Series {
 	out := Series{}
 	for name, d := range definitions {
 		if d.measure == nil {
 			continue
 		}
 
-		for rate, in := range sums {
-			if points := in.points(rate.named(name), rate); len(points) > 0 {
+		for rate, in := range s {
+			if points := in.points(name, d, rate); len(points) > 0 {
 				out[rate.named(name)] = points
 			}
 		}
 	}
 
-	for rate := range sums {
+	for rate := range s {
 		if rate.Name == EdgeRate {
 			out.addFanout(rate, earlier[rate])
+		}
+	}
+
+	for rate, lastCall := range earlier {
+		if rate.Name == EdgeRate && s[rate] == nil {
+			out.addFanout(rate, lastCall)
 		}
 	}
 	return out

@@ -3,15 +3,18 @@ package monitor
 import (
 	"bytes"
 	"encoding/gob"
+	"errors"
 	"fmt"
+	"io"
 
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
 // checkpoint tells a restart which windows to read. They bring the baselines of the last snapshot up to
-// date.
+// date. It is stored as a gob stream in which the state of each group follows, so that the encoder
+// needs no large buffer.
 type checkpoint struct {
-	Groups      []groupState
+	Groups      []groupState // only in older checkpoints
 	Watermarks  watermark.Checkpoint
 	Unevaluated map[ledgerKey]map[string]uint64
 	LogPosition []byte
@@ -37,27 +40,56 @@ func (m *Monitor) Save() error {
 	m.saveMu.Lock()
 	defer m.saveMu.Unlock()
 
-	c := checkpoint{Watermarks: m.watermarks.Checkpoint()}
-	var encoded bytes.Buffer
-	m.mu.Lock()
-	c.Unevaluated, c.LogPosition = m.unevaluated, m.logPosition
-	for _, g := range m.groups {
-		c.Groups = append(c.Groups, g.groupState)
-	}
-
-	err := gob.NewEncoder(&encoded).Encode(c)
-	m.mu.Unlock()
-	if err != nil {
+	encoded := bytes.NewBuffer(make([]byte, 0, m.checkpointBytes+m.checkpointBytes/8))
+	if err := m.encodeCheckpoint(gob.NewEncoder(encoded)); err != nil {
 		return fmt.Errorf("encode checkpoint: %w", err)
 	}
+
+	m.checkpointBytes = encoded.Len()
 	return m.opts.Anomalies.SaveCheckpoint(encoded.Bytes())
+}
+
+func (m *Monitor) encodeCheckpoint(encoder *gob.Encoder) error {
+	watermarks := m.watermarks.Checkpoint()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if err := encoder.Encode(checkpoint{Watermarks: watermarks, Unevaluated: m.unevaluated, LogPosition: m.logPosition}); err != nil {
+		return err
+	}
+
+	for _, g := range m.groups {
+		if err := encoder.Encode(&g.groupState); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decode reads a stored checkpoint and puts all of its groups in c.Groups.
+func (c *checkpoint) decode(encoded []byte) error {
+	decoder := gob.NewDecoder(bytes.NewReader(encoded))
+	if err := decoder.Decode(c); err != nil {
+		return err
+	}
+
+	for {
+		var state groupState
+		if err := decoder.Decode(&state); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+
+		c.Groups = append(c.Groups, state)
+	}
 }
 
 func (m *Monitor) load() error {
 	encoded, open, err := m.opts.Anomalies.Load()
 	c := checkpoint{Unevaluated: m.unevaluated}
 	if err == nil && encoded != nil {
-		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&c)
+		err = c.decode(encoded)
 	}
 	if err != nil {
 		return fmt.Errorf("load checkpoint: %w", err)

@@ -2,14 +2,11 @@ package monitor
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
-	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
@@ -69,7 +66,7 @@ func (m *Monitor) StageIncrements(tenant string, in *anomalyv1.AddIncrementsRequ
 
 // readRange replaces the points of g in r with those in the store.
 func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) error {
-	stored, err := m.readWindows(ctx, g.Key, r.From, r.To)
+	sums, err := m.readWindows(ctx, g, r.From, r.To)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
@@ -80,15 +77,23 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 	earlier := map[derive.Key]int64{}
 	for key, s := range g.series {
 		if key.Name == derive.EdgeRate {
-			earlier[key] = s.LastBefore(r.From)
+			earlier[key] = s.points.LastBefore(&s.Track, r.From)
 		}
 	}
 
-	computed := derive.Compute(stored, earlier)
+	computed := sums.Compute(earlier)
+	var added []derive.Key
+	for key, points := range computed {
+		if g.series[key] == nil {
+			added = append(added, key)
+		} else {
+			m.admit(g, key, points, r)
+		}
+	}
 
 	// In reverse order, the series of a service are admitted before those of its edges.
-	keys := slices.SortedFunc(maps.Keys(computed), derive.Key.Compare)
-	for _, key := range slices.Backward(keys) {
+	slices.SortFunc(added, derive.Key.Compare)
+	for _, key := range slices.Backward(added) {
 		m.admit(g, key, computed[key], r)
 	}
 
@@ -99,25 +104,23 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 	return nil
 }
 
-// readWindows returns the increments of a group in [from, to], in several reads if necessary.
-func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to int64) ([]*anomalyv1.IncrementSeries, error) {
-	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, key.Tenant), readTimeout)
-	defer cancel()
-
-	stored, err := m.opts.Store.ReadIncrements(ctx, metricstore.IncrementQuery{
-		Matchers: derive.OwnedBy(key.Signal, key.Service), Start: time.Unix(0, from-step), End: time.Unix(0, to), Step: eventtime.Step,
-	})
-	if !errors.Is(err, metricstore.ErrTooManyValues) || from == to {
-		return stored, err
-	}
-
-	middle := from + (to-from)/step/2*step
-	if stored, err = m.readWindows(ctx, key, from, middle); err != nil {
+// readWindows returns the sums of the windows of g in [from, to].
+func (m *Monitor) readWindows(ctx context.Context, g *group, from, to int64) (derive.Sums, error) {
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if g.selectors == nil {
+		g.selectors = derive.OwnedBy(g.Signal, g.Service)
+	}
 
-	rest, err := m.readWindows(ctx, key, middle+step, to)
-	return append(stored, rest...), err
+	sums := derive.Sums{}
+	err := m.opts.Store.ViewDerived(tenant.NewContext(ctx, g.Tenant), g.selectors, func(stored []metricstore.DerivedSeries) error {
+		for _, s := range stored {
+			s.AddWithBuckets(sums.Windows(s.Labels.Get("__name__"), s.Labels.Get), (from-step)/millisecond, to/millisecond)
+		}
+		return nil
+	})
+	return sums, err
 }
 
 // admit creates the series for points if it is new, and counts the points that it cannot evaluate.

@@ -16,14 +16,15 @@ const (
 )
 
 // Evaluate advances all groups toward their watermarks and stores the changed anomalies. Call it
-// about every second, and again at once if it returns true. Failed work is retried by the next call.
+// about every second, after WindowCompleted, and again at once if it returns true. Failed work is
+// retried by the next call.
 func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 	if err := m.opts.Anomalies.Flush(); err != nil {
 		return false, err
 	}
 	m.applyMerges()
 	now := m.now()
-	m.watermarks.AddProgress(now, m.metricProgress.Report("anomaly", metrics))
+	m.watermarks.AddProgress(now, m.metricProgress.ReportChanges("anomaly", metrics))
 	err = m.readAllBack(now)
 	behind := map[string]bool{} // by tenant
 	for _, g := range m.dueGroups(now) {
@@ -128,8 +129,10 @@ func (m *Monitor) maintain(now int64) (err error) {
 	}
 	m.mu.Lock()
 	save, snapshot := due(&m.maintained, maintenanceInterval), due(&m.snapshotted, snapshotInterval)
+	var scratchErr error
 	if save {
 		m.joint.Maintain(now)
+		scratchErr = m.workspace.TakeError()
 	}
 	if due(&m.expired, expiryInterval) {
 		m.expire(now)
@@ -141,5 +144,5 @@ func (m *Monitor) maintain(now int64) (err error) {
 	if snapshot && err == nil {
 		err = m.SaveBaselines()
 	}
-	return err
+	return errors.Join(err, scratchErr)
 }

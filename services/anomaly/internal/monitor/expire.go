@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 const (
 	// rebuildHistory is how far back a restart reads the windows of spans and logs.
 	rebuildHistory = int64(70 * time.Minute)
+	// evictAfter is the time without points after which the detectors of a stream leave memory.
+	evictAfter = 5 * time.Minute
 	// limitedPeriod is how long after a tenant exceeded the series limit its baselines expire early.
 	limitedPeriod = int64(5 * time.Minute)
 )
@@ -22,18 +25,11 @@ func (m *Monitor) markLimited(key watermark.Key) { m.limited[key.Tenant] = m.now
 func (m *Monitor) expire(now int64) {
 	maps.DeleteFunc(m.limited, func(_ string, at int64) bool { return now-at > limitedPeriod })
 
-	expired := func(g *group, s *series, updatedAt int64) bool {
-		idle := time.Duration(now - max(updatedAt, m.started))
-		if idle <= m.opts.SeriesTTL || s.hasOpenAnomaly() {
-			return false
-		}
-		return m.limited[g.Tenant] != 0 || idle > s.Retention()
-	}
-	m.expireStreams(expired)
+	m.expireStreams(now)
 
 	for key, g := range m.groups {
 		for _, s := range g.series {
-			if expired(g, &s.series, s.updatedAt) {
+			if m.isExpired(g, m.idleTime(s.updatedAt, now), s.retention(m.opts.SeriesTTL)) {
 				m.removeDerived(g, s)
 			}
 		}
@@ -50,14 +46,57 @@ func (m *Monitor) expire(now int64) {
 	}
 }
 
-func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int64) bool) {
+// forever is the retention of a series with an open anomaly.
+const forever = time.Duration(math.MaxInt64)
+
+func (m *Monitor) idleTime(updatedAt, now int64) time.Duration {
+	return time.Duration(now - max(updatedAt, m.started))
+}
+
+// isExpired reports whether a series has been idle for longer than its retention, or than the TTL if
+// its tenant needs the capacity.
+func (m *Monitor) isExpired(g *group, idle, retention time.Duration) bool {
+	if retention != forever && m.limited[g.Tenant] != 0 {
+		return idle > m.opts.SeriesTTL
+	}
+	return idle > retention
+}
+
+// retention returns how long s is kept without new points, which is at least ttl.
+func (s *series) retention(ttl time.Duration) time.Duration {
+	if s.hasOpenAnomaly() {
+		return forever
+	}
+	return max(ttl, s.Retention())
+}
+
+// retention returns the longest retention of the series of st, which must be unpacked or evicted.
+func (m *Monitor) retention(st *stream) time.Duration {
+	if st.series == nil {
+		return st.evictedRetention
+	}
+
+	var longest time.Duration
+	for i := range st.series {
+		longest = max(longest, st.series[i].retention(m.opts.SeriesTTL))
+	}
+	return longest
+}
+
+// expireStreams evicts the streams that are idle and removes those that have expired.
+func (m *Monitor) expireStreams(now int64) {
 	changed := map[*group]bool{}
 	for tenant, streams := range m.streams {
 		streams.DeleteFunc(func(st *stream) bool {
-			for i := range st.series {
-				if !expired(st.group, &st.series[i].series, st.updatedAt) {
-					return false
-				}
+			idle := m.idleTime(st.updatedAt, now)
+			if idle <= evictAfter {
+				return false
+			}
+			if st.evictedRetention == 0 {
+				m.evict(st)
+			}
+			if !m.isExpired(st.group, idle, m.retention(st)) {
+				return false
 			}
 
 			changed[st.group] = true
@@ -81,10 +120,15 @@ func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int6
 
 func (m *Monitor) removeStream(st *stream) {
 	g := st.group
+	m.unpack(st)
 	for i := range st.series {
-		m.storeCharts(g, &st.series[i].series)
-		delete(g.anomalous, &st.series[i].series)
+		s := &st.series[i].series
+		m.storeCharts(g, s)
+		delete(g.anomalous, s)
+		s.Release()
 	}
+	m.keepPacked(st)
+
 	st.presence.Release()
 	delete(m.unread, st)
 	m.seriesPools[metrics].Release(share(g.Key, st.Name), 1)
@@ -95,5 +139,6 @@ func (m *Monitor) removeDerived(g *group, s *derivedSeries) {
 	m.storeCharts(g, &s.series)
 	delete(g.anomalous, &s.series)
 	delete(g.series, s.key)
+	s.Release()
 	m.seriesPools[g.Signal].Release(share(g.Key, s.key.Name), 1)
 }

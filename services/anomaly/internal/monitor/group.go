@@ -3,6 +3,8 @@ package monitor
 import (
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
@@ -31,6 +33,7 @@ type groupState struct {
 type group struct {
 	groupState
 	series    map[derive.Key]*derivedSeries
+	selectors [][]*labels.Matcher  // of the inputs of series; used only by Evaluate
 	streams   map[uint64][]*stream // by PeerID, oldest first
 	anomalous map[*series]struct{} // series of either type with revisable anomalies
 	presence  absence.Service
@@ -78,7 +81,7 @@ func share(key watermark.Key, name string) fairshare.Key {
 
 func (m *Monitor) trackConfig(kind detect.Kind) *track.Config {
 	return &track.Config{
-		Kind: kind, Options: m.opts.Detector, ResolveTimeout: m.opts.ResolveTimeout, TTL: m.opts.SeriesTTL,
+		Workspace: m.workspace, Kind: kind, Options: m.opts.Detector, ResolveTimeout: m.opts.ResolveTimeout, TTL: m.opts.SeriesTTL,
 		OutageEnd: m.watermarks.OutageEnd,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
+	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 )
 
 // newJoint returns the multivariate detectors. They must be called with m.mu held.
@@ -21,8 +22,8 @@ func (m *Monitor) newJoint() *joint.Set {
 func (m *Monitor) restoreJoint(g *group, saved []*joint.Snapshot) error {
 	byID := map[uint64]joint.Series{}
 	for st := range g.allStreams {
-		for i := range st.series {
-			byID[st.series[i].ID()] = &st.series[i]
+		for _, s := range otlpseries.Of(st.StreamRef) {
+			byID[jointSeries{s}.ID()] = jointSeries{s}
 		}
 	}
 

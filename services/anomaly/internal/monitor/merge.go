@@ -72,14 +72,17 @@ func (m *Monitor) mergeSeries(g *group, s *derivedSeries, template string) {
 	key := s.key
 	key.Template = template
 	target := g.series[key]
-	if s.Final() == 0 && (target == nil || len(s.points)-len(s.points.After(target.Final())) <= maxIgnoredPoints) {
-		for _, p := range s.points.After(g.Complete - rebuildHistory) {
+	points := s.points.AppendAfter(nil, 0)
+	if s.Final() == 0 && (target == nil || len(points)-len(points.After(target.Final())) <= maxIgnoredPoints) {
+		for _, p := range points.After(g.Complete - rebuildHistory) {
 			g.Windows.Add(p.At)
 		}
 		return
 	}
 	if target != nil {
-		target.points, target.Track = nil, track.New(m.derivedConfig(g, key), &target.points)
+		target.Release()
+		target.points = track.Buffer{}
+		target.Track = track.New(m.derivedConfig(g, key), &target.points)
 	}
 	g.Windows.Invalidate()
 

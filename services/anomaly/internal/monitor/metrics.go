@@ -68,6 +68,7 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 			m.evaluateSamples(st, samples, samples[0].Time*millisecond-1, samples[0].Time, now)
 		}
 		m.publishStream(st)
+		m.pack(st)
 
 		samples = samples[:0]
 	}
@@ -77,11 +78,13 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 // unread if the point is late or if its sample is not based on the previous point.
 func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int64) *stream {
 	st, reason := m.streamOf(tenant, p.Stream)
-	if st != nil && !p.Finite {
+	switch {
+	case st == nil:
+	case !p.Finite:
 		st.extend(p.Time, now)
 
 		reason = reasonNotFinite
-	} else if st != nil && p.Time*millisecond <= st.series[0].Final() {
+	case m.isFinal(st, p.Time):
 		reason = reasonLate
 	}
 	if reason != "" {
@@ -91,9 +94,21 @@ func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int
 	if !p.Follows(st.lastFinite) {
 		m.markUnread(st, p.Time)
 	}
+	st.adopt(p.Stream)
 	st.extend(p.Time, now)
 	st.lastFinite = max(st.lastFinite, p.Time)
 	return st
+}
+
+// isFinal reports whether the points of st up to a time in Unix milliseconds can no longer change.
+func (m *Monitor) isFinal(st *stream, at int64) bool {
+	if at > st.lastFinite {
+		return false
+	}
+	if m.unpack(st) {
+		defer m.keepPacked(st)
+	}
+	return at*millisecond <= st.series[0].Final()
 }
 
 func (m *Monitor) reportProgress(tenant string, points []metricstore.WrittenPoint, received time.Time) {
@@ -119,12 +134,14 @@ func (m *Monitor) markUnread(st *stream, from int64) {
 	}
 }
 
-// readBack evaluates an unread stream from the store. After a failure, the stream stays unread.
+// readBack evaluates an unread stream from the store. After a failure, the stream stays unread. It
+// leaves the stream unpacked.
 func (m *Monitor) readBack(st *stream, now int64) {
 	from := m.unread[st]
 	delete(m.unread, st)
+	m.unpack(st)
 	final := st.series[0].Final()
-	if samples, ok := st.read(final); ok {
+	if samples, ok := m.readSamples(st, final); ok {
 		m.evaluateSamples(st, samples, final, from, now)
 	} else {
 		m.markUnread(st, from)
@@ -140,6 +157,7 @@ func (m *Monitor) readAllBack(now int64) error {
 	for _, st := range unread {
 		m.readBack(st, now)
 		m.publishStream(st)
+		m.pack(st)
 	}
 	m.joint.Flush(now)
 	err := m.readErr
@@ -148,10 +166,11 @@ func (m *Monitor) readAllBack(now int64) error {
 }
 
 // evaluateSamples updates the series of st. samples holds all samples after a time. Those from
-// changedMillis on are new or changed.
+// changedMillis on are new or changed. It leaves the stream unpacked.
 func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, after, changedMillis, now int64) {
 	g, from := st.group, changedMillis*millisecond
 	g.updatedAt = now
+	m.unpack(st)
 	for i := range st.series {
 		s := &st.series[i]
 		m.points = s.AppendPoints(m.points[:0], samples)
@@ -160,7 +179,7 @@ func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, afte
 			st.observe(changed, now)
 		}
 		if s.Measure != otlpseries.P90 { // redundant with the mean
-			m.joint.Add(g.Tenant, st.resourceID, s, changed, now)
+			m.joint.Add(g.Tenant, st.resourceID, jointSeries{s.Series}, changed, now)
 		}
 		s.evaluate(m.points, after, from)
 	}
@@ -178,6 +197,7 @@ func (st *stream) observe(points []detect.Point, now int64) {
 	}
 }
 
+// publishStream does nothing for a packed stream, which has no revisable anomalies.
 func (m *Monitor) publishStream(st *stream) {
 	for i := range st.series {
 		m.publish(st.group, &st.series[i].series)

@@ -6,6 +6,9 @@
 // late points and after a restart. Results that missing data could explain, namely drops in rate and
 // the ends of anomalies, wait for the complete watermark.
 //
+// An OTLP stream without revisable anomalies is packed into bytes between its points. Checkpoints, most
+// seasonal bins and the detectors of idle streams are in a scratch file.
+//
 // Integer times are in Unix nanoseconds unless stated otherwise.
 package monitor
 
@@ -14,6 +17,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
@@ -43,6 +48,7 @@ const (
 // MetricStore is the part of metricstore.Store that a Monitor reads.
 type MetricStore interface {
 	ReadIncrements(ctx context.Context, q metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
+	ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view func([]metricstore.DerivedSeries) error) error
 	Updates() (logs map[string]metricstore.UpdateLogs, revision uint64)
 	ListStreams(ctx context.Context, start, end int64) ([]*metricstore.StreamRef, error)
 	DecodeStreamRef(ctx context.Context, encoded []byte) *metricstore.StreamRef
@@ -68,15 +74,20 @@ type Monitor struct {
 	opts           Options
 	watermarks     *watermark.Tracker
 	metricProgress progress.Tracker
-	saveMu         sync.Mutex // keeps checkpoints in order
+	completed      chan struct{} // see WindowCompleted
 
-	// mu guards the fields below and all groups. The only I/O under it is stream.read.
+	saveMu          sync.Mutex // keeps checkpoints in order and guards checkpointBytes
+	checkpointBytes int        // size of the last checkpoint
+
+	// mu guards the fields below and all groups. The only I/O under it is readSamples and that of the
+	// scratch file.
 	mu          sync.Mutex
 	groups      map[watermark.Key]*group
 	groupPools  map[handoffv1.Signal]*fairshare.Pool
 	seriesPools map[handoffv1.Signal]*fairshare.Pool
 	limited     map[string]int64 // by tenant, the wall clock time at which a series last exceeded the limit
 	joint       *joint.Set
+	workspace   *track.Workspace
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
@@ -86,12 +97,16 @@ type Monitor struct {
 
 	streams        map[string]*seqmap.Map[stream] // by tenant and ID
 	streamsCreated uint64
-	streamConfigs  map[detect.Kind]*track.Config
-	revision       uint64            // of the last write of OTLP metrics that was evaluated
-	admitted       []admittedPoint   // reused by StageMetrics
-	unread         map[*stream]int64 // see markUnread
-	readErr        error             // see stream.read
-	points         track.Buffer      // reused by evaluateSamples
+	streamConfigs  [detect.Untyped + 1]*track.Config // by kind
+	revision       uint64                            // of the last write of OTLP metrics that was evaluated
+	admitted       []admittedPoint                   // reused by StageMetrics
+	unread         map[*stream]int64                 // see markUnread
+	readErr        error                             // see readSamples
+	points         track.Points                      // reused by evaluateSamples
+
+	// Reused by pack and unpack.
+	spareSeries               [][]streamSeries
+	packedStream, packedTrack []byte
 
 	// Wall clock times of New and of the last periodic tasks.
 	started, maintained, expired, snapshotted int64
@@ -108,7 +123,8 @@ func New(opts Options) (*Monitor, error) {
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]int64{},
 	}
-	m.streamConfigs = map[detect.Kind]*track.Config{}
+	m.workspace = track.NewWorkspace(opts.Anomalies.Scratch())
+	m.completed = make(chan struct{}, 1)
 	m.started = m.now()
 	m.snapshotted = m.now()
 	m.joint = m.newJoint()
@@ -128,8 +144,19 @@ func (m *Monitor) Frontier(hold time.Duration) time.Time {
 
 // AddProgress records the progress of an assembly or logs replica.
 func (m *Monitor) AddProgress(in *anomalyv1.ReportProgressRequest) {
-	m.watermarks.AddProgress(m.now(), in)
+	if completesWindow := m.watermarks.AddProgress(m.now(), in); !completesWindow {
+		return
+	}
+
+	select {
+	case m.completed <- struct{}{}:
+	default:
+	}
 }
+
+// WindowCompleted receives a value when a report of progress has completed a window of a signal, so
+// that Evaluate has work to do.
+func (m *Monitor) WindowCompleted() <-chan struct{} { return m.completed }
 
 // AddBacklog records the backlog of an ingestion instance.
 func (m *Monitor) AddBacklog(in *anomalyv1.ReportBacklogRequest) {

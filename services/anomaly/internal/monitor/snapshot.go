@@ -32,7 +32,8 @@ type (
 	}
 	savedDerived struct {
 		Key    derive.Key
-		Points track.Buffer
+		Points track.Points // in place of Buffer in older snapshots
+		Buffer track.Buffer
 		Track  track.Snapshot
 	}
 	savedStream struct {
@@ -99,7 +100,8 @@ func (w *snapshotWriter) writeGroup(g *group) error {
 	}
 	var saved savedDerived
 	err = w.write(len(derived), func(i int) any {
-		saved.Key, saved.Points = derived[i].key, derived[i].points
+		saved.Key = derived[i].key
+		saved.Buffer = derived[i].points
 		derived[i].SaveCheckpoint(&saved.Track)
 		return &saved
 	})
@@ -115,7 +117,12 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 	written := map[uint64]bool{}
 	var jointErr error
 	err := w.write(len(streams), func(i int) any {
-		st, n := streams[i], len(streams[i].series)
+		st := streams[i]
+		if w.m.unpack(st) {
+			defer w.m.keepPacked(st)
+		}
+
+		n := len(st.series)
 		saved = savedStream{
 			Ref: st.AppendEncoded(saved.Ref[:0]), First: st.First, Last: st.Last, LastFinite: st.lastFinite,
 			Tracks: slices.Grow(saved.Tracks[:0], n)[:n],
@@ -184,7 +191,10 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 				return err
 			}
 
-			s.points = saved.Points
+			s.points = saved.Buffer
+			if len(saved.Points) > 0 {
+				s.points.Replace(&s.Track, 0, saved.Points[len(saved.Points)-1].At, saved.Points)
+			}
 		}
 	}
 	return nil
@@ -213,7 +223,13 @@ func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
 
 func (m *Monitor) restoreStream(tenant string, ref *metricstore.StreamRef, saved savedStream) error {
 	st, _ := m.streamOf(tenant, ref)
-	if st == nil || len(st.series) != len(saved.Tracks) {
+	if st == nil {
+		return nil
+	}
+
+	m.unpack(st)
+	defer m.pack(st)
+	if len(st.series) != len(saved.Tracks) {
 		return nil
 	}
 

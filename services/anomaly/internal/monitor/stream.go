@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -35,13 +36,16 @@ const (
 // stream is the state of detection for an OTLP stream. Only the metric store holds its points.
 type stream struct {
 	ActiveStream
-	monitor            *Monitor
-	group              *group // nil once the stream has expired
-	presence           *absence.Metric
+	group    *group // nil once the stream has expired
+	presence *absence.Metric
+	// series is nil while the stream is packed; see Monitor.unpack. A new stream is packed and empty.
 	series             []streamSeries
+	packed             []byte
 	resourceID, peerID uint64
 	lastFinite         int64 // time of the newest finite point, in Unix milliseconds
 	updatedAt          int64 // wall clock time of the last point
+	// evictedRetention is the result of Monitor.retention while the stream is evicted, and otherwise 0.
+	evictedRetention time.Duration
 }
 
 func byCreation(a, b *stream) int { return cmp.Compare(a.Order, b.Order) }
@@ -53,10 +57,9 @@ func (st *stream) extend(at, now int64) {
 	st.updatedAt = now
 }
 
-// read returns the stored samples from a time on, which must be 0 or the time of a sample. After a
+// readSamples returns the stored samples from a time on, which must be 0 or that of a sample. After a
 // failure it returns false, and Evaluate reports the error and evaluates the stream again.
-func (st *stream) read(from int64) ([]metricstore.Sample, bool) {
-	m := st.monitor
+func (m *Monitor) readSamples(st *stream, from int64) ([]metricstore.Sample, bool) {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(context.Background(), st.group.Tenant), readTimeout)
 	defer cancel()
 
@@ -81,15 +84,16 @@ func (st *stream) read(from int64) ([]metricstore.Sample, bool) {
 type streamSeries struct {
 	series
 	otlpseries.Series
-	owner *stream
+	monitor *Monitor
+	owner   *stream
 	// fresh holds all points after the time storedUntil. It is empty except during evaluate.
-	fresh       track.Buffer
+	fresh       track.Points
 	storedUntil int64
 }
 
 // evaluate advances s over points, which are all that follow the time after. Those from the time from
 // on have changed.
-func (s *streamSeries) evaluate(points track.Buffer, after, from int64) {
+func (s *streamSeries) evaluate(points track.Points, after, from int64) {
 	if len(points) == 0 {
 		return
 	}
@@ -102,21 +106,21 @@ func (s *streamSeries) evaluate(points track.Buffer, after, from int64) {
 	s.fresh = points
 	s.storedUntil = min(s.storedUntil, after)
 	s.Changed(from)
-	s.owner.monitor.advance(s.owner.group, &s.series, newest)
+	s.monitor.advance(s.owner.group, &s.series, newest)
 	s.fresh = nil
 	s.storedUntil = newest
 }
 
-// After implements track.Source. It reads the store only for points that were evaluated earlier.
-func (s *streamSeries) After(at int64) []detect.Point {
+// AppendAfter implements track.Source. It reads the store only for points that were evaluated earlier.
+func (s *streamSeries) AppendAfter(dst track.Points, at int64) track.Points {
 	if at >= s.storedUntil {
-		return s.fresh.After(at)
+		return append(dst, s.fresh.After(at)...)
 	}
 
-	samples, _ := s.owner.read(at) // a failed read is repeated
-	points := track.Buffer(s.AppendPoints(nil, samples))
+	samples, _ := s.monitor.readSamples(s.owner, at) // a failed read is repeated
+	points := track.Points(s.AppendPoints(nil, samples))
 	s.removeJitter(points)
-	return points.After(at)
+	return append(dst, points.After(at)...)
 }
 
 // removeJitter removes the noise of the export timer and of rounding from rates. The detector needs
@@ -139,14 +143,33 @@ func (s *streamSeries) identify() (derive.Key, uint64) {
 	return derive.Key{Name: s.Name(), Service: s.owner.group.Service}, s.Stream.ID
 }
 
-// ID implements joint.Series.
-func (s *streamSeries) ID() uint64 { return s.Stream.ID + uint64(s.Measure) }
+// Describe implements origin.
+func (s *streamSeries) Describe() joint.Description { return jointSeries{s.Series}.Describe() }
 
-// Describe implements origin and joint.Series.
-func (s *streamSeries) Describe() joint.Description {
+// jointSeries implements joint.Series. Unlike a streamSeries, it stays valid while its stream is packed.
+type jointSeries struct{ otlpseries.Series }
+
+// ID implements joint.Series.
+func (s jointSeries) ID() uint64 { return s.Stream.ID + uint64(s.Measure) }
+
+// Describe implements joint.Series.
+func (s jointSeries) Describe() joint.Description {
 	return joint.Description{
 		Labels: otlpseries.Labels(s.Stream), ResourceLabels: otlpseries.ResourceLabels(s.Stream),
 		Entities: otlpseries.Entities(s.Stream), Unit: s.Unit(),
+	}
+}
+
+// adopt replaces the description of a restored stream with that of the store's writer, so that their
+// labels are in memory only once.
+func (st *stream) adopt(ref *metricstore.StreamRef) {
+	if ref == st.StreamRef {
+		return
+	}
+
+	isSameMetric := ref.Name == st.Name && ref.Unit == st.Unit && ref.Type == st.Type
+	if isSameMetric && ref.Delta == st.Delta {
+		st.StreamRef = ref
 	}
 }
 
@@ -158,13 +181,12 @@ func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, 
 		}
 	}
 
-	all := otlpseries.Of(ref)
 	resource := ref.Resource.Value()
 	key := watermark.Key{Tenant: tenant, Signal: metrics, Service: resource.ServiceID}
 	switch {
 	case len(ref.Name) > maxNameBytes:
 		return nil, reasonNameTooLong
-	case hasReservedName(all):
+	case hasReservedName(otlpseries.Of(ref)):
 		return nil, reasonReservedName // clients must not spoof derived series
 	case !m.seriesPools[metrics].Acquire(share(key, ref.Name), 1):
 		m.markLimited(key)
@@ -175,13 +197,8 @@ func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, 
 	m.streamsCreated++
 	st := &stream{
 		ActiveStream: ActiveStream{StreamRef: ref, Order: m.streamsCreated, First: math.MaxInt64},
-		monitor:      m, group: g, series: make([]streamSeries, len(all)),
-		presence:   g.presence.Acquire(entityKey(otlpseries.Entities(ref)), ref.Name),
+		group:        g, presence: g.presence.Acquire(entityKey(otlpseries.Entities(ref)), ref.Name),
 		resourceID: resourceID(ref), peerID: peerID(ref),
-	}
-	for i := range st.series {
-		s := &st.series[i]
-		*s = streamSeries{series: series{Track: track.New(m.streamConfig(all[i].Kind()), s), origin: s}, Series: all[i], owner: st}
 	}
 	if m.streams[tenant] == nil {
 		m.streams[tenant] = new(seqmap.Map[stream])
@@ -230,15 +247,25 @@ func (m *Monitor) streamConfig(kind detect.Kind) *track.Config {
 
 // seed starts a series that has evaluated nothing from the same series of other instances.
 func (s *streamSeries) seed(first detect.Point) {
-	all := s.owner.group.streams[s.owner.peerID]
-	index := s.Measure - s.owner.series[0].Measure
+	m, own := s.monitor, s.owner
+	all := own.group.streams[own.peerID]
+	index := int(s.Measure - own.series[0].Measure)
 	peers := make([]*track.Track, 0, maxPeers)
+	unpacked := make([]*stream, 0, maxPeers)
 	for i := 0; i < len(all); i += len(all)/maxPeers + 1 {
-		if p := all[i]; p.series[0].HasBaseline() {
-			peers = append(peers, &p.series[index].Track)
+		peer := all[i]
+		if m.unpack(peer) {
+			unpacked = append(unpacked, peer)
+		}
+		if index < len(peer.series) && peer.series[0].HasBaseline() {
+			peers = append(peers, &peer.series[index].Track)
 		}
 	}
 	s.Seed(first, peers)
+
+	for _, peer := range unpacked {
+		m.keepPacked(peer)
+	}
 }
 
 // allStreams yields the streams of g in unspecified order.

@@ -32,15 +32,24 @@ type Series struct {
 	Measure Measure
 }
 
-// Of returns the series of a stream. The first has a point for each finite sample.
-func Of(stream *metricstore.StreamRef) []Series {
+// Measures returns the range of the measures of a stream.
+func Measures(stream *metricstore.StreamRef) (first, last Measure) {
 	switch {
 	case stream.IsGauge():
-		return []Series{{stream, Value}}
+		return Value, Value
 	case !stream.IsDistribution():
-		return []Series{{stream, Rate}}
+		return Rate, Rate
 	}
-	return []Series{{stream, Rate}, {stream, Mean}, {stream, P90}}
+	return Rate, P90
+}
+
+// Of returns the series of a stream. The first has a point for each finite sample.
+func Of(stream *metricstore.StreamRef) (all []Series) {
+	first, last := Measures(stream)
+	for measure := first; measure <= last; measure++ {
+		all = append(all, Series{stream, measure})
+	}
+	return all
 }
 
 // Name returns the name of the metric, with a suffix if it is a distribution.

@@ -18,12 +18,13 @@ func (t *Track) Chart(a Anomaly) (samples []Sample) {
 		return nil
 	}
 
-	from := t.checkpoint
+	from := &t.checkpoint
 	for i := 1; i < len(t.pending) && t.pending[i].Last < a.Start; i++ {
-		from = t.pending[i-1]
+		from = &t.pending[i-1]
 	}
 
-	s, before, after := from.clone(), 0, 0
+	s := t.load(from, nil)
+	var before, after int
 	s.observe = func(x Sample) {
 		if x.At < a.Start {
 			before++

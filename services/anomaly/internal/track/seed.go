@@ -26,9 +26,13 @@ func (t *Track) Seed(first detect.Point, peers []*Track) {
 		}
 	}
 
-	t.checkpoint = &state{detector: detect.New(t.cfg.Kind, t.cfg.Options), First: first.At}
+	seeded := state{summary: summary{First: first.At}, detector: t.cfg.newDetector()}
+	closest.untrim(&closest.head)
+	seeded.detector.Seed(closest.head.detector)
+
+	t.cfg.Workspace.free(&t.checkpoint.slot)
+	t.checkpoint = t.newCheckpoint(&seeded)
 	t.stale = true
-	t.checkpoint.detector.Seed(closest.head.detector)
 }
 
 func (t *Track) level() float64 {

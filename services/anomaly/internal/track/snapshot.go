@@ -1,15 +1,11 @@
 package track
 
-import (
-	"fmt"
-
-	"github.com/triflow/triflow/pkg/anomaly/detect"
-)
+import "fmt"
 
 // Snapshot is the state of a Track without its points, in a form that encoding/gob accepts. It is
-// valid until the Track changes.
+// valid until the Track changes, and does not refer to the storage.
 type Snapshot struct {
-	State     state
+	State     summary
 	Detector  []byte
 	ZeroSince map[int64]int64
 }
@@ -17,36 +13,35 @@ type Snapshot struct {
 // SaveCheckpoint overwrites out with the state before the revisable points, reusing its buffers. The
 // source of the restored Track must have those points.
 func (t *Track) SaveCheckpoint(out *Snapshot) {
-	checkpoint := t.checkpoint
-	if checkpoint == nil {
-		checkpoint = &state{}
-	}
-	t.save(checkpoint, out)
+	detector := append(out.Detector[:0], t.encodedDetector(&t.checkpoint)...)
+	*out = Snapshot{State: t.checkpoint.summary, Detector: detector, ZeroSince: t.zeroSince}
 }
 
 // SaveHead is like SaveCheckpoint, but all evaluated points are final in the restored Track.
-func (t *Track) SaveHead(out *Snapshot) { t.save(&t.head, out) }
-
-func (t *Track) save(s *state, out *Snapshot) {
-	*out = Snapshot{State: *s, Detector: out.Detector[:0], ZeroSince: t.zeroSince}
-	if s.detector != nil {
-		out.Detector, _ = s.detector.AppendBinary(out.Detector) // never fails
+func (t *Track) SaveHead(out *Snapshot) {
+	*out = Snapshot{State: t.head.summary, Detector: out.Detector[:0], ZeroSince: t.zeroSince}
+	if t.head.detector != nil {
+		t.untrim(&t.head)
+		out.Detector, _ = t.head.detector.AppendBinary(out.Detector) // never fails
 	}
 }
 
-// Restore sets the state of a new Track and retains the contents of from.
+// Restore sets the state of a new Track and retains the anomalies and ZeroSince of from.
 func (t *Track) Restore(from Snapshot) error {
 	t.zeroSince = from.ZeroSince
 	if len(from.Detector) == 0 {
 		return nil
 	}
 
-	s := from.State
-	s.detector = detect.New(t.cfg.Kind, t.cfg.Options)
-	if err := s.detector.UnmarshalBinary(from.Detector); err != nil {
+	detector := t.cfg.takeSpare()
+	if detector == nil {
+		detector = t.cfg.newDetector()
+	}
+	if err := detector.UnmarshalBinary(from.Detector); err != nil {
 		return fmt.Errorf("restore detector: %w", err)
 	}
 
-	t.checkpoint, t.head = &s, s.clone()
+	t.head = state{summary: from.State, detector: detector}
+	t.checkpoint = t.newCheckpoint(&t.head)
 	return nil
 }

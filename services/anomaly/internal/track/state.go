@@ -15,36 +15,31 @@ const (
 	exactPeaks, peakGrowth = 32, 1.25
 )
 
-// state is the result of evaluating a prefix of a series. Its exported fields are part of a Snapshot.
-type state struct {
-	detector    *detect.Series // nil before the first point
-	First, Last int64          // times of points, excluding filled zeros
-	At          int64          // time of the latest point, filled zero or timeout
-	Exposure    float64        // of the last point
+// summary is the part of a state that is not in its detector. Fields are exported for encoding/gob.
+type summary struct {
+	First, Last int64   // times of points, excluding filled zeros
+	At          int64   // time of the latest point, filled zero or timeout
+	Exposure    float64 // of the last point
 	Anomalies   []Anomaly
-	observe     func(Sample) // if set, receives each evaluated point
-	// pointsAfterDeadline counts the points more than eventtime.MaxLateness after a pending checkpoint.
-	pointsAfterDeadline int
 }
 
-// clone returns an independent copy, or the empty state if s is nil.
-func (s *state) clone() state {
-	if s == nil {
-		return state{}
-	}
-
+// clone returns an independent copy.
+func (s *summary) clone() summary {
 	c := *s
-	c.pointsAfterDeadline = 0
-	if s.detector != nil {
-		c.detector = s.detector.Clone()
-	}
-
 	c.Anomalies = slices.Clone(s.Anomalies)
 	return c
 }
 
-func (s *state) isOpen() bool {
+func (s *summary) isOpen() bool {
 	return len(s.Anomalies) > 0 && s.Anomalies[len(s.Anomalies)-1].End == 0
+}
+
+// state is the result of evaluating a prefix of a series.
+type state struct {
+	summary
+	detector     *detect.Series // nil before the first point
+	trimmedUntil int64          // argument of detector.Trim, or 0 if it is not trimmed
+	observe      func(Sample)   // if set, receives each evaluated point
 }
 
 // retention returns a quarter of the baseline's age or twice the time until a point is overdue,
@@ -64,7 +59,7 @@ func (t *Track) feed(s *state, p detect.Point) {
 
 	// The zeros that were filled in at the start of a long gap are not a useful baseline.
 	if s.detector == nil || t.followsLongGap(s, p) {
-		s.detector = detect.New(t.cfg.Kind, t.cfg.Options)
+		s.detector = t.cfg.newDetector()
 		s.First = p.At
 		t.backfill(s, p)
 	}
@@ -149,6 +144,10 @@ func (t *Track) add(s *state, p detect.Point) {
 }
 
 func (t *Track) score(s *state, p detect.Point) {
+	if p.At > s.trimmedUntil {
+		t.untrim(s)
+	}
+
 	r := s.detector.Add(p)
 	if s.observe != nil {
 		s.observe(Sample{p, r})

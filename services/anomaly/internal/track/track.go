@@ -4,6 +4,9 @@
 // When a point that was already evaluated changes, it evaluates again from the final checkpoint. The
 // anomalies therefore depend only on the points and the watermark, and not on the order of arrival.
 //
+// Checkpoints are rarely needed, so they are kept in a Storage. A Track without anomalies can also be
+// packed into bytes between its points.
+//
 // All times are event times in Unix nanoseconds.
 package track
 
@@ -27,8 +30,9 @@ const (
 
 // Config configures Tracks, which may share it.
 type Config struct {
-	Kind    detect.Kind
-	Options detect.Options
+	Workspace *Workspace
+	Kind      detect.Kind
+	Options   detect.Options
 	// A checkpoint is taken every CheckpointPoints points and is final at the latest MaxPoints points
 	// later. The source must retain as many points as their sum.
 	CheckpointPoints, MaxPoints int
@@ -45,12 +49,14 @@ type Config struct {
 	OutageEnd func(from, to int64) int64
 	// Skip, if set, reports whether the value at a time is ignored. Call Invalidate when it changes.
 	Skip func(at int64) bool
+
+	spare []*detect.Series // see Track.Recycle
 }
 
 // Source holds the points of a series.
 type Source interface {
-	// After returns the points after a time, oldest first. They are valid until the next call.
-	After(at int64) []detect.Point
+	// AppendAfter appends the points after a time to dst.
+	AppendAfter(dst Points, at int64) Points
 }
 
 // Anomaly is a detector's anomaly and the times at which its fields became known.
@@ -69,28 +75,24 @@ func (a Anomaly) Detect() int64 { return a.Peaks[0].Last }
 type Track struct {
 	cfg        *Config
 	source     Source
-	checkpoint *state   // the final checkpoint, before the revisable points; nil if that is the empty state
-	pending    []*state // later checkpoints, oldest first
-	head       state    // after the points up to watermark
+	checkpoint checkpoint   // the final one, before the revisable points
+	pending    []checkpoint // later checkpoints, oldest first
+	head       state        // after the points up to watermark
 	watermark  int64
 	revisable  int             // points between checkpoint and head
+	headSlot   uint32          // has the detector of head from when it was last trimmed or evicted; may be 0
 	stale      bool            // head and pending must be rebuilt
 	zeroSince  map[int64]int64 // results of Config.ZeroSince, so that all evaluations agree
 }
 
-// New returns an empty Track. It retains cfg.
+// New returns an empty Track. It retains cfg. Call Release when it is no longer needed.
 func New(cfg *Config, source Source) Track { return Track{cfg: cfg, source: source} }
 
 // Kind returns the kind of the series.
 func (t *Track) Kind() detect.Kind { return t.cfg.Kind }
 
 // Final returns the time of the last point that can no longer change, or 0.
-func (t *Track) Final() int64 {
-	if t.checkpoint == nil {
-		return 0
-	}
-	return t.checkpoint.Last
-}
+func (t *Track) Final() int64 { return t.checkpoint.Last }
 
 // Last returns the time of the last evaluated point, or 0.
 func (t *Track) Last() int64 { return t.head.Last }
@@ -109,20 +111,16 @@ func (t *Track) Invalidate() { t.stale = true }
 func (t *Track) Advance(watermark int64) {
 	t.watermark = max(t.watermark, watermark)
 	if t.stale {
-		t.head = t.checkpoint.clone()
-		t.pending = nil
-		t.revisable = 0
-		t.stale = false
+		t.rewind()
 	}
 	t.evaluate(&t.head, func() bool {
-		for _, c := range t.pending {
-			if t.head.Last > c.Last+int64(eventtime.MaxLateness) {
+		for i := range t.pending {
+			if c := &t.pending[i]; t.head.Last > c.Last+int64(eventtime.MaxLateness) {
 				c.pointsAfterDeadline++
 			}
 		}
 		if t.revisable++; t.revisable == (len(t.pending)+1)*t.cfg.CheckpointPoints {
-			checkpoint := t.head.clone()
-			t.pending = append(t.pending, &checkpoint)
+			t.pending = append(t.pending, t.newCheckpoint(&t.head))
 		}
 		return true
 	})
@@ -130,7 +128,9 @@ func (t *Track) Advance(watermark int64) {
 
 // evaluate advances s to the watermark. It calls next after each point and stops if it returns false.
 func (t *Track) evaluate(s *state, next func() bool) {
-	for _, p := range t.source.After(s.Last) {
+	w := t.cfg.Workspace
+	w.points = t.source.AppendAfter(w.points[:0], s.Last)
+	for _, p := range w.points {
 		if p.At > t.watermark {
 			t.idle(s, t.watermark, p.Exposure)
 			return
@@ -155,16 +155,23 @@ func (t *Track) Compact(complete int64, before func()) []Anomaly {
 	}
 	before()
 
+	t.cfg.Workspace.free(&t.checkpoint.slot)
+	t.freeAll(t.pending[:n-1])
 	t.checkpoint = t.pending[n-1]
-	t.pending, t.revisable = slices.Delete(t.pending, 0, n), t.revisable-n*t.cfg.CheckpointPoints
+	t.pending = slices.Delete(t.pending, 0, n)
+	t.revisable -= n * t.cfg.CheckpointPoints
 	maps.DeleteFunc(t.zeroSince, func(at, _ int64) bool { return at <= t.Final() })
+
 	final := t.checkpoint.Anomalies
 	if t.checkpoint.isOpen() {
 		final = final[:len(final)-1]
 	}
 
-	for _, s := range append([]*state{t.checkpoint, &t.head}, t.pending...) {
-		s.Anomalies = slices.Clone(s.Anomalies[len(final):])
+	removeFinal := func(s *summary) { s.Anomalies = slices.Clone(s.Anomalies[len(final):]) }
+	removeFinal(&t.checkpoint.summary)
+	removeFinal(&t.head.summary)
+	for i := range t.pending {
+		removeFinal(&t.pending[i].summary)
 	}
 	return final
 }
