@@ -10,6 +10,9 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
+// allInputs lists the names of the stored series from which any series is derived.
+var allInputs = slices.Concat(serviceInputs, edgeInputs, []string{logRecords})
+
 // inputs holds the sums of one service, edge or log template in the order of allInputs.
 type inputs []spanseries.Windows
 

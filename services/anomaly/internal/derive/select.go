@@ -3,7 +3,6 @@ package derive
 import (
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -21,9 +20,6 @@ const (
 var (
 	serviceInputs = []string{spanseries.InstanceRequests, spanseries.SelfTime, spanseries.RequestVariance}
 	edgeInputs    = []string{spanseries.EdgeClient, spanseries.EdgeTransit, spanseries.EdgeConnect, spanseries.EdgeVariance}
-	allInputs     = slices.Concat(serviceInputs, edgeInputs, []string{logRecords})
-
-	isServiceInput, isEdgeInput = nameIn(serviceInputs), nameIn(edgeInputs)
 )
 
 // Owner returns the signal and the service whose timestamps a stored series uses, or false if
@@ -54,13 +50,16 @@ func OwnedBy(signal handoffv1.Signal, serviceID string) (selectors [][]*labels.M
 		return append(selectors, selector(logRecords, equal(spanseries.Service, serviceID)))
 	}
 
-	// Each selector visits the series of the service once. Most fail on the name, which is cheapest.
-	isNotService := labels.MustNewMatcher(labels.MatchNotEqual, spanseries.ClientKind, "")
-	return [][]*labels.Matcher{
-		{isServiceInput, equal(spanseries.Service, serviceID)},
-		{isEdgeInput, equal(spanseries.ClientKind, ""), equal(spanseries.Client, serviceID)},
-		{isEdgeInput, isNotService, equal(spanseries.Server, serviceID)},
+	for _, name := range serviceInputs {
+		selectors = append(selectors, selector(name, equal(spanseries.Service, serviceID)))
 	}
+
+	for _, name := range edgeInputs {
+		selectors = append(selectors,
+			selector(name, equal(spanseries.Client, serviceID), equal(spanseries.ClientKind, "")),
+			selector(name, equal(spanseries.Server, serviceID), labels.MustNewMatcher(labels.MatchNotEqual, spanseries.ClientKind, "")))
+	}
+	return selectors
 }
 
 // Inputs returns selectors for the stored series that determine the values, but not the weights, of
@@ -91,11 +90,6 @@ func Inputs(name, service string) (selectors [][]*labels.Matcher, err error) {
 
 func selector(name string, matchers ...*labels.Matcher) []*labels.Matcher {
 	return append(matchers, equal("__name__", name))
-}
-
-// nameIn matches any of the metric names, which must have no special characters.
-func nameIn(names []string) *labels.Matcher {
-	return labels.MustNewMatcher(labels.MatchRegexp, "__name__", strings.Join(names, "|"))
 }
 
 func equal(label, value string) *labels.Matcher {

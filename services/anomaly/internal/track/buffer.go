@@ -103,6 +103,10 @@ func (b *Buffer) Replace(t *Track, from, to int64, points Points) {
 
 	w.points = slices.Replace(old, i, j, points...)
 	w.encoded = appendPoints(w.encoded[:0], w.points, preceding)
+	if needed := len(b.Data) - size + len(w.encoded); needed > cap(b.Data) {
+		b.Data = append(make([]byte, 0, needed+needed/8), b.Data...) // append would add up to 100%
+	}
+
 	b.Data = slices.Replace(b.Data, 0, size, w.encoded...)
 	b.Newest = preceding
 	if n := len(w.points); n > 0 {
@@ -110,7 +114,7 @@ func (b *Buffer) Replace(t *Track, from, to int64, points Points) {
 	}
 }
 
-// discard removes the points up to a time, and frees the memory that a backlog has left unused.
+// discard removes the points up to a time and frees their memory.
 func (b *Buffer) discard(w *Workspace, until int64) {
 	if until <= b.discardedUntil {
 		return
@@ -118,11 +122,8 @@ func (b *Buffer) discard(w *Workspace, until int64) {
 
 	var size int
 	w.points, size, _ = b.decode(w.points[:0], until)
-	b.Data = b.Data[:size]
+	b.Data = slices.Clone(b.Data[:size])
 	b.discardedUntil = until
-	if cap(b.Data) > 2*size {
-		b.Data = slices.Clone(b.Data)
-	}
 }
 
 // LastBefore returns the time of the latest point before at, or 0. The final points of t are assumed
