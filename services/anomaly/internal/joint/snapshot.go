@@ -31,7 +31,7 @@ func (s *Set) Save(tenant string, resource uint64) (*Snapshot, error) {
 		return nil, nil
 	}
 
-	out := &Snapshot{Key: e.key, Rows: e.rows, Interval: e.interval}
+	out := &Snapshot{Key: e.key, Rows: e.rows, Interval: e.interval, Columns: make([]savedColumn, 0, len(e.columns))}
 	for i, c := range e.columns {
 		out.Columns = append(out.Columns, savedColumn{e.ids[i], c.position, slices.Clone(c.pending())})
 	}
