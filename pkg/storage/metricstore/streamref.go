@@ -54,9 +54,26 @@ func (t *tenantStore) newStreamRef(ls labels.Labels, delta bool) *StreamRef {
 
 	id, _ := ls.HashWithoutLabels(make([]byte, 0, 1024), d.BoundLabel())
 	_, rest := d.Attributes(ls)
-	r := translate.Entities(rest)
-	resource := unique.Make(entity.Resolved{Resource: r, ServiceID: r.Service.ID()})
-	return &StreamRef{ID: id, Descriptor: d, Resource: resource, Delta: delta, labels: ls}
+	return &StreamRef{ID: id, Descriptor: d, Resource: t.resolveResource(rest), Delta: delta, labels: ls}
+}
+
+// resolvedResource is an argument of resolveResource with its result.
+type resolvedResource struct {
+	labels   labels.Labels
+	entities unique.Handle[entity.Resolved]
+}
+
+// resolveResource returns the entities for the labels of a resource and scope. It caches the last
+// result, because the streams of a resource are written and restored together.
+func (t *tenantStore) resolveResource(ls labels.Labels) unique.Handle[entity.Resolved] {
+	if last := t.lastResource.Load(); last != nil && labels.Equal(last.labels, ls) {
+		return last.entities
+	}
+
+	r := translate.Entities(ls)
+	entities := unique.Make(entity.Resolved{Resource: r, ServiceID: r.Service.ID()})
+	t.lastResource.Store(&resolvedResource{labels: ls, entities: entities})
+	return entities
 }
 
 // IsGauge reports whether values are independent of earlier points.

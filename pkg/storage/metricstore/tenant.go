@@ -61,7 +61,8 @@ type tenantStore struct {
 	lastWrite int64  // wall time in Unix ms
 	exemplars uint64 // number written
 
-	exported atomic.Int64 // see MarkExported
+	exported     atomic.Int64                     // see MarkExported
+	lastResource atomic.Pointer[resolvedResource] // see resolveResource
 
 	updates UpdateLogs // replaced under both Store.writeMu and Store.mu
 
