@@ -173,6 +173,7 @@ func TestIdleStreamKeepsItsBaselineUntilItExpires(t *testing.T) {
 	h.export("a", threads(-4, 0, steady)) // too few to be absent
 	h.export("a", gauges("queue", time.Hour, -40, 0, steady))
 	h.wait(time.Second)
+
 	before := scratch.Len()
 	h.wait(time.Hour)
 	require.Equal(t, before+1, scratch.Len(), "threads is evicted, and queue replaces its record")
@@ -181,6 +182,7 @@ func TestIdleStreamKeepsItsBaselineUntilItExpires(t *testing.T) {
 	require.Equal(t, []string{"pay queue 720-"}, h.anomalies())
 
 	h.replay(500, 720, healthy("pay"))
+
 	for range 3 {
 		h.wait(48 * time.Hour)
 	}

@@ -93,6 +93,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 
 	// In reverse order, the series of a service are admitted before those of its edges.
 	slices.SortFunc(added, derive.Key.Compare)
+
 	for _, key := range slices.Backward(added) {
 		m.admit(g, key, computed[key], r)
 	}

@@ -121,6 +121,7 @@ func (m *Monitor) expireStreams(now int64) {
 func (m *Monitor) removeStream(st *stream) {
 	g := st.group
 	m.unpack(st)
+
 	for i := range st.series {
 		s := &st.series[i].series
 		m.storeCharts(g, s)

@@ -171,6 +171,7 @@ func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, afte
 	g, from := st.group, changedMillis*millisecond
 	g.updatedAt = now
 	m.unpack(st)
+
 	for i := range st.series {
 		s := &st.series[i]
 		m.points = s.AppendPoints(m.points[:0], samples)

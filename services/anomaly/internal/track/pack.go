@@ -106,6 +106,7 @@ func (t *Track) Unpack(packed []byte) {
 	t.head.trimmedUntil = r.Varint()
 
 	t.checkpoint.readPacked(&r, t.head.First)
+
 	for range r.Uvarint() {
 		var c checkpoint
 		c.readPacked(&r, t.head.First)

@@ -170,6 +170,7 @@ func (t *Track) Compact(complete int64, before func()) []Anomaly {
 	removeFinal := func(s *summary) { s.Anomalies = slices.Clone(s.Anomalies[len(final):]) }
 	removeFinal(&t.checkpoint.summary)
 	removeFinal(&t.head.summary)
+
 	for i := range t.pending {
 		removeFinal(&t.pending[i].summary)
 	}

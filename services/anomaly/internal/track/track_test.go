@@ -181,6 +181,7 @@ func TestUnreadableCheckpointEndsItsAnomaly(t *testing.T) {
 	cfg := gaugeConfig(storage)
 	cfg.CheckpointPoints = 16
 	cfg.MaxPoints = 1
+
 	for n := 1; n <= 130; n++ {
 		p := dailyPoint(n)
 		if n > 120 {

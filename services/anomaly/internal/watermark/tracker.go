@@ -111,6 +111,7 @@ func (t *Tracker) OutageEnd(from, to int64) int64 {
 func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) (completesWindow bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	before := t.queues.frontier(now, in.GetSignal())
 	t.queues.addProgress(now, in)
 	after := t.queues.frontier(now, in.GetSignal())
