@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/storage/format"
 )
@@ -29,27 +30,55 @@ func checkFormats(data string) error {
 	return nil
 }
 
-// markFormat marks a new service directory. It rejects one that has stores but no marker.
+// markFormat marks a service directory with the current format, so that older versions refuse it. It rejects
+// one that has stores but no marker. All stores read their older formats, so there is no migration.
 func markFormat(dir string) error {
-	marker := filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current))
-	if _, err := os.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 
+	var markers []string
+
+	hasStores := false
+
 	for _, e := range entries {
-		if e.IsDir() && e.Name() != "lost+found" {
-			return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", marker)
+		var number int
+		if _, err := fmt.Sscanf(e.Name(), formatMarker, &number); err == nil {
+			markers = append(markers, filepath.Join(dir, e.Name()))
+		}
+
+		hasStores = hasStores || e.IsDir() && e.Name() != "lost+found"
+	}
+
+	current := filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current))
+	if hasStores && len(markers) == 0 {
+		return fmt.Errorf("%s is missing, so the format of the directory is unknown; restore the file, or move the directory away", current)
+	}
+
+	if !slices.Contains(markers, current) {
+		if err := createMarker(current); err != nil {
+			return err
 		}
 	}
 
-	f, err := os.Create(marker)
+	for _, marker := range markers {
+		if marker != current {
+			err = errors.Join(err, os.Remove(marker))
+		}
+	}
+	return err
+}
+
+// createMarker creates an empty file durably.
+func createMarker(path string) error {
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return err
+	}
+
+	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -51,3 +51,14 @@ func TestStoresWithoutMarkerAreRejected(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current))))
 	require.ErrorContains(t, markFormat(dir), "format of the directory is unknown")
 }
+
+func TestOlderMarkerIsReplaced(t *testing.T) {
+	dir := t.TempDir()
+	older := filepath.Join(dir, fmt.Sprintf(formatMarker, format.Oldest))
+	require.NoError(t, os.WriteFile(older, nil, 0o600))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "traces"), 0o700))
+
+	require.NoError(t, markFormat(dir))
+	require.NoFileExists(t, older)
+	require.FileExists(t, filepath.Join(dir, fmt.Sprintf(formatMarker, format.Current)))
+}

@@ -27,21 +27,41 @@ type Table struct {
 // CheckFormat returns an error if a newer version has changed the format of the database, which it
 // marks with a table named triflow_format_N. A database without such a table has format.Oldest.
 func (db *DB) CheckFormat(ctx context.Context) error {
-	var number uint16
-	err := db.QueryRow(ctx, "SELECT max(toUInt16OrZero(extract(name, '^triflow_format_([0-9]+)'))) FROM system.tables WHERE database = currentDatabase()").Scan(&number)
-	if err != nil {
-		return fmt.Errorf("read format: %w", err)
-	}
-	return format.Check("ClickHouse database "+db.database, max(int(number), format.Oldest))
+	_, err := db.readFormat(ctx)
+	return err
 }
 
-// CreateTable calls CheckFormat and creates t unless it exists. On a cluster, t.Name is a distributed
-// table over replicated tables named t.Name + "_local".
+// readFormat returns the format of the database, or an error if this version cannot read it.
+func (db *DB) readFormat(ctx context.Context) (int, error) {
+	var marked uint16
+
+	err := db.QueryRow(ctx, "SELECT max(toUInt16OrZero(extract(name, '^triflow_format_([0-9]+)'))) FROM system.tables WHERE database = currentDatabase()").Scan(&marked)
+	if err != nil {
+		return 0, fmt.Errorf("read format: %w", err)
+	}
+
+	number := max(int(marked), format.Oldest)
+	return number, format.Check("ClickHouse database "+db.database, number)
+}
+
+// CreateTable calls CheckFormat, marks the database with the current format, and creates t unless it
+// exists. On a cluster, t.Name is a distributed table over replicated tables named t.Name + "_local".
 func (db *DB) CreateTable(ctx context.Context, t Table) error {
-	if err := db.CheckFormat(ctx); err != nil {
+	number, err := db.readFormat(ctx)
+	if err != nil {
 		return err
 	}
 
+	if number < format.Current {
+		marker := Table{Name: fmt.Sprint("triflow_format_", format.Current), Columns: "unused UInt8", Clauses: "ORDER BY unused", ShardKey: "unused"}
+		if err := db.create(ctx, marker); err != nil {
+			return err
+		}
+	}
+	return db.create(ctx, t)
+}
+
+func (db *DB) create(ctx context.Context, t Table) error {
 	for _, statement := range db.createStatements(t) {
 		if err := db.Exec(ctx, statement); err != nil {
 			return fmt.Errorf("create table %s: %w", t.Name, err)
