@@ -6,19 +6,40 @@
 package membudget
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Holder names a cache, buffer or index. It is the value of a metric label.
 type Holder string
 
-// The holders.
+// The holders that have a share.
 const (
 	// Evidence is the cache of the series and traces that diagnosis has read.
 	Evidence Holder = "evidence_cache"
+	// PendingSpans are the spans that wait for a sampling decision.
+	PendingSpans Holder = "pending_spans"
+	// Requests are the OTLP requests that ingestion has not yet written to its WAL.
+	Requests Holder = "requests"
+	// StorageCache is the Pebble block cache of the trace and metric stores, including their memtables.
+	StorageCache Holder = "storage_cache"
+	// WALCache holds the newest records of the ingestion WALs.
+	WALCache Holder = "wal_cache"
+)
+
+// The holders whose size follows from the telemetry.
+const (
+	ActiveSeries      Holder = "active_series"
+	Detectors         Holder = "detectors"
+	JournalIndex      Holder = "journal_index"
+	LogFingerprints   Holder = "log_fingerprints"
+	LogStores         Holder = "log_stores"
+	SamplingDecisions Holder = "sampling_decisions"
+	TraceIndex        Holder = "trace_index"
 )
 
 // share is the part of the memory limit that a holder may use.
@@ -26,23 +47,34 @@ type share struct {
 	percent int64
 	// minBytes keeps the holder working. More than maxBytes does not make it faster.
 	minBytes, maxBytes int64
+	// dedicatedMaxBytes replaces maxBytes in a process that runs one service.
+	dedicatedMaxBytes int64
 }
 
 func shareOf(h Holder) (s share, ok bool) {
-	if h == Evidence {
-		return share{percent: 6, minBytes: 4 << 20, maxBytes: 128 << 20}, true
-	}
+	const mib = 1 << 20
 
-	return share{}, false
+	s, ok = map[Holder]share{
+		Evidence:     {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
+		PendingSpans: {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		Requests:     {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		StorageCache: {percent: 6, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
+		WALCache:     {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
+	}[h]
+	return s, ok
 }
 
 // Budget is safe for concurrent use. A nil Budget has no limit and tracks nothing.
 type Budget struct {
 	limitBytes int64
+	dedicated  bool // the process runs one service
+	pressure   atomic.Int32
+	shared     sync.Map // by Holder
 
-	mu     sync.Mutex // guards the fields below
-	gauges map[int]gauge
-	nextID int
+	mu        sync.Mutex // guards the fields below
+	gauges    map[int]gauge
+	nextID    int
+	overrides map[Holder]int64
 }
 
 type gauge struct {
@@ -52,7 +84,23 @@ type gauge struct {
 
 // New returns the budget of a process with the given memory limit, or without a limit if it is 0.
 func New(limitBytes int64) *Budget {
-	return &Budget{limitBytes: limitBytes, gauges: map[int]gauge{}}
+	return &Budget{limitBytes: limitBytes, gauges: map[int]gauge{}, overrides: map[Holder]int64{}}
+}
+
+// NewDedicated is like New for a process that runs one service. It has fewer holders, so their shares
+// are twice as large.
+func NewDedicated(limitBytes int64) *Budget {
+	b := New(limitBytes)
+	b.dedicated = true
+	return b
+}
+
+// LimitBytes returns the memory limit, or 0 if there is none.
+func (b *Budget) LimitBytes() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.limitBytes
 }
 
 // Share returns the number of bytes that h may use, or math.MaxInt64 if it has no share.
@@ -62,11 +110,35 @@ func (b *Budget) Share(h Holder) int64 {
 		return math.MaxInt64
 	}
 
-	if b == nil || b.limitBytes == 0 {
+	if b != nil && b.dedicated {
+		s.percent *= 2
+		s.maxBytes = s.dedicatedMaxBytes
+	}
+
+	if b.LimitBytes() == 0 {
 		return s.maxBytes
 	}
 
 	return min(max(b.limitBytes/100*s.percent, s.minBytes), s.maxBytes)
+}
+
+// Override records that a setting replaces the share of h, so that Usage reports the limit in effect.
+func (b *Budget) Override(h Holder, limitBytes int64) {
+	if b == nil {
+		return
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.overrides[h] = limitBytes
+}
+
+// Shared returns the one instance of h that all components of the process use. The first call creates
+// it. b must not be nil, and T must be the same in all calls for h.
+func Shared[T any](b *Budget, h Holder, create func() T) T {
+	get, _ := b.shared.LoadOrStore(h, sync.OnceValue(create))
+	return get.(func() T)()
 }
 
 // Track adds the result of usedBytes to the usage of h until untrack is called. usedBytes must be cheap
@@ -94,7 +166,7 @@ func (b *Budget) Track(h Holder, usedBytes func() int64) (untrack func()) {
 // Usage is the memory of one holder.
 type Usage struct {
 	Holder Holder
-	// UsedBytes is an estimate. ShareBytes is the result of Share.
+	// UsedBytes is an estimate. ShareBytes is the result of Share, unless it is overridden.
 	UsedBytes, ShareBytes int64
 }
 
@@ -114,7 +186,7 @@ func (b *Budget) Usage() []Usage {
 
 	var all []Usage
 	for _, h := range slices.Sorted(maps.Keys(used)) {
-		all = append(all, Usage{Holder: h, UsedBytes: used[h], ShareBytes: b.Share(h)})
+		all = append(all, Usage{Holder: h, UsedBytes: used[h], ShareBytes: cmp.Or(b.overrides[h], b.Share(h))})
 	}
 
 	return all
