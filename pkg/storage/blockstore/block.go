@@ -3,6 +3,7 @@ package blockstore
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -13,6 +14,7 @@ type block struct {
 	header  blockHeader
 	entries []Entry
 	data    [][]byte // data of each chunk; nil until decompressed
+	buffer  *[]byte  // pooled memory of data, or nil
 }
 
 // openBlock returns the block at p, or nil if it is dropped or unreadable. Corruption is reported.
@@ -60,14 +62,20 @@ func (st *Store) segment(number uint64) *segment {
 	return st.segments[i]
 }
 
-// decompress loads the chunk data. The caller must hold Store.mu.
-func (b *block) decompress() error {
+// decompress loads the chunk data into a buffer from the pool. The caller must hold Store.mu.
+func (b *block) decompress(buffers *sync.Pool) error {
 	if b.data != nil {
 		return nil
 	}
 
-	raw, err := b.segment.body(&b.header)
-	if err != nil {
+	if b.buffer, _ = buffers.Get().(*[]byte); b.buffer == nil {
+		b.buffer = new([]byte)
+	}
+
+	size := int(b.header.RawSize)
+	*b.buffer = slices.Grow((*b.buffer)[:0], size)
+	raw := (*b.buffer)[:size]
+	if err := b.segment.decompressBody(&b.header, raw); err != nil {
 		return err
 	}
 
@@ -86,6 +94,14 @@ func (b *block) decompress() error {
 
 	b.data = data
 	return nil
+}
+
+// release returns the buffer of b, if any, to the pool. Its chunk data must no longer be in use.
+func (b *block) release(buffers *sync.Pool) {
+	if b.buffer != nil {
+		buffers.Put(b.buffer)
+		b.buffer, b.data = nil, nil
+	}
 }
 
 func syncDir(fs vfs.FS, dir string) error {

@@ -70,7 +70,7 @@ func termOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
 
 func (s *segment) encodeIndex() []byte {
 	ids := slices.SortedFunc(maps.Keys(s.newest), id.Trace.Compare)
-	bloom, pages, p := newBloomFilter(len(ids)), (len(ids)+pageRecords-1)/pageRecords, buildPostings(s.fingerprints)
+	bloom, pages, p := newBloomFilter(len(ids)), (len(ids)+pageRecords-1)/pageRecords, s.terms.postings()
 	h := fileHeader{
 		Magic: indexMagic, Version: version, Number: s.number, End: s.end,
 		Blocks: uint32(len(s.blocks)), BloomLines: uint32(len(bloom) / lineSize), IDPages: uint32(pages), PostingsPages: uint32(len(p.pages)),
@@ -102,14 +102,10 @@ func (s *segment) encodeIndex() []byte {
 		start := len(b)
 		b = binary.LittleEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(len(page)))
 		for _, t := range page {
-			f := s.newest[t]
-			offset := f.Location.Offset
-			if f.Location.Segment != s.number {
-				offset = fileHeaderSize
-			}
+			ref := s.newest[t]
 
-			b = binary.LittleEndian.AppendUint64(append(b, t[:]...), uint64(f.Start))
-			b = binary.LittleEndian.AppendUint64(b, offset|uint64(f.Location.Index)<<40)
+			b = binary.LittleEndian.AppendUint64(append(b, t[:]...), uint64(ref.start))
+			b = binary.LittleEndian.AppendUint64(b, s.blocks[ref.block].Offset|uint64(ref.index)<<40)
 		}
 
 		b = append(b, make([]byte, start+pageSize-len(b))...)
@@ -162,6 +158,6 @@ func (s *segment) loadIndex(file vfs.File) error {
 		x.postingsPages = append(x.postingsPages, struct{ first, end uint32 }{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])})
 	}
 
-	s.index, s.newest, s.fingerprints, s.end = x, nil, nil, h.End
+	s.index, s.newest, s.terms, s.end = x, nil, termIndex{}, h.End
 	return nil
 }

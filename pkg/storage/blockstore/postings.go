@@ -3,6 +3,7 @@ package blockstore
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 	"slices"
 	"sort"
 
@@ -40,34 +41,91 @@ const (
 	postingsEntrySize = 8
 )
 
-// buildPostings inverts the sorted fingerprint lists of all blocks. It processes one value of the
-// high byte at a time to stay within the CPU cache.
-func buildPostings(lists [][]uint32) *postings {
-	p, next := new(postings), make([]int, len(lists))
-	var part, scratch []uint64
-	for upper := range uint32(256) {
-		pairs := part[:0] // fingerprint<<32 | block
-		for block, fingerprints := range lists {
-			at := next[block]
-			for ; at < len(fingerprints) && fingerprints[at]>>24 == upper; at++ {
-				pairs = append(pairs, uint64(fingerprints[at])<<32|uint64(block))
-			}
+// search returns the page that would contain fp, or -1 if fp precedes all pages.
+func (s postingsPages) search(fp uint32) int {
+	return sort.Search(len(s), func(i int) bool { return s[i].first > fp }) - 1
+}
 
-			next[block] = at
+// groupBlocks is the number of blocks whose fingerprint lists a termIndex inverts together.
+const groupBlocks = 64
+
+// termIndex maps fingerprints to the blocks of the active segment. Most terms occur in many blocks, so
+// postings are several times smaller than a list per block. The zero value is empty.
+type termIndex struct {
+	groups []*postings // each covers groupBlocks blocks
+	lists  [][]uint32  // sorted fingerprints of each later block
+}
+
+// add appends a block. fingerprints is nil if its terms are unknown.
+func (x *termIndex) add(fingerprints []uint32) {
+	x.lists = append(x.lists, fingerprints)
+	if len(x.lists) < groupBlocks {
+		return
+	}
+
+	group := (&termIndex{lists: x.lists}).postings()
+	group.bytes = slices.Clone(group.bytes) // drops the spare capacity
+	x.groups = append(x.groups, group)
+	x.lists = nil
+}
+
+// visit calls found for each fingerprint in [from, to] and each of its blocks, which ascend.
+func (x *termIndex) visit(from, to uint32, found func(fp uint32, block int)) {
+	firstBlock := 0
+	foundInGroup := func(fp uint32, block int) { found(fp, firstBlock+block) }
+
+	for _, p := range x.groups {
+		for i := max(p.pages.search(from), 0); i < len(p.pages) && p.pages[i].first <= to; i++ {
+			page := p.bytes[p.pages.offset(i):p.pages[i].end]
+			visitPage(page, p.pages[i].first, groupBlocks, from, to, foundInGroup)
 		}
+		firstBlock += groupBlocks
+	}
 
-		scratch = slices.Grow(scratch[:0], len(pairs))[:len(pairs)]
-		radixSort(pairs, scratch, 32)
-		part = pairs
-		for len(pairs) > 0 {
+	for block, list := range x.lists {
+		for i, _ := slices.BinarySearch(list, from); i < len(list) && list[i] <= to; i++ {
+			found(list[i], firstBlock+block)
+		}
+	}
+}
+
+func (x *termIndex) sizeBytes() (n int) {
+	for _, p := range x.groups {
+		n += len(p.bytes)
+	}
+	for _, list := range x.lists {
+		n += 4 * len(list)
+	}
+	return n
+}
+
+// postings inverts the fingerprints of all blocks. It processes one range of fingerprints at a time to
+// stay within the CPU cache.
+func (x *termIndex) postings() *postings {
+	const ranges, rangeSize = 64, (1 << 32) / 64
+
+	p, blocks := new(postings), len(x.groups)*groupBlocks+len(x.lists)
+	var part, scratch []uint64 // fingerprint<<32 | block
+	collect := func(fp uint32, block int) { part = append(part, uint64(fp)<<32|uint64(block)) }
+
+	for i := range uint32(ranges) {
+		part = part[:0]
+		x.visit(i*rangeSize, i*rangeSize+(rangeSize-1), collect)
+
+		scratch = slices.Grow(scratch[:0], len(part))[:len(part)]
+		radixSort(part, scratch, 32)
+
+		for pairs := part; len(pairs) > 0; {
 			n := 1
 			for n < len(pairs) && pairs[n]>>32 == pairs[0]>>32 {
 				n++
 			}
-			p.appendRecord(pairs[:n], len(lists))
+
+			p.appendRecord(pairs[:n], blocks)
 			pairs = pairs[n:]
 		}
 	}
+
 	p.finishPage()
 	return p
 }
@@ -109,7 +167,7 @@ func (p *postings) finishPage() {
 
 // lookupTerm adds the blocks of s that contain the fingerprint to the set.
 func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
-	i := sort.Search(len(x.postingsPages), func(i int) bool { return x.postingsPages[i].first > fp }) - 1
+	i := x.search(fp)
 	if i < 0 {
 		return nil
 	}
@@ -123,24 +181,37 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 		return s.corruption(0, "index checksum mismatch")
 	}
 
-	r, bits := codec.Reader{Buf: b[4:]}, (len(s.blocks)+7)/8
-	for at := x.postingsPages[i].first; len(r.Buf) > 0 && at <= fp; {
-		at += uint32(r.Uvarint())
-		n, wanted := int(r.Uvarint()), at == fp
-		if n >= bits {
-			for i, mask := range r.Next(uint64(bits)) {
-				if wanted {
-					to[i/8] |= uint64(mask) << (i % 8 * 8)
+	visitPage(b, x.postingsPages[i].first, len(s.blocks), fp, fp, func(_ uint32, block int) { to.add(block) })
+	return nil
+}
+
+// visitPage is like termIndex.visit for one page, which starts at the fingerprint first. blocks is the
+// block count with which it was encoded.
+func visitPage(page []byte, first uint32, blocks int, from, to uint32, found func(fp uint32, block int)) {
+	r, bitmapBytes := codec.Reader{Buf: page[4:]}, (blocks+7)/8
+
+	for fp := first; len(r.Buf) > 0; {
+		fp += uint32(r.Uvarint())
+		if fp > to {
+			return
+		}
+
+		n, wanted := int(r.Uvarint()), fp >= from
+		if n < bitmapBytes {
+			for block := 0; n > 0; n-- {
+				block += int(r.Uvarint())
+				if wanted && block < blocks {
+					found(fp, block)
 				}
 			}
 			continue
 		}
 
-		for block := 0; n > 0; n-- {
-			if block += int(r.Uvarint()); wanted && block < len(s.blocks) {
-				to.add(block)
+		bitmap := r.Next(uint64(bitmapBytes))
+		for i := 0; wanted && i < len(bitmap); i++ {
+			for mask := bitmap[i]; mask != 0; mask &= mask - 1 {
+				found(fp, 8*i+bits.TrailingZeros8(mask))
 			}
 		}
 	}
-	return nil
 }

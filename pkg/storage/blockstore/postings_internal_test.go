@@ -22,7 +22,12 @@ func TestPostingsLookup(t *testing.T) {
 			lists = append(lists, slices.Compact(fingerprints))
 		}
 
-		p := buildPostings(lists)
+		var terms termIndex
+		for _, list := range lists {
+			terms.add(list)
+		}
+
+		p := terms.postings()
 		file, err := vfs.NewMem().Create("index", vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
 		_, err = file.Write(append([]byte("before"), p.bytes...))

@@ -1,6 +1,7 @@
 package blockstore
 
 import (
+	"slices"
 	"sync"
 	"weak"
 )
@@ -16,33 +17,44 @@ type recentBlocks struct {
 	next   int
 }
 
-// decompress is like b.decompress, but b.data may be shared. The stored checksum is always verified.
-func (r *recentBlocks) decompress(b *block) error {
+// read returns a copy of a chunk of b, and takes ownership of b. The stored checksum is always verified.
+func (r *recentBlocks) read(b *block, index uint32, buffers *sync.Pool) ([]byte, error) {
 	if b.data != nil {
-		return nil
+		return slices.Clone(b.data[index]), nil
 	}
-	if b.data = r.find(b); b.data != nil {
-		return b.segment.readBody(&b.header, nil)
+
+	if data, ok := r.find(b, index); ok {
+		if err := b.segment.readBody(&b.header, nil); err != nil {
+			return nil, err
+		}
+		return data, nil
 	}
-	if err := b.decompress(); err != nil {
-		return err
+
+	if err := b.decompress(buffers); err != nil {
+		return nil, err
 	}
+	data := slices.Clone(b.data[index])
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.blocks[r.next], r.next = weak.Make(b), (r.next+1)%maxRecentBlocks
-	return nil
+	if evicted := r.blocks[r.next].Value(); evicted != nil {
+		evicted.release(buffers)
+	}
+	r.blocks[r.next] = weak.Make(b)
+	r.next = (r.next + 1) % maxRecentBlocks
+	return data, nil
 }
 
-// find returns the chunk data of b, or nil.
-func (r *recentBlocks) find(b *block) [][]byte {
+// find returns a copy of a chunk of b if the block is cached.
+func (r *recentBlocks) find(b *block, index uint32) (data []byte, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	for _, p := range r.blocks {
 		if other := p.Value(); other != nil && other.segment == b.segment && other.header == b.header {
-			return other.data
+			return slices.Clone(other.data[index]), true
 		}
 	}
-	return nil
+	return nil, false
 }

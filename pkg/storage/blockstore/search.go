@@ -50,7 +50,7 @@ type Hit struct {
 func (h *Hit) Data() ([]byte, error) {
 	h.store.mu.RLock()
 	defer h.store.mu.RUnlock()
-	if err := h.block.decompress(); err != nil {
+	if err := h.block.decompress(&h.store.buffers); err != nil {
 		h.store.report(err)
 		return nil, err
 	}
@@ -121,6 +121,7 @@ func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error))
 
 			work += scanned
 		}
+		b.release(&st.buffers)
 	}
 	return hits, nil, nil
 }
@@ -146,6 +147,7 @@ func (st *Store) ScanBlock(q *Query, at Location, visit func(*Hit) error) error 
 	if b == nil {
 		return nil
 	}
+	defer b.release(&st.buffers)
 
 	for _, f := range b.entries {
 		if !q.matches(&f) {

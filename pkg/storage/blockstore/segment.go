@@ -45,13 +45,41 @@ type segment struct {
 	blocks   []blockHeader
 	bounds   bounds
 	end      uint64
-	// A sealed segment uses index; the active one uses newest and fingerprints. fingerprints has
-	// one list per block, nil if the block's terms are unknown.
-	index        *index
-	newest       map[id.Trace]Entry
-	fingerprints [][]uint32
+	// A sealed segment uses index; the active one uses newest and terms.
+	index  *index
+	newest map[id.Trace]chunkRef
+	terms  termIndex
 
 	bodies sync.Pool // of *[]byte, for readBody
+}
+
+// chunkRef is the start of a chunk and its place in a segment.
+type chunkRef struct {
+	start        int64
+	block, index uint32
+}
+
+// findActive returns the newest chunk with the given ID in a segment that is not sealed.
+func (s *segment) findActive(t id.Trace) (Entry, bool) {
+	ref, ok := s.newest[t]
+	if !ok {
+		return Entry{}, false
+	}
+
+	at := s.location(s.blocks[ref.block].Offset)
+	at.Index = ref.index
+	return Entry{Position: Position{Start: ref.start, ID: t}, Location: at}, true
+}
+
+// indexBytes returns the approximate memory of the indexes of s.
+func (s *segment) indexBytes() int {
+	const perNewest = 48
+
+	sizeBytes := cap(s.blocks)*blockHeaderSize + len(s.newest)*perNewest + s.terms.sizeBytes()
+	if x := s.index; x != nil {
+		sizeBytes += len(x.ids) + len(x.first)*len(id.Trace{}) + len(x.postingsPages)*postingsEntrySize
+	}
+	return sizeBytes
 }
 
 func (s *segment) lastWriteTime() int64 {
@@ -62,10 +90,13 @@ func (s *segment) lastWriteTime() int64 {
 }
 
 func (s *segment) add(h *blockHeader, found []Entry, fingerprints []uint32) {
-	s.blocks, s.fingerprints, s.bounds = append(s.blocks, *h), append(s.fingerprints, fingerprints), s.bounds.union(h.bounds)
 	for _, f := range found {
-		s.newest[f.ID] = f
+		s.newest[f.ID] = chunkRef{start: f.Start, block: uint32(len(s.blocks)), index: f.Location.Index}
 	}
+
+	s.terms.add(fingerprints)
+	s.blocks = append(s.blocks, *h)
+	s.bounds = s.bounds.union(h.bounds)
 
 	s.end = h.Offset + uint64(h.size())
 }
@@ -166,20 +197,19 @@ func (s *segment) readBody(h *blockHeader, use func(compressed []byte) error) er
 	return use(b)
 }
 
-// body returns the decompressed chunk data of a block.
-func (s *segment) body(h *blockHeader) (raw []byte, err error) {
-	err = s.readBody(h, func(compressed []byte) (err error) {
-		if raw, err = s2.Decode(make([]byte, h.RawSize), compressed); err != nil || len(raw) != int(h.RawSize) {
+// decompressBody fills raw, which has h.RawSize bytes, with the chunk data of a block.
+func (s *segment) decompressBody(h *blockHeader, raw []byte) error {
+	return s.readBody(h, func(compressed []byte) error {
+		if decoded, err := s2.Decode(raw, compressed); err != nil || len(decoded) != len(raw) {
 			return s.corruption(h.Offset, "body cannot be decompressed")
 		}
 		return nil
 	})
-	return raw, err
 }
 
 // scan rebuilds the block list from the file up to end, reporting and skipping corrupt regions.
 func (s *segment) scan(end uint64, report func(error)) error {
-	s.newest, s.blocks, s.fingerprints, s.bounds = make(map[id.Trace]Entry), nil, nil, emptyBounds()
+	s.newest, s.blocks, s.terms, s.bounds = make(map[id.Trace]chunkRef), nil, termIndex{}, emptyBounds()
 	corruptStart := uint64(0) // start of the current corrupt region
 	for at := uint64(fileHeaderSize); at < end; {
 		h, err := s.headerAt(at, end)

@@ -41,7 +41,8 @@ type Store struct {
 	segments []*segment   // sorted by number; only the last is writable
 	tail     tail
 
-	recent recentBlocks // used only by Read
+	recent  recentBlocks // used only by Read
+	buffers sync.Pool    // of *[]byte, for decompressed blocks
 
 	reportMu sync.Mutex // guards reported
 	reported map[CorruptionError]struct{}
@@ -196,6 +197,18 @@ func (st *Store) Size() (bytes uint64) {
 	return bytes + uint64(st.tail.bytes)
 }
 
+// IndexBytes returns the approximate memory of the indexes and the unflushed chunks.
+func (st *Store) IndexBytes() int64 {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+
+	sizeBytes := st.tail.bytes
+	for _, s := range st.segments {
+		sizeBytes += s.indexBytes()
+	}
+	return int64(sizeBytes)
+}
+
 // Find returns the newest readable chunk with the given ID. The entry's Duration may be unset.
 func (st *Store) Find(t id.Trace) (Entry, bool) {
 	st.mu.RLock()
@@ -208,7 +221,7 @@ func (st *Store) Find(t id.Trace) (Entry, bool) {
 	}
 
 	for _, s := range slices.Backward(st.segments) {
-		f, ok := s.newest[t]
+		f, ok := s.findActive(t)
 		if s.index != nil {
 			var err error
 			if f, ok, err = s.index.find(s, t); err != nil {
@@ -251,17 +264,17 @@ func (st *Store) Read(p Location) ([]byte, error) {
 	defer st.mu.RUnlock()
 
 	b, err := st.block(p)
-	if err == nil {
-		err = st.recent.decompress(b)
-	}
 	if err != nil {
 		st.report(err)
 		return nil, err
 	}
-	if int(p.Index) >= len(b.data) {
-		return nil, &CorruptionError{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.data), p.Index)}
+	if int(p.Index) >= len(b.entries) {
+		return nil, &CorruptionError{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.entries), p.Index)}
 	}
-	return slices.Clone(b.data[p.Index]), nil
+
+	data, err := st.recent.read(b, p.Index, &st.buffers)
+	st.report(err)
+	return data, err
 }
 
 // Verify checks the checksum of a chunk's block without decompressing it. Errors are as for Read.

@@ -125,10 +125,6 @@ func (s *segment) lookupTerm(fp uint32, to blockSet) error {
 		return s.index.lookupTerm(s, fp, to)
 	}
 
-	for i, fingerprints := range s.fingerprints {
-		if _, ok := slices.BinarySearch(fingerprints, fp); ok {
-			to.add(i)
-		}
-	}
+	s.terms.visit(fp, fp, func(_ uint32, block int) { to.add(block) })
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 // PendingWrite is the result of a Write that has not been committed.
@@ -31,11 +32,12 @@ type PendingWrite struct {
 
 // writer holds the state and reusable buffers of Write.
 type writer struct {
-	next   uint64 // number of the next segment
-	failed bool   // a write or sync of the last segment failed
-	size   int    // BlockBytes
-	raw    []byte
-	out    []byte
+	next    uint64 // number of the next segment
+	failed  bool   // a write or sync of the last segment failed
+	size    int    // BlockBytes
+	raw     []byte
+	out     []byte
+	trimmer membudget.Trimmer // of out
 
 	fingerprints, scratch []uint32
 }
@@ -66,6 +68,9 @@ func (st *Store) Write(now time.Time, chunks []Chunk) (*PendingWrite, error) {
 	}
 
 	w := &st.writer
+	if w.trimmer.ShouldRelease(w.out) {
+		w.out = nil
+	}
 	w.out = w.out[:0]
 	w.appendBlocks(d, now, append(slices.Clip(st.tail.chunks), chunks...), len(st.tail.chunks), bytes)
 	d.Locations = d.Locations[len(st.tail.chunks):]
@@ -207,7 +212,7 @@ func (st *Store) activeSegment(needed, flushing bool) (*segment, error) {
 		}
 	}
 
-	s := &segment{number: st.writer.next, newest: make(map[id.Trace]Entry), bounds: emptyBounds(), end: fileHeaderSize}
+	s := &segment{number: st.writer.next, newest: make(map[id.Trace]chunkRef), bounds: emptyBounds(), end: fileHeaderSize}
 	switch {
 	case last == nil:
 	case last.end == fileHeaderSize: // the first write failed, so replace the segment
