@@ -7,9 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 const (
@@ -18,8 +21,6 @@ const (
 	bytesPerKey, bytesPerTag = 640, 4096
 	// maxTaggedKeys is the number of keys that one segment indexes for a tag.
 	maxTaggedKeys = 1 << 15
-	// maxIdleBufferBytes bounds the write buffer that is kept after Sync.
-	maxIdleBufferBytes = 8 << 20
 )
 
 // Options configures a Journal.
@@ -47,11 +48,13 @@ type Extent struct {
 // The caller stores the extents returned by Sync in its own transaction and passes them to Open.
 // Later writes are discarded, which makes the journal atomic with that transaction.
 type Journal struct {
-	opts     Options
-	segments []*segment // newest first
-	buffer   []byte     // records that follow the extent of segments[0]
-	read     []byte
-	expired  bool // Prune has files to delete
+	opts       Options
+	segments   []*segment        // newest first
+	buffer     []byte            // records that follow the extent of segments[0]
+	trimmer    membudget.Trimmer // of buffer
+	read       []byte
+	indexBytes atomic.Int64
+	expired    bool // Prune has files to delete
 }
 
 // Open opens or creates a journal with the given extents.
@@ -71,6 +74,9 @@ func Open(opts Options, extents []Extent, now time.Time) (*Journal, error) {
 		if err := s.load(); err != nil {
 			opts.OnCorruption(err)
 		}
+		if len(j.segments) > 1 {
+			s.seal()
+		}
 	}
 	return j, nil
 }
@@ -88,7 +94,7 @@ func (j *Journal) Put(key uint64, value []byte, tags ...uint64) {
 // Get returns the value of key, or nil. The result is valid until the next call of any method.
 func (j *Journal) Get(key uint64) []byte {
 	for _, s := range j.segments {
-		at, ok := s.index[key]
+		at, ok := s.find(key)
 		if !ok {
 			continue
 		}
@@ -120,15 +126,24 @@ func (j *Journal) Sync() ([]Extent, error) {
 	if err := j.segments[0].append(j.buffer); err != nil {
 		return nil, fmt.Errorf("write journal: %w", err)
 	}
-	if j.buffer = j.buffer[:0]; cap(j.buffer) > maxIdleBufferBytes {
+	if j.trimmer.ShouldRelease(j.buffer) {
 		j.buffer = nil
 	}
+	j.buffer = j.buffer[:0]
 	var extents []Extent
+	var indexBytes int64
 	for _, s := range j.segments {
 		extents = append(extents, s.Extent)
+		indexBytes += s.indexBytes()
 	}
+
+	j.indexBytes.Store(indexBytes)
 	return extents, nil
 }
+
+// IndexBytes returns the approximate memory of the index at the last Sync. Unlike the other methods, it
+// is safe for concurrent use.
+func (j *Journal) IndexBytes() int64 { return j.indexBytes.Load() }
 
 // Rotate starts a new generation if the current one is old or full, and reports whether it did. All
 // values must have been synced. At most one generation expires per call, so values survive downtime.
@@ -143,7 +158,7 @@ func (j *Journal) Rotate(now time.Time) (bool, error) {
 		return false, err
 	}
 
-	next.index = make(map[uint64]location, len(current.index))
+	current.seal()
 	if len(j.segments) == segmentCount {
 		err = j.segments[segmentCount-1].file.Close()
 		j.segments, j.expired = j.segments[:segmentCount-1], true

@@ -2,11 +2,13 @@ package journal
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -47,8 +49,16 @@ type segment struct {
 	Extent
 	file     vfs.File
 	maxBytes int64
-	index    map[uint64]location
-	tagged   map[uint64][]uint64
+	// The current segment has index. The others have sorted, which takes half the memory.
+	index      map[uint64]location
+	sorted     []indexEntry // by key
+	tagged     map[uint64][]uint64
+	taggedKeys int // total length of the lists in tagged
+}
+
+type indexEntry struct {
+	key uint64
+	at  location
 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x.journal", number) }
@@ -86,8 +96,42 @@ func (s *segment) add(offset int64, r record) {
 		keys, known := s.tagged[r.tag(i)]
 		if len(keys) < maxTaggedKeys && (known || int64(len(s.tagged)) < s.maxBytes/bytesPerTag) {
 			s.tagged[r.tag(i)] = append(keys, r.key())
+			s.taggedKeys++
 		}
 	}
+}
+
+// seal compacts the index of a segment that gets no more records.
+func (s *segment) seal() {
+	s.sorted = make([]indexEntry, 0, len(s.index))
+	for key, at := range s.index {
+		s.sorted = append(s.sorted, indexEntry{key: key, at: at})
+	}
+	slices.SortFunc(s.sorted, func(a, b indexEntry) int { return cmp.Compare(a.key, b.key) })
+	s.index = nil
+
+	for tag, keys := range s.tagged {
+		s.tagged[tag] = slices.Clone(keys) // drops the spare capacity
+	}
+}
+
+func (s *segment) find(key uint64) (at location, ok bool) {
+	if s.index != nil {
+		at, ok = s.index[key]
+		return at, ok
+	}
+
+	i := sort.Search(len(s.sorted), func(i int) bool { return s.sorted[i].key >= key })
+	if i == len(s.sorted) || s.sorted[i].key != key {
+		return location{}, false
+	}
+	return s.sorted[i].at, true
+}
+
+// indexBytes returns the approximate memory of the index.
+func (s *segment) indexBytes() int64 {
+	const perMapKey, perSortedKey, perTag, perTaggedKey = 28, 16, 56, 8
+	return int64(len(s.index)*perMapKey + len(s.sorted)*perSortedKey + len(s.tagged)*perTag + s.taggedKeys*perTaggedKey)
 }
 
 // load indexes the file. It shortens the extent to end before the first invalid record.
