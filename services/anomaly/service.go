@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
 	"github.com/triflow/triflow/pkg/storage/table"
@@ -35,7 +36,9 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	Now   func() time.Time
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
+	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Logs provides the text of log templates.
@@ -107,7 +110,7 @@ func (s *Service) open(cfg Config) (err error) {
 
 func storeOptions(cfg Config, deps Deps, view func(metricstore.Source) metricstore.Source) metricstore.Options {
 	return metricstore.Options{
-		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log, Now: deps.Now,
+		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log, Now: deps.Now, Memory: deps.Memory,
 		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive, View: view,
 	}
 }
@@ -168,7 +171,7 @@ func (s *Service) openExport(cfg Config) (err error) {
 		return err
 	}
 
-	s.closers = append(s.closers, gauges.Unregister)
+	s.closers = append(s.closers, gauges.Unregister, s.trackMemory())
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -49,6 +50,8 @@ type Members interface{ fanout.Members }
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
 	// Now is the clock for timeouts. Span timestamps come from the senders.
 	Now func() time.Time
 	// Dir is an existing directory owned by the service.
@@ -196,21 +199,31 @@ func every(ctx context.Context, step time.Duration, fn func(context.Context)) er
 
 // flushLoop flushes until ctx is done or the tables turn out to be unusable.
 func (s *Service) flushLoop(ctx context.Context) error {
-	interval := livetraces.Tick
+	shortest := livetraces.Tick
 	if s.deps.ClickHouse != nil {
-		interval = clickHouseFlushInterval
+		shortest = clickHouseFlushInterval
 	}
-	// Ticks are skipped to commit larger rounds, as long as that adds little to the wait of a trace.
-	ticksPerFlush, ticks := min(s.cfg.TraceIdleTimeout/24, maxFlushInterval)/interval, time.Duration(0)
-	for range ctxtime.TicksFromNow(ctx, interval) {
-		if ticks--; ticks > 0 && !s.live.UnderPressure() {
-			continue
-		}
 
-		ticks = ticksPerFlush
+	// A longer interval commits larger rounds, and adds little to the wait of a trace.
+	usual := max(min(s.cfg.TraceIdleTimeout/24, maxFlushInterval), shortest)
+
+	timer := time.NewTimer(usual)
+	defer timer.Stop()
+
+	for ctx.Err() == nil {
+		start := time.Now()
+		timer.Reset(usual)
+
 		s.flushOnce(ctx)
 		if err := s.connectErr.Load(); err != nil && errors.Is(*err, clickhouse.ErrLayout) {
 			return *err
+		}
+
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		case <-s.live.Pressure():
+			_ = ctxtime.Sleep(ctx, shortest-time.Since(start)) // the loop handles cancellation
 		}
 	}
 	return nil

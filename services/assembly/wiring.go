@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -37,7 +39,7 @@ import (
 // openStore opens the embedded store, which holds only the checkpoint if there is ClickHouse.
 func openStore(cfg *Config, deps *Deps) (tracestore.Store, error) {
 	local, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
-		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log,
+		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log, Memory: deps.Memory,
 	})
 	if err != nil {
 		return nil, err
@@ -64,6 +66,9 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if cfg.tuning == nil {
 		cfg.tuning = defaultTuning()
 	}
+
+	cfg.MaxPendingBytes = cmp.Or(cfg.MaxPendingBytes, deps.Memory.Share(membudget.PendingSpans))
+	deps.Memory.Override(membudget.PendingSpans, cfg.MaxPendingBytes)
 
 	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
 	for name, saved := range rec.Faults {
@@ -123,6 +128,9 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
 		return nil, errors.Join(fmt.Errorf("create instruments: %w", err), s.spanMetrics.Close())
 	}
+
+	deps.Memory.Track(membudget.PendingSpans, s.live.SizeBytes)
+	deps.Memory.Track(membudget.JournalIndex, s.spanMetrics.JournalIndexBytes)
 	return s, nil
 }
 
@@ -135,7 +143,7 @@ func openSpanMetrics(cfg *Config, deps *Deps, fs vfs.FS) (*spanmetrics.Recorder,
 		Limits:          cfg.tuning.spanMetrics,
 		MaxJournalBytes: journalBytes, MaxOutboxBytes: journalBytes / 4,
 		FS: fs, Dir: filepath.Join(deps.Dir, "spanmetrics"),
-		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log,
+		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log, Memory: deps.Memory,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -29,7 +30,9 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	Now   func() time.Time
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
+	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Shared, if set, holds the stored data instead of Dir.
@@ -60,11 +63,22 @@ type Service struct {
 	monitor   *monitor.Monitor
 	server    api.Server
 	diagnoser *alerts.Diagnoser
+	untrack   func() // removes the cache from the memory budget
 }
 
 // New opens the store. Call Run to start the analysis.
 func New(cfg Config, deps Deps) (*Service, error) {
-	return newService(cfg, deps, func(base *knowledge.Base) source.Collector { return collect.New(deps.Stores, base, deps.Now) })
+	var collector *collect.Collector
+	s, err := newService(cfg, deps, func(base *knowledge.Base) source.Collector {
+		collector = collect.New(deps.Stores, base, deps.Now, int(deps.Memory.Share(membudget.Evidence)))
+		return collector
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	s.untrack = deps.Memory.Track(membudget.Evidence, collector.CacheBytes)
+	return s, nil
 }
 
 func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source.Collector) (*Service, error) {
@@ -91,7 +105,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
 	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
-	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser}, nil
+	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser, untrack: func() {}}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -112,5 +126,6 @@ func (s *Service) Run(ctx context.Context) error {
 	workers.Go(func() { s.diagnoser.Run(ctx) })
 	s.monitor.Run(ctx)
 	workers.Wait()
+	s.untrack()
 	return s.store.Close()
 }

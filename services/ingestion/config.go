@@ -14,6 +14,8 @@ const (
 	maxTenants = 1000
 	// loadShedThreshold is the utilization of request memory or of a WAL at which shedding starts.
 	loadShedThreshold = 0.8
+	// defaultUnackedBytes does not follow the budget, because the consumer holds those batches.
+	defaultUnackedBytes = 256 << 20
 	// attestationBatches is the number of recent receipts retained per instance.
 	attestationBatches = 20_000
 	pageBytes          = 4096
@@ -25,7 +27,7 @@ type Config struct {
 	GRPC             string   `name:"grpc" default:"127.0.0.1:4317" help:"Listen address for OTLP/gRPC."`
 	HTTP             string   `name:"http" default:"127.0.0.1:4318" help:"Listen address for OTLP/HTTP and Zipkin."`
 	MaxBytes         int      `name:"max-bytes" type:"bytes" default:"16MiB" help:"Maximum request size after decompression, 1KiB to 32MiB."`
-	InFlightBytes    int64    `name:"in-flight-bytes" type:"bytes" default:"256MiB" help:"Memory limit for all in-flight requests, and for the unacknowledged batches of each signal. At least twice max-bytes. Must cover the traffic that arrives while a trace awaits its sampling decision."`
+	InFlightBytes    int64    `name:"in-flight-bytes" type:"bytes" default:"0" help:"Memory limit for all in-flight requests, and for the unacknowledged batches of each signal. At least twice max-bytes. Must cover the traffic that arrives while a trace awaits its sampling decision. 0 allows 256MiB of each, or fewer requests under a small memory-limit."`
 	WALBytes         int64    `name:"wal-bytes" type:"bytes" default:"4GiB" help:"Maximum WAL size per signal. At least four times max-bytes."`
 	Durability       string   `name:"durability" default:"always" enum:"always,interval,none" help:"WAL fsync policy: always (before acknowledging a request), interval (within one second) or none."`
 	TenantHeader     string   `name:"tenant-header" default:"x-scope-orgid" help:"Header that carries the tenant ID. Requests without it belong to the tenant 'default'."`
@@ -40,8 +42,10 @@ type Config struct {
 func (c Config) Validate() error {
 	errs := []error{
 		settings.CheckRange("ingestion.max-bytes", settings.Bytes(c.MaxBytes), 1024, 32<<20),
-		settings.CheckMin("ingestion.in-flight-bytes", settings.Bytes(c.InFlightBytes), 2*settings.Bytes(c.MaxBytes)),
 		settings.CheckMin("ingestion.wal-bytes", settings.Bytes(c.WALBytes), 2*settings.Bytes(c.segmentBytes())),
+	}
+	if c.InFlightBytes != 0 {
+		errs = append(errs, settings.CheckMin("ingestion.in-flight-bytes", settings.Bytes(c.InFlightBytes), 2*settings.Bytes(c.MaxBytes)))
 	}
 	check := func(ok bool, format string, args ...any) {
 		if !ok {

@@ -12,7 +12,7 @@
 // # Memory
 //
 //   - In-flight requests: in-flight-bytes. Package receiver lists the exceptions.
-//   - Newest WAL records: 32 MiB per signal.
+//   - Newest WAL records: the share membudget.WALCache.
 //   - Unacknowledged batches: in-flight-bytes per signal, in the consumer's process. They also
 //     stay in this process if a pipeline modified them; otherwise a retry rereads the WAL.
 //   - Attestation: 32 MiB of queued requests, and attestation-batches receipts per instance.

@@ -1,6 +1,7 @@
 package ingestion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/origin"
@@ -39,7 +41,9 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	Now   func() time.Time
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
+	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// DiskErr returns an error while the disk is too full to accept requests. Optional.
@@ -116,13 +120,24 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			return nil, errors.Join(err, s.close())
 		}
 	}
+
+	deps.Memory.Track(membudget.Requests, s.admission.InFlightBytes)
+	for _, q := range s.queues {
+		deps.Memory.Track(membudget.WALCache, q.CacheBytes)
+	}
 	return s, nil
 }
 
 func (s *Service) initAdmission() (err error) {
+	requestBytes := s.cfg.InFlightBytes
+	if requestBytes == 0 {
+		requestBytes = max(s.deps.Memory.Share(membudget.Requests), 2*int64(s.cfg.MaxBytes))
+	}
+	s.deps.Memory.Override(membudget.Requests, requestBytes)
+
 	s.admission, err = admission.New(admission.Settings{
-		Bytes:     s.cfg.InFlightBytes,
-		Reserve:   max(minReserve, min(0.5, float64(s.cfg.MaxBytes)/float64(s.cfg.InFlightBytes))),
+		Bytes:     requestBytes,
+		Reserve:   max(minReserve, min(0.5, float64(s.cfg.MaxBytes)/float64(requestBytes))),
 		Threshold: loadShedThreshold,
 		Tenants:   maxTenants,
 		Burst:     rateLimitBurst,
@@ -143,7 +158,7 @@ func (s *Service) initAdmission() (err error) {
 func (s *Service) initRouter() error {
 	s.router = router.New(router.Options{
 		Name: s.cfg.Name, Dir: s.deps.Dir, WALBytes: s.cfg.WALBytes,
-		MaxUnackedBytes: s.cfg.InFlightBytes, LoadShedThreshold: loadShedThreshold,
+		MaxUnackedBytes: cmp.Or(s.cfg.InFlightBytes, defaultUnackedBytes), LoadShedThreshold: loadShedThreshold,
 		Log: s.deps.Log, Now: s.deps.Now, Rand: s.deps.Rand, LookupEnv: s.deps.LookupEnv,
 		Faults: s.faults, Senders: s.senders,
 	})
@@ -179,9 +194,11 @@ func (s *Service) listen() (err error) {
 func (s *Service) openQueues() (err error) {
 	segmentBytes := max(diskspace.Stat(s.deps.Dir).LimitFileBytes(s.cfg.segmentBytes()), s.cfg.minSegmentBytes())
 	opts := wal.Options{SegmentBytes: segmentBytes, MaxBytes: s.cfg.WALBytes, Sync: s.cfg.syncPolicy(), Log: s.deps.Log}
+	cacheBytes := s.deps.Memory.Share(membudget.WALCache) / int64(len(s.queues))
+
 	for i := range s.queues {
 		signal := otlp.Signal(i).String()
-		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, maxTenants, s.buffers); err != nil {
+		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, maxTenants, cacheBytes, s.buffers); err != nil {
 			return fmt.Errorf("open %s WAL: %w", signal, err)
 		}
 	}

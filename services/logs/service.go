@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -31,7 +32,9 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	Now   func() time.Time
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
+	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// ClickHouse, if not nil, stores the records and templates of all replicas.
@@ -70,6 +73,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 
+	deps.Memory.Track(membudget.LogFingerprints, ingester.FingerprintBytes)
+
 	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: scanLimit}
 	lookup := func(ctx context.Context, name string) (api.Tenant, error) {
 		t, err := ingester.Lookup(ctx, name)
@@ -83,10 +88,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 func newProvider(cfg Config, deps Deps) (logstore.Provider, error) {
 	if deps.ClickHouse == nil {
-		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
+		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log, Memory: deps.Memory})
 	}
 
-	local, err := embedded.NewProvider(vfs.Default, filepath.Join(deps.Dir, "clickhouse"), embedded.Options{Log: deps.Log})
+	local, err := embedded.NewProvider(vfs.Default, filepath.Join(deps.Dir, "clickhouse"), embedded.Options{Log: deps.Log, Memory: deps.Memory})
 	if err != nil {
 		return nil, err
 	}

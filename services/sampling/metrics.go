@@ -41,16 +41,22 @@ func observeDecisions(m metric.Meter, node *cluster.Node) error {
 	count := inst.Gauge("decisions.retained", "{decision}", "Sampling decisions held in memory.")
 	memory := inst.Gauge("decisions.memory", "By", "Memory used by retained decisions.")
 	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
-		var n, bytes int
-		for _, r := range node.Replicas() {
-			decisions, size := r.FSM.Size()
-			n, bytes = n+decisions, bytes+size
-		}
-		o.ObserveInt64(count, int64(n))
-		o.ObserveInt64(memory, int64(bytes))
+		decisions, sizeBytes := decisionsSize(node)
+		o.ObserveInt64(count, decisions)
+		o.ObserveInt64(memory, sizeBytes)
 		return nil
 	})
 	return err
+}
+
+// decisionsSize returns the number and the memory of the decisions in all Raft groups.
+func decisionsSize(node *cluster.Node) (decisions, sizeBytes int64) {
+	for _, r := range node.Replicas() {
+		n, size := r.FSM.Size()
+		decisions += int64(n)
+		sizeBytes += int64(size)
+	}
+	return decisions, sizeBytes
 }
 
 func (m *metrics) recordCommit(ctx context.Context, traces int, r decide.Result, elapsed time.Duration) {

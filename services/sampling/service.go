@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/security/origin"
@@ -28,7 +29,9 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	Now   func() time.Time
+	// Memory is the memory budget of the process. It may be nil.
+	Memory *membudget.Budget
+	Now    func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Access configures TLS and authentication for SDKs and agents. Nil disables both.
@@ -83,6 +86,11 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if err := observeDecisions(deps.Meter, node); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
+
+	deps.Memory.Track(membudget.SamplingDecisions, func() int64 {
+		_, sizeBytes := decisionsSize(node)
+		return sizeBytes
+	})
 
 	s := &Service{log: deps.Log, node: node}
 	store := func(tenant string) adaptive.Store { return node.Primary().Tenant(tenant) }

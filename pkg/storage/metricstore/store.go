@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
@@ -32,6 +33,8 @@ const maxUnsynced = 1024
 type Options struct {
 	Dir string
 	Log *slog.Logger
+	// Memory provides the block cache. It may be nil.
+	Memory *membudget.Budget
 	// Now defaults to time.Now.
 	Now func() time.Time
 	// Retention is how long data is kept after it was written, whatever its timestamps.
@@ -49,6 +52,7 @@ type Options struct {
 type Store struct {
 	opts     Options
 	kv       *pebble.DB
+	untrack  func() // removes kv from the memory budget
 	engine   *promql.Engine
 	parser   parser.Parser
 	limits   *limiter
@@ -100,13 +104,16 @@ func (s *Store) openFiles() (err error) {
 	if err := os.MkdirAll(s.opts.Dir, 0o750); err != nil {
 		return err
 	}
-	// Pebble charges its memtables to the cache. Each flush overlaps all series of a partition, so each
-	// compaction of level 0 rewrites the base level. The threshold halves their number.
-	options := &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20, L0CompactionThreshold: 8}
+	// Each flush overlaps all series of a partition, so each compaction of level 0 rewrites the base
+	// level. The threshold halves their number.
+	options := pebbledb.SharedOptions(s.opts.Memory)
+	options.L0CompactionThreshold = 8
 	s.kv, err = pebbledb.OpenOrdered(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), options, s.syncSamples)
 	if err != nil {
 		return err
 	}
+	s.untrack = pebbledb.TrackShared(s.opts.Memory, s.kv)
+
 	if err := s.loadTenants(); err != nil {
 		return errors.Join(err, s.closeFiles())
 	}
@@ -136,6 +143,7 @@ func (s *Store) closeFiles() (err error) {
 	for _, t := range s.allTenants() {
 		err = errors.Join(err, t.samples.close())
 	}
+	s.untrack()
 	return errors.Join(err, s.kv.Close())
 }
 

@@ -14,6 +14,9 @@ import (
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
+// A process has a dozen tables, most of which are rarely written. cacheBytes includes two memtables.
+const memTableBytes, cacheBytes = 512 << 10, 2 << 20
+
 // store holds the encoded rows of a Table. It is an interface because the compiler would otherwise
 // instantiate Pebble's generic types in every package that refers to a Table.
 type store interface {
@@ -51,7 +54,7 @@ type pebbleStore struct {
 
 // openLocal opens the Pebble database in dir. If r is not nil, it first copies the rows of r into it.
 func openLocal(dir string, r *remote) (*pebbleStore, error) {
-	db, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{MemTableSize: 4 << 20})
+	db, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{MemTableSize: memTableBytes, CacheSize: cacheBytes})
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}

@@ -30,6 +30,8 @@ type Options struct {
 	Load func(*pebble.DB) (blockstore.End, error)
 	// ErrClosed is returned by Acquire after Close.
 	ErrClosed error
+	// Track reports the memory of the open stores. Close calls untrack before it closes them.
+	Track func(*pebble.DB, *blockstore.Store) (untrack func())
 }
 
 // DB is a block store and its Pebble database. Callers must serialize Stage and Commit.
@@ -40,6 +42,7 @@ type DB struct {
 	kv           *pebble.DB   // nil once closed
 	dir          string
 	errClosed    error
+	untrack      func()
 	hasUnflushed bool // Pebble may hold chunks of a partial block
 }
 
@@ -54,6 +57,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := d.openBlocks(o); err != nil {
 		return nil, errors.Join(err, kv.Close())
 	}
+	d.untrack = o.Track(kv, d.Blocks)
 	return d, nil
 }
 
@@ -84,6 +88,8 @@ func (d *DB) Close() error {
 	if d.kv == nil {
 		return nil
 	}
+
+	d.untrack()
 
 	err := errors.Join(d.kv.Close(), d.Blocks.Close())
 	d.kv = nil

@@ -52,7 +52,7 @@ type stateDB struct {
 }
 
 func openState(dir string) (*stateDB, error) {
-	kv, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{})
+	kv, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{CacheSize: 8 << 20, MemTableSize: 2 << 20})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -35,7 +36,7 @@ type Limits struct {
 
 // LocalLimits suits embedded storage. Small batches stay in the CPU cache while they are evaluated
 // and stored.
-func LocalLimits() Limits { return Limits{BatchTraces: 512, RoundTraces: 4096, RoundBytes: 16 << 20} }
+func LocalLimits() Limits { return Limits{BatchTraces: 512, RoundTraces: 4096, RoundBytes: 8 << 20} }
 
 // RemoteLimits suits ClickHouse, where each statement has a high fixed cost. A batch is the largest
 // that the sampling service accepts.
@@ -82,7 +83,8 @@ type Flusher struct {
 	firstKept []model.TraceKey  // likewise, for traces without an earlier decision
 	stored    tracestore.Getter // earlier fragments of the current decision batch
 	out       otlp.Writer
-	encoded   []byte // encoded spans of the current round
+	encoded   []byte            // encoded spans of the current round
+	trimmer   membudget.Trimmer // of encoded
 	round     round
 	selection roundSelection
 	shard     int // next shard to close in this flush
@@ -207,9 +209,11 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 	r.reset(fl.cfg.Now())
 	// A full round exceeds the limit by up to one batch. Its buffer is kept until the backlog ends.
 	full := len(fl.encoded) >= fl.cfg.RoundBytes
-	if fl.encoded = fl.encoded[:0]; !full && cap(fl.encoded) > fl.cfg.RoundBytes {
+	isOversized := !full && cap(fl.encoded) > 2*fl.cfg.RoundBytes
+	if fl.trimmer.ShouldRelease(fl.encoded) || isOversized {
 		fl.encoded = nil
 	}
+	fl.encoded = fl.encoded[:0]
 	fl.selection.reset()
 
 	for !fl.roundFull() {

@@ -58,6 +58,7 @@ type Buffer struct {
 	parsers  sync.Pool // of *batchParser
 	entities entity.Cache
 	delay    closeDelay
+	pacer    pacer
 	warning  rate.Sometimes // about memory pressure
 
 	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
@@ -112,10 +113,14 @@ func (buf *Buffer) SizeBytes() int64 {
 	return used
 }
 
-// UnderPressure reports whether traces close early because the buffer is nearly full.
-func (buf *Buffer) UnderPressure() bool {
-	_, p := buf.memory.usage()
-	return p != pressureNone
+// Pressure returns a channel that is ready while traces close early because the buffer is nearly full.
+// The caller must call Pressure again after each receive.
+func (buf *Buffer) Pressure() <-chan struct{} {
+	buf.memory.mu.Lock()
+	defer buf.memory.mu.Unlock()
+
+	buf.memory.signalPressure()
+	return buf.memory.pressured
 }
 
 // OpenSpans counts the spans of open traces, including duplicates. It decodes every trace and is

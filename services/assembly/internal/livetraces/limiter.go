@@ -7,7 +7,8 @@ import (
 
 // memoryLimiter bounds the memory held by unacknowledged batches.
 type memoryLimiter struct {
-	limit int64
+	limit     int64
+	pressured chan struct{} // see Buffer.Pressure
 
 	mu      sync.Mutex // guards used, waiting and freed
 	used    int64
@@ -16,7 +17,7 @@ type memoryLimiter struct {
 }
 
 func newMemoryLimiter(limit int64) *memoryLimiter {
-	return &memoryLimiter{limit: limit, freed: make(chan struct{})}
+	return &memoryLimiter{limit: limit, freed: make(chan struct{}), pressured: make(chan struct{}, 1)}
 }
 
 // acquire reserves n bytes, blocking until they are available or ctx is done. A request larger than
@@ -26,6 +27,7 @@ func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
 	for m.used > 0 && m.used+n > m.limit {
 		freed := m.freed
 		m.waiting++
+		m.signalPressure()
 		m.mu.Unlock()
 
 		select {
@@ -41,6 +43,7 @@ func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
 	}
 
 	m.used += n
+	m.signalPressure()
 	m.mu.Unlock()
 	return nil
 }
@@ -73,11 +76,28 @@ func (m *memoryLimiter) usage() (used int64, p pressure) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	return m.used, m.pressure()
+}
+
+// pressure requires mu.
+func (m *memoryLimiter) pressure() pressure {
 	switch {
 	case m.waiting > 0:
-		return m.used, pressureFull
+		return pressureFull
 	case m.used > m.limit/4*3:
-		return m.used, pressureHigh
+		return pressureHigh
 	}
-	return m.used, pressureNone
+	return pressureNone
+}
+
+// signalPressure requires mu.
+func (m *memoryLimiter) signalPressure() {
+	if m.pressure() == pressureNone {
+		return
+	}
+
+	select {
+	case m.pressured <- struct{}{}:
+	default:
+	}
 }

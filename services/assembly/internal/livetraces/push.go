@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
@@ -23,7 +24,9 @@ import (
 // use less.
 const entrySize = 96
 
-// Push buffers the spans of hb. At the memory limit it blocks until space is freed or ctx is done.
+// Push buffers the spans of hb and paces a backlog; see pacer.
+//
+// At the memory limit it blocks until space is freed or ctx is done.
 // The payload is retained without copying until hb.Done is called, once every span has been stored
 // or counted as dropped. Different senders may push concurrently.
 func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
@@ -65,7 +68,12 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 			buf.deps.Tails.Publish(ctx, &b.Source, parser.view.Spans)
 		}
 		buf.insert(&hb, b, parser, replay)
+		delay := buf.pacer.delay(buf.deps.Now().UnixNano(), parser.lastEnd(), b.Bytes, &buf.limits)
 		buf.deps.Ledger.End(b)
+
+		if delay > 0 {
+			_ = ctxtime.Sleep(ctx, delay) // the batch is accepted even if ctx is done
+		}
 	}
 	return nil
 }
@@ -153,6 +161,14 @@ func (parser *batchParser) parse(payload []byte) error {
 		}
 	}
 	return nil
+}
+
+// lastEnd returns the latest end of a span in Unix nanoseconds.
+func (parser *batchParser) lastEnd() (end int64) {
+	for i := range parser.view.Spans {
+		end = max(end, int64(parser.view.Spans[i].End))
+	}
+	return end
 }
 
 // spansByTrace returns the indexes of the valid spans, group by group.

@@ -78,6 +78,8 @@ const (
 	flagBits, statusBits = 10, 2
 
 	slotsPerPage = 256
+	// maxSmallSpans is the number of spans above which a trace is promoted.
+	maxSmallSpans = 64
 	// maxSpareEntries bounds the capacity of a trace that is reused.
 	maxSpareEntries = 256
 )
@@ -176,7 +178,7 @@ func (s *slotTable) progress(i uint32) *progress {
 // add inserts a group into slot i.
 func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g spanGroup) {
 	l, at := s.at(i), g.first
-	small := l.large == 0 && l.parts < slotParts && l.spans+g.spans <= maxLinearScan
+	small := l.large == 0 && l.parts < slotParts && l.spans+g.spans <= maxSmallSpans
 	if small {
 		l.batch[l.parts], l.counts[l.parts] = s.batches.acquire(b), uint16(g.spans)
 		l.parts++
@@ -246,6 +248,10 @@ func (s *slotTable) promote(l *slot) *Trace {
 	}
 
 	t := s.detach(l)
+	if len(t.Entries) > maxLinearScan {
+		t.indexLast()
+	}
+
 	if n := len(s.freeLarge); n > 0 {
 		l.large, s.freeLarge = s.freeLarge[n-1], s.freeLarge[:n-1]
 		s.large[l.large-1] = t
@@ -356,9 +362,9 @@ func (s *slotTable) recycle(t *Trace) {
 }
 
 // slabSizes holds the number of spanRefs per block in each size class.
-var slabSizes = [...]int{4, 8, maxLinearScan}
+var slabSizes = [...]int{4, 8, 16, 32, maxSmallSpans}
 
-const blocksPerPage = 1024 // blocks per allocation
+const blocksPerPage = 64 // blocks per allocation
 
 // slab allocates blocks of spanRefs of one size class.
 type slab struct {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math"
+	"math/bits"
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -126,11 +127,11 @@ func (t *Trace) find(e *model.Entry) *model.Entry {
 	return nil
 }
 
-// indexLast adds the last entry to the table, growing it if necessary.
+// indexLast adds the last entry to the table. It rebuilds a table that is empty or too small.
 func (t *Trace) indexLast() {
 	from := len(t.Entries) - 1
 	if len(t.Entries)*2 > len(t.table) {
-		size := max(4*maxLinearScan, 2*len(t.table))
+		size := 1 << bits.Len(uint(2*len(t.Entries)))
 		if cap(t.table) >= size {
 			t.table = t.table[:size]
 			clear(t.table)

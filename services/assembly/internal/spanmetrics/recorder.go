@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/services/assembly/internal/journal"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -48,6 +49,7 @@ type Config struct {
 	Anomaly AnomalyClient
 	Now     func() time.Time
 	Log     *slog.Logger
+	Memory  *membudget.Budget // may be nil
 }
 
 // Recorder counts spans and publishes their metrics. It is safe for concurrent use, except that only
@@ -86,14 +88,14 @@ type Stats struct {
 
 // Open restores the state in cfg.Dir. It starts no goroutines of its own.
 func Open(cfg Config) (*Recorder, error) {
-	s, err := openStore(cfg.FS, cfg.Dir)
+	s, err := openStore(cfg.FS, cfg.Dir, cfg.Memory)
 	if err != nil {
 		return nil, err
 	}
 
 	cp, facts, err := s.load()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("load span metrics: %w", err), s.db.Close())
+		return nil, errors.Join(fmt.Errorf("load span metrics: %w", err), s.close())
 	}
 
 	j, err := journal.Open(journal.Options{
@@ -101,7 +103,7 @@ func Open(cfg Config) (*Recorder, error) {
 		OnCorruption: func(err error) { cfg.Log.Error("span metrics journal is corrupt", "error", err) },
 	}, cp.Journal, cfg.Now())
 	if err != nil {
-		return nil, errors.Join(err, s.db.Close())
+		return nil, errors.Join(err, s.close())
 	}
 
 	rec := &Recorder{
@@ -129,7 +131,7 @@ func (rec *Recorder) Close() error {
 	}
 
 	rec.closed = true
-	return errors.Join(rec.journal.Close(), rec.store.db.Close())
+	return errors.Join(rec.journal.Close(), rec.store.close())
 }
 
 // Reserve makes room for one call of Record. It counts the pending spans if there are many, and waits
@@ -259,6 +261,9 @@ func (rec *Recorder) Uncounted(tenant string) map[string]uint64 {
 	}
 	return reasons
 }
+
+// JournalIndexBytes returns the approximate memory of the index of the journal.
+func (rec *Recorder) JournalIndexBytes() int64 { return rec.journal.IndexBytes() }
 
 // Stats returns the current statistics.
 func (rec *Recorder) Stats() Stats {

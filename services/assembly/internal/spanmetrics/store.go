@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 	"github.com/triflow/triflow/services/assembly/internal/journal"
@@ -42,18 +43,27 @@ type checkpoint struct {
 // store holds the checkpoint, the facts and the outbox. One goroutine may commit while another
 // removes entries.
 type store struct {
-	db *pebble.DB
+	db      *pebble.DB
+	untrack func() // removes db from the memory budget
 	// The outbox holds the entries in (sent, committed].
 	sent, committed atomic.Uint64
 	outboxBytes     atomic.Int64
 }
 
-func openStore(fs vfs.FS, dir string) (*store, error) {
-	db, err := pebbledb.Open(fs, dir, &pebble.Options{})
+func openStore(fs vfs.FS, dir string, memory *membudget.Budget) (*store, error) {
+	options := pebbledb.SharedOptions(memory)
+	options.MemTableSize /= 2 // outbox entries are deleted within seconds
+
+	db, err := pebbledb.Open(fs, dir, options)
 	if err != nil {
 		return nil, fmt.Errorf("open span metrics store: %w", err)
 	}
-	return &store{db: db}, nil
+	return &store{db: db, untrack: pebbledb.TrackShared(memory, db)}, nil
+}
+
+func (s *store) close() error {
+	s.untrack()
+	return s.db.Close()
 }
 
 // load returns the committed state, or that of a new store.

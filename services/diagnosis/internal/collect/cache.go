@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// maxCacheBytes bounds the estimated size of the cache. Evicted entries are read again.
-	maxCacheBytes = 128 << 20
 	// maxCacheIdle frees the entries that the analysis of live data has moved past.
 	maxCacheIdle = 90 * time.Second
 	// maxCacheAge limits the effect of changes that have no update, such as deletions.
@@ -108,4 +106,12 @@ func (c *cache) forget(tenant string) {
 			c.remove(element)
 		}
 	}
+}
+
+// CacheBytes returns the estimated size of the cache.
+func (c *Collector) CacheBytes() int64 {
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+
+	return int64(c.cache.sizeBytes)
 }

@@ -43,8 +43,8 @@ type Collector struct {
 	cache     *cache
 }
 
-// New returns a Collector.
-func New(clients Clients, base *knowledge.Base, now func() time.Time) *Collector {
+// New returns a Collector whose cache has an estimated size of at most maxCacheBytes.
+func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBytes int) *Collector {
 	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now)}
 }
 

@@ -42,7 +42,7 @@ const (
 
 func newFakeStores() (*fakeStores, *Collector) {
 	f := &fakeStores{values: map[evidencev1.Source]map[int64]float64{spans: {}, logs: {}, traces: {}}, now: time.Unix(0, 0)}
-	return f, New(Clients{f, f, f, f}, knowledge.Default(), func() time.Time { return f.now })
+	return f, New(Clients{f, f, f, f}, knowledge.Default(), func() time.Time { return f.now }, 128<<20)
 }
 
 func window(n int) evidence.Time { return evidence.Time(3_600_000 + 5000*n) }

@@ -25,7 +25,7 @@ func TestTenantCountsSurviveRestarts(t *testing.T) {
 			require.NoError(t, q.Close())
 		}
 		var err error
-		q, err = Open(dir, wal.Options{SegmentBytes: 1 << 17, MaxBytes: 1 << 20, Log: slog.New(slog.DiscardHandler)}, 2, pool)
+		q, err = Open(dir, wal.Options{SegmentBytes: 1 << 17, MaxBytes: 1 << 20, Log: slog.New(slog.DiscardHandler)}, 2, 32<<20, pool)
 		require.NoError(t, err)
 	}
 	add := func(name string, items int) error {

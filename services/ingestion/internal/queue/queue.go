@@ -18,9 +18,6 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 )
 
-// tailBytes is the capacity of the tail cache.
-const tailBytes = 32 << 20
-
 // Queue is the durable queue of one signal. It is safe for concurrent use.
 type Queue struct {
 	wal      *wal.Log
@@ -30,8 +27,8 @@ type Queue struct {
 }
 
 // Open opens or creates the queue in dir. maxTenants limits the tenants other than the default over
-// the lifetime of the queue.
-func Open(dir string, opts wal.Options, maxTenants int, buffers *buffer.Pool) (*Queue, error) {
+// the lifetime of the queue. cacheBytes is the capacity of the cache of the newest records.
+func Open(dir string, opts wal.Options, maxTenants int, cacheBytes int64, buffers *buffer.Pool) (*Queue, error) {
 	log, err := wal.Open(dir, opts)
 	if err != nil {
 		return nil, err
@@ -42,7 +39,6 @@ func Open(dir string, opts wal.Options, maxTenants int, buffers *buffer.Pool) (*
 		return nil, errors.Join(err, log.Close())
 	}
 
-	cacheBytes := int64(tailBytes)
 	if opts.Sync == wal.SyncInterval {
 		cacheBytes = 0 // never deliver a record that a power failure could still undo
 	}
@@ -51,6 +47,14 @@ func Open(dir string, opts wal.Options, maxTenants int, buffers *buffer.Pool) (*
 
 // WAL returns the underlying log, for its checkpoints and statistics.
 func (q *Queue) WAL() *wal.Log { return q.wal }
+
+// CacheBytes returns the size of the cached records.
+func (q *Queue) CacheBytes() int64 {
+	q.tail.mu.Lock()
+	defer q.tail.mu.Unlock()
+
+	return q.tail.held
+}
 
 // SetReaders sets the number of readers. A record leaves the cache once all have read it.
 func (q *Queue) SetReaders(n int) { q.tail.setReaders(n) }

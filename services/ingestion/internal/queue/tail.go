@@ -13,7 +13,11 @@ import (
 const maxThrottle = 50 * time.Millisecond
 
 // maxThrottleLag is the lag, in multiples of the cache size, above which throttling stops.
-const maxThrottleLag = 4
+const maxThrottleLag = 8
+
+// stallTimeout is the time without progress after which the primary reader no longer delays appends.
+// A working consumer pauses for less, to commit or to pace a backlog.
+const stallTimeout = time.Second
 
 // tailSlots is the maximum number of cached records.
 const tailSlots = 1 << 12
@@ -34,7 +38,7 @@ type tailCache struct {
 	offset          uint64        // cumulative bytes put
 	primaryOffset   uint64        // offset of the last cached record that the primary reader took
 	primaryPosition uint64        // 0 before the first read
-	stalled         bool          // the primary reader made no progress during a wait
+	waitingSince    time.Time     // start of the first wait since the primary reader advanced, or zero
 	caughtUp        chan struct{} // closed when the primary reader catches up; nil without waiters
 }
 
@@ -105,12 +109,15 @@ func (t *tailCache) evict(s *slot) {
 // that is stalled or far behind causes no delay.
 func (t *tailCache) throttle(ctx context.Context) {
 	t.mu.Lock()
-	position := t.primaryPosition
-	mayThrottle := !t.stalled && t.limit != 0
+	isStalled := !t.waitingSince.IsZero() && time.Since(t.waitingSince) >= stallTimeout
+	mayThrottle := !isStalled && t.limit != 0
 	isNearCacheEnd := t.lagExceeds(1, 4) && !t.lagExceeds(maxThrottleLag, 1)
 	if !mayThrottle || !isNearCacheEnd {
 		t.mu.Unlock()
 		return
+	}
+	if t.waitingSince.IsZero() {
+		t.waitingSince = time.Now()
 	}
 	if t.caughtUp == nil {
 		t.caughtUp = make(chan struct{})
@@ -126,10 +133,6 @@ func (t *tailCache) throttle(ctx context.Context) {
 	case <-caughtUp:
 	case <-ctx.Done():
 	case <-timer.C:
-		t.mu.Lock()
-		defer t.mu.Unlock()
-
-		t.stalled = t.primaryPosition == position
 	}
 }
 
@@ -142,7 +145,8 @@ func (t *tailCache) lagExceeds(n, denom int64) bool {
 // advancePrimary records that the primary reader reached position, whose slot s may have been
 // reused. mu must be held.
 func (t *tailCache) advancePrimary(position uint64, s *slot) {
-	t.primaryPosition, t.stalled = position, false
+	t.primaryPosition = position
+	t.waitingSince = time.Time{}
 	if s.position == position {
 		t.primaryOffset = max(t.primaryOffset, s.offset)
 	}

@@ -126,24 +126,29 @@ func TestThrottleByBytes(t *testing.T) {
 		read(13)
 		tail.throttle(t.Context())
 		require.Equal(t, maxThrottle, time.Since(start), "the wait is bounded")
-		tail.throttle(t.Context())
-		require.Equal(t, maxThrottle, time.Since(start), "no delay for a stalled reader")
+
+		for range 2 * stallTimeout / maxThrottle {
+			tail.throttle(t.Context())
+		}
+		require.Equal(t, stallTimeout, time.Since(start), "no delay for a stalled reader")
+
+		start = time.Now()
 		read(14)
 
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		tail.throttle(ended)
-		require.Equal(t, maxThrottle, time.Since(start))
+		require.Zero(t, time.Since(start))
 
 		fill(tail, pool, 41, 60)
 		_, ok := tail.take(t.Context(), 15, true)
 		require.False(t, ok, "the record was evicted")
 		tail.throttle(t.Context())
-		require.Equal(t, 2*maxThrottle, time.Since(start), "a reader just outside the cache still throttles")
+		require.Equal(t, maxThrottle, time.Since(start), "a reader just outside the cache still throttles")
 		_, _ = tail.take(t.Context(), 16, true)
 		fill(tail, pool, 101, maxThrottleLag*64)
 		tail.throttle(t.Context())
-		require.Equal(t, 2*maxThrottle, time.Since(start), "no delay for a reader that is far behind")
+		require.Equal(t, maxThrottle, time.Since(start), "no delay for a reader that is far behind")
 		tail.clear()
 	})
 }
@@ -151,7 +156,7 @@ func TestThrottleByBytes(t *testing.T) {
 func TestThrottleByRecordCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pool := &buffer.Pool{}
-		tail := newTailCache(0, tailBytes, 1)
+		tail := newTailCache(0, 32<<20, 1)
 		fill(tail, pool, 1, 10)
 		s, ok := tail.take(t.Context(), 1, true)
 		require.True(t, ok)

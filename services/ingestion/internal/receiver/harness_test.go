@@ -48,7 +48,7 @@ func newReceiver(t testing.TB, cfg Config, options ...func(*Deps)) *Receiver {
 		OnAccept:  func(string, *otlp.Request, *buffer.Buffer) {},
 	}
 	for i := range deps.Queues {
-		q, err := queue.Open(t.TempDir(), wal.Options{SegmentBytes: 4 << 20, MaxBytes: 64 << 20, Log: deps.Log}, 1000, deps.Buffers)
+		q, err := queue.Open(t.TempDir(), wal.Options{SegmentBytes: 4 << 20, MaxBytes: 64 << 20, Log: deps.Log}, 1000, 32<<20, deps.Buffers)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, q.Close()) })
 

@@ -124,6 +124,7 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 		c.Digests = append(c.Digests, j.digest)
 	}
 	t.recent.deduplicate(c, j)
+	t.fingerprints.Store(int64(len(t.recent.hashes)))
 	kept := uint64(len(j.lines))
 	if kept < records {
 		ledger.Discarded[reasonDuplicate] += records - kept

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"encoding/binary"
 	"math/bits"
 	"slices"
 	"time"
@@ -67,24 +68,42 @@ func isDistinctive(lines []line) bool {
 	return false
 }
 
+// hashKey is a hash without alignment. A slot of a set takes 9 bytes with it, and 16 with a uint64.
+type hashKey [8]byte
+
+func keyOf(hash uint64) (key hashKey) {
+	binary.LittleEndian.PutUint64(key[:], hash)
+	return key
+}
+
+// FingerprintBytes returns the approximate memory used to detect repeated records.
+func (in *Ingester) FingerprintBytes() (sizeBytes int64) {
+	const bytesPerFingerprint = 24
+
+	for _, t := range in.allTenants() {
+		sizeBytes += t.fingerprints.Load() * bytesPerFingerprint
+	}
+	return sizeBytes
+}
+
 // recentRecords holds the fingerprints of the records stored within eventtime.MaxLateness.
 type recentRecords struct {
-	hashes map[uint64]struct{}
+	hashes map[hashKey]struct{}
 	groups []logstore.Fingerprints // oldest first; disjoint
 }
 
 func newRecentRecords(groups []logstore.Fingerprints) recentRecords {
-	r := recentRecords{map[uint64]struct{}{}, groups}
+	r := recentRecords{map[hashKey]struct{}{}, groups}
 	for _, g := range groups {
 		for _, h := range g.Hashes {
-			r.hashes[h] = struct{}{}
+			r.hashes[keyOf(h)] = struct{}{}
 		}
 	}
 	return r
 }
 
 func (r *recentRecords) has(hash uint64) bool {
-	_, ok := r.hashes[hash]
+	_, ok := r.hashes[keyOf(hash)]
 	return ok
 }
 
@@ -99,10 +118,12 @@ func (r *recentRecords) deduplicate(c *logstore.Commit, j *job) {
 
 	for i := range j.lines {
 		if h := j.lines[i].fingerprint.hash(); !j.lines[i].untimed && !r.has(h) {
-			r.hashes[h], added.Hashes = struct{}{}, append(added.Hashes, h)
+			r.hashes[keyOf(h)] = struct{}{}
+			added.Hashes = append(added.Hashes, h)
 		}
 	}
 	if len(added.Hashes) > 0 {
+		added.Hashes = slices.Clone(added.Hashes) // drops the spare capacity
 		r.groups, c.Fingerprints = append(r.groups, added), append(c.Fingerprints, added)
 	}
 }
@@ -116,7 +137,7 @@ func (r *recentRecords) expire(c *logstore.Commit, now time.Time) {
 		}
 
 		for _, h := range r.groups[0].Hashes {
-			delete(r.hashes, h)
+			delete(r.hashes, keyOf(h))
 		}
 
 		c.ExpiredFingerprints = append(c.ExpiredFingerprints, r.groups[0].ID)

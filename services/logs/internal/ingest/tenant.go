@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime/progress"
@@ -38,6 +39,8 @@ type Tenant struct {
 	digests   digestSet
 	recent    recentRecords
 
+	fingerprints atomic.Int64 // size of recent
+
 	mu         sync.Mutex // guards the fields below; acquired after writeSlot
 	catalog    *catalog
 	checkpoint logstore.Checkpoint // as committed
@@ -64,6 +67,7 @@ func (t *Tenant) restore() error {
 	}
 
 	t.recent = newRecentRecords(rec.Fingerprints)
+	t.fingerprints.Store(int64(len(t.recent.hashes)))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -13,6 +14,7 @@ import (
 type chunkBuilder struct {
 	all     []blockstore.Chunk
 	bytes   []byte
+	trimmer membudget.Trimmer // of bytes
 	terms   []uint64
 	indexer tracestore.Indexer
 }
@@ -23,10 +25,11 @@ const maxIdleBytes = 32 << 20
 // reset discards all chunks and frees oversized buffers.
 func (b *chunkBuilder) reset() {
 	clear(b.all)
-	b.all, b.bytes, b.terms = b.all[:0], b.bytes[:0], b.terms[:0]
-	if cap(b.bytes) > maxIdleBytes {
-		b.bytes, b.terms, b.indexer = nil, nil, tracestore.Indexer{}
+	if b.trimmer.ShouldRelease(b.bytes) || cap(b.bytes) > maxIdleBytes {
+		*b = chunkBuilder{}
 	}
+
+	b.all, b.bytes, b.terms = b.all[:0], b.bytes[:0], b.terms[:0]
 }
 
 // add appends the chunk of f. Its index terms also cover the earlier spans of the trace.

@@ -15,19 +15,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/pebbledb"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-const (
-	// cacheBytes is the size of Pebble's block cache.
-	cacheBytes = 64 << 20
-	// pebbleBlockBytes is large because searches and aggregations read adjacent summaries.
-	pebbleBlockBytes = 32 << 10
-)
+// pebbleBlockBytes is large because searches and aggregations read adjacent summaries.
+const pebbleBlockBytes = 32 << 10
 
 // Store implements tracestore.Store. Spans are in an append-only block store; summaries and the
 // ledger are in Pebble (see keys.go). Package blockdb keeps the two consistent.
@@ -54,24 +52,34 @@ type Options struct {
 	SegmentBytes uint64
 	BlockBytes   int
 	Log          *slog.Logger
+	Memory       *membudget.Budget // may be nil
 }
 
 // Open opens or creates a store in dir.
 func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
-	cache := pebble.NewCache(cacheBytes)
-	defer cache.Unref()
+	options := pebbledb.SharedOptions(o.Memory)
+	options.MemTableStopWritesThreshold = 4
+	options.L0CompactionThreshold = 8 // compensates for the small memtables
+	options.L0StopWritesThreshold = 24
+	options.Levels[0] = pebble.LevelOptions{FilterPolicy: bloom.FilterPolicy(10), BlockSize: pebbleBlockBytes}
+
+	track := func(db *pebble.DB, spans *blockstore.Store) func() {
+		untrackDB := pebbledb.TrackShared(o.Memory, db)
+		untrackIndex := o.Memory.Track(membudget.TraceIndex, spans.IndexBytes)
+		return func() {
+			untrackDB()
+			untrackIndex()
+		}
+	}
 
 	s := &Store{aggregating: make(chan struct{}, 1)}
 	db, err := blockdb.Open(dir, blockdb.Options{
-		Pebble: &pebble.Options{
-			Cache: cache, MemTableSize: 8 << 20, MemTableStopWritesThreshold: 4,
-			Levels: [7]pebble.LevelOptions{{FilterPolicy: bloom.FilterPolicy(10), BlockSize: pebbleBlockBytes}},
-		},
+		Pebble: options,
 		Blocks: blockstore.Options{
 			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
 			OnCorruption: func(d *blockstore.CorruptionError) { o.Log.Error("stored spans are corrupt", "error", d) },
 		},
-		Load: s.load, ErrClosed: tracestore.ErrClosed,
+		Load: s.load, ErrClosed: tracestore.ErrClosed, Track: track,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open store %s: %w", dir, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/codec"
@@ -27,12 +28,13 @@ const (
 
 // chunkBuilder encodes batches as block store chunks, reusing its buffers.
 type chunkBuilder struct {
-	all    []blockstore.Chunk
-	refs   []recordRef
-	bytes  []byte
-	out    otlp.Writer
-	terms  termBuilder
-	tables struct {
+	all     []blockstore.Chunk
+	refs    []recordRef
+	bytes   []byte
+	trimmer membudget.Trimmer
+	out     otlp.Writer
+	terms   termBuilder
+	tables  struct {
 		index     []uint32
 		templates []drain.ID
 	}
@@ -48,10 +50,10 @@ type recordRef struct {
 func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 	clear(p.all)
 	p.all, p.refs = p.all[:0], p.refs[:0]
-	p.bytes = p.bytes[:0]
-	if cap(p.bytes) > maxRetainedBytes {
+	if p.trimmer.ShouldRelease(p.bytes) || cap(p.bytes) > maxRetainedBytes {
 		p.bytes = nil // release the buffer after a backlog
 	}
+	p.bytes = p.bytes[:0]
 	p.terms.reset()
 
 	for b := range batches {

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -27,6 +28,7 @@ type Options struct {
 	SegmentBytes uint64
 	BlockBytes   int
 	Log          *slog.Logger
+	Memory       *membudget.Budget // may be nil
 }
 
 // Provider keeps each tenant's store in its own directory. It is safe for concurrent use.

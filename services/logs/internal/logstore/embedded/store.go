@@ -18,8 +18,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
+	"github.com/triflow/triflow/pkg/storage/pebbledb"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -49,9 +51,10 @@ type Store struct {
 	chunks  chunkBuilder
 }
 
-// pebbleOptions keeps the memory and WAL files of each tenant small.
+// pebbleOptions keeps the memory and WAL files of each tenant small. The cache includes two memtables.
+// It is not shared, because the memtables of many tenants would evict the blocks of other stores.
 func pebbleOptions() *pebble.Options {
-	return &pebble.Options{MemTableSize: 2 << 20, CacheSize: 1 << 20}
+	return &pebble.Options{MemTableSize: 1 << 20, CacheSize: 3 << 20}
 }
 
 func (s *Store) open() error {
@@ -68,7 +71,7 @@ func (s *Store) open() error {
 				p.options.Log.Error("stored log records cannot be read", "tenant", s.tenant, "error", d)
 			},
 		},
-		Load: s.load, ErrClosed: logstore.ErrClosed,
+		Load: s.load, ErrClosed: logstore.ErrClosed, Track: s.track,
 	})
 	if err != nil {
 		return err
@@ -78,6 +81,14 @@ func (s *Store) open() error {
 	s.stored.Store(s.meta.stored)
 	s.first.Store(s.firstOnDisk())
 	return nil
+}
+
+// track reports the memory of the open stores.
+func (s *Store) track(db *pebble.DB, records *blockstore.Store) (untrack func()) {
+	return s.provider.options.Memory.Track(membudget.LogStores, func() int64 {
+		m := db.Metrics()
+		return pebbledb.MemTableBytes(m) + m.BlockCache.Size + records.IndexBytes()
+	})
 }
 
 // load reads the metadata, if any, and returns the committed end of the block store.
