@@ -69,9 +69,10 @@ var methodProbes = map[string]probe{
 	"BackupService/CreateBackup":  {kind: probeCluster},
 	"BackupService/RestoreBackup": {kind: probeCluster},
 
-	"CallerService/GetCaller": {want: `"tenant":"$TENANT"`},
-	"ConfigService/GetConfig": {kind: probeCluster},
-	"LiveService/Watch":       {kind: probeWatch, want: "$INCIDENT"},
+	"CallerService/GetCaller":     {want: `"tenant":"$TENANT"`},
+	"ConfigService/GetConfig":     {kind: probeCluster},
+	"MemoryService/ListProcesses": {kind: probeCluster},
+	"LiveService/Watch":           {kind: probeWatch, want: "$INCIDENT"},
 
 	"ServerReflection/ServerReflectionInfo": {kind: probeStatic, request: `{"list_services":"*"}`, want: "AssemblyService"},
 

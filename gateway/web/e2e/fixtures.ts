@@ -455,6 +455,17 @@ export function shopHandlers(): Handlers {
         },
       ],
     }),
+    "MemoryService/ListProcesses": () => ({
+      processes: [
+        {
+          service: "all",
+          limitBytes: 536_870_912n,
+          runtimeBytes: 400_000_000n,
+          liveBytes: 300_000_000n,
+          holders: [{ name: "pending_spans", usedBytes: 8_000_000n, shareBytes: 134_217_728n }],
+        },
+      ],
+    }),
     "ConfigService/GetConfig": () => ({
       settings: [
         {

@@ -18,6 +18,7 @@ import {
   LiveService,
   WatchResponseSchema,
 } from "../src/gen/triflow/gateway/v1/gateway_pb";
+import { MemoryService } from "../src/gen/triflow/gateway/v1/memory_pb";
 import { IngestionService } from "../src/gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "../src/gen/triflow/logs/v1/logs_pb";
 import { NotificationService } from "../src/gen/triflow/remediation/v1/notification_pb";
@@ -38,6 +39,7 @@ const services: DescService[] = [
   IngestionService,
   LiveService,
   LogsService,
+  MemoryService,
   NotificationService,
   RemediationService,
   SamplingService,

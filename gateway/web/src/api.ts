@@ -9,6 +9,7 @@ import { AnomalyService } from "./gen/triflow/anomaly/v1/anomaly_pb";
 import { AssemblyService } from "./gen/triflow/assembly/v1/assembly_pb";
 import { DiagnosisService } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { CallerService, ConfigService, LiveService } from "./gen/triflow/gateway/v1/gateway_pb";
+import { MemoryService } from "./gen/triflow/gateway/v1/memory_pb";
 import { IngestionService } from "./gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "./gen/triflow/logs/v1/logs_pb";
 import { RemediationService } from "./gen/triflow/remediation/v1/remediation_pb";
@@ -24,6 +25,7 @@ export const anomaly = createClient(AnomalyService, transport);
 export const diagnosis = createClient(DiagnosisService, transport);
 export const remediation = createClient(RemediationService, transport);
 export const config = createClient(ConfigService, transport);
+export const memory = createClient(MemoryService, transport);
 export const live = createClient(LiveService, transport);
 export const caller = createClient(CallerService, transport);
 
