@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
@@ -50,19 +51,23 @@ func (p *process) diskErr() error {
 	return p.disk.Err()
 }
 
-// pauseWhenFull returns a consumer that rejects batches while there is no room to store them. They
-// stay in the ingestion WAL and are retried.
+// pauseWhenFull returns a consumer that delays batches under memory pressure, and rejects them while
+// there is no room to store them. They stay in the ingestion WAL and are retried.
 func (p *process) pauseWhenFull(c handoff.Consumer) handoff.Consumer {
-	return diskCheckedConsumer{c, p.flags.Data}
+	return pausingConsumer{next: c, dir: p.flags.Data, memory: p.memory}
 }
 
-type diskCheckedConsumer struct {
-	next handoff.Consumer
-	dir  string
+type pausingConsumer struct {
+	next   handoff.Consumer
+	dir    string
+	memory *membudget.Budget
 }
 
 // Push implements handoff.Consumer.
-func (c diskCheckedConsumer) Push(ctx context.Context, b handoff.Batch) error {
+func (c pausingConsumer) Push(ctx context.Context, b handoff.Batch) error {
+	if err := c.memory.Wait(ctx, len(b.Payload)); err != nil {
+		return err
+	}
 	if err := diskspace.CheckWritable(c.dir); err != nil {
 		return err
 	}

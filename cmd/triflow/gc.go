@@ -2,46 +2,100 @@ package main
 
 import (
 	"context"
-	"os"
+	"iter"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-
-	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 const (
-	gcTuneInterval = 250 * time.Millisecond
 	// The heap may grow by at least minGCPercent and minGCGrowthBytes between collections, unless
 	// that exceeds the runtime's default.
 	minGCPercent, defaultGCPercent = 10, 100
-	minGCGrowthBytes               = 24 << 20
+	minGCGrowthBytes               = 48 << 20
+	// scanGrowthPercent is the growth between collections as a percentage of the bytes that one must
+	// scan. The CPU time of the collector is inversely proportional to it.
+	scanGrowthPercent = 70
+	// retainedPercent is the free memory that the runtime may keep, as a percentage of the heap goal.
+	retainedPercent = 5
 )
 
-// tuneGC adjusts the garbage collection target, up to maxPercent, until ctx is done, unless GOGC is set.
+// heapStats describes the heap. Sizes are in bytes.
+type heapStats struct {
+	// live and scanned are results of the last collection.
+	live, scanned int64
+	// cycles is the number of completed collections.
+	cycles int64
+	// overhead is the runtime's metadata, the stacks and the unused parts of spans.
+	overhead int64
+	// total is all memory that the runtime has not returned to the operating system.
+	total int64
+}
+
+func readHeapStats() heapStats {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/scan/total:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"},
+	}
+	metrics.Read(samples)
+
+	value := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
+	total := value(2) - value(3)
+	return heapStats{live: value(0), scanned: value(1), cycles: value(6), total: total, overhead: total - value(4) - value(5)}
+}
+
+// collections yields the state of the heap now and after each garbage collection, until ctx is done.
+// While isUrgent returns true, it starts a collection if a second passes without one.
+func collections(ctx context.Context, isUrgent func() bool) iter.Seq[heapStats] {
+	return func(yield func(heapStats) bool) {
+		for last := int64(-1); ; {
+			collected := make(chan struct{})
+			runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
+
+			heap := readHeapStats()
+			if heap.cycles != last && !yield(heap) {
+				return
+			}
+			last = heap.cycles
+
+			// An object that is allocated during a collection survives it, so a timer is needed too.
+			select {
+			case <-collected:
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+				if isUrgent() {
+					runtime.GC()
+				}
+			}
+		}
+	}
+}
+
+// tuneGC sets the target of the next collection, up to maxPercent and the runtime's limit.
 //
 // By default the heap doubles between collections. Under load, most of it is encoded telemetry, which
 // has no pointers and costs almost nothing to mark, so that would waste memory without saving CPU.
-func tuneGC(ctx context.Context, maxPercent int) {
-	if os.Getenv("GOGC") != "" {
-		return
-	}
+//
+// The runtime returns free pages slowly, and meanwhile faults in others. A memory limit just above the
+// target makes it return them as it allocates.
+func tuneGC(heap heapStats, maxPercent int, runtimeLimitBytes int64) {
+	percent := min(gcPercent(heap.live, heap.scanned), maxPercent)
+	debug.SetGCPercent(percent)
 
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	current := defaultGCPercent
-	for range ctxtime.TicksFromNow(ctx, gcTuneInterval) {
-		metrics.Read(samples)
-		if percent := min(gcPercent(samples[0].Value.Uint64(), samples[1].Value.Uint64()), maxPercent); percent != current {
-			current = percent
-			debug.SetGCPercent(percent)
-		}
-	}
-	debug.SetGCPercent(defaultGCPercent)
+	goal := max(heap.live+heap.live/100*int64(percent), minGCGrowthBytes)
+	debug.SetMemoryLimit(min(goal+goal/100*retainedPercent+heap.overhead, runtimeLimitBytes))
 }
 
-// gcPercent returns the GOGC value that lets the heap grow by the bytes that a collection must scan.
-// The work per allocated byte is then that of the default setting on a heap full of pointers.
-func gcPercent(liveBytes, scannedBytes uint64) int {
-	growth := max(scannedBytes, minGCGrowthBytes)
+// gcPercent returns the GOGC value that lets the heap grow in proportion to the bytes that a collection
+// must scan. The work per allocated byte is then the same for any heap.
+func gcPercent(liveBytes, scannedBytes int64) int {
+	growth := max(scannedBytes/100*scanGrowthPercent, minGCGrowthBytes)
 	return int(min(max(100*growth/max(liveBytes, 1), minGCPercent), defaultGCPercent))
 }

@@ -8,14 +8,14 @@ import (
 
 func TestGCTargetFollowsScannedBytes(t *testing.T) {
 	for name, c := range map[string]struct {
-		liveMiB, scannedMiB uint64
+		liveMiB, scannedMiB int64
 		want                int
 	}{
 		"before the first collection": {0, 0, 100},
 		"small heap":                  {20, 5, 100},
-		"only pointers":               {1000, 1200, 100},
-		"some pointers":               {1000, 400, 40},
-		"minimum growth":              {120, 1, 20},
+		"only pointers":               {1000, 1500, 100},
+		"some pointers":               {1000, 400, 28},
+		"minimum growth":              {120, 1, 40},
 		"minimum percentage":          {4000, 30, 10},
 	} {
 		require.Equal(t, c.want, gcPercent(c.liveMiB<<20, c.scannedMiB<<20), name)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +45,7 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 	defer cancel()
 	var groups [numStages]sync.WaitGroup
 	var cancels [numStages]context.CancelFunc
-	groups[0].Go(func() { tuneGC(ctx, cmp.Or(p.maxGCPercent, defaultGCPercent)) })
+	groups[0].Go(func() { p.manageMemory(ctx) })
 
 	errs := make([]error, len(p.components))
 	for s := range numStages {

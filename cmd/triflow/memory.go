@@ -1,14 +1,22 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"runtime/debug"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 const (
@@ -19,29 +27,45 @@ const (
 	minMemoryBytes = 128 << 20
 )
 
-// limitMemory derives the runtime's soft memory limit from a process limit in bytes. If limit is 0,
-// it defers to GOMEMLIMIT if set, and otherwise uses detectMemory. undo restores the previous
-// limit.
-func limitMemory(limit int64, log *slog.Logger) (undo func() error, err error) {
+// memoryLimit holds the limits of a process, in bytes.
+type memoryLimit struct {
+	process int64 // 0 if unknown
+	runtime int64 // soft limit of the Go runtime
+}
+
+// limitMemory derives the runtime's soft memory limit from a process limit in bytes, and sets it. If
+// limit is 0, it defers to GOMEMLIMIT if set, and otherwise uses detectMemory. undo restores the
+// runtime's initial limit.
+func limitMemory(limit int64, log *slog.Logger) (_ memoryLimit, undo func() error, err error) {
 	if limit != 0 && limit < minMemoryBytes {
-		return nil, fmt.Errorf("--memory-limit must be 0 or at least %v, got %v", settings.Bytes(minMemoryBytes), settings.Bytes(limit))
+		return memoryLimit{}, nil, fmt.Errorf("--memory-limit must be 0 or at least %v, got %v", settings.Bytes(minMemoryBytes), settings.Bytes(limit))
+	}
+
+	initial, hasEnv := int64(math.MaxInt64), os.Getenv("GOMEMLIMIT") != ""
+	if hasEnv {
+		initial = debug.SetMemoryLimit(-1)
+	}
+	undo = func() error {
+		debug.SetMemoryLimit(initial)
+		return nil
 	}
 
 	source := "setting"
-	if limit == 0 {
-		if os.Getenv("GOMEMLIMIT") != "" {
-			return func() error { return nil }, nil
-		}
-
+	if limit == 0 && !hasEnv {
 		limit, source = detectMemory()
 	}
-	if limit == 0 {
-		return func() error { return nil }, nil
+
+	switch {
+	case limit == 0 && initial == math.MaxInt64:
+		return memoryLimit{runtime: initial}, undo, nil
+	case limit == 0:
+		return memoryLimit{process: initial, runtime: initial}, undo, nil
 	}
 
-	before := debug.SetMemoryLimit(max(limit-max(limit/10, minHeadroomBytes), limit/2)) // limit/2 covers very small cgroups
+	runtimeLimit := max(limit-max(limit/10, minHeadroomBytes), limit/2) // limit/2 covers very small cgroups
+	debug.SetMemoryLimit(runtimeLimit)
 	log.Info("memory limit set", "limit_bytes", limit, "source", source)
-	return func() error { debug.SetMemoryLimit(before); return nil }, nil
+	return memoryLimit{process: limit, runtime: runtimeLimit}, undo, nil
 }
 
 // detectMemory returns the smaller of the cgroup limit and physical memory, or 0 if both are
@@ -57,4 +81,78 @@ func detectMemory() (limit int64, source string) {
 		return int64(cgroup), "cgroup"
 	}
 	return int64(machine), "machine"
+}
+
+// pressureHold is how long the limit counts as too small after the last pressure. Slowing the intake
+// relieves the pressure, so it comes and goes.
+const pressureHold = 5 * time.Minute
+
+// manageMemory tunes the garbage collector, unless GOGC is set, and updates the memory pressure until
+// ctx is done.
+func (p *process) manageMemory(ctx context.Context) {
+	mayTune := os.Getenv("GOGC") == ""
+	if mayTune {
+		defer debug.SetGCPercent(defaultGCPercent)
+		defer debug.SetMemoryLimit(p.limit.runtime)
+	}
+
+	// A paused process allocates too little to start the collection that would end the pause.
+	isUnderPressure := func() bool { return p.memory.Pressure() != membudget.Normal }
+
+	for heap := range collections(ctx, isUnderPressure) {
+		if mayTune {
+			tuneGC(heap, cmp.Or(p.maxGCPercent, defaultGCPercent), p.limit.runtime)
+		}
+
+		wasTooSmall := p.isLimitTooSmall()
+		if p.memory.ObserveHeap(heap.live, p.limit.runtime) == membudget.Normal {
+			continue
+		}
+
+		p.lastPressure.Store(new(now()))
+		if !wasTooSmall {
+			p.log.Warn("the memory limit is too small, so telemetry is delayed; raise the limit or send fewer series",
+				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live)
+		}
+	}
+}
+
+// isLimitTooSmall reports whether there was memory pressure within pressureHold.
+func (p *process) isLimitTooSmall() bool {
+	last := p.lastPressure.Load()
+	return last != nil && now().Sub(*last) < pressureHold
+}
+
+// observeMemory registers the memory gauges.
+func (p *process) observeMemory() error {
+	set := instrument.NewSet(p.meter("memory"), "triflow.memory.")
+	limit := set.Gauge("limit", "By", "Memory limit of the process, or 0 if it is unknown.")
+	live := set.Gauge("live", "By", "Live heap at the last garbage collection.")
+	used := set.Gauge("used", "By", "Estimated memory of a cache, buffer or index, by holder.")
+	share := set.Gauge("share", "By", "Memory that a cache or buffer may use, by holder.")
+	tooSmall := set.Gauge("limit.too_small", "", "1 if memory pressure delayed telemetry in the last five minutes, otherwise 0.")
+
+	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
+		var isTooSmall int64
+		if p.isLimitTooSmall() {
+			isTooSmall = 1
+		}
+
+		o.ObserveInt64(tooSmall, isTooSmall)
+		o.ObserveInt64(limit, p.limit.process)
+		o.ObserveInt64(live, readHeapStats().live)
+
+		for _, u := range p.memory.Usage() {
+			holder := metric.WithAttributes(attribute.String("holder", string(u.Holder)))
+			o.ObserveInt64(used, u.UsedBytes, holder)
+			if u.ShareBytes != math.MaxInt64 {
+				o.ObserveInt64(share, u.ShareBytes, holder)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("register memory metrics: %w", err)
+	}
+	return nil
 }

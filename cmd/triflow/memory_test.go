@@ -13,7 +13,7 @@ func goLimit() int64 { return debug.SetMemoryLimit(-1) }
 func TestMemoryLimitLeavesHeadroom(t *testing.T) {
 	before := goLimit()
 	for limit, managed := range map[int64]int64{1000 << 20: 900 << 20, 200 << 20: 152 << 20} {
-		undo, err := limitMemory(limit, slog.New(slog.DiscardHandler))
+		_, undo, err := limitMemory(limit, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
 		require.Equal(t, managed, goLimit())
 		require.NoError(t, undo())
@@ -28,7 +28,7 @@ func TestMemoryLimitIsDetected(t *testing.T) {
 	require.Contains(t, []string{"cgroup", "machine"}, source)
 	require.Positive(t, detected)
 
-	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
+	_, undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	require.Less(t, goLimit(), detected)
 	require.NoError(t, undo())
@@ -38,7 +38,7 @@ func TestGOMEMLIMITOverridesDetection(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "1GiB") // the runtime reads this only at startup
 
 	before := goLimit()
-	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
+	_, undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	require.Equal(t, before, goLimit())
 	require.NoError(t, undo())
@@ -46,7 +46,7 @@ func TestGOMEMLIMITOverridesDetection(t *testing.T) {
 
 func TestRejectsTooSmallMemoryLimit(t *testing.T) {
 	for _, limit := range []int64{-1, 1, minMemoryBytes - 1} {
-		_, err := limitMemory(limit, slog.New(slog.DiscardHandler))
+		_, _, err := limitMemory(limit, slog.New(slog.DiscardHandler))
 		require.ErrorContains(t, err, "--memory-limit must be")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
@@ -36,7 +38,7 @@ const rpcTimeout = 10 * time.Second
 type commonFlags struct {
 	Data         string       `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
 	Redis        settings.URL `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
-	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
+	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
 	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
 	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`
@@ -57,6 +59,7 @@ type bus interface {
 
 // process holds the components of a process and the resources they share.
 type process struct {
+	service      string
 	flags        commonFlags
 	log          *slog.Logger
 	metrics      *selfMetrics
@@ -76,6 +79,9 @@ type process struct {
 	missing      []string                                         // control stores that were missing at the start
 	gatewayURL   string                                           // set before run if the process has a gateway
 	maxGCPercent int                                              // 0 uses defaultGCPercent
+	limit        memoryLimit
+	memory       *membudget.Budget
+	lastPressure atomic.Pointer[time.Time] // nil if there was no memory pressure
 	components   []component
 	closers      []func() error
 }
@@ -90,7 +96,7 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 		return nil, err
 	}
 
-	p := &process{flags: s, log: newLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
+	p := &process{service: service, flags: s, log: newLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
@@ -98,17 +104,27 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 	}()
 
 	p.guard = origin.NewGuard(append([]string{hostname()}, s.AllowedHosts...), p.log) // default links use the host name
-	restoreLimit, err := limitMemory(s.Memory, p.log)
+	limit, restoreLimit, err := limitMemory(s.Memory, p.log)
 	if err != nil {
 		return nil, err
 	}
 
 	p.closers = append(p.closers, restoreLimit)
+
+	p.limit = limit
+	p.memory = membudget.NewDedicated(limit.process)
+	if service == "all" {
+		p.memory = membudget.New(limit.process)
+	}
 	if p.metrics, err = newSelfMetrics(service, version); err != nil {
 		return nil, err
 	}
 
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
+
+	if err := p.observeMemory(); err != nil {
+		return nil, err
+	}
 	return p, nil
 }
 
