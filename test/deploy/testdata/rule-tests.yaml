@@ -10,6 +10,7 @@ tests:
       - {series: 'triflow_disk_free_bytes{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 30+0x20}
       - {series: 'triflow_disk_headroom_bytes{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 10+0x20}
       - {series: 'triflow_storage_damaged{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 0+0x20}
+      - {series: 'triflow_memory_limit_too_small{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 0+0x20}
     promql_expr_test:
       - expr: count by (alertname, namespace, severity) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -23,12 +24,14 @@ tests:
       - {series: 'triflow_disk_free_bytes{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 5+0x20}
       - {series: 'triflow_disk_headroom_bytes{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 10+0x20}
       - {series: 'triflow_storage_damaged{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 1+0x20}
+      - {series: 'triflow_memory_limit_too_small{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 1+0x20}
     promql_expr_test:
       - expr: count by (alertname, namespace, severity) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="TriflowNoTelemetry", namespace="ops", severity="warning"}', value: 1}
           - {labels: '{alertname="TriflowRejectingTelemetry", namespace="ops", severity="critical"}', value: 1}
+          - {labels: '{alertname="TriflowMemoryLimitTooSmall", namespace="ops", severity="warning"}', value: 1}
           - {labels: '{alertname="TriflowDiskFillingUp", namespace="ops", severity="warning"}', value: 1}
           - {labels: '{alertname="TriflowStorageDamaged", namespace="ops", severity="warning"}', value: 1}
   - name: scrape fails

@@ -47,6 +47,13 @@ spec:
           annotations:
             summary: Triflow rejects telemetry because its volume is full.
             description: Expand the volume or shorten the retention.
+        - alert: TriflowMemoryLimitTooSmall
+          expr: triflow_memory_limit_too_small{ {{- $job -}} } == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: Triflow delays telemetry because its memory limit is too small.
+            description: Raise the memory limit or send fewer series. The System page lists the largest holders.
         - alert: TriflowDiskFillingUp
           expr: triflow_disk_free_bytes{ {{- $job -}} } < 2 * triflow_disk_headroom_bytes{ {{- $job -}} }
           for: 10m
