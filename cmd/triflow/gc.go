@@ -62,6 +62,7 @@ func collections(ctx context.Context, isUrgent func() bool) iter.Seq[heapStats] 
 			if heap.cycles != last && !yield(heap) {
 				return
 			}
+
 			last = heap.cycles
 
 			// An object that is allocated during a collection survives it, so a timer is needed too.

@@ -45,6 +45,7 @@ func limitMemory(limit int64, log *slog.Logger) (_ memoryLimit, undo func() erro
 	if hasEnv {
 		initial = debug.SetMemoryLimit(-1)
 	}
+
 	undo = func() error {
 		debug.SetMemoryLimit(initial)
 		return nil
@@ -97,9 +98,7 @@ func (p *process) manageMemory(ctx context.Context) {
 	}
 
 	// A paused process allocates too little to start the collection that would end the pause.
-	isUnderPressure := func() bool { return p.memory.Pressure() != membudget.Normal }
-
-	for heap := range collections(ctx, isUnderPressure) {
+	for heap := range collections(ctx, p.isPaused) {
 		if mayTune {
 			tuneGC(heap, cmp.Or(p.maxGCPercent, defaultGCPercent), p.limit.runtime)
 		}
@@ -111,11 +110,14 @@ func (p *process) manageMemory(ctx context.Context) {
 
 		p.lastPressure.Store(new(now()))
 		if !wasTooSmall {
-			p.log.Warn("the memory limit is too small, so telemetry is delayed; raise the limit or send fewer series",
-				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live)
+			p.log.Warn("the memory limit is too small; raise it or send fewer series",
+				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live, "delays_telemetry", p.hasConsumer)
 		}
 	}
 }
+
+// isPaused reports whether memory pressure keeps the consumers of the process from accepting batches.
+func (p *process) isPaused() bool { return p.hasConsumer && p.memory.Pressure() == membudget.Critical }
 
 // isLimitTooSmall reports whether there was memory pressure within pressureHold.
 func (p *process) isLimitTooSmall() bool {
@@ -130,7 +132,7 @@ func (p *process) observeMemory() error {
 	live := set.Gauge("live", "By", "Live heap at the last garbage collection.")
 	used := set.Gauge("used", "By", "Estimated memory of a cache, buffer or index, by holder.")
 	share := set.Gauge("share", "By", "Memory that a cache or buffer may use, by holder.")
-	tooSmall := set.Gauge("limit.too_small", "", "1 if memory pressure delayed telemetry in the last five minutes, otherwise 0.")
+	tooSmall := set.Gauge("limit.too_small", "", "1 if the live heap was near the limit in the last five minutes, otherwise 0.")
 
 	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
 		var isTooSmall int64

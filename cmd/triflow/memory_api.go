@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -36,6 +35,7 @@ func (p *process) connectGateway() (func(fullName string) grpc.ClientConnInterfa
 			if err != nil {
 				return nil, err
 			}
+
 			server.peers[service] = members
 		}
 	}
@@ -105,7 +105,7 @@ func (p *process) describeMemory() *gatewayv1.ProcessMemory {
 	heap := readHeapStats()
 	memory := &gatewayv1.ProcessMemory{
 		Service: p.service, LimitBytes: p.limit.process, RuntimeBytes: heap.total, LiveBytes: heap.live,
-		LimitTooSmall: p.isLimitTooSmall(), Paused: p.memory.Pressure() == membudget.Critical,
+		LimitTooSmall: p.isLimitTooSmall(), Paused: p.isPaused(),
 	}
 
 	for _, u := range p.memory.Usage() {
@@ -113,6 +113,7 @@ func (p *process) describeMemory() *gatewayv1.ProcessMemory {
 		if u.ShareBytes != math.MaxInt64 {
 			holder.ShareBytes = u.ShareBytes
 		}
+
 		memory.Holders = append(memory.Holders, holder)
 	}
 	return memory

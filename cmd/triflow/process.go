@@ -82,6 +82,7 @@ type process struct {
 	limit        memoryLimit
 	memory       *membudget.Budget
 	lastPressure atomic.Pointer[time.Time] // nil if there was no memory pressure
+	hasConsumer  bool                      // set before run if the process consumes a signal
 	components   []component
 	closers      []func() error
 }

@@ -47,6 +47,7 @@ func (c Config) Validate() error {
 	if c.InFlightBytes != 0 {
 		errs = append(errs, settings.CheckMin("ingestion.in-flight-bytes", settings.Bytes(c.InFlightBytes), 2*settings.Bytes(c.MaxBytes)))
 	}
+
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf("ingestion."+format, args...))

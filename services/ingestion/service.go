@@ -122,6 +122,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 
 	deps.Memory.Track(membudget.Requests, s.admission.InFlightBytes)
+
 	for _, q := range s.queues {
 		deps.Memory.Track(membudget.WALCache, q.CacheBytes)
 	}

@@ -79,6 +79,7 @@ func (x *termIndex) visit(from, to uint32, found func(fp uint32, block int)) {
 			page := p.bytes[p.pages.offset(i):p.pages[i].end]
 			visitPage(page, p.pages[i].first, groupBlocks, from, to, foundInGroup)
 		}
+
 		firstBlock += groupBlocks
 	}
 
@@ -93,6 +94,7 @@ func (x *termIndex) sizeBytes() (n int) {
 	for _, p := range x.groups {
 		n += len(p.bytes)
 	}
+
 	for _, list := range x.lists {
 		n += 4 * len(list)
 	}

@@ -33,6 +33,7 @@ func (r *recentBlocks) read(b *block, index uint32, buffers *sync.Pool) ([]byte,
 	if err := b.decompress(buffers); err != nil {
 		return nil, err
 	}
+
 	data := slices.Clone(b.data[index])
 
 	r.mu.Lock()
@@ -41,6 +42,7 @@ func (r *recentBlocks) read(b *block, index uint32, buffers *sync.Pool) ([]byte,
 	if evicted := r.blocks[r.next].Value(); evicted != nil {
 		evicted.release(buffers)
 	}
+
 	r.blocks[r.next] = weak.Make(b)
 	r.next = (r.next + 1) % maxRecentBlocks
 	return data, nil

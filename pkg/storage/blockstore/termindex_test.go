@@ -26,6 +26,7 @@ func TestTermIndexFindsBlocksBeforeAndAfterSealing(t *testing.T) {
 		if block%10 == 0 {
 			list = nil
 		}
+
 		for _, fp := range list {
 			want[fp] = append(want[fp], block)
 		}

@@ -71,6 +71,7 @@ func (st *Store) Write(now time.Time, chunks []Chunk) (*PendingWrite, error) {
 	if w.trimmer.ShouldRelease(w.out) {
 		w.out = nil
 	}
+
 	w.out = w.out[:0]
 	w.appendBlocks(d, now, append(slices.Clip(st.tail.chunks), chunks...), len(st.tail.chunks), bytes)
 	d.Locations = d.Locations[len(st.tail.chunks):]

@@ -112,6 +112,7 @@ func (s *Store) openFiles() (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.untrack = pebbledb.TrackShared(s.opts.Memory, s.kv)
 
 	if err := s.loadTenants(); err != nil {

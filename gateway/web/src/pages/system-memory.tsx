@@ -73,9 +73,11 @@ function Process({ process }: { process: ProcessMemory }) {
       {process.limitTooSmall && (
         <p role="status">
           <Status tone={process.paused ? "bad" : "warn"}>Limit too small</Status>{" "}
-          {process.paused ? "Processing is paused." : "Processing was slowed in the last five minutes."} Telemetry waits
-          in the ingestion WAL, and incidents are found later. Raise <code>--memory-limit</code> or the limit of the
-          container, or send fewer series.
+          {process.paused
+            ? "Processing is paused, and telemetry waits in the ingestion WAL."
+            : "The live heap was near the limit in the last five minutes, which slows processing."}{" "}
+          Incidents may be found later. Raise <code>--memory-limit</code> or the limit of the container, or send fewer
+          series.
         </p>
       )}
       {process.holders.length > 0 && <Holders process={process} label={`Memory of ${name} ${process.address}`} />}

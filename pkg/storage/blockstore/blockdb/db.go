@@ -57,6 +57,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := d.openBlocks(o); err != nil {
 		return nil, errors.Join(err, kv.Close())
 	}
+
 	d.untrack = o.Track(kv, d.Blocks)
 	return d, nil
 }

@@ -213,6 +213,7 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 	if fl.trimmer.ShouldRelease(fl.encoded) || isOversized {
 		fl.encoded = nil
 	}
+
 	fl.encoded = fl.encoded[:0]
 	fl.selection.reset()
 

@@ -129,6 +129,7 @@ func (j *Journal) Sync() ([]Extent, error) {
 	if j.trimmer.ShouldRelease(j.buffer) {
 		j.buffer = nil
 	}
+
 	j.buffer = j.buffer[:0]
 	var extents []Extent
 	var indexBytes int64

@@ -39,6 +39,7 @@ func (p *pacer) delay(now, end, sizeBytes int64, limits *Limits) time.Duration {
 		p.newest = advance
 		return 0
 	}
+
 	p.newest += advance
 
 	slack := int64(limits.TraceIdleTimeout) / slackFraction

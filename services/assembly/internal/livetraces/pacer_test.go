@@ -28,9 +28,9 @@ func TestPacerDelaysOnlyLargeBacklogs(t *testing.T) {
 		var delayed time.Duration
 		start := time.Unix(1e9, 0)
 
-		for i := range time.Duration(batches) {
-			now := start.Add(i*c.interval + delayed)
-			end := start.Add(i*step - c.ages[int(i)%len(c.ages)])
+		for i := range batches {
+			now := start.Add(time.Duration(i)*c.interval + delayed)
+			end := start.Add(time.Duration(i)*step - c.ages[i%len(c.ages)])
 			delay := p.delay(now.UnixNano(), end.UnixNano(), c.sizeBytes, limits)
 			require.Less(t, delay, limits.TraceIdleTimeout/4, name)
 

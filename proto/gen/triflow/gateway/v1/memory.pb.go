@@ -120,7 +120,7 @@ type ProcessMemory struct {
 	RuntimeBytes int64 `protobuf:"varint,5,opt,name=runtime_bytes,json=runtimeBytes,proto3" json:"runtime_bytes,omitempty"`
 	// Live heap at the last garbage collection.
 	LiveBytes int64 `protobuf:"varint,6,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"`
-	// Whether memory pressure has delayed telemetry in the last five minutes.
+	// Whether the live heap was near the limit in the last five minutes, which delays telemetry.
 	LimitTooSmall bool `protobuf:"varint,7,opt,name=limit_too_small,json=limitTooSmall,proto3" json:"limit_too_small,omitempty"`
 	// Whether the processing of telemetry is paused now.
 	Paused bool `protobuf:"varint,8,opt,name=paused,proto3" json:"paused,omitempty"`

@@ -53,6 +53,7 @@ func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 	if p.trimmer.ShouldRelease(p.bytes) || cap(p.bytes) > maxRetainedBytes {
 		p.bytes = nil // release the buffer after a backlog
 	}
+
 	p.bytes = p.bytes[:0]
 	p.terms.reset()
 

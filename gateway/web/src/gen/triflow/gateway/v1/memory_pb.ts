@@ -98,7 +98,7 @@ export type ProcessMemory = Message<"triflow.gateway.v1.ProcessMemory"> & {
   liveBytes: bigint;
 
   /**
-   * Whether memory pressure has delayed telemetry in the last five minutes.
+   * Whether the live heap was near the limit in the last five minutes, which delays telemetry.
    *
    * @generated from field: bool limit_too_small = 7;
    */
