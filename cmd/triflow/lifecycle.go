@@ -45,7 +45,6 @@ func (p *process) run(ctx context.Context, started func(context.Context)) error 
 	defer cancel()
 	var groups [numStages]sync.WaitGroup
 	var cancels [numStages]context.CancelFunc
-	groups[0].Go(func() { p.manageMemory(ctx) })
 
 	errs := make([]error, len(p.components))
 	for s := range numStages {

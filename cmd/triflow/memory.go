@@ -90,7 +90,7 @@ const pressureHold = 5 * time.Minute
 
 // manageMemory tunes the garbage collector, unless GOGC is set, and updates the memory pressure until
 // ctx is done.
-func (p *process) manageMemory(ctx context.Context) {
+func (p *process) manageMemory(ctx context.Context) error {
 	mayTune := os.Getenv("GOGC") == ""
 	if mayTune {
 		defer debug.SetGCPercent(defaultGCPercent)
@@ -114,6 +114,7 @@ func (p *process) manageMemory(ctx context.Context) {
 				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live, "delays_telemetry", p.hasConsumer)
 		}
 	}
+	return nil
 }
 
 // isPaused reports whether memory pressure keeps the consumers of the process from accepting batches.

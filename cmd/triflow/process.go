@@ -123,6 +123,7 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
 
+	p.add(stageAdmin, "memory", p.manageMemory, nil)
 	if err := p.observeMemory(); err != nil {
 		return nil, err
 	}
