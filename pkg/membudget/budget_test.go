@@ -62,7 +62,7 @@ func TestWaitPausesUntilPressureFalls(t *testing.T) {
 		go func() { done <- b.Wait(t.Context(), 1) }()
 		synctest.Wait()
 
-		require.Equal(t, High, b.ObserveHeap(850, 1000))
+		require.Equal(t, High, b.ObserveHeap(800, 1000))
 		require.NoError(t, <-done)
 		require.Error(t, b.Wait(ctx, 1), "high pressure delays a batch")
 

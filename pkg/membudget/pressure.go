@@ -23,7 +23,7 @@ const (
 const (
 	// The pressure follows from the live heap as a percentage of the runtime's limit. The rest of that
 	// limit is needed for garbage, fragmentation and the runtime's metadata.
-	highPercent, criticalPercent = 80, 92
+	highPercent, criticalPercent = 75, 85
 	// secondsPerLimit sets the rate under High pressure: a signal takes this long to process as many
 	// bytes as the memory limit. The spans of an idle timeout of 6 s then take 5% of the limit.
 	secondsPerLimit = 128

@@ -7,7 +7,7 @@ import (
 
 const (
 	// maxSpeedup is how much faster than real time a backlog is read, at least.
-	maxSpeedup = 8
+	maxSpeedup = 10
 	// backlogFraction is the part of MaxPendingBytes that a backlog may fill at any speed.
 	backlogFraction = 8
 	// slackFraction is the part of the idle timeout by which the pace may be uneven. A delay is at most

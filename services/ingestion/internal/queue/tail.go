@@ -13,7 +13,7 @@ import (
 const maxThrottle = 50 * time.Millisecond
 
 // maxThrottleLag is the lag, in multiples of the cache size, above which throttling stops.
-const maxThrottleLag = 8
+const maxThrottleLag = 16
 
 // stallTimeout is the time without progress after which the primary reader no longer delays appends.
 // A working consumer pauses for less, to commit or to pace a backlog.
