@@ -3,7 +3,7 @@ package anomaly
 import "github.com/triflow/triflow/pkg/membudget"
 
 // The average memory of a series in the store and in anomaly detection, from heap profiles.
-const bytesPerActiveSeries, bytesPerDetector = 1200, 2000
+const bytesPerActiveSeries, bytesPerDetector = 1200, 1300
 
 // trackMemory reports estimates to the memory budget until untrack is called.
 func (s *Service) trackMemory() (untrack func() error) {
