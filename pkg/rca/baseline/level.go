@@ -78,7 +78,9 @@ func SmallestPositive(values []float64) float64 {
 
 func (m *levelModel) fit(baseline []int) {
 	baseline = m.withoutSaturation(baseline)
-	m.sorted, m.meanCount = m.sorted[:0], 0
+	m.sorted = slices.Grow(m.sorted[:0], len(baseline))
+	m.meanCount = 0
+
 	for _, i := range baseline {
 		m.sorted = append(m.sorted, m.logs[i])
 		m.meanCount += m.count(i) / float64(len(baseline))

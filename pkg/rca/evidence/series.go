@@ -102,7 +102,7 @@ func (s *Series) Resolve(table *semantics.Table) *semantics.Meaning {
 
 // Union merges two strictly increasing slices. The result may share memory with a.
 func Union(a, b []Time) []Time {
-	if slices.Equal(a, b) {
+	if includes(a, b) {
 		return a
 	}
 
@@ -118,4 +118,14 @@ func Union(a, b []Time) []Time {
 		}
 	}
 	return append(append(merged, a...), b...)
+}
+
+// includes reports whether a has all elements of b. Both are strictly increasing.
+func includes(a, b []Time) bool {
+	for _, t := range a {
+		if len(b) > 0 && t == b[0] {
+			b = b[1:]
+		}
+	}
+	return len(b) == 0
 }

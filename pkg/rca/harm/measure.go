@@ -230,6 +230,10 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 		out.Unit = h.Metric.Unit
 	}
 
+	out.Times = make([]evidence.Time, 0, len(e.Times))
+	out.Values = make([]float64, 0, len(e.Times))
+	out.Counts = make([]float64, 0, len(e.Times))
+
 	column := Column(e, h.Kind, charges)
 	for i, count := range h.counts() {
 		if count > 0 && !isMasked(e, charges, i) {

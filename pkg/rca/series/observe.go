@@ -235,7 +235,8 @@ func reciprocal(v float64, column []float64) float64 {
 	return 1 / v
 }
 
-// joined returns p during the fault of w, preceded by reference during the baseline.
+// joined returns p during the fault of w, preceded by reference during the baseline. The result may share
+// memory with them.
 func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 	j := *p
 	j.Times = nil
@@ -245,13 +246,13 @@ func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 	j.P90 = nil
 	add := func(s *Prepared, r evidence.Range) {
 		from, to := s.Bounds(r)
-		j.Times = append(j.Times, s.Times[from:to]...)
-		j.Values = append(j.Values, s.Values[from:to]...)
+		j.Times = extend(j.Times, s.Times[from:to])
+		j.Values = extend(j.Values, s.Values[from:to])
 		if len(p.Counts) > 0 && len(reference.Counts) > 0 {
-			j.Counts = append(j.Counts, s.Counts[from:to]...)
+			j.Counts = extend(j.Counts, s.Counts[from:to])
 		}
 		if len(p.P50) > 0 && len(reference.P50) > 0 {
-			j.P50 = append(j.P50, s.P50[from:to]...)
+			j.P50 = extend(j.P50, s.P50[from:to])
 		}
 	}
 
@@ -260,6 +261,22 @@ func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
 	}
 	add(p, w.Fault)
 	return &j
+}
+
+// extend returns a followed by b. It modifies neither, and copies them only if they are not adjacent in memory.
+func extend[T any](a, b []T) []T {
+	if len(a) == 0 {
+		return b
+	}
+	if len(b) == 0 {
+		return a
+	}
+
+	length := len(a) + len(b)
+	if isAdjacent := length <= cap(a) && &a[:length][len(a)] == &b[0]; isAdjacent {
+		return a[:length]
+	}
+	return slices.Concat(a, b)
 }
 
 func pointsIn(s *evidence.Series, ranges ...evidence.Range) (n int) {
