@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -167,11 +168,14 @@ type harness struct {
 	dir string
 	now time.Time
 	log bytes.Buffer
+	// memory has a limit of 1,000 bytes.
+	memory *membudget.Budget
 }
 
 func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
 	h := &harness{t: t, cfg: Config{maxIncidents: 10, KnowledgeFiles: knowledgeFiles}, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
 	h.slow = slow
+	h.memory = membudget.New(1000)
 	h.open()
 	t.Cleanup(func() { require.NoError(t, h.store.Close()) })
 	return h
@@ -181,6 +185,7 @@ func (h *harness) open() {
 	var err error
 	h.Service, err = newService(h.cfg, Deps{
 		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir, Anomaly: h,
+		Memory: h.memory,
 	}, func(*knowledge.Base) source.Collector { return h })
 	require.NoError(h.t, err)
 }

@@ -117,3 +117,16 @@ func TestOverviewFindsFaultOutsideTheLedger(t *testing.T) {
 	h.countScopes(3.5, 5)
 	h.expect("cart 2-4 RESOLVED")
 }
+
+func TestAnalysisWaitsForMemory(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 99)})
+	h.memory.ObserveHeap(990, 1000)
+
+	h.send(0, 6)
+	require.Zero(t, h.collected)
+	h.expect()
+
+	h.memory.ObserveHeap(800, 1000)
+	h.run(5 * time.Second)
+	h.expect("cart 5-6 OPEN")
+}

@@ -98,7 +98,9 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	}
 
 	inputs := source.New(newCollector(base), db, files, base.Aliases)
-	m, err := monitor.New(monitor.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Anomaly: deps.Anomaly, Knowledge: base})
+	m, err := monitor.New(monitor.Deps{
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory,
+	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}

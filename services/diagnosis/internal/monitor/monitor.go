@@ -22,6 +22,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -56,6 +57,7 @@ type Deps struct {
 	Store     *store.Store
 	Anomaly   anomalies.Client
 	Knowledge *knowledge.Base
+	Memory    *membudget.Budget // may be nil
 }
 
 // Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
@@ -139,7 +141,10 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err != nil {
 		m.reportFailure(ctx, m.pollErr == nil, err)
 	}
-	if err == nil {
+
+	// Reading telemetry takes memory that the process may not have.
+	mayRead := err == nil && m.deps.Memory.Pressure() != membudget.Critical
+	if mayRead {
 		m.watch(ctx)
 	}
 
@@ -152,7 +157,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err == nil {
 		m.reportOutages(ctx)
 	}
-	if err != nil || !due {
+	if !mayRead || !due {
 		return false
 	}
 	m.run(tenant.NewContext(ctx, task.Tenant), task)
