@@ -2,7 +2,8 @@
 // docs/benchmarks.md. Its suites are the packages ingestion, sampling, assembly and system under
 // internal. With -baseline or -collector, it instead compares Triflow with another binary in
 // alternating rounds. With -baseline and -only metrics, it compares the cost of OTLP metrics,
-// and with -only fleet the cost of watching many services.
+// and with -only fleet the cost of watching many services. With -only day, it replays a day of those
+// services into a binary that was built with the tag "replay".
 //
 // Uncompressed requests never reuse trace or span IDs. Only acknowledged exports count, and a suite
 // fails unless the ledgers match them exactly. CPU and memory are those of the measured process
