@@ -1,24 +1,29 @@
 package rca
 
 import (
+	"slices"
+
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/owner"
 )
 
-// MayBeHarmed reports whether an entry operation is failing or slow at the end of s. It needs only the
-// error ratio and the mean duration of each entry, as s.Series. It is more sensitive than Analyze, and costs
-// far less.
-func MayBeHarmed(s *evidence.Snapshot, known ...incident.Known) bool {
+// Suspects returns the sorted services with an entry operation that is failing or slow at the end of s. It needs
+// only the error ratio and the mean duration of each entry, as s.Series. It is more sensitive than Analyze, and
+// costs far less.
+func Suspects(s *evidence.Snapshot, known ...incident.Known) (services []string) {
 	abnormal, _ := knownTimes(s, withBaseline(known))
 
 	for i := range s.Series {
-		if harm.IsElevated(&s.Series[i], abnormal, s.Range.End) {
-			return true
+		entry := &s.Series[i]
+		if !slices.Contains(services, entry.Entity) && harm.IsElevated(entry, abnormal, s.Range.End) {
+			services = append(services, entry.Entity)
 		}
 	}
-	return false
+
+	slices.Sort(services)
+	return services
 }
 
 // Locate returns the faults that are ongoing or overlap s.Range, sorted by start. It needs only the request

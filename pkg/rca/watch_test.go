@@ -36,7 +36,7 @@ func TestEntriesAndLedgerSufficeToFindTheOwner(t *testing.T) {
 		}
 
 		s := simulate(rapid.Uint64().Draw(t, "seed"), fault)
-		require.True(t, rca.MayBeHarmed(entriesOf(s)))
+		require.NotEmpty(t, rca.Suspects(entriesOf(s)))
 
 		faults := rca.Locate(&evidence.Snapshot{Range: s.Range, Complete: s.Complete, Entries: s.Entries})
 		require.Len(t, faults, 1)
@@ -46,8 +46,8 @@ func TestEntriesAndLedgerSufficeToFindTheOwner(t *testing.T) {
 }
 
 func TestHealthyOrRecoveredEntriesAreNotHarmed(t *testing.T) {
-	require.False(t, rca.MayBeHarmed(entriesOf(simulate(1))))
+	require.Empty(t, rca.Suspects(entriesOf(simulate(1))))
 
 	ended := ledgerFault{account: selfOf("pay"), from: ledgerWindows - 40, to: ledgerWindows - 20, failed: 0.5}
-	require.False(t, rca.MayBeHarmed(entriesOf(simulate(1, ended))))
+	require.Empty(t, rca.Suspects(entriesOf(simulate(1, ended))))
 }

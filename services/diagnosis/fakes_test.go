@@ -105,10 +105,6 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
 		}
 
-		if f.hasLedger {
-			s.Entries = append(s.Entries, entryOf(series))
-		}
-
 		isOmitted := f.isLarge && (req.Scope == collect.Overview || !slices.Contains(req.Causes, service))
 		if isOmitted {
 			s.Omitted = append(s.Omitted, service)
@@ -116,6 +112,10 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 
 		if isOmitted && req.Scope == collect.Neighborhood {
 			continue
+		}
+
+		if f.hasLedger {
+			s.Entries = append(s.Entries, entryOf(series))
 		}
 
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {

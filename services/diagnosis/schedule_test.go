@@ -109,6 +109,18 @@ func TestWorkFollowsHarm(t *testing.T) {
 	h.expectStates("DEGRADED", "HEALTHY")
 }
 
+func TestSecondFaultDoesNotWaitForOverview(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(3, 99), "mail": minutes(6, 99)})
+	h.hasLedger = true
+
+	h.countScopes(0, 6+1.0/12)
+	h.expect("cart 3-6 OPEN")
+
+	calls := h.countScopes(6+1.0/12, 6+5.0/12)
+	require.Zero(t, calls[collect.Overview])
+	h.expect("mail 6-6 OPEN", "cart 3-6 OPEN")
+}
+
 func TestOverviewFindsFaultOutsideTheLedger(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(2, 4)})
 	h.countScopes(0, 3.5)

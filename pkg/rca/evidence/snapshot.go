@@ -76,6 +76,9 @@ type Snapshot struct {
 	// Omitted has the sorted IDs of the services that are too far from any harm to be read in detail. The
 	// snapshot has their part of the ledger, and at most a summary of their other telemetry.
 	Omitted []string `json:"omitted,omitempty"`
+	// OmittedAccounts is the number of pairs of an entry and an owner in the part of the request ledger that
+	// Entries lacks. They count as tests, because the entries were selected for their harm.
+	OmittedAccounts int `json:"omittedAccounts,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.

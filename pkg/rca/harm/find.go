@@ -40,6 +40,7 @@ type Finder struct {
 // counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
 func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
 	f := &Finder{snapshot: s, ratios: ratios, known: known, serves: map[string]bool{}, delays: map[string]time.Duration{}}
+	f.tests = s.OmittedAccounts
 	f.senders = baseline.NewSenders(s)
 	f.received = f.senders.Windows(baseline.Sender{}, evidence.Spans)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)

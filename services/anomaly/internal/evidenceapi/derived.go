@@ -80,8 +80,15 @@ func (r *reader) readFamilies(ctx context.Context, signal entity.Signal, familie
 		return err
 	}
 
+	notOmitted := selector{{serviceMatcher(labels.MatchNotRegexp, r.in.GetOmittedServices())}}
+
 	for _, f := range families {
-		err := r.store.ViewDerived(ctx, f.matchers, func(stored []metricstore.DerivedSeries) error {
+		needed := selector(f.matchers)
+		if len(r.omitted) > 0 && !r.isSummarized(&f) {
+			needed = needed.and(notOmitted)
+		}
+
+		err := r.store.ViewDerived(ctx, needed, func(stored []metricstore.DerivedSeries) error {
 			return r.readFamily(ctx, &f, stored, start)
 		})
 		if err != nil {
@@ -120,13 +127,10 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 	return ctx.Err()
 }
 
+func (r *reader) isSummarized(f *family) bool { return r.in.GetSummarize() && f.summary != nil }
+
 // subjectOf returns the subject to which a stored series is added, or false if it is not needed.
 func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
-	isSummarized := r.in.GetSummarize() && f.summary != nil
-	if r.omitted[ls.Get(spanseries.Service)] && !isSummarized {
-		return subject{}, false // spares the cost of the subject
-	}
-
 	s, ok := f.subject(ls)
 
 	switch {
@@ -134,7 +138,7 @@ func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
 		return subject{}, false
 	case !r.omitted[s.resource.id], r.needsCallsTo(s.peer):
 		return s, true
-	case isSummarized:
+	case r.isSummarized(f):
 		return f.summary(s)
 	}
 	return subject{}, false

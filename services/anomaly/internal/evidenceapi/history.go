@@ -42,8 +42,10 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
 			end = lastWindow(items, end)
 			start := end - historyLength.Milliseconds()
-			for _, s := range items {
-				s.AddTo(&windows, start, end)
+			full := len(windows) + historyWindows
+
+			for i := 0; i < len(items) && len(windows) < full; i++ {
+				items[i].AddTo(&windows, start, end)
 			}
 
 			end = start

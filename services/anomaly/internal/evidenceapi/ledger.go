@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -24,12 +25,8 @@ func (r *reader) readLedger(ctx context.Context) error {
 	var out []*evidencev1.Series
 	points := 0
 	for _, name := range []string{spanseries.Entries, spanseries.ChargedEntries, spanseries.ChargedSeconds, spanseries.ChargedCalls} {
-		err := r.store.ViewDerived(ctx, metricstore.Selector(name), func(stored []metricstore.DerivedSeries) error {
+		err := r.store.ViewDerived(ctx, r.ledgerSelector(name), func(stored []metricstore.DerivedSeries) error {
 			for _, s := range stored {
-				if r.isExcluded(s.Labels.Get(spanseries.Service)) {
-					continue
-				}
-
 				series := r.ledgerSeries(s, start)
 				points += len(series.GetTimes())
 				if points > maxFamilyPoints {
@@ -52,6 +49,15 @@ func (r *reader) readLedger(ctx context.Context) error {
 
 	r.out.Series = append(r.out.Series, out...)
 	return nil
+}
+
+// ledgerSelector selects the series with a name that belong to the entries that the request needs.
+func (r *reader) ledgerSelector(name string) selector {
+	all := selector(metricstore.Selector(name))
+	if !r.in.GetExclusive() {
+		return all
+	}
+	return all.and(selector{{serviceMatcher(labels.MatchRegexp, r.in.GetServices())}})
 }
 
 func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidencev1.Series {

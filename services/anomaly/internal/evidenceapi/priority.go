@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
@@ -171,4 +172,13 @@ func namePattern(ids []string) string {
 		names = append(names, regexp.QuoteMeta(entity.ServiceName(id)))
 	}
 	return strings.Join(names, "|")
+}
+
+// serviceMatcher compares the service of a derived series with some IDs. t must be a regular expression type.
+func serviceMatcher(t labels.MatchType, ids []string) *labels.Matcher {
+	quoted := make([]string, len(ids))
+	for i, id := range ids {
+		quoted[i] = regexp.QuoteMeta(id)
+	}
+	return labels.MustNewMatcher(t, spanseries.Service, strings.Join(quoted, "|"))
 }

@@ -43,11 +43,12 @@ type Collector struct {
 	knowledge *knowledge.Base
 	now       func() time.Time
 	cache     *cache
+	indexes   *cache // of *ledgerIndex
 }
 
 // New returns a Collector whose cache has an estimated size of at most maxCacheBytes.
 func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBytes int) *Collector {
-	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now)}
+	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now), indexes: newCache(maxIndexBytes, now)}
 }
 
 // AllTraces is the value of Request.AttributesSince that precedes all traces.
@@ -82,6 +83,9 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
+	// index describes the whole ledger. Unless entryServices is nil, only their part of it was read.
+	index         *ledgerIndex
+	entryServices []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
 	preferred []string
 	// peripheral has the sorted services of a neighborhood that are not adjacent to a cause.
@@ -111,6 +115,8 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 		return run.readEntries(ctx)
 	}
 
+	run.index = c.recentIndex(run.tenant, req)
+
 	ledger, err := run.readLedger(ctx)
 	if err != nil {
 		return nil, err
@@ -118,6 +124,10 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 
 	if req.Scope == Ledger {
 		return run.buildLedger(ledger), nil
+	}
+
+	if req.Scope == Overview {
+		c.keepIndex(run.tenant, run.index)
 	}
 
 	run.selectServices(ledger)
@@ -140,12 +150,16 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 
 	s := snapshot.Build(&run.input)
 	s.Omitted = run.Omitted
+	s.OmittedAccounts = run.omittedAccounts()
 	s.AttributesSince = req.AttributesSince
 	return s, nil
 }
 
 // Forget discards the cached telemetry of a tenant.
-func (c *Collector) Forget(tenant string) { c.cache.forget(tenant) }
+func (c *Collector) Forget(tenant string) {
+	c.cache.forget(tenant)
+	c.indexes.forget(tenant)
+}
 
 // warn marks the snapshot as partial if err is not nil.
 func (c *collection) warn(what string, err error) {

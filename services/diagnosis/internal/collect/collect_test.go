@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -33,6 +34,8 @@ type fakeStores struct {
 	now       time.Time
 	traceErr  error
 	ledger    []*evidencev1.Series
+	// ledgerSeries counts the elements of ledger that were read.
+	ledgerSeries int
 	// roots has the service of some traces, by their time.
 	roots map[int64]string
 	// requests has those for other series than the ledger.
@@ -79,7 +82,16 @@ func (*fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, 
 
 func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest, _ ...grpc.CallOption) (*evidencev1.ReadSeriesResponse, error) {
 	if in.GetView() == evidencev1.SpanView_SPAN_VIEW_LEDGER {
-		return &evidencev1.ReadSeriesResponse{Series: f.ledger}, nil
+		out := &evidencev1.ReadSeriesResponse{}
+
+		for _, s := range f.ledger {
+			if !in.GetExclusive() || slices.Contains(in.GetServices(), s.GetAttributes()[spanseries.Service]) {
+				out.Series = append(out.Series, s)
+			}
+		}
+
+		f.ledgerSeries += len(out.GetSeries())
+		return out, nil
 	}
 
 	f.requests = append(f.requests, proto.CloneOf(in))

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
@@ -18,13 +17,14 @@ type Scope int
 
 // The scopes.
 const (
-	// Neighborhood has the ledger, and all telemetry of the services that are nearest to a harm.
+	// Neighborhood has all telemetry of the services that are nearest to a harm. After an overview, it has the
+	// ledger of only the entry services that reach Request.Causes and Request.Services.
 	Neighborhood Scope = iota
 	// Overview has the ledger, and a summary of each service. It shows the faults that harm no request.
 	Overview
 	// NeighborhoodAndOverview has both.
 	NeighborhoodAndOverview
-	// Ledger has only Snapshot.Entries.
+	// Ledger has only Snapshot.Entries, which are limited as in Neighborhood.
 	Ledger
 	// Entries has only the error ratio and the mean duration of each entry operation, as Snapshot.Series.
 	Entries
@@ -101,14 +101,14 @@ func (g callGraph) byDistance(origins []string) []string {
 }
 
 // withIDs returns the given names or IDs, each followed by the IDs of the services that have that name.
-func (g callGraph) withIDs(names []string) (ids []string) {
+func withIDs(names []string, services map[string]bool) (ids []string) {
 	for _, name := range names {
 		ids = appendNew(ids, name)
-		if g.services[name] {
+		if services[name] {
 			continue
 		}
 
-		for _, id := range slices.Sorted(maps.Keys(g.services)) {
+		for _, id := range slices.Sorted(maps.Keys(services)) {
 			if entity.MatchService(name, id) {
 				ids = appendNew(ids, id)
 			}
@@ -134,34 +134,31 @@ func (c *collection) selectServices(ledger []*snapshot.Series) {
 		return
 	}
 
-	g := newCallGraph(ledger)
-	canOmit := len(g.services) > neighborhoodSize
+	all := slices.Sorted(maps.Keys(c.index.services))
 
-	if canOmit && c.Scope == Overview {
-		c.Omitted = slices.Sorted(maps.Keys(g.services))
+	if c.isLarge() && c.Scope == Overview {
+		c.Omitted = all
 		return
 	}
 
-	if canOmit {
-		c.addOwners(ledger)
-	}
-
-	harmed := g.withIDs(slices.Concat(c.Causes, c.Services))
+	harmed := withIDs(slices.Concat(c.Causes, c.Services), c.index.services)
 	harmed = harmed[:min(len(harmed), maxHarmed)]
 
-	origins := g.withIDs(c.Causes)
+	origins := withIDs(c.Causes, c.index.services)
 	if len(origins) == 0 {
 		origins = harmed
 	}
 
+	g := newCallGraph(ledger)
 	adjacent := g.adjacent(origins)
 
-	if canOmit {
-		c.Omitted = g.outsideNeighborhood(harmed, origins)
+	if c.isLarge() {
+		near := g.neighborhood(harmed, origins)
 		c.reachesHarm = entriesReaching(ledger, origins)
+		c.Omitted = slices.DeleteFunc(all, func(id string) bool { return near[id] || slices.Contains(harmed, id) })
 
-		for _, id := range slices.Sorted(maps.Keys(g.services)) {
-			if !c.isOmitted(id) && !slices.Contains(origins, id) && !slices.Contains(adjacent, id) {
+		for _, id := range slices.Sorted(maps.Keys(near)) {
+			if !slices.Contains(origins, id) && !slices.Contains(adjacent, id) {
 				c.peripheral = append(c.peripheral, id)
 			}
 		}
@@ -194,28 +191,17 @@ func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool
 	return reaches
 }
 
-// addOwners adds the owners of the faults in the ledger to the causes, and their entries to the services.
-func (c *collection) addOwners(ledger []*snapshot.Series) {
-	// The latest fault is the most urgent.
-	for _, f := range rca.Locate(c.buildLedger(ledger), c.Known...) {
-		c.Causes = slices.Concat([]string{entity.Identified(f.Owner)}, c.Causes)
-
-		for _, share := range f.Shares {
-			c.Services = appendNew(c.Services, share.Entry.Entity, entity.Identified(share.Owner))
-		}
-	}
-}
-
-// outsideNeighborhood returns the sorted services that are not harmed, and not among those nearest to the
-// origins of the harm.
-func (g callGraph) outsideNeighborhood(harmed, origins []string) []string {
-	outside := maps.Clone(g.services)
+// neighborhood returns the harmed services, and those nearest to the origins of the harm.
+func (g callGraph) neighborhood(harmed, origins []string) map[string]bool {
+	near := map[string]bool{}
 	if len(harmed) == 0 {
-		return slices.Sorted(maps.Keys(outside))
+		return near
 	}
 
 	for _, id := range harmed {
-		delete(outside, id)
+		if g.services[id] {
+			near[id] = true
+		}
 	}
 
 	// Many harmed entries must not displace the neighbors of their cause.
@@ -224,14 +210,14 @@ func (g callGraph) outsideNeighborhood(harmed, origins []string) []string {
 	nearest := 0
 
 	for _, id := range g.byDistance(origins) {
-		if nearest >= minNearest && len(g.services)-len(outside) >= neighborhoodSize {
+		if nearest >= minNearest && len(near) >= neighborhoodSize {
 			break
 		}
 
 		if g.services[id] {
-			delete(outside, id)
+			near[id] = true
 			nearest++
 		}
 	}
-	return slices.Sorted(maps.Keys(outside))
+	return near
 }

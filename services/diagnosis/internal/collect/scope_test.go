@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -71,6 +73,68 @@ func TestNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 			require.False(t, in.GetSummarize())
 		}
 	}
+}
+
+func TestLedgerOfNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
+	for _, n := range []int{40, 200, 1000} {
+		f, c := newFakeStores()
+		f.setChains(n, n-2)
+
+		whole := collectFor(t, c, "a", Request{Range: windows(0, ledgerWindows), Scope: Overview})
+		require.Zero(t, whole.OmittedAccounts)
+
+		for _, req := range []Request{
+			{Scope: Ledger, Services: []string{serviceID(n - 4)}},
+			{Services: []string{serviceID(n - 4)}},
+			{Causes: []string{serviceID(n - 2)}},
+		} {
+			f.ledgerSeries = 0
+			req.Range = windows(0, ledgerWindows)
+
+			s := collectFor(t, c, "a", req)
+			require.LessOrEqual(t, f.ledgerSeries, 5)
+			require.Equal(t, whole.Entries[n/4-1:], s.Entries)
+			require.Equal(t, n-4, s.OmittedAccounts)
+
+			faults := rca.Locate(s)
+			require.Len(t, faults, 1)
+			require.Equal(t, serviceID(n-2), faults[0].Owner)
+
+			if req.Scope == Neighborhood {
+				require.Len(t, s.Omitted, n-4)
+			}
+		}
+	}
+}
+
+func TestOwnerAddsTheOtherEntriesThatReachIt(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(100, 98)
+
+	shared := proto.CloneOf(f.ledger[98])
+	shared.Id = 1000
+	shared.Attributes[spanseries.Service] = "s0000"
+	shared.Attributes[spanseries.Client] = "s0000"
+	f.ledger = append(f.ledger, shared)
+
+	collectFor(t, c, "a", Request{Range: windows(0, ledgerWindows), Scope: Overview})
+
+	s := collectFor(t, c, "a", Request{Range: windows(0, ledgerWindows), Services: []string{"s0096"}})
+	require.Len(t, s.Entries, 2)
+	require.Equal(t, "s0000", s.Entries[0].Entity)
+}
+
+func TestEntryThatFollowsTheOverviewIsRead(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(100, -1)
+	collectFor(t, c, "a", Request{Range: windows(0, ledgerWindows), Scope: Overview})
+
+	f.ledger = nil
+	f.setChains(104, 102)
+
+	s := collectFor(t, c, "a", Request{Range: windows(0, ledgerWindows), Services: []string{"s0100"}})
+	require.Len(t, s.Entries, 1)
+	require.Len(t, s.Omitted, 100)
 }
 
 func TestOmittedServices(t *testing.T) {

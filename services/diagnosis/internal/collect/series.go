@@ -20,11 +20,24 @@ const startAlignment = 5 * time.Minute
 type seriesSet struct {
 	series []*snapshot.Series // immutable, and sorted by ID
 	end    evidence.Time
-	// omitted and peripheral are those of the request.
-	omitted, peripheral []string
-	selection           uint64
-	warnings            []string
-	sizeBytes           int
+	// omitted, peripheral and exclusive are the services of the request.
+	omitted, peripheral, exclusive []string
+	selection                      uint64
+	warnings                       []string
+	sizeBytes                      int
+}
+
+func (s *seriesSet) hasServicesOf(req *evidencev1.ReadSeriesRequest) bool {
+	return slices.Equal(s.omitted, req.GetOmittedServices()) &&
+		slices.Equal(s.peripheral, req.GetPeripheralServices()) &&
+		slices.Equal(s.exclusive, exclusiveServices(req))
+}
+
+func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
+	if !req.GetExclusive() {
+		return nil
+	}
+	return req.GetServices()
 }
 
 // readEntries returns the snapshot of the scope Entries.
@@ -39,19 +52,6 @@ func (c *collection) readEntries(ctx context.Context) (*evidence.Snapshot, error
 		s.Series[i] = e.Series
 	}
 	return s, nil
-}
-
-func (c *collection) readLedger(ctx context.Context) ([]*snapshot.Series, error) {
-	req := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_LEDGER}
-	if c.Scope == OnlySeries {
-		req.Services = c.Services
-	}
-	return c.read(ctx, req)
-}
-
-// buildLedger returns the snapshot of the scope Ledger.
-func (c *collection) buildLedger(ledger []*snapshot.Series) *evidence.Snapshot {
-	return snapshot.Build(&snapshot.Input{Range: c.Range, Complete: c.input.Complete, Aliases: c.input.Aliases, Ledger: ledger})
 }
 
 // readSeries sets the series of the input.
@@ -116,7 +116,7 @@ func (c *collection) listMetrics(ctx context.Context) (states, health []string, 
 // the other fields of req.
 func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest) (all []*snapshot.Series, err error) {
 	aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
-	req.Exclusive = c.Scope == OnlySeries
+	req.Exclusive = req.GetExclusive() || c.Scope == OnlySeries
 
 	for i, r := range append([]evidence.Range{aligned}, union(slices.Clone(c.Baselines))...) {
 		req.Range = toProto(r)
@@ -168,8 +168,14 @@ func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest) cacheKey {
 	if req.GetSummarize() {
 		parts = append(parts, "with summaries")
 	}
-	if req.GetExclusive() {
+
+	switch {
+	case c.Scope == OnlySeries:
 		parts = append(parts, req.GetServices()...)
+	case req.GetExclusive() && c.Scope == Ledger:
+		parts = append(parts, "of suspects")
+	case req.GetExclusive():
+		parts = append(parts, "of a neighborhood")
 	}
 	return cacheKey{c.tenant, strings.Join(parts, " "), evidence.Time(req.GetRange().GetStart())}
 }
@@ -186,7 +192,7 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 		c.cache.discard(cacheKey{key.tenant, key.kind, key.start.Add(-startAlignment)})
 	}
 
-	if !slices.Equal(set.omitted, req.GetOmittedServices()) || !slices.Equal(set.peripheral, req.GetPeripheralServices()) {
+	if !set.hasServicesOf(req) {
 		c.cache.discard(key)
 		entry = c.cache.get(key)
 		set = seriesSet{}
@@ -249,7 +255,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 
 	set := seriesSet{
 		series: overlay(read, kept), end: evidence.Time(req.GetRange().GetEnd()),
-		omitted: req.GetOmittedServices(), peripheral: req.GetPeripheralServices(),
+		omitted: req.GetOmittedServices(), peripheral: req.GetPeripheralServices(), exclusive: exclusiveServices(req),
 		selection: out.GetSelection(), warnings: out.GetWarnings(),
 	}
 	set.sizeBytes = snapshot.ShareColumns(set.series)

@@ -152,7 +152,8 @@ func (s *sampler) isRelevant(t *snapshot.Trace) bool {
 			return true
 		}
 
-		hasEntry = hasEntry || isEntry
+		// The ledger of an entry service is not read if none of its entries reaches the harm.
+		hasEntry = hasEntry || isEntry || s.isLedgerOmitted(span.Entity)
 	}
 	return !hasEntry
 }

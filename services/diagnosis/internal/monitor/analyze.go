@@ -96,7 +96,7 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 			return schedule.Outcome{}, err
 		}
 
-		state.setOverview(overview, t.started)
+		state.setOverview(overview, t.started, t.deps.Now())
 
 		if len(overview.Snapshot.Omitted) == 0 {
 			return t.conclude(ctx, overview, collect.Overview)
@@ -111,8 +111,9 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 		}
 	}
 
+	// A new cause has another neighborhood, which may explain its symptoms.
 	found, err := t.find(ctx, collect.Neighborhood)
-	if err == nil && state.addSuspects(found) {
+	if err == nil && state.addSuspects(found) && len(found.Snapshot.Omitted) > 0 {
 		found, err = t.find(ctx, collect.Neighborhood)
 	}
 	if err != nil {
@@ -306,6 +307,7 @@ func (m *Monitor) assess(name string, state *tenantState, f findings, scope coll
 	state.assessed = now
 	if scope == collect.Overview && len(s.Omitted) > 0 {
 		state.assessed = time.Time{}
+		state.health.Expiry = state.health.Expiry.Add(max(0, state.nextOverview.Sub(state.lastOverview)-maxIdle))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
@@ -17,6 +18,9 @@ const (
 	watchCostFactor = 4
 	// An anomaly divides the time between overviews by anomalySpeedup.
 	anomalySpeedup = 3
+	// Overviews delay the diagnosis of a new harm. Those that omit services therefore take at most one part in
+	// overviewCostFactor of the time, unless they would be more than maxOverviewInterval apart.
+	overviewCostFactor, maxOverviewInterval = 10, 2 * time.Minute
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
 	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
 	firstCohortBaseline = 3 * time.Minute
@@ -31,13 +35,15 @@ type overviewState struct {
 	causes, suspects []string
 }
 
-func (s *overviewState) setOverview(f findings, now time.Time) {
-	*s = overviewState{
-		omitsServices: len(f.Snapshot.Omitted) > 0,
-		lastOverview:  now,
-		nextOverview:  now.Add(min(time.Duration(size(f.Snapshot))*idlePerSeries, maxIdle)),
+func (s *overviewState) setOverview(f findings, started, now time.Time) {
+	*s = overviewState{omitsServices: len(f.Snapshot.Omitted) > 0, lastOverview: started}
+
+	interval := min(time.Duration(size(f.Snapshot))*idlePerSeries, maxIdle)
+	if s.omitsServices {
+		interval = max(interval, min(overviewCostFactor*now.Sub(started), maxOverviewInterval))
 	}
 
+	s.nextOverview = started.Add(interval)
 	s.addSuspects(f)
 }
 
@@ -50,8 +56,8 @@ func size(s *evidence.Snapshot) int {
 	return n
 }
 
-// addSuspects adds the entities of the incidents of f, and reports whether f omits a new cause among them.
-func (s *overviewState) addSuspects(f findings) (lacksCause bool) {
+// addSuspects adds the entities of the incidents of f, and reports whether one of their causes is new.
+func (s *overviewState) addSuspects(f findings) (hasNewCause bool) {
 	for _, i := range f.incidents {
 		s.suspects = append(s.suspects, i.Impact.Entities...)
 
@@ -61,13 +67,27 @@ func (s *overviewState) addSuspects(f findings) (lacksCause bool) {
 
 		if id := i.Diagnosis.Causes[0].Entity; !slices.Contains(s.causes, id) {
 			s.causes = append(s.causes, id)
-			lacksCause = lacksCause || slices.Contains(f.Snapshot.Omitted, id)
+			hasNewCause = true
 		}
 	}
 
 	slices.Sort(s.suspects)
 	s.suspects = slices.Compact(s.suspects)
-	return lacksCause
+	return hasNewCause
+}
+
+// addFault adds the owner and the harmed entries of a fault in the request ledger.
+func (s *overviewState) addFault(f owner.Fault) {
+	if f.Owner != "" && !slices.Contains(s.causes, f.Owner) {
+		s.causes = append(s.causes, f.Owner)
+	}
+
+	for _, share := range f.Shares {
+		s.suspects = append(s.suspects, share.Entry.Entity)
+	}
+
+	slices.Sort(s.suspects)
+	s.suspects = slices.Compact(s.suspects)
 }
 
 // watchState is the result of watching the entries of a tenant.
@@ -92,7 +112,8 @@ func (m *Monitor) watch(ctx context.Context) {
 		ctx := tenant.NewContext(ctx, name)
 		state := m.tenants[name]
 
-		if state == nil || state.isActive {
+		// While an incident is active, its analyses see a new harm, unless they omit services.
+		if state == nil || state.isActive && !state.omitsServices {
 			continue
 		}
 
@@ -111,7 +132,7 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 		return
 	}
 
-	owners, onset, err := m.findOwners(ctx, state, written)
+	faults, err := m.findFaults(ctx, state, written)
 	now := m.deps.Now()
 	state.watched = state.written
 	state.nextWatch = started.Add(watchCostFactor * now.Sub(started))
@@ -121,8 +142,16 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 		return
 	}
 
-	isNew := slices.ContainsFunc(owners, func(id string) bool { return !slices.Contains(state.owners, id) })
-	state.owners = owners
+	earlier := state.owners
+	state.owners = nil
+	isNew, onset := false, written.End
+
+	for _, f := range faults {
+		state.addFault(f)
+		state.owners = append(state.owners, f.Owner)
+		isNew = isNew || !slices.Contains(earlier, f.Owner)
+		onset = min(onset, f.Range.Start)
+	}
 
 	if !isNew {
 		return
@@ -139,35 +168,31 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 	m.schedule.Hasten(tenant.FromContext(ctx), now)
 }
 
-// findOwners returns the owners of the ongoing faults in the request ledger, and the earliest onset. It reads the
-// ledger only if an entry is abnormal.
-func (m *Monitor) findOwners(ctx context.Context, state *tenantState, written evidence.Range) (owners []string, onset evidence.Time, err error) {
+// findFaults returns the ongoing faults in the request ledger. It reads the ledger only of the services with an
+// abnormal entry.
+func (m *Monitor) findFaults(ctx context.Context, state *tenantState, written evidence.Range) (_ []owner.Fault, err error) {
 	defer recoverAsError(&err)
 
 	known := m.deps.Store.View(tenant.FromContext(ctx)).Known()
 	req := collect.Request{Range: state.coverage.Expand(written, known), Scope: collect.Entries}
 
 	entries, err := m.deps.Source.Collect(ctx, req)
-	if err != nil || !rca.MayBeHarmed(entries, known...) {
-		return nil, 0, err
+	if err != nil {
+		return nil, err
 	}
 
 	req.Scope = collect.Ledger
+	req.Services = rca.Suspects(entries, known...)
+
+	if len(req.Services) == 0 {
+		return nil, nil
+	}
 
 	ledger, err := m.deps.Source.Collect(ctx, req)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-
-	onset = req.Range.End
-
-	for _, f := range rca.Locate(ledger, known...) {
-		if f.Ongoing {
-			owners = append(owners, f.Owner)
-			onset = min(onset, f.Range.Start)
-		}
-	}
-	return owners, onset, nil
+	return slices.DeleteFunc(rca.Locate(ledger, known...), func(f owner.Fault) bool { return !f.Ongoing }), nil
 }
 
 // watchAnomalies brings forward the overview of a tenant in which the streaming detector has found a symptom.
