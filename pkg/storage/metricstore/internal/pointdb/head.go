@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"math"
 	"slices"
 
@@ -21,6 +22,9 @@ const (
 	logGrowth, minLogBytes = 4, 64 << 10
 	// maxLogAge is the wall time after which a checkpoint is due in any case.
 	maxLogAge = 5 * minute
+	// A record is stored in parts of about partBytes. Pebble (v2.1.7) never splits a value across blocks, and
+	// a seek beyond the last row loads the block that follows it, even if that is outside the iterator's bounds.
+	partBytes = 8 << 10
 )
 
 // head tracks the increments that have not been added to rows yet. They are in entry.pending, and in
@@ -28,7 +32,7 @@ const (
 type head struct {
 	series []*entry // those with pending windows
 
-	records                  uint32
+	parts                    uint32 // in the log
 	started                  int64 // wall time of the last checkpoint
 	initialBytes, addedBytes int
 
@@ -53,8 +57,42 @@ func appendRun(record []byte, id uint64, windows chunk) []byte {
 	return codec.AppendBytes(binary.BigEndian.AppendUint64(record, id), []byte(windows))
 }
 
-func (t *Table) logKey(record uint32) []byte {
-	return binary.BigEndian.AppendUint32(t.partitionKey(logPartition), record)
+// parts divides a log record between its runs. Each part is itself a record with one part.
+func parts(record []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for len(record) > 0 {
+			r := codec.Reader{Buf: record}
+			for len(r.Buf) > 0 && len(record)-len(r.Buf) < partBytes && !r.Failed {
+				r.Next(8)
+				r.Bytes()
+			}
+
+			size := len(record) - len(r.Buf)
+			if r.Failed {
+				size = len(record)
+			}
+
+			if !yield(record[:size]) {
+				return
+			}
+
+			record = record[size:]
+		}
+	}
+}
+
+// writeLog adds the record of x to its batch. first is the number of its first part.
+func (x *Txn) writeLog(first uint32) {
+	number := first
+
+	for part := range parts(x.record) {
+		x.check(x.batch.Set(x.table.logKey(number), part, nil))
+		number++
+	}
+}
+
+func (t *Table) logKey(part uint32) []byte {
+	return binary.BigEndian.AppendUint32(t.partitionKey(logPartition), part)
 }
 
 func (t *Table) replayLog() error {
@@ -65,10 +103,10 @@ func (t *Table) replayLog() error {
 // apply adds a committed log record to the head. now is the wall time of the write, or zero if the
 // record repeats earlier writes. The caller must hold t.mu.
 func (t *Table) apply(record []byte, now int64) (err error) {
-	if len(record) == 0 {
-		return nil
+	for range parts(record) {
+		t.head.parts++
 	}
-	t.head.records++
+
 	t.head.addedBytes += len(record)
 
 	for r := (codec.Reader{Buf: record}); len(r.Buf) > 0; {
@@ -170,9 +208,8 @@ func (t *Table) checkpoint(activeAfter int64) error {
 
 	x.rollUp()
 	x.check(batch.DeleteRange(t.logKey(0), t.logKey(math.MaxUint32), nil))
-	if len(x.record) > 0 {
-		x.check(batch.Set(t.logKey(0), x.record, nil))
-	}
+	x.writeLog(0)
+
 	if x.err != nil {
 		return x.err
 	}

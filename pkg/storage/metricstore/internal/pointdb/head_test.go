@@ -148,3 +148,41 @@ func sumAll(table *Table) (total float64, err error) {
 	}
 	return total, r.Close()
 }
+
+func TestLargeTransactionsAreLoggedInSmallParts(t *testing.T) {
+	const seriesCount = 5000
+	table := openTable(t)
+
+	addToAll := func(x *Txn) {
+		for i := range seriesCount {
+			x.AddIncrement(labels.FromStrings("pod", fmt.Sprint(i)), window, Value{F: 1})
+		}
+	}
+
+	commit(t, table, 1, addToAll)
+	require.NoError(t, table.checkpoint(0))
+	commit(t, table, 2, addToAll)
+
+	table, err := Open(table.db, table.prefix)
+	require.NoError(t, err)
+	commit(t, table, 3, addToAll)
+
+	require.NoError(t, Scan(table.db, &pebble.IterOptions{}, func(_, value []byte) error {
+		require.Less(t, len(value), 2*partBytes)
+		return nil
+	}))
+
+	table, err = Open(table.db, table.prefix)
+	require.NoError(t, err)
+
+	r, err := table.NewReader()
+	require.NoError(t, err)
+
+	all := table.Select(nil)
+	require.Len(t, all, seriesCount)
+
+	for _, s := range all {
+		require.Equal(t, []Sum{{Time: window, Count: 3}}, r.Sums(s, 0, hour, 1))
+	}
+	require.NoError(t, r.Close())
+}

@@ -276,9 +276,7 @@ func (x *Txn) prepare(now int64) {
 	x.rollUp()
 
 	x.endRun()
-	if len(x.record) > 0 {
-		x.check(x.batch.Set(t.logKey(t.head.records), x.record, nil))
-	}
+	x.writeLog(t.head.parts)
 
 	for p := range x.touched {
 		x.check(x.batch.Set(append(t.partitionKey(p), sectionModified), binary.AppendVarint(nil, now), nil))
