@@ -116,6 +116,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 
 		if f.hasLedger {
 			s.Entries = append(s.Entries, entryOf(series))
+			s.Series = append(s.Series, evidence.Series{Entity: service, Source: evidence.Spans, Signal: evidence.Items, Times: series.Times, Values: series.Counts})
 		}
 
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
