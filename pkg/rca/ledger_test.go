@@ -372,3 +372,14 @@ func TestCallsOfAServerOutsideItsRequestsPageNobody(t *testing.T) {
 	assert.Equal(t, incident.Info, found.Severity)
 	assert.Contains(t, found.Impact.String(), "background calls from web")
 }
+
+// Until the spans of a callee arrive, its callers charge it for the failures that it only passed on.
+func TestMinorSharesOfAHarmAreNoSecondFault(t *testing.T) {
+	faults := []ledgerFault{{account: selfOf("web"), from: ledgerWindows - 6, to: ledgerWindows, failed: 0.15}}
+
+	for _, a := range []account{callTo("orders"), callTo("pay"), query} {
+		faults = append(faults, ledgerFault{account: a, from: ledgerWindows - 1, to: ledgerWindows, failed: 0.18})
+	}
+
+	assert.Equal(t, []string{"web errors"}, causesOf(rca.Analyze(simulate(1, faults...), rca.Model{})))
+}

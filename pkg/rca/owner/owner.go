@@ -29,8 +29,8 @@ type Share struct {
 	Owner string
 	// Charges has the charges of the entry to Owner.
 	Charges []*evidence.Charge
-	// whole is the significance of the harm that the share is a part of.
-	whole float64
+	// whole is the harm that the share is a part of.
+	whole *harm.Harm
 }
 
 // Fault is the harm that arises in one place during one period.
@@ -147,11 +147,11 @@ func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 // divide returns the shares of h that matter.
 func divide(f *harm.Finder, h harm.Harm) []Share {
 	if h.Kind == harm.Missing {
-		return []Share{{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), whole: h.Significance}}
+		return []Share{{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), whole: &h}}
 	}
 
 	if len(h.Via) > 0 {
-		return []Share{{Harm: h, Owner: h.Via[0].Owner, Charges: h.Via, whole: h.Significance}}
+		return []Share{{Harm: h, Owner: h.Via[0].Owner, Charges: h.Via, whole: &h}}
 	}
 
 	var shares []Share
@@ -159,7 +159,7 @@ func divide(f *harm.Finder, h harm.Harm) []Share {
 		for _, part := range f.Part(h, charges) {
 			standsOut := part.Significance > 0 && part.Size() > 0
 			if standsOut || part.Size() >= minShare*h.Size() {
-				shares = append(shares, Share{Harm: part, Owner: charges[0].Owner, Charges: charges, whole: h.Significance})
+				shares = append(shares, Share{Harm: part, Owner: charges[0].Owner, Charges: charges, whole: &h})
 			}
 		}
 	}
@@ -231,12 +231,18 @@ func (f *Fault) significance() float64 {
 		kind  harm.Kind
 	}
 
+	sizes := map[*harm.Harm]float64{}
+	for _, s := range f.Shares {
+		sizes[s.whole] += s.Size()
+	}
+
 	byHarm := map[harmKey]float64{}
 	for _, s := range f.Shares {
 		key := harmKey{s.Entry, s.Kind}
 		significance := s.Significance
-		if f.Owner == "" {
-			significance = s.whole
+
+		if hasMost := sizes[s.whole] >= s.whole.Size()/2; f.Owner == "" && hasMost {
+			significance = s.whole.Significance
 		}
 
 		byHarm[key] = max(byHarm[key], significance)
