@@ -104,7 +104,7 @@ func (g callGraph) byDistance(origins []string) []string {
 func withIDs(names []string, services map[string]bool) (ids []string) {
 	for _, name := range names {
 		ids = appendNew(ids, name)
-		if services[name] {
+		if name == "" || services[name] {
 			continue
 		}
 

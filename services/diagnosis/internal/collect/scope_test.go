@@ -87,6 +87,7 @@ func TestLedgerOfNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 			{Scope: Ledger, Services: []string{serviceID(n - 4)}},
 			{Services: []string{serviceID(n - 4)}},
 			{Causes: []string{serviceID(n - 2)}},
+			{Causes: []string{"", serviceID(n - 2)}},
 		} {
 			f.ledgerSeries = 0
 			req.Range = windows(0, ledgerWindows)
