@@ -1,6 +1,7 @@
 package metricstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -44,6 +45,10 @@ func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view 
 	}
 	return errors.Join(view(found), r.Close())
 }
+
+// InStorageOrder compares series by their position on disk. Consecutive series then share their blocks, so that
+// reading many of them does not depend on the block cache.
+func InStorageOrder(a, b DerivedSeries) int { return cmp.Compare(a.ID(), b.ID()) }
 
 // Increased reports whether the series increased in the range.
 func (s DerivedSeries) Increased(start, end int64) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 const (
@@ -25,11 +26,30 @@ func itemsSelector(signal entity.Signal) [][]*labels.Matcher {
 }
 
 // lastWindow returns the end of the last window up to end in which a series increased, or 0.
-func lastWindow(series []metricstore.DerivedSeries, end int64) (last int64) {
+func (r *reader) lastWindow(ctx context.Context, series []metricstore.DerivedSeries, end int64) (last int64) {
+	// Without any window, the search would read from the disk for each series.
+	if !r.hasDataUntil(ctx, end) {
+		return 0
+	}
+
 	for _, s := range series {
 		last = s.Last(last, end)
 	}
 	return last
+}
+
+// hasDataUntil reports whether the tenant may have telemetry up to a time.
+func (r *reader) hasDataUntil(ctx context.Context, end int64) bool {
+	byTenant, _ := r.store.Updates()
+
+	for _, log := range byTenant[tenant.FromContext(ctx)] {
+		for _, written := range log {
+			if written.Start <= end {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // derivedStart returns the time after which the derived series of a signal are read.
@@ -40,7 +60,7 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	var windows spanseries.Windows
 	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
-			end = lastWindow(items, end)
+			end = r.lastWindow(ctx, items, end)
 			start := end - historyLength.Milliseconds()
 			full := len(windows) + historyWindows
 

@@ -3,6 +3,7 @@ package evidenceapi
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -26,6 +27,8 @@ func (r *reader) readLedger(ctx context.Context) error {
 	points := 0
 	for _, name := range []string{spanseries.Entries, spanseries.ChargedEntries, spanseries.ChargedSeconds, spanseries.ChargedCalls} {
 		err := r.store.ViewDerived(ctx, r.ledgerSelector(name), func(stored []metricstore.DerivedSeries) error {
+			slices.SortFunc(stored, metricstore.InStorageOrder)
+
 			for _, s := range stored {
 				series := r.ledgerSeries(s, start)
 				points += len(series.GetTimes())

@@ -79,7 +79,7 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 	points := map[uint64]int{}
 	isNew := q.Keep
 	for i, length := range []time.Duration{10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour} {
-		q.End = lastWindow(items, q.Start)
+		q.End = r.lastWindow(ctx, items, q.Start)
 		if q.End == 0 {
 			break
 		}
