@@ -21,7 +21,6 @@ import (
 const (
 	layers           = 4
 	routesPerService = 5
-	tracesPerSecond  = 100
 	// PodsPerService and SeriesPerPod determine the number of metric series.
 	PodsPerService, SeriesPerPod = 3, 80
 	// The export intervals are in seconds. That of spans is the default of the SDKs.
@@ -81,6 +80,8 @@ type System struct {
 	Fault Fault
 	// RolloutInterval, if set, is the time after which each service replaces its pods with a new version.
 	RolloutInterval time.Duration
+	// TracesPerSecond is the mean rate of requests to all entries, initially 100.
+	TracesPerSecond float64
 	// Exported counts the items that Second has returned.
 	Exported Counts
 
@@ -94,7 +95,7 @@ type System struct {
 // topology and the traffic depend only on n.
 func New(n int, start time.Time) *System {
 	r := rand.New(rand.NewPCG(1, 0))
-	s := &System{rand: r}
+	s := &System{rand: r, TracesPerSecond: 100}
 	for i := range n {
 		v := &service{name: fmt.Sprintf("svc-%03d", i), layer: int(math.Sqrt(float64(i)/float64(n)) * layers)}
 		for j := range PodsPerService {
@@ -172,7 +173,7 @@ func (s *System) Faults() []Fault {
 // Second returns the telemetry of the second that begins at now.
 func (s *System) Second(now time.Time) (b Batch) {
 	s.seconds++
-	for at := s.rand.ExpFloat64() / tracesPerSecond; at < 1; at += s.rand.ExpFloat64() / tracesPerSecond {
+	for at := s.rand.ExpFloat64() / s.TracesPerSecond; at < 1; at += s.rand.ExpFloat64() / s.TracesPerSecond {
 		entry := callee{s.layers[0][s.rand.IntN(len(s.layers[0]))], s.rand.IntN(routesPerService)}
 		s.serve(entry, append(s.id(), s.id()...), nil, uint64(now.UnixNano())+uint64(at*1e9)-1e9)
 	}

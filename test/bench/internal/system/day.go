@@ -38,6 +38,9 @@ type DaySuite struct {
 	Duration time.Duration
 }
 
+// tracesPerSecond is that of the fleet suite with 200 services. A smaller fleet has less traffic, and so replays faster.
+func (s DaySuite) tracesPerSecond() float64 { return float64(s.Services) / 2 }
+
 // Measure runs the replay and prints each row to progress.
 func (s DaySuite) Measure(ctx context.Context, env report.Environment, binary, dir string, progress io.Writer) (_ report.Section, err error) {
 	const rowCount = 24
@@ -74,12 +77,12 @@ func (s DaySuite) Measure(ctx context.Context, env report.Environment, binary, d
 	}
 
 	return report.Section{Title: "A day of telemetry", Text: fmt.Sprintf(`%s
-The load of the fleet suite with %d services is replayed at full speed, with a clock that follows it. Each service
-replaces its pods every %v. All telemetry has a retention of %s. Peak RSS counts from the last start.
+The load of the fleet suite with %d services and %g traces/s is replayed at full speed, with a clock that follows it.
+Each service replaces its pods every %v. All telemetry has a retention of %s. Peak RSS counts from the last start.
 
 | hours | RSS | peak RSS | traces | logs | series | other files | incidents | stop, start |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|
-%s`, env, s.Services, rolloutInterval, dayRetention, &rows)}, nil
+%s`, env, s.Services, s.tracesPerSecond(), rolloutInterval, dayRetention, &rows)}, nil
 }
 
 // dayRun is the state of a replay.
@@ -107,6 +110,7 @@ func (s DaySuite) start(ctx context.Context, binary, dir string) (*dayRun, error
 	d.incidents = map[string]bool{}
 	d.system = fleet.New(s.Services, d.now)
 	d.system.RolloutInterval = rolloutInterval
+	d.system.TracesPerSecond = s.tracesPerSecond()
 
 	if err := os.Setenv(sharedclock.PathVariable, path); err != nil {
 		return nil, errors.Join(err, d.close())
