@@ -33,7 +33,7 @@ type head struct {
 	series []*entry // those with pending windows
 
 	parts                    uint32 // in the log
-	started                  int64 // wall time of the last checkpoint
+	started                  int64  // wall time of the last checkpoint
 	initialBytes, addedBytes int
 
 	merger merger
