@@ -244,8 +244,10 @@ func TestIntegrationOldTablesAreRejected(t *testing.T) {
 	}
 
 	requireTables := func(want ...string) {
+		const query = "SELECT groupArray(name) FROM system.tables WHERE database = currentDatabase() AND name NOT LIKE 'triflow_format_%'"
+
 		var got []string
-		require.NoError(t, db.QueryRow(t.Context(), "SELECT groupArray(name) FROM system.tables WHERE database = currentDatabase()").Scan(&got))
+		require.NoError(t, db.QueryRow(t.Context(), query).Scan(&got))
 		require.ElementsMatch(t, want, got)
 	}
 	h := newClickHouseHarness(t, server)
