@@ -192,9 +192,9 @@ bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sam
 		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 
 .PHONY: bench-day
-bench-day: ## Replay a day of 200 services and update docs/benchmarks.md (about an hour and 12 GiB of disk)
+bench-day: ## Replay a day of telemetry and update docs/benchmarks.md (SERVICES=40 takes an hour, 200 about three)
 	go build -tags replay -o $(BIN)/triflow-replay ./cmd/triflow
-	go -C test run ./bench -only day -triflow $(BIN)/triflow-replay -out ../docs/benchmarks.md
+	go -C test run ./bench -only day -services $(or $(SERVICES),40) -triflow $(BIN)/triflow-replay -out ../docs/benchmarks.md
 
 .PHONY: format-fixture
 format-fixture: build ## Write the data directory of the current format that later versions must open (Linux)

@@ -1,5 +1,5 @@
 // Package sharedclock provides a clock that one process advances and others read. It lets a benchmark replay a
-// day in less than an hour. A release build does not contain it.
+// day at full speed. A release build does not contain it.
 package sharedclock
 
 import (

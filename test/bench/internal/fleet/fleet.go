@@ -95,6 +95,7 @@ type System struct {
 // topology and the traffic depend only on n.
 func New(n int, start time.Time) *System {
 	r := rand.New(rand.NewPCG(1, 0))
+
 	s := &System{rand: r, TracesPerSecond: 100}
 	for i := range n {
 		v := &service{name: fmt.Sprintf("svc-%03d", i), layer: int(math.Sqrt(float64(i)/float64(n)) * layers)}
