@@ -3,7 +3,6 @@ package assembly
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -23,7 +23,7 @@ import (
 func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.RunInBubble(t, func(t *testing.T) {
 				cl := newCluster(t, 3)
 				defer cl.close()
 

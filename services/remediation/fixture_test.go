@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -49,7 +50,7 @@ type fixture struct {
 
 // withService calls test before the first poll of a new service.
 func withService(t *testing.T, mode string, test func(*testing.T, *fixture)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.RunInBubble(t, func(t *testing.T) {
 		f := &fixture{t: t, ctx: tenant.NewContext(t.Context(), "acme"), dir: t.TempDir(), world: &world{cure: restart}}
 		path := filepath.Join(f.dir, "playbooks.yaml")
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, testPlaybooks, mode), 0o600))

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -48,7 +49,7 @@ func (f *fixture) check(context.Context, time.Time) []event.Condition {
 
 func withNotifier(t *testing.T, cfg Config, test func(*testing.T, *fixture)) {
 	cfg.WebhookSecret = "key"
-	synctest.Test(t, func(t *testing.T) {
+	testenv.RunInBubble(t, func(t *testing.T) {
 		f := &fixture{t: t, cfg: cfg, dir: t.TempDir(), stop: func() {}, getErr: status.Error(codes.NotFound, ""), bodies: map[string][]string{}}
 		f.restart()
 		defer func() { f.stop() }()
