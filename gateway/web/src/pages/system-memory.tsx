@@ -90,6 +90,7 @@ function Holders({ process, label }: { process: ProcessMemory; label: string }) 
     const [title, description] = holderLabels[name] ?? [name, ""];
     return { title, description, usedBytes, shareBytes };
   });
+
   rows.sort((a, b) => Number(b.usedBytes - a.usedBytes));
 
   // The holders are measured later than the live heap, so their sum can exceed it.
