@@ -122,7 +122,9 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
   return (
     <Page title="Not found">
       <Empty title="Page not found">
-        <a href="/">Go to Services</a>, or press <kbd>g</kbd> <kbd>s</kbd>.
+        <span>
+          <a href="/">Go to Services</a>, or press <kbd>g</kbd> <kbd>s</kbd>.
+        </span>
       </Empty>
     </Page>
   );
