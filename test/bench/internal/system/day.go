@@ -79,6 +79,7 @@ func (s DaySuite) Measure(ctx context.Context, env report.Environment, binary, d
 	return report.Section{Title: "A day of telemetry", Text: fmt.Sprintf(`%s
 The load of the fleet suite with %d services and %g traces/s is replayed at full speed, with a clock that follows it.
 Each service replaces its pods every %v. All telemetry has a retention of %s. Peak RSS counts from the last start.
+The Prometheus TSDB dates its blocks with the system clock, so they do not expire in a replay. They count under "series".
 
 | hours | RSS | peak RSS | traces | logs | series | other files | incidents | stop, start |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|
