@@ -252,6 +252,8 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	outcome, err := m.analyze(ctx, task)
 	now := m.deps.Now()
 	m.duration.Record(ctx, now.Sub(started).Seconds())
+	m.deps.Log.Debug("analyzed a time range", "tenant", task.Tenant, "data_end", task.Range.End.UTC(), "duration", now.Sub(started))
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

@@ -157,6 +157,9 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 		return
 	}
 
+	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owners", state.owners,
+		"start", onset.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
+
 	state.isHastened = true
 	if state.attributesSince == 0 {
 		state.attributesSince = onset.Add(-firstCohortBaseline)
