@@ -256,6 +256,29 @@ func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
 	require.Zero(t, c.sizeBytes)
 }
 
+func TestCacheLastsFromOneOverviewToTheNext(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(1, spans, traces)
+
+	overview := func() {
+		_, _, err := c.Updates(t.Context(), 0)
+		require.NoError(t, err)
+
+		_, err = c.Collect(tenant.NewContext(t.Context(), "a"), Request{Range: windows(0, 2), Scope: Overview})
+		require.NoError(t, err)
+	}
+
+	overview()
+
+	read := f.strata
+	require.NotZero(t, read)
+
+	f.now = f.now.Add(MaxReadInterval + SettleTime)
+
+	overview()
+	require.Equal(t, read, f.strata)
+}
+
 func TestAttributesAreReadOnRequestAndPerTenant(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(1, spans, traces)

@@ -20,7 +20,8 @@ const (
 	anomalySpeedup = 3
 	// Overviews delay the diagnosis of a new harm. Those that omit services therefore take at most one part in
 	// overviewCostFactor of the time, unless they would be more than maxOverviewInterval apart.
-	overviewCostFactor, maxOverviewInterval = 10, 2 * time.Minute
+	// Beyond that the cache would expire, and each slow overview would cause another.
+	overviewCostFactor, maxOverviewInterval = 10, collect.MaxReadInterval
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
 	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
 	firstCohortBaseline = 3 * time.Minute
