@@ -95,6 +95,8 @@ func (s *overviewState) addFault(f owner.Fault) {
 type watchState struct {
 	// watched is the value of tenantState.written at the last look, and nextWatch the earliest time of the next.
 	watched, nextWatch time.Time
+	// lastNormal describes the last look that found no abnormal entry.
+	lastNormal requestCount
 	// owners has those of the ongoing faults at the last look.
 	owners []string
 	// isHastened is true if a new fault awaits its first analysis.
@@ -185,10 +187,17 @@ func (m *Monitor) findFaults(ctx context.Context, state *tenantState, written ev
 		return nil, err
 	}
 
+	// Most writes are logs and metrics, which change no entry.
+	seen := countRequests(entries)
+	if seen == state.lastNormal {
+		return nil, nil
+	}
+
 	req.Scope = collect.Ledger
 	req.Services = rca.Suspects(entries, known...)
 
 	if len(req.Services) == 0 {
+		state.lastNormal = seen
 		return nil, nil
 	}
 
@@ -197,6 +206,24 @@ func (m *Monitor) findFaults(ctx context.Context, state *tenantState, written ev
 		return nil, err
 	}
 	return slices.DeleteFunc(rca.Locate(ledger, known...), func(f owner.Fault) bool { return !f.Ongoing }), nil
+}
+
+// requestCount tells whether two snapshots of the scope collect.Entries differ.
+type requestCount struct {
+	lastWindow evidence.Time
+	requests   float64
+}
+
+func countRequests(entries *evidence.Snapshot) (c requestCount) {
+	for i := range entries.Series {
+		s := &entries.Series[i]
+
+		for j, requests := range s.Counts {
+			c.lastWindow = max(c.lastWindow, s.Times[j])
+			c.requests += requests
+		}
+	}
+	return c
 }
 
 // watchAnomalies brings forward the overview of a tenant in which the streaming detector has found a symptom.
