@@ -3,6 +3,8 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net/http"
 	"runtime"
 	"runtime/debug"
@@ -51,43 +53,48 @@ func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient) {
 
 // serve writes the result in the Prometheus response envelope.
 func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
-	out := struct {
-		Status    string          `json:"status"`
-		Data      json.RawMessage `json:"data,omitempty"`
-		ErrorType string          `json:"errorType,omitempty"`
-		Error     string          `json:"error,omitempty"`
-		Warnings  []string        `json:"warnings,omitempty"`
-		Infos     []string        `json:"infos,omitempty"`
-	}{Status: "success"}
-	var result *anomalyv1.QueryPrometheusResponse
 	ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
 	defer cancel()
 
-	err := r.ParseForm()
-	if err != nil {
-		err = status.Error(codes.InvalidArgument, "error parsing form values: "+err.Error())
-	} else {
-		result, err = h(r.WithContext(ctx))
-	}
+	w.Header().Set("Content-Type", "application/json")
 
-	code := http.StatusOK
-	if err != nil {
-		out.Status = "error"
-		code, out.ErrorType, out.Error = promError(err)
-	} else {
-		out.Data = result.GetData()
-		out.Warnings = result.GetWarnings()
-		out.Infos = result.GetInfos()
-	}
-
-	body, err := json.Marshal(out)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
+	if err := r.ParseForm(); err != nil {
+		writePromError(w, status.Error(codes.InvalidArgument, "error parsing form values: "+err.Error()))
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
+
+	result, err := h(r.WithContext(ctx))
+	if err != nil {
+		writePromError(w, err)
+		return
+	}
+
+	// The data can have tens of megabytes, which json.Marshal would copy twice.
+	_, _ = io.WriteString(w, `{"status":"success","data":`)
+	_, _ = w.Write(result.GetData())
+
+	writePromAnnotations(w, "warnings", result.GetWarnings())
+	writePromAnnotations(w, "infos", result.GetInfos())
+
+	_, _ = io.WriteString(w, "}")
+}
+
+// writePromAnnotations writes a further field of the envelope, unless texts is empty.
+func writePromAnnotations(w io.Writer, field string, texts []string) {
+	if len(texts) == 0 {
+		return
+	}
+
+	encoded, _ := json.Marshal(texts) // strings cannot fail
+	_, _ = fmt.Fprintf(w, ",%q:%s", field, encoded)
+}
+
+func writePromError(w http.ResponseWriter, err error) {
+	code, kind, text := promError(err)
+	encoded, _ := json.Marshal(text) // a string cannot fail
+
 	w.WriteHeader(code)
-	_, _ = w.Write(body)
+	_, _ = fmt.Fprintf(w, `{"status":"error","errorType":%q,"error":%s}`, kind, encoded)
 }
 
 // statusClientClosed is the status that Prometheus uses for canceled requests.

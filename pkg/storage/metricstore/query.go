@@ -86,6 +86,10 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
 	for set.Next() && len(found) <= sel.Limit {
+		if err := ctx.Err(); err != nil {
+			return nil, nil, err
+		}
+
 		found = append(found, set.At().Labels())
 	}
 	if err := set.Err(); err != nil {

@@ -65,7 +65,10 @@ func Serve(ctx context.Context, store *metricstore.Store, now time.Time, in *ano
 		return nil, toStatus(err)
 	}
 
-	encoded, err := json.Marshal(data)
+	encoded, isEncoded := data.(json.RawMessage)
+	if !isEncoded {
+		encoded, err = json.Marshal(data)
+	}
 	return &anomalyv1.QueryPrometheusResponse{Data: encoded, Warnings: r.warnings, Infos: r.infos}, toStatus(err)
 }
 
@@ -112,8 +115,12 @@ func (r *request) series(ctx context.Context) (any, error) {
 	}
 
 	found, warnings, err := r.store.Series(ctx, sel)
+	if err != nil {
+		return nil, err
+	}
+
 	r.warnings = warnings
-	return nonNil(found), err
+	return encodeList(ctx, "", found, "")
 }
 
 func (r *request) labelNames(ctx context.Context) (any, error) {

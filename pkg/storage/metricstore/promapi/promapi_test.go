@@ -1,6 +1,7 @@
 package promapi
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -139,7 +140,10 @@ func linesOf(v any) (lines []string) {
 
 // linesOfJSON is like linesOf for the data of a response, which it decodes as Prometheus clients do.
 func linesOfJSON(t *testing.T, text string) (lines []string) {
-	var data queryData
+	var data struct {
+		Type   parser.ValueType `json:"resultType"`
+		Result json.RawMessage  `json:"result"`
+	}
 	require.NoError(t, json.Unmarshal([]byte(text), &data))
 
 	decode := func(v any) { require.NoError(t, json.Unmarshal(data.Result, v)) }
@@ -282,10 +286,18 @@ func TestOversizedResultIsRejected(t *testing.T) {
 	short := promql.Series{Floats: make([]promql.FPoint, 1)}
 	matrix := promql.Matrix{short, {Floats: make([]promql.FPoint, maxResultValues)}}
 	var r request
-	_, err := r.encode(matrix, math.MaxInt)
+	_, err := r.encode(t.Context(), matrix, math.MaxInt)
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
-	got, err := r.encode(matrix, 1)
+	got, err := r.encode(t.Context(), matrix, 1)
 	require.NoError(t, err)
-	require.JSONEq(t, `[{"metric":{},"values":[[0,"0"]]}]`, string(got.Result))
+	require.JSONEq(t, `{"resultType":"matrix","result":[{"metric":{},"values":[[0,"0"]]}]}`, string(got))
 	require.Equal(t, []string{"results truncated due to limit"}, r.warnings)
+}
+
+func TestEncodingStopsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	_, err := new(request).encode(ctx, promql.Matrix{{}}, 1)
+	require.ErrorIs(t, err, context.Canceled)
 }

@@ -84,14 +84,8 @@ func (r *request) lookback() time.Duration {
 	return d
 }
 
-// queryData is the data of the response to a query.
-type queryData struct {
-	Type   parser.ValueType `json:"resultType"`
-	Result json.RawMessage  `json:"result"`
-}
-
 // evaluate runs the query of r, unless a parameter is invalid.
-func (r *request) evaluate(ctx context.Context, prepare PrepareFunc) (data queryData, err error) {
+func (r *request) evaluate(ctx context.Context, prepare PrepareFunc) (data json.RawMessage, err error) {
 	timeout := r.duration("timeout", metricstore.MaxTimeout)
 	if timeout <= 0 {
 		r.reject("timeout", "positive")
@@ -108,45 +102,66 @@ func (r *request) evaluate(ctx context.Context, prepare PrepareFunc) (data query
 	query := r.values.Get("query")
 	err = Exec(ctx, query, prepare, func(result *promql.Result) (err error) {
 		r.warnings, r.infos = result.Warnings.AsStrings(query, 10, 10)
-		data, err = r.encode(result.Value, limit)
+		data, err = r.encode(ctx, result.Value, limit)
 		return err
 	})
 	return data, err
 }
 
-// encode encodes up to limit series of a result.
-func (r *request) encode(value parser.Value, limit int) (queryData, error) {
-	var series, values int
+// encode returns the data of the response to a query, with up to limit series.
+func (r *request) encode(ctx context.Context, value parser.Value, limit int) (json.RawMessage, error) {
+	prefix := fmt.Sprintf(`{"resultType":%q,"result":`, value.Type())
+
 	switch v := value.(type) {
 	case promql.Vector:
-		series = len(v)
-		v = nonNil(v[:min(series, limit)])
-		for _, s := range v {
-			values += 1 + countBuckets(s.H)
+		v = v[:r.truncate(len(v), limit)]
+		if err := checkValues(vectorValues(v)); err != nil {
+			return nil, err
 		}
-
-		value = v
+		return encodeList(ctx, prefix, v, "}")
 	case promql.Matrix:
-		series = len(v)
-		v = nonNil(v[:min(series, limit)])
-		for _, s := range v {
-			values += len(s.Floats)
-			for _, p := range s.Histograms {
-				values += 1 + countBuckets(p.H)
-			}
+		v = v[:r.truncate(len(v), limit)]
+		if err := checkValues(matrixValues(v)); err != nil {
+			return nil, err
 		}
-
-		value = v
-	}
-	if values > maxResultValues {
-		return queryData{}, status.Errorf(codes.ResourceExhausted, "result exceeds %d samples and buckets; select fewer series or increase the step", maxResultValues)
-	}
-	if series > limit {
-		r.warnings = append(r.warnings, "results truncated due to limit")
+		return encodeList(ctx, prefix, v, "}")
 	}
 
 	encoded, err := json.Marshal(value)
-	return queryData{value.Type(), encoded}, err
+	return fmt.Appendf(nil, "%s%s}", prefix, encoded), err
+}
+
+// truncate returns the number of series to keep, and adds a warning if that is not all of them.
+func (r *request) truncate(series, limit int) int {
+	if series > limit {
+		r.warnings = append(r.warnings, "results truncated due to limit")
+	}
+	return min(series, limit)
+}
+
+func checkValues(n int) error {
+	if n > maxResultValues {
+		return status.Errorf(codes.ResourceExhausted, "result exceeds %d samples and buckets; select fewer series or increase the step", maxResultValues)
+	}
+	return nil
+}
+
+func vectorValues(v promql.Vector) (n int) {
+	for _, s := range v {
+		n += 1 + countBuckets(s.H)
+	}
+	return n
+}
+
+func matrixValues(m promql.Matrix) (n int) {
+	for _, s := range m {
+		n += len(s.Floats)
+
+		for _, p := range s.Histograms {
+			n += 1 + countBuckets(p.H)
+		}
+	}
+	return n
 }
 
 // countBuckets returns the number of non-empty buckets of h, which may be nil.

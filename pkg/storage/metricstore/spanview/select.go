@@ -64,7 +64,7 @@ func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.
 
 		for _, selector := range v.selectors {
 			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
-			for set.Next() {
+			for set.Next() && ctx.Err() == nil {
 				for _, o := range v.outputs(set.At().Labels()) {
 					if o.matches(matchers) {
 						visit(&v, o, set.At())
