@@ -98,7 +98,7 @@ func (p *process) manageMemory(ctx context.Context) error {
 	}
 
 	// A paused process allocates too little to start the collection that would end the pause.
-	for heap := range collections(ctx, p.isPaused) {
+	for heap := range collections(ctx, p.isCritical) {
 		if mayTune {
 			tuneGC(heap, cmp.Or(p.maxGCPercent, defaultGCPercent), p.limit.runtime)
 		}
@@ -117,8 +117,10 @@ func (p *process) manageMemory(ctx context.Context) error {
 	return nil
 }
 
+func (p *process) isCritical() bool { return p.memory.Pressure() == membudget.Critical }
+
 // isPaused reports whether memory pressure keeps the consumers of the process from accepting batches.
-func (p *process) isPaused() bool { return p.hasConsumer && p.memory.Pressure() == membudget.Critical }
+func (p *process) isPaused() bool { return p.hasConsumer && p.isCritical() }
 
 // isLimitTooSmall reports whether there was memory pressure within pressureHold.
 func (p *process) isLimitTooSmall() bool {

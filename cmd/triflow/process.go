@@ -146,6 +146,8 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		return nil, err
 	}
 
+	p.interceptors.Inner = interruptQueries(p.memory)
+
 	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
 	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {
 		p.log.Error("failed to reload internal TLS certificates, keeping the previous ones", "error", err)

@@ -7,6 +7,7 @@ package membudget
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"math"
 	"slices"
@@ -71,10 +72,11 @@ type Budget struct {
 	pressure   atomic.Int32
 	shared     sync.Map // by Holder
 
-	mu        sync.Mutex // guards the fields below
-	gauges    map[int]gauge
-	nextID    int
-	overrides map[Holder]int64
+	mu         sync.Mutex // guards the fields below
+	gauges     map[int]gauge
+	interrupts map[int]context.CancelCauseFunc
+	nextID     int
+	overrides  map[Holder]int64
 }
 
 type gauge struct {
@@ -84,7 +86,7 @@ type gauge struct {
 
 // New returns the budget of a process with the given memory limit, or without a limit if it is 0.
 func New(limitBytes int64) *Budget {
-	return &Budget{limitBytes: limitBytes, gauges: map[int]gauge{}, overrides: map[Holder]int64{}}
+	return &Budget{limitBytes: limitBytes, gauges: map[int]gauge{}, interrupts: map[int]context.CancelCauseFunc{}, overrides: map[Holder]int64{}}
 }
 
 // NewDedicated is like New for a process that runs one service. It has fewer holders, so their shares

@@ -84,3 +84,27 @@ func TestTrimmerReleasesOnlyAfterManySparseUses(t *testing.T) {
 	}
 	require.True(t, trimmer.ShouldRelease(buffer[:1]))
 }
+
+func TestCriticalPressureInterruptsWork(t *testing.T) {
+	b := New(1000)
+
+	running, cancel := b.WithInterrupt(t.Context())
+	defer cancel()
+
+	b.ObserveHeap(800, 1000)
+	require.NoError(t, running.Err())
+
+	b.ObserveHeap(900, 1000)
+	require.ErrorIs(t, context.Cause(running), ErrCritical)
+
+	refused, cancel := b.WithInterrupt(t.Context())
+	require.ErrorIs(t, context.Cause(refused), ErrCritical)
+	cancel()
+
+	b.ObserveHeap(500, 1000)
+
+	later, cancel := b.WithInterrupt(t.Context())
+	require.NoError(t, later.Err())
+	cancel()
+	require.Len(t, b.interrupts, 1)
+}

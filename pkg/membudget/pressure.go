@@ -2,6 +2,7 @@ package membudget
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
@@ -16,9 +17,13 @@ const (
 	Normal Pressure = iota
 	// High limits the rate at which telemetry is processed.
 	High
-	// Critical pauses the processing of telemetry, which could otherwise get the process killed.
+	// Critical pauses the processing of telemetry and interrupts queries, which could otherwise get the
+	// process killed.
 	Critical
 )
+
+// ErrCritical is the cause with which WithInterrupt cancels a context.
+var ErrCritical = errors.New("the process is near its memory limit")
 
 const (
 	// The pressure follows from the live heap as a percentage of the runtime's limit. The rest of that
@@ -45,8 +50,48 @@ func (b *Budget) ObserveHeap(liveBytes, runtimeLimitBytes int64) Pressure {
 		p = High
 	}
 
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
 	b.pressure.Store(int32(p))
+
+	if p == Critical {
+		for _, interrupt := range b.interrupts {
+			interrupt(ErrCritical)
+		}
+	}
 	return p
+}
+
+// WithInterrupt returns a context for work that can release its memory by failing, such as a query. It is
+// canceled with the cause ErrCritical as soon as the pressure is Critical, which may already be the case. The
+// caller must call cancel when the work is done.
+func (b *Budget) WithInterrupt(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	if b == nil {
+		return context.WithCancel(parent)
+	}
+
+	ctx, interrupt := context.WithCancelCause(parent)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.Pressure() == Critical {
+		interrupt(ErrCritical)
+	}
+
+	id := b.nextID
+	b.nextID++
+	b.interrupts[id] = interrupt
+
+	return ctx, func() {
+		interrupt(nil)
+
+		b.mu.Lock()
+		defer b.mu.Unlock()
+
+		delete(b.interrupts, id)
+	}
 }
 
 // Pressure returns the result of the last ObserveHeap.

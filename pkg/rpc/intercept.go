@@ -19,6 +19,9 @@ import (
 // Interceptors are the server interceptors for local and network calls. They apply a default
 // deadline, log panics and convert them to Internal errors, and record call durations.
 type Interceptors struct {
+	// Inner, if set, wraps each unary handler. It must not be changed after the first call.
+	Inner grpc.UnaryServerInterceptor
+
 	log      *slog.Logger
 	timeout  time.Duration
 	duration metric.Float64Histogram
@@ -42,6 +45,10 @@ func (i *Interceptors) Unary(ctx context.Context, req any, info *grpc.UnaryServe
 		defer cancel()
 	}
 	defer i.finish(ctx, info.FullMethod, time.Now(), &err)
+
+	if i.Inner != nil {
+		return i.Inner(ctx, req, info, next)
+	}
 	return next(ctx, req)
 }
 

@@ -143,9 +143,12 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	}
 
 	// Reading telemetry takes memory that the process may not have.
-	mayRead := err == nil && m.deps.Memory.Pressure() != membudget.Critical
+	readCtx, cancel := m.deps.Memory.WithInterrupt(ctx)
+	defer cancel()
+
+	mayRead := err == nil && readCtx.Err() == nil
 	if mayRead {
-		m.watch(ctx)
+		m.watch(readCtx)
 	}
 
 	m.mu.Lock()
@@ -160,7 +163,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if !mayRead || !due {
 		return false
 	}
-	m.run(tenant.NewContext(ctx, task.Tenant), task)
+	m.run(tenant.NewContext(readCtx, task.Tenant), task)
 	return true
 }
 

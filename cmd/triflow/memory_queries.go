@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/membudget"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+// queryMethods lists the methods whose memory grows with the stored telemetry. None of them writes. The methods
+// that operators need under memory pressure, such as those for incidents, plans and ledgers, are not among them.
+func queryMethods() []string {
+	return []string{
+		anomalyv1.AnomalyService_ChartMetrics_FullMethodName,
+		anomalyv1.AnomalyService_LocalizeAnomaly_FullMethodName,
+		anomalyv1.AnomalyService_QueryMetrics_FullMethodName,
+		anomalyv1.AnomalyService_QuerySeries_FullMethodName,
+		anomalyv1.SeriesService_QueryPrometheus_FullMethodName,
+		anomalyv1.SeriesService_ReadIncrements_FullMethodName,
+
+		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
+		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
+		assemblyv1.AssemblyService_GetControlFlow_FullMethodName,
+		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
+		assemblyv1.AssemblyService_GetGraph_FullMethodName,
+		assemblyv1.AssemblyService_GetService_FullMethodName,
+		assemblyv1.AssemblyService_ListCharges_FullMethodName,
+		assemblyv1.AssemblyService_ListEntities_FullMethodName,
+		assemblyv1.AssemblyService_ListServices_FullMethodName,
+		assemblyv1.AssemblyService_SearchTraces_FullMethodName,
+		assemblyv1.StoreService_AggregateTraces_FullMethodName,
+
+		diagnosisv1.DiagnosisService_CheckRecovery_FullMethodName,
+		diagnosisv1.DiagnosisService_Diagnose_FullMethodName,
+		diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
+
+		evidencev1.LogEvidenceService_ReadTraceLogs_FullMethodName,
+		evidencev1.SeriesEvidenceService_ReadSeries_FullMethodName,
+		evidencev1.TraceEvidenceService_SampleTraces_FullMethodName,
+
+		logsv1.LogsService_AggregateLogs_FullMethodName,
+		logsv1.LogsService_ListParameters_FullMethodName,
+		logsv1.LogsService_ListSequences_FullMethodName,
+		logsv1.LogsService_SearchLogs_FullMethodName,
+	}
+}
+
+// interruptQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
+// including those that are running when it begins.
+func interruptQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
+	methods := queryMethods()
+	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or raise the limit")
+
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		if !slices.Contains(methods, info.FullMethod) {
+			return next(ctx, req)
+		}
+
+		ctx, cancel := memory.WithInterrupt(ctx)
+		defer cancel()
+
+		if isInterrupted(ctx) {
+			return nil, errUnavailable
+		}
+
+		// The result of an interrupted query may be incomplete.
+		resp, err := next(ctx, req)
+		if isInterrupted(ctx) {
+			return nil, errUnavailable
+		}
+		return resp, err
+	}
+}
+
+func isInterrupted(ctx context.Context) bool {
+	return errors.Is(context.Cause(ctx), membudget.ErrCritical)
+}
