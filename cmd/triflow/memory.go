@@ -23,6 +23,9 @@ const (
 	// The Go memory limit leaves 10% of the process limit free, and at least minHeadroomBytes. The
 	// runtime does not count the binary or mapped files, and overshoots during allocation bursts.
 	minHeadroomBytes = 48 << 20
+	// inFlightBytes is the growth of the live heap after a pause has begun, from batches and compactions that
+	// are in progress. Without room for it, the collector would run continuously.
+	inFlightBytes = 16 << 20
 	// minMemoryBytes is enough for an idle process.
 	minMemoryBytes = 128 << 20
 )
@@ -104,13 +107,13 @@ func (p *process) manageMemory(ctx context.Context) error {
 		}
 
 		wasTooSmall := p.isLimitTooSmall()
-		if p.memory.ObserveHeap(heap.live, p.limit.runtime) == membudget.Normal {
+		if p.memory.ObserveHeap(heap.live, p.limit.runtime-inFlightBytes) == membudget.Normal {
 			continue
 		}
 
 		p.lastPressure.Store(new(now()))
 		if !wasTooSmall {
-			p.log.Warn("the memory limit is too small; raise it or send fewer series",
+			p.log.Warn("the memory limit is too small; restart with a higher limit or send fewer series",
 				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live, "delays_telemetry", p.hasConsumer)
 		}
 	}

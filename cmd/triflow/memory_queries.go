@@ -59,7 +59,7 @@ func queryMethods() []string {
 // including those that are running when it begins.
 func interruptQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 	methods := queryMethods()
-	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or raise the limit")
+	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or restart with a higher limit")
 
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 		if !slices.Contains(methods, info.FullMethod) {

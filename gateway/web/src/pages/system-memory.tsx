@@ -76,8 +76,8 @@ function Process({ process }: { process: ProcessMemory }) {
           {process.paused
             ? "Processing is paused, and telemetry waits in the ingestion WAL."
             : "The live heap was near the limit in the last five minutes, which slows processing."}{" "}
-          Incidents may be found later. Raise <code>--memory-limit</code> or the limit of the container, or send fewer
-          series.
+          Incidents may be found later. Restart with a higher <code>--memory-limit</code> or container limit, or send
+          fewer series.
         </p>
       )}
       {process.holders.length > 0 && <Holders process={process} label={`Memory of ${name} ${process.address}`} />}
