@@ -19,6 +19,9 @@ const (
 	scanGrowthPercent = 70
 	// retainedPercent is the free memory that the runtime may keep, as a percentage of the heap goal.
 	retainedPercent = 5
+	// minGarbagePercent is the room for garbage in a heap that has outgrown the runtime's limit. The runtime
+	// keeps its heap goal 3% below that limit.
+	minGarbagePercent = 5
 )
 
 // heapStats describes the heap. Sizes are in bytes.
@@ -89,9 +92,17 @@ func collections(ctx context.Context, isUrgent func() bool) iter.Seq[heapStats] 
 func tuneGC(heap heapStats, maxPercent int, runtimeLimitBytes int64) {
 	percent := min(gcPercent(heap.live, heap.scanned), maxPercent)
 	debug.SetGCPercent(percent)
+	debug.SetMemoryLimit(softLimit(heap, percent, runtimeLimitBytes))
+}
 
+// softLimit returns the memory limit of the runtime until the next collection. It exceeds runtimeLimitBytes only if
+// no collection could reach that, because the collector would then run continuously and free nothing.
+func softLimit(heap heapStats, percent int, runtimeLimitBytes int64) int64 {
 	goal := max(heap.live+heap.live/100*int64(percent), minGCGrowthBytes)
-	debug.SetMemoryLimit(min(goal+goal/100*retainedPercent+heap.overhead, runtimeLimitBytes))
+	wanted := goal + goal/100*retainedPercent + heap.overhead
+	reachable := heap.live + heap.live/100*minGarbagePercent + heap.overhead
+
+	return min(wanted, max(runtimeLimitBytes, reachable))
 }
 
 // gcPercent returns the GOGC value that lets the heap grow in proportion to the bytes that a collection

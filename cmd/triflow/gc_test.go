@@ -21,3 +21,11 @@ func TestGCTargetFollowsScannedBytes(t *testing.T) {
 		require.Equal(t, c.want, gcPercent(c.liveMiB<<20, c.scannedMiB<<20), name)
 	}
 }
+
+func TestSoftLimitExceedsRuntimeLimitOnlyIfThatIsUnreachable(t *testing.T) {
+	const mib, limit = 1 << 20, 352 << 20
+
+	require.Less(t, softLimit(heapStats{live: 100 * mib, overhead: 20 * mib}, 50, limit), int64(limit))
+	require.EqualValues(t, limit, softLimit(heapStats{live: 280 * mib, overhead: 40 * mib}, 50, limit))
+	require.EqualValues(t, 370*mib, softLimit(heapStats{live: 300 * mib, overhead: 55 * mib}, 50, limit))
+}
