@@ -73,8 +73,8 @@ func (a *analysis) isDelay() bool {
 	return a.main.Kind == harm.Slow || a.isFailure() && a.usage.hasSlowerCalls()
 }
 
-// isUnanswered reports whether the calls of the main charge lack the spans that their callee usually sends.
-func (a *analysis) isUnanswered() bool {
+// lacksSpans reports whether the calls of the main charge lack the spans that their callee usually sends.
+func (a *analysis) lacksSpans() bool {
 	if a.charge.Part != evidence.PartDependency || a.charge.OwnerKind != evidence.Service {
 		return false
 	}
@@ -120,6 +120,8 @@ func (a *analysis) observeCharge() symptom.Observation {
 		kind, statement = symptom.Unanswered, fmt.Sprintf("%s did not finish sending their usual message to %s.", harmed, name)
 	case a.main.Kind == harm.Rejected:
 		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("%s rejected %s.", name, harmed)
+	case a.respondsWithoutSpans:
+		kind, statement = a.observeResponses(harmed)
 	case a.isUnanswered():
 		kind, statement = symptom.Unanswered, fmt.Sprintf("For %s, %s did not answer the call from %s.", harmed, name, client)
 	case !a.isDelay() && c.Part == evidence.PartSelf:
@@ -143,7 +145,7 @@ func (a *analysis) observeCharge() symptom.Observation {
 	o.Before = a.usage.before.secondsPerCall()
 	o.During = a.usage.during.secondsPerCall()
 	o.Unit = "s"
-	if !a.isDelay() || kind == symptom.Unanswered {
+	if !a.isDelay() || kind == symptom.Unanswered || a.respondsWithoutSpans {
 		o.Before = 0
 		o.During = a.main.Harmed / a.main.Requests
 		o.Unit = ""

@@ -28,7 +28,7 @@ func (a *analysis) client() string {
 
 // repeatsCalls reports whether successful requests became slow while they make more calls to the owner.
 func (a *analysis) repeatsCalls() bool {
-	isCall := a.charge.Part != evidence.PartQueue && !a.isUnanswered()
+	isCall := a.charge.Part != evidence.PartQueue && !a.lacksSpans()
 	return a.main.Kind == harm.Slow && isCall && a.usage.hasMoreCalls() && a.client() != "" && !a.has(a.client(), symptom.Retries)
 }
 

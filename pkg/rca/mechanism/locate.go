@@ -26,6 +26,8 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 	switch {
 	case a.Fault.Owner == "" && a.isLookupError(charged.ErrorText):
 		return a.resolver(charged)
+	case a.Fault.Owner != "" && a.respondsWithoutSpans:
+		return a.ownerWithoutSpans(charged)
 	case a.retriesOverloadOwner():
 		return a.retryingClient(charged)
 	case a.repeatsCalls():

@@ -59,12 +59,15 @@ type analysis struct {
 	charge *evidence.Charge
 	// usage is that of charge, and of the equal charges of other entries.
 	usage usage
+	// respondsWithoutSpans is the result of findResponses.
+	respondsWithoutSpans bool
 }
 
 func analyze(in Input, main owner.Share) *analysis {
 	a := &analysis{Input: in, main: main, charge: main.LargestCharge()}
 	if main.Kind != harm.Missing {
 		a.usage = a.usageOf(a.charge)
+		a.respondsWithoutSpans = a.findResponses()
 	}
 	return a
 }
@@ -126,6 +129,8 @@ func (a *analysis) where() string {
 	switch {
 	case a.Fault.Owner == "":
 		return "In several places at once."
+	case a.respondsWithoutSpans:
+		return "In " + entity.ServiceName(a.main.Owner) + " or its dependencies."
 	case a.charge.Part == evidence.PartSelf:
 		return "In " + entity.ServiceName(a.main.Owner) + "."
 	case a.charge.Part == evidence.PartQueue:
@@ -168,8 +173,8 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 		isFromSpans := o.Series == nil || o.Series.Source == evidence.Spans
 		isInLedger := slices.Contains(ledgerKinds, o.Kind) || o.Kind == symptom.PoolWait && isFromSpans
 
-		// An owner that is charged for its own work is running, whatever gaps its telemetry has.
-		isRunning := a.charge.Part == evidence.PartSelf && id == a.charge.Owner
+		// An owner that responds or is charged for its own work is running, whatever gaps its telemetry has.
+		isRunning := id == a.charge.Owner && (a.charge.Part == evidence.PartSelf || a.respondsWithoutSpans)
 		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay() || o.Kind == symptom.Silence && isRunning
 		if o.Entity == id && !isInLedger && !isIrrelevant {
 			own = append(own, o)

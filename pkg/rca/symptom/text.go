@@ -8,6 +8,7 @@ var (
 	unreachableText  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shut(ting )?down|starting up`)
 	timeoutText      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
 	disconnectedText = regexp.MustCompile(`(?i)connect|closed|\bEOF\b|EPIPE|broken pipe|unavailable|terminat|no (servers|responders)|\b50[234]\b`)
+	serverErrorText  = regexp.MustCompile(`(?i)^500\b|(HTTP|status|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
 )
 
 // IsFailedConnection reports whether an error is that of a client whose server accepts no connection.
@@ -24,4 +25,10 @@ func IsTimeout(text string) bool { return timeoutText.MatchString(text) }
 // IsUnprocessed reports whether an error may be that of a call that its server did not process.
 func IsUnprocessed(text string) bool {
 	return IsUnreachable(text) || IsTimeout(text) || disconnectedText.MatchString(text)
+}
+
+// IsServerError reports whether an error is the response of a server that processed the call, such as HTTP 500.
+// That excludes the responses of a proxy whose backend is down.
+func IsServerError(text string) bool {
+	return serverErrorText.MatchString(text) && !IsUnprocessed(text)
 }

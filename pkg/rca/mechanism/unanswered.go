@@ -1,0 +1,127 @@
+package mechanism
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// isUnanswered reports whether the calls of the main charge have neither a span nor a response of their callee.
+func (a *analysis) isUnanswered() bool { return a.lacksSpans() && !a.respondsWithoutSpans }
+
+// findResponses reports whether most of the harm is in calls to which the owner responded without a span. Its
+// spans are then late or lost, and its charge includes the harm of everything that it calls.
+func (a *analysis) findResponses() bool {
+	isSlow := a.main.Kind == harm.Slow
+	if !isSlow && !a.isFailure() || !a.lacksSpans() {
+		return false
+	}
+
+	// A proxy without client spans may report success although its backend is down.
+	if a.main.Entry.Sum(a.charge.Unfinished, a.main.Window.Fault) > 0 {
+		return false
+	}
+
+	var all, responded float64
+	for _, e := range a.examples() {
+		size := 1.0
+		if isSlow {
+			size = e.span.Critical.Seconds()
+		}
+
+		all += size
+		if hasResponse(e.span) {
+			responded += size
+		}
+	}
+
+	// The ledger counts a request with a failed call as failed or degraded, unless a retry succeeded.
+	if all == 0 {
+		return isSlow
+	}
+	return 2*responded > all
+}
+
+func hasResponse(call *evidence.Span) bool {
+	if call.Failed {
+		return symptom.IsServerError(call.Error)
+	}
+	return call.Marks&spanclass.Abandoned == 0
+}
+
+// ownerWithoutSpans returns the cause of harm that is charged to a service only because its spans are missing.
+func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
+	// The owner is only the last service to which the traces lead.
+	const share = 0.4
+
+	id := a.main.Owner
+	doubt := "The spans of " + entity.ServiceName(id) + " are late or lost, so the traces of the harmed requests are incomplete. Check its span export."
+
+	if origins := a.originsBehindOwner(); len(origins) == 1 {
+		o := origins[0]
+		return rank.Located{Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o), Doubt: doubt}
+	}
+
+	if a.hasBadState(id) || a.isWorking() {
+		cause := a.owner(charged)
+		cause.Doubt = doubt
+		return cause
+	}
+
+	// The metrics of the owner also include the harm of its dependencies, so they show no fault type.
+	title := "Requests fail in {entity} or its dependencies"
+	if a.isDelay() {
+		title = "Requests are slow in {entity} or its dependencies"
+	}
+	return rank.Located{Entity: id, Kind: evidence.Service, Share: share, Title: title, Observations: []symptom.Observation{charged}, Doubt: doubt}
+}
+
+// originsBehindOwner returns the own errors or the self times that account for most of the harm, among the owner
+// and the services that it waits for. Each service measures these in its own spans, so they need no complete trace.
+func (a *analysis) originsBehindOwner() (origins []symptom.Observation) {
+	kind := symptom.OwnErrors
+	added := a.main.Harmed / a.main.Requests
+	if a.isDelay() {
+		kind = symptom.SelfTime
+		added = a.usage.during.secondsPerCall()
+	}
+
+	for _, o := range a.Observations {
+		hasMost := o.Kind == kind && o.Strength >= present && 2*(o.During-o.Before) >= added
+		isListed := slices.ContainsFunc(origins, func(other symptom.Observation) bool { return other.Entity == o.Entity })
+		if hasMost && !isListed && slices.Contains(a.calledByOwner(), o.Entity) {
+			origins = append(origins, o)
+		}
+	}
+	return origins
+}
+
+// calledByOwner returns the owner and everything that it waits for in the main entry, directly or through others.
+func (a *analysis) calledByOwner() []string {
+	reached := []string{a.main.Owner}
+	for i := 0; i < len(reached); i++ {
+		for _, c := range a.main.Entry.Charges {
+			if c.Client == reached[i] && c.Part != evidence.PartQueue && !slices.Contains(reached, c.Owner) {
+				reached = append(reached, c.Owner)
+			}
+		}
+	}
+	return reached
+}
+
+// observeResponses returns the symptom and the statement of calls that have a response but no span of the owner.
+func (a *analysis) observeResponses(harmed string) (symptom.Kind, string) {
+	name, client := entity.ServiceName(a.charge.Owner), entity.ServiceName(a.charge.Client)
+	statement := fmt.Sprintf("For %s, %s responded to the call from %s, but its span is missing.", harmed, name, client)
+
+	if a.isDelay() {
+		return symptom.CallLatency, statement
+	}
+	return symptom.CallErrors, statement
+}
