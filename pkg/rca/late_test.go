@@ -114,3 +114,27 @@ func TestSelfTimeLocatesTheCauseBehindMissingSpans(t *testing.T) {
 		assert.Equal(t, []string{want}, causesOf(rca.Analyze(s, rca.Model{})))
 	}
 }
+
+func TestMissingSpansConfirmNoOutageBeforeATraceShowsTheError(t *testing.T) {
+	for callSeconds, want := range map[float64]rank.Verdict{0.001: rank.Confirmed, 0.05: rank.Likely} {
+		s := simulateMissingSpans(ledgerFault{failed: 1})
+		sampleCalls(s, 100, 119, "")
+
+		for _, c := range s.Entries[1].Charges {
+			for w := 120; w < ledgerWindows; w++ {
+				c.FailedSeconds[w] = c.FailedCalls[w] * callSeconds
+			}
+		}
+
+		assert.Equal(t, want, onlyDiagnosis(t, s).Verdict, callSeconds)
+	}
+}
+
+func TestTimeoutsConfirmNoOutageOfAServiceThatWritesLogs(t *testing.T) {
+	s := simulateMissingSpans(ledgerFault{failed: 1})
+	sampleCalls(s, 121, 160, "java.net.SocketTimeoutException")
+	assert.Equal(t, rank.Confirmed, onlyDiagnosis(t, s).Verdict)
+
+	addStep(s, evidence.Series{Entity: "orders", Source: evidence.Logs, Signal: evidence.Items}, 4, 4)
+	assert.Equal(t, rank.Likely, onlyDiagnosis(t, s).Verdict)
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -124,4 +125,43 @@ func (a *analysis) observeResponses(harmed string) (symptom.Kind, string) {
 		return symptom.CallLatency, statement
 	}
 	return symptom.CallErrors, statement
+}
+
+// mayHaveResponded reports whether the failed calls to the owner can be responses whose spans are late. Only a
+// sampled trace shows the error of a call, and traces are stored some seconds after the ledger.
+func (a *analysis) mayHaveResponded() bool {
+	if !a.isFailure() || !a.lacksSpans() || len(a.Snapshot.Traces) == 0 || a.showsStop() {
+		return false
+	}
+
+	for i := range a.Snapshot.Traces {
+		if a.harmedEntry(&a.Snapshot.Traces[i]) >= 0 {
+			return false
+		}
+	}
+
+	// A call that fails sooner than the owner usually handles it was refused.
+	var usualSeconds float64
+	for _, c := range a.main.Charges {
+		if c.Part == evidence.PartSelf || c.Part == evidence.PartTransit && c.Client == a.charge.Client {
+			usualSeconds += a.usageOf(c).before.secondsPerCall()
+		}
+	}
+	return a.usage.during.secondsPerCall() >= usualSeconds
+}
+
+// mayStillBeWorking reports whether calls time out while the owner continues to write logs. A request has no span
+// until it ends, which may be long after its timeout.
+func (a *analysis) mayStillBeWorking(charged symptom.Observation) bool {
+	if !a.lacksSpans() || !symptom.IsTimeout(charged.ErrorText) || a.showsStop() {
+		return false
+	}
+
+	during := evidence.Range{Start: a.Fault.Range.Start.Add(baseline.Resolution), End: a.Fault.Range.End}
+	return len(during.Select(a.Snapshot.Windows(a.main.Owner, evidence.Logs))) > 0
+}
+
+// showsStop reports whether telemetry other than spans shows that the owner has stopped.
+func (a *analysis) showsStop() bool {
+	return a.hasBadState(a.main.Owner) || a.stoppedSending(a.main.Owner)
 }
