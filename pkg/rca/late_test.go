@@ -2,6 +2,7 @@ package rca_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -137,4 +138,26 @@ func TestTimeoutsConfirmNoOutageOfAServiceThatWritesLogs(t *testing.T) {
 
 	addStep(s, evidence.Series{Entity: "orders", Source: evidence.Logs, Signal: evidence.Items}, 4, 4)
 	assert.Equal(t, rank.Likely, onlyDiagnosis(t, s).Verdict)
+}
+
+func TestLateSpansOfAProducerAreNoOutageOfItsBroker(t *testing.T) {
+	const broker = "kafka@orders"
+
+	send := account{owner: broker, client: "orders", part: evidence.PartDependency}
+	analyze := func(missing ...string) []string {
+		s := simulate(1)
+		s.Entries[1] = simulateEntry(rand.NewPCG(1, 1), "POST /checkout", []account{selfOf("web"), selfOf("orders"), send}, nil)
+		s.Entries[1].Charges[0].OwnerKind = evidence.Queue
+
+		for _, c := range s.Entries[1].Charges {
+			if slices.Contains(missing, c.Owner) {
+				clear(c.Calls[120:])
+				clear(c.Seconds[120:])
+			}
+		}
+		return causesOf(rca.Analyze(s, rca.Model{}))
+	}
+
+	assert.Equal(t, []string{broker + " unavailable_dependency"}, analyze(broker))
+	assert.Empty(t, analyze(broker, "orders"))
 }

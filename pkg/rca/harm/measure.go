@@ -44,9 +44,20 @@ func amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float6
 		return c.Unfinished[window]
 	case kind == Unfinished && c.OwnerKind == evidence.Queue && c.Part == evidence.PartDependency:
 		// A client that buffers messages does not end their spans while the broker is down.
-		return max(0, e.Timed[window]-c.Calls[window])
+		return max(0, tracedIn(e, c.Client, window)-c.Calls[window])
 	}
 	return 0
+}
+
+// tracedIn returns the number of timed requests of a window that have the spans of a service. Only those can
+// show that one of its calls is missing.
+func tracedIn(e *evidence.Entry, service string, window int) float64 {
+	for i := range e.Charges {
+		if c := &e.Charges[i]; c.Owner == service && c.Part == evidence.PartSelf {
+			return min(e.Timed[window], c.Calls[window])
+		}
+	}
+	return e.Timed[window]
 }
 
 func isBackend(c *evidence.Charge) bool {
