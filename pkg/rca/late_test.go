@@ -161,3 +161,25 @@ func TestLateSpansOfAProducerAreNoOutageOfItsBroker(t *testing.T) {
 	assert.Equal(t, []string{broker + " unavailable_dependency"}, analyze(broker))
 	assert.Empty(t, analyze(broker, "orders"))
 }
+
+func TestServiceThatAnswersNoCallsHasNoHealthyInstance(t *testing.T) {
+	s := simulateMissingSpans(ledgerFault{failed: 1})
+	sampleCalls(s, 121, 160, "connection refused")
+	addStep(s, evidence.Series{Entity: "web", Source: evidence.Metrics, Signal: evidence.Items}, 4, 4)
+	addStep(s, evidence.Series{Entity: "orders", Instance: "orders-0", Source: evidence.Metrics, Signal: evidence.Items}, 4, 4)
+	addStep(s, evidence.Series{Entity: "orders", Instance: "orders-1", Source: evidence.Metrics, Signal: evidence.Items}, 4, 4)
+
+	stopped := &s.Series[len(s.Series)-1]
+	stopped.Times = stopped.Times[:120]
+	stopped.Values = stopped.Values[:120]
+	assert.Equal(t, "orders is down", onlyDiagnosis(t, s).Causes[0].Title)
+
+	// The other instance serves another entry.
+	for i := range s.Entries[0].Charges {
+		if c := &s.Entries[0].Charges[i]; c.Owner == "search" {
+			c.Owner = "orders"
+		}
+	}
+
+	assert.Equal(t, []string{"orders-1"}, onlyDiagnosis(t, s).Causes[0].Instances)
+}

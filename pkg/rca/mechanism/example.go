@@ -200,7 +200,7 @@ func (a *analysis) harmedInstances(id string) []string {
 	if a.isDelay() {
 		kinds = []symptom.Kind{symptom.Latency, symptom.SelfTime, symptom.CriticalPath}
 	}
-	if a.isUnanswered() {
+	if a.isUnanswered() && !a.answersNoCalls() {
 		kinds = append(kinds, symptom.Silence)
 	}
 
@@ -225,7 +225,7 @@ func (a *analysis) harmedInstances(id string) []string {
 // harmedCallers returns the sorted instances of the client in which most sampled calls of the main charge
 // are harmed. It returns nil unless the other instances have enough calls, and almost none that is harmed.
 func (a *analysis) harmedCallers() []string {
-	const minSampled, almostNone = 10, 0.1
+	const minSampled = 10
 
 	limit := (a.usage.before.secondsPerCall() + a.usage.during.secondsPerCall()) / 2
 	calls, harmed := map[string]float64{}, map[string]float64{}

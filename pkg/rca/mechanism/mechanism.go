@@ -22,6 +22,8 @@ import (
 const (
 	// present is the strength from which a symptom counts.
 	present = 0.5
+	// almostNone is the share of calls that is negligible.
+	almostNone = 0.1
 	// ledgerScore is the score of an observation in the ledger, which is a count and not an estimate.
 	ledgerScore = 100
 )
@@ -176,9 +178,15 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 		// An owner that responds or is charged for its own work is running, whatever gaps its telemetry has.
 		isRunning := id == a.charge.Owner && (a.charge.Part == evidence.PartSelf || a.respondsWithoutSpans)
 		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay() || o.Kind == symptom.Silence && isRunning
-		if o.Entity == id && !isInLedger && !isIrrelevant {
-			own = append(own, o)
+		if o.Entity != id || isInLedger || isIrrelevant {
+			continue
 		}
+
+		if o.Kind == symptom.Silence && id == a.main.Owner && a.answersNoCalls() {
+			o.Instances = nil
+		}
+
+		own = append(own, o)
 	}
 	return own
 }

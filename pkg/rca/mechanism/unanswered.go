@@ -165,3 +165,22 @@ func (a *analysis) mayStillBeWorking(charged symptom.Observation) bool {
 func (a *analysis) showsStop() bool {
 	return a.hasBadState(a.main.Owner) || a.stoppedSending(a.main.Owner)
 }
+
+// answersNoCalls reports whether the owner has spans for almost none of its calls, in any entry. No instance is
+// then healthy, even if the telemetry of only some has stopped.
+func (a *analysis) answersNoCalls() bool {
+	if !a.isUnanswered() {
+		return false
+	}
+
+	var answered float64
+	for i := range a.Snapshot.Entries {
+		e := &a.Snapshot.Entries[i]
+		for _, c := range e.Charges {
+			if c.Owner == a.main.Owner && c.Part == evidence.PartSelf {
+				answered += e.Sum(c.Calls, a.main.Window.Fault) + e.Sum(c.FailedCalls, a.main.Window.Fault)
+			}
+		}
+	}
+	return answered <= almostNone*a.usage.during.calls
+}
