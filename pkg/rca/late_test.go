@@ -183,3 +183,19 @@ func TestServiceThatAnswersNoCallsHasNoHealthyInstance(t *testing.T) {
 
 	assert.Equal(t, []string{"orders-1"}, onlyDiagnosis(t, s).Causes[0].Instances)
 }
+
+func TestFaultContinuesBehindLateSpans(t *testing.T) {
+	s := simulateMissingSpans(ledgerFault{failed: 0.6})
+	sampleCalls(s, 121, 160, "HTTP 500")
+
+	// The spans of orders have arrived for the windows before 120, and lead to pay.
+	checkout := &s.Entries[1]
+	pay := checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client == "" })]
+	for w := 90; w < 120; w++ {
+		pay.Failed[w] = 0.6 * checkout.Requests[w]
+	}
+
+	incidents := rca.Analyze(s, rca.Model{})
+	require.Equal(t, []string{"pay errors"}, causesOf(incidents))
+	assert.True(t, incidents[0].Ongoing)
+}

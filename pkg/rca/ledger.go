@@ -76,14 +76,24 @@ type answered struct {
 	mechanism.Result
 }
 
-// joinByCause joins the faults that began together and have one cause behind their owners, such as a client
-// or a host. It calls answer again for each fault that has grown.
+// absorb adds a later fault to that of a if they have one cause. It reports whether they do.
+func (a answered) absorb(later answered) bool {
+	if a.SharesCause(later.Result) && a.fault.Absorb(later.fault) {
+		return true
+	}
+
+	// The latest harm of a fault is charged to a service in front of its owner while the spans of that are late.
+	return later.MayBelongTo(a.fault.Owner) && a.fault.Extend(later.fault)
+}
+
+// joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls
+// answer again for each fault that has grown.
 func joinByCause(answers []answered, answer func(*owner.Fault) answered) (joined []answered) {
 	hasGrown := map[*owner.Fault]bool{}
 	for _, a := range answers {
 		isAbsorbed := false
 		for _, earlier := range joined {
-			if earlier.SharesCause(a.Result) && earlier.fault.Absorb(a.fault) {
+			if earlier.absorb(a) {
 				hasGrown[earlier.fault] = true
 				isAbsorbed = true
 				break

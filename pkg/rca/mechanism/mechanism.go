@@ -51,6 +51,8 @@ type Result struct {
 
 	// host is the host to which the harm of the cause is confined, if any.
 	host string
+	// possibleOwners is empty unless the owner responds without spans.
+	possibleOwners []string
 }
 
 // analysis holds the state of one call to Find.
@@ -87,6 +89,7 @@ func Find(in Input) Result {
 	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge()}
 	r.Cause = a.locate(r.Charged)
 	r.host = a.hostOf(r.Cause.Entity)
+	r.possibleOwners = a.possibleOwners(r.Cause.Entity)
 	r.Path = a.path(r.Cause.Entity)
 	return r
 }

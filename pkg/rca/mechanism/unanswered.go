@@ -69,7 +69,7 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
 		return rank.Located{Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o), Doubt: doubt}
 	}
 
-	if a.hasBadState(id) || a.isWorking() {
+	if a.showsOwnFault() {
 		cause := a.owner(charged)
 		cause.Doubt = doubt
 		return cause
@@ -82,6 +82,23 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
 	}
 	return rank.Located{Entity: id, Kind: evidence.Service, Share: share, Title: title, Observations: []symptom.Observation{charged}, Doubt: doubt}
 }
+
+// showsOwnFault reports whether the owner has a bad state, a shortage or a change.
+func (a *analysis) showsOwnFault() bool { return a.hasBadState(a.main.Owner) || a.isWorking() }
+
+// possibleOwners returns the entities that the missing spans of the owner may lead to, given the cause.
+func (a *analysis) possibleOwners(cause string) []string {
+	switch {
+	case !a.respondsWithoutSpans:
+		return nil
+	case cause != a.main.Owner, a.showsOwnFault():
+		return []string{cause}
+	}
+	return a.calledByOwner()
+}
+
+// MayBelongTo reports whether the harm may be charged to another owner once late spans have arrived.
+func (r Result) MayBelongTo(owner string) bool { return slices.Contains(r.possibleOwners, owner) }
 
 // originsBehindOwner returns the own errors or the self times that account for most of the harm, among the owner
 // and the services that it waits for. Each service measures these in its own spans, so they need no complete trace.

@@ -195,6 +195,17 @@ func (f *Fault) Absorb(effect *Fault) bool {
 	return true
 }
 
+// Extend adds the shares of another fault if that began during f or as f ended. It reports whether it did.
+func (f *Fault) Extend(later *Fault) bool {
+	if later.Range.Start < f.Range.Start || later.Range.Start.Sub(f.Range.End) > baseline.Resolution {
+		return false
+	}
+
+	f.add(later.Shares...)
+	f.sortShares()
+	return true
+}
+
 // During returns the part of f whose shares overlap r, or f if there is none.
 func (f *Fault) During(r evidence.Range) Fault {
 	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled}
