@@ -21,6 +21,8 @@ import (
 const (
 	// MaxTimeout is the maximum duration of a query.
 	MaxTimeout = time.Minute
+	// DefaultSubqueryStep is the step of a subquery that has none.
+	DefaultSubqueryStep = time.Minute
 	// lookback is the default PromQL lookback delta.
 	lookback = 5 * time.Minute
 	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.

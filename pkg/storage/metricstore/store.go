@@ -94,7 +94,7 @@ func Open(o Options) (*Store, error) {
 	s.engine = promql.NewEngine(promql.EngineOpts{
 		Logger: o.Log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
 		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
-		NoStepSubqueryIntervalFn: func(int64) int64 { return time.Minute.Milliseconds() },
+		NoStepSubqueryIntervalFn: func(int64) int64 { return DefaultSubqueryStep.Milliseconds() },
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop

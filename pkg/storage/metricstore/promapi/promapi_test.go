@@ -277,6 +277,9 @@ func TestErrors(t *testing.T) {
 		return status.Code(err)
 	}
 	require.Equal(t, codes.NotFound, codeOf("targets"))
+	require.Equal(t, codes.OK, codeOf("query?query="+url.QueryEscape("max_over_time(up[1h:1s])")))
+	require.Equal(t, codes.InvalidArgument, codeOf("query?query="+url.QueryEscape("max_over_time(up[12d:1s])")))
+	require.Equal(t, codes.InvalidArgument, codeOf("query?query="+url.QueryEscape("max_over_time(max_over_time(up[1m:1s])[12d:1d])")))
 	require.Equal(t, codes.DeadlineExceeded, codeOf("query?timeout=1e-9&query="+url.QueryEscape("up + on() group_left() vector(1) + 2 ^ 3")))
 	require.NoError(t, r.store.Close())
 	require.Equal(t, codes.Unavailable, codeOf("query?query=up"))

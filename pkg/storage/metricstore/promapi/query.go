@@ -1,6 +1,7 @@
 package promapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,6 +23,9 @@ const (
 	maxQueryBytes = 100_000
 	// maxResultValues limits the samples and buckets in a result so that it fits in one message.
 	maxResultValues = 2_000_000
+	// maxSubquerySteps limits the points of each series in a subquery. The sample limit of the engine did not
+	// keep longer ones from exhausting the memory.
+	maxSubquerySteps = 1_000_000
 )
 
 // PrepareFunc prepares a query, as metricstore.Store.InstantQuery and RangeQuery do.
@@ -45,11 +49,43 @@ func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*prom
 	}
 	defer prepared.Close()
 
+	if err := checkSubqueries(prepared.Statement()); err != nil {
+		return rpc.InvalidArgument("query", err.Error())
+	}
+
 	result := prepared.Exec(ctx)
 	if result.Err != nil {
 		return toStatus(result.Err)
 	}
 	return use(result)
+}
+
+// checkSubqueries returns an error if a subquery has more than maxSubquerySteps.
+func checkSubqueries(statement parser.Statement) error {
+	s, ok := statement.(*parser.EvalStmt)
+	if !ok {
+		return nil
+	}
+	return checkSubqueriesIn(s.Expr, s.End.Sub(s.Start).Seconds())
+}
+
+// checkSubqueriesIn checks a node that is evaluated over a range of the given length.
+func checkSubqueriesIn(node parser.Node, rangeSeconds float64) error {
+	if sub, ok := node.(*parser.SubqueryExpr); ok {
+		rangeSeconds += sub.Range.Seconds()
+
+		step := cmp.Or(sub.Step, metricstore.DefaultSubqueryStep)
+		if steps := rangeSeconds / step.Seconds(); steps > maxSubquerySteps {
+			return fmt.Errorf("a subquery has %.0f steps, exceeding the limit of %d; increase its step", steps, maxSubquerySteps)
+		}
+	}
+
+	for child := range parser.ChildrenIter(node) {
+		if err := checkSubqueriesIn(child, rangeSeconds); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *request) query(ctx context.Context) (any, error) {
