@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -38,6 +39,8 @@ type constantQuery struct {
 
 func (q constantQuery) Exec(context.Context) *promql.Result { return &promql.Result{Value: q.matrix} }
 func (constantQuery) Close()                                {}
+
+func (constantQuery) Statement() parser.Statement { return nil }
 
 func TestChartMetrics(t *testing.T) {
 	start := time.Date(2026, 1, 2, 10, 0, 0, 0, time.UTC)
