@@ -11,7 +11,6 @@ import (
 func encodeList[T any](ctx context.Context, prefix string, elements []T, suffix string) (json.RawMessage, error) {
 	comma := []byte(",")
 
-	// One growing buffer would need twice the memory for each copy.
 	parts := [][]byte{[]byte(prefix + "[")}
 
 	for i := range elements {
