@@ -17,15 +17,21 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-// queryMethods lists the methods whose memory grows with the stored telemetry. None of them writes. The methods
-// that operators need under memory pressure, such as those for incidents, plans and ledgers, are not among them.
-func queryMethods() []string {
+// metricQueryMethods lists the methods whose response can hold all series of a tenant. They call no other method.
+func metricQueryMethods() []string {
 	return []string{
 		anomalyv1.AnomalyService_ChartMetrics_FullMethodName,
 		anomalyv1.AnomalyService_LocalizeAnomaly_FullMethodName,
 		anomalyv1.AnomalyService_QueryMetrics_FullMethodName,
 		anomalyv1.AnomalyService_QuerySeries_FullMethodName,
 		anomalyv1.SeriesService_QueryPrometheus_FullMethodName,
+	}
+}
+
+// queryMethods lists the methods whose memory grows with the stored telemetry. None of them writes. The methods
+// that operators need under memory pressure, such as those for incidents, plans and ledgers, are not among them.
+func queryMethods() []string {
+	return append(metricQueryMethods(),
 		anomalyv1.SeriesService_ReadIncrements_FullMethodName,
 
 		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
@@ -52,18 +58,26 @@ func queryMethods() []string {
 		logsv1.LogsService_ListParameters_FullMethodName,
 		logsv1.LogsService_ListSequences_FullMethodName,
 		logsv1.LogsService_SearchLogs_FullMethodName,
-	}
+	)
 }
 
-// interruptQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
-// including those that are running when it begins.
-func interruptQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
-	methods := queryMethods()
+// limitQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
+// including those that are running when it begins. It runs only as many metric queries as the free memory allows.
+func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
+	methods, metricMethods := queryMethods(), metricQueryMethods()
 	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or restart with a higher limit")
 
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 		if !slices.Contains(methods, info.FullMethod) {
 			return next(ctx, req)
+		}
+
+		if slices.Contains(metricMethods, info.FullMethod) {
+			release, err := memory.Admit(ctx)
+			if err != nil {
+				return nil, status.Error(status.FromContextError(err).Code(), "the query waited for others to release their memory: "+err.Error())
+			}
+			defer release()
 		}
 
 		ctx, cancel := memory.WithInterrupt(ctx)

@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -10,12 +13,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/membudget"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 func TestCriticalPressureInterruptsOnlyQueries(t *testing.T) {
-	memory := membudget.New(1000)
-	intercept := interruptQueries(memory)
+	p, err := newProcess("diagnosis", commonFlags{LogLevel: "info", LogFormat: "text"}, io.Discard)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, p.close()) })
+
+	memory := p.memory
+	intercept := p.interceptors.Unary
 	calls := 0
 
 	// The handler fills the heap, and returns what it has read so far.
@@ -37,6 +45,29 @@ func TestCriticalPressureInterruptsOnlyQueries(t *testing.T) {
 	}
 
 	other := &grpc.UnaryServerInfo{FullMethod: diagnosisv1.DiagnosisService_ListIncidents_FullMethodName}
-	_, err := intercept(t.Context(), nil, other, handler)
+	_, err = intercept(t.Context(), nil, other, handler)
 	require.NoError(t, err)
+}
+
+func TestMetricQueriesTakeTurnsWhenMemoryIsScarce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		intercept := limitQueries(membudget.New(1000))
+		query := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_QueryPrometheus_FullMethodName}
+		other := &grpc.UnaryServerInfo{FullMethod: diagnosisv1.DiagnosisService_Diagnose_FullMethodName}
+		succeed := func(context.Context, any) (any, error) { return "result", nil }
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		_, err := intercept(ctx, nil, query, func(ctx context.Context, _ any) (any, error) {
+			_, err := intercept(ctx, nil, other, succeed)
+			require.NoError(t, err)
+
+			return intercept(ctx, nil, query, succeed)
+		})
+		require.Equal(t, codes.DeadlineExceeded, status.Code(err))
+
+		_, err = intercept(t.Context(), nil, query, succeed)
+		require.NoError(t, err)
+	})
 }

@@ -146,7 +146,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		return nil, err
 	}
 
-	p.interceptors.Inner = interruptQueries(p.memory)
+	p.interceptors.Inner = limitQueries(p.memory)
 
 	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
 	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // Holder names a cache, buffer or index. It is the value of a metric label.
@@ -71,6 +73,10 @@ type Budget struct {
 	dedicated  bool // the process runs one service
 	pressure   atomic.Int32
 	shared     sync.Map // by Holder
+	// freeBytes is the growth of the live heap that would make the pressure Critical.
+	freeBytes atomic.Int64
+	// admitted holds the percentage of freeBytes that the running queries have reserved.
+	admitted *semaphore.Weighted
 
 	mu         sync.Mutex // guards the fields below
 	gauges     map[int]gauge
@@ -86,7 +92,13 @@ type gauge struct {
 
 // New returns the budget of a process with the given memory limit, or without a limit if it is 0.
 func New(limitBytes int64) *Budget {
-	return &Budget{limitBytes: limitBytes, gauges: map[int]gauge{}, interrupts: map[int]context.CancelCauseFunc{}, overrides: map[Holder]int64{}}
+	b := &Budget{
+		limitBytes: limitBytes, admitted: semaphore.NewWeighted(100),
+		gauges: map[int]gauge{}, interrupts: map[int]context.CancelCauseFunc{}, overrides: map[Holder]int64{},
+	}
+
+	b.freeBytes.Store(limitBytes)
+	return b
 }
 
 // NewDedicated is like New for a process that runs one service. It has fewer holders, so their shares

@@ -36,6 +36,8 @@ const (
 	maxDelay = time.Second
 	// pausePollInterval is how often a paused caller checks the pressure.
 	pausePollInterval = 100 * time.Millisecond
+	// queryBytes is about the memory of a query that returns 100,000 series, with the copies of its response.
+	queryBytes = 128 << 20
 )
 
 // ObserveHeap sets the pressure from the result of a garbage collection, and returns it. b must not be
@@ -54,6 +56,7 @@ func (b *Budget) ObserveHeap(liveBytes, runtimeLimitBytes int64) Pressure {
 	defer b.mu.Unlock()
 
 	b.pressure.Store(int32(p))
+	b.freeBytes.Store(runtimeLimitBytes/100*criticalPercent - liveBytes)
 
 	if p == Critical {
 		for _, interrupt := range b.interrupts {
@@ -92,6 +95,21 @@ func (b *Budget) WithInterrupt(parent context.Context) (ctx context.Context, can
 
 		delete(b.interrupts, id)
 	}
+}
+
+// Admit waits until the free memory suffices for one more large query, or no other is running. The pressure alone
+// cannot stop queries that grow together between two garbage collections. Admit fails only if ctx is done first.
+// The caller must call release when the query is done, and must not call Admit again before that.
+func (b *Budget) Admit(ctx context.Context) (release func(), err error) {
+	if b.LimitBytes() == 0 {
+		return func() {}, nil
+	}
+
+	percent := 100 * queryBytes / max(b.freeBytes.Load(), queryBytes)
+	if err := b.admitted.Acquire(ctx, percent); err != nil {
+		return nil, err
+	}
+	return func() { b.admitted.Release(percent) }, nil
 }
 
 // Pressure returns the result of the last ObserveHeap.
