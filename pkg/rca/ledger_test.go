@@ -240,6 +240,34 @@ func TestUnsampledMetricsDecideTheShareOfFailures(t *testing.T) {
 	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Severity)
 }
 
+func TestMetricDoesNotCountTheRequestsBeforeAFault(t *testing.T) {
+	const windowsPerExport = 12
+
+	// The last export covers the 4 windows of the fault and 8 earlier ones.
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: ledgerWindows - 4, to: ledgerWindows, failed: 1})
+	want := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Impact
+
+	addStep(s, evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Errors}, 0, 0.5)
+	clear(s.Series[len(s.Series)-1].Values[:ledgerWindows-4])
+
+	for status, rates := range map[string][2]float64{"200": {4, 3.3}, "500": {0, 0.7}} {
+		requests := evidence.Series{
+			Entity: "web", Source: evidence.Metrics, Name: "caddy_http_request_duration_seconds_count", Rate: true,
+			Attributes: map[string]string{"code": status},
+		}
+
+		for w := (ledgerWindows - 1) % windowsPerExport; w < ledgerWindows; w += windowsPerExport {
+			requests.Times = append(requests.Times, windowTime(w))
+			requests.Values = append(requests.Values, rates[0])
+		}
+
+		requests.Values[len(requests.Values)-1] = rates[1]
+		s.Series = append(s.Series, requests)
+	}
+
+	assert.Equal(t, want, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Impact)
+}
+
 func TestRecurrenceContinuesItsIncident(t *testing.T) {
 	var crashes []ledgerFault
 	for from := 100; from < ledgerWindows; from += 20 {

@@ -180,6 +180,12 @@ func (t *tally) add(ratios *evidence.Series, r evidence.Range) {
 		t.requests += ratios.Counts[i]
 		t.failures += ratios.Counts[i] * ratios.Values[i]
 	}
+
+	// A point of a metric counts the requests since the previous one, which may be long before r.
+	if ratios.Source == evidence.Metrics && 0 < from && from < to {
+		previous := ratios.Times[from-1]
+		t.requests -= ratios.Counts[from] * float64(r.Start-previous) / float64(ratios.Times[from]-previous)
+	}
 }
 
 // withUnsampledCounts scales the failures of h to a metric that counts far more requests than the spans
