@@ -19,9 +19,11 @@ var callToOrders = account{owner: "orders", client: "web", part: evidence.PartDe
 
 // simulateMissingSpans returns a shop in which web calls orders, and orders calls pay. From window 120, orders
 // sends no spans and the calls to it have the fault f.
-func simulateMissingSpans(f ledgerFault) *evidence.Snapshot {
+func simulateMissingSpans(f ledgerFault) *evidence.Snapshot { return simulateMissingSpansFrom(120, f) }
+
+func simulateMissingSpansFrom(from int, f ledgerFault) *evidence.Snapshot {
 	f.account = callToOrders
-	f.from = 120
+	f.from = from
 	f.to = ledgerWindows
 
 	callToPay := account{owner: "pay", client: "orders", part: evidence.PartTransit}
@@ -35,9 +37,9 @@ func simulateMissingSpans(f ledgerFault) *evidence.Snapshot {
 		for _, column := range c.Columns() {
 			switch {
 			case c.Part == evidence.PartDependency:
-				clear((*column)[:120])
+				clear((*column)[:from])
 			case c.Owner != "web":
-				clear((*column)[120:])
+				clear((*column)[from:])
 			}
 		}
 	}
@@ -78,13 +80,55 @@ func TestServiceThatRespondsWithoutSpansIsNotDown(t *testing.T) {
 		{failure: "gRPC status 14", title: down, verdict: rank.Confirmed},
 		{failure: "java.net.ConnectException", title: down, verdict: rank.Confirmed},
 	} {
-		s := simulateMissingSpans(ledgerFault{failed: 0.6})
+		s := simulateMissingSpans(ledgerFault{failed: 1})
 		sampleCalls(s, 121, 160, test.failure)
 
 		d := onlyDiagnosis(t, s)
 		assert.Equal(t, test.title, d.Causes[0].Title, test.failure)
 		assert.Equal(t, test.verdict, d.Verdict, test.failure)
 	}
+}
+
+func TestServiceWhoseOtherCallsSucceedWithoutSpansIsNotDown(t *testing.T) {
+	for _, failure := range []string{"HTTP 502", "HTTP 503", "timeout"} {
+		s := simulateMissingSpans(ledgerFault{failed: 0.6})
+		sampleCalls(s, 121, 160, failure)
+		assert.Equal(t, rank.Inconclusive, onlyDiagnosis(t, s).Verdict, failure)
+
+		// If the successful calls have spans, the failed ones did not reach the service.
+		checkout := &s.Entries[1]
+		for _, c := range checkout.Charges {
+			if c.Part == evidence.PartDependency {
+				copy(checkout.OwnWork("orders").Calls[120:], c.Calls[120:])
+				clear(c.Calls)
+			}
+		}
+		assert.Equal(t, "orders is down", onlyDiagnosis(t, s).Causes[0].Title, failure)
+	}
+}
+
+func TestAmbiguousErrorsConfirmNoOutageInTheFirstMinute(t *testing.T) {
+	const from = ledgerWindows - 8
+
+	for failure, want := range map[string]rank.Verdict{"HTTP 502": rank.Likely, "timeout": rank.Likely, "connection refused": rank.Confirmed} {
+		s := simulateMissingSpansFrom(from, ledgerFault{failed: 1})
+		sampleCalls(s, from+1, ledgerWindows, failure)
+
+		d := onlyDiagnosis(t, s)
+		assert.Equal(t, "orders is down", d.Causes[0].Title, failure)
+		assert.Equal(t, want, d.Verdict, failure)
+	}
+}
+
+func TestOwnErrorsBehindAServiceShowThatItRuns(t *testing.T) {
+	const from = ledgerWindows - 8
+
+	s := simulateMissingSpansFrom(from, ledgerFault{failed: 1})
+	sampleCalls(s, from+1, ledgerWindows, "HTTP 502")
+	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.OwnErrors}, 0, 1)
+	clear(s.Series[len(s.Series)-1].Values[:from])
+
+	assert.Equal(t, []string{"pay errors"}, causesOf(rca.Analyze(s, rca.Model{})))
 }
 
 func TestSlowServiceWithoutSpansIsNotDown(t *testing.T) {
@@ -117,12 +161,14 @@ func TestSelfTimeLocatesTheCauseBehindMissingSpans(t *testing.T) {
 }
 
 func TestMissingSpansConfirmNoOutageBeforeATraceShowsTheError(t *testing.T) {
+	const from = ledgerWindows - 8
+
 	for callSeconds, want := range map[float64]rank.Verdict{0.001: rank.Confirmed, 0.05: rank.Likely} {
-		s := simulateMissingSpans(ledgerFault{failed: 1})
+		s := simulateMissingSpansFrom(from, ledgerFault{failed: 1})
 		sampleCalls(s, 100, 119, "")
 
 		for _, c := range s.Entries[1].Charges {
-			for w := 120; w < ledgerWindows; w++ {
+			for w := from; w < ledgerWindows; w++ {
 				c.FailedSeconds[w] = c.FailedCalls[w] * callSeconds
 			}
 		}
@@ -185,17 +231,28 @@ func TestServiceThatAnswersNoCallsHasNoHealthyInstance(t *testing.T) {
 }
 
 func TestFaultContinuesBehindLateSpans(t *testing.T) {
-	s := simulateMissingSpans(ledgerFault{failed: 0.6})
-	sampleCalls(s, 121, 160, "HTTP 500")
+	for name, test := range map[string]struct {
+		lateWindows int
+		failed      float64
+		failure     string
+	}{
+		"lost spans":                      {lateWindows: ledgerWindows - 120, failed: 0.6, failure: "HTTP 500"},
+		"other calls succeed":             {lateWindows: 6, failed: 0.6, failure: "HTTP 502"},
+		"no call succeeds":                {lateWindows: 6, failed: 1, failure: "HTTP 502"},
+		"too few windows for a new fault": {lateWindows: 3, failed: 0.6, failure: "HTTP 502"},
+	} {
+		from := ledgerWindows - test.lateWindows
+		s := simulateMissingSpansFrom(from, ledgerFault{failed: test.failed})
+		sampleCalls(s, from+1, ledgerWindows, test.failure)
 
-	// The spans of orders have arrived for the windows before 120, and lead to pay.
-	checkout := &s.Entries[1]
-	pay := checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client == "" })]
-	for w := 90; w < 120; w++ {
-		pay.Failed[w] = 0.6 * checkout.Requests[w]
+		// The spans of orders have arrived for the earlier windows, and lead to pay.
+		checkout := &s.Entries[1]
+		for w := 90; w < from; w++ {
+			checkout.OwnWork("pay").Failed[w] = test.failed * checkout.Requests[w]
+		}
+
+		incidents := rca.Analyze(s, rca.Model{})
+		require.Equal(t, []string{"pay errors"}, causesOf(incidents), name)
+		assert.True(t, incidents[0].Ongoing, name)
 	}
-
-	incidents := rca.Analyze(s, rca.Model{})
-	require.Equal(t, []string{"pay errors"}, causesOf(incidents))
-	assert.True(t, incidents[0].Ongoing)
 }

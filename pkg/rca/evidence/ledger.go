@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
 )
@@ -78,6 +79,30 @@ func (e *Entry) Sum(column []float64, ranges ...Range) (sum float64) {
 		}
 	}
 	return sum
+}
+
+// OwnWork returns the charge of a service with the part PartSelf, or nil if e has none.
+func (e *Entry) OwnWork(service string) *Charge {
+	for i := range e.Charges {
+		if c := &e.Charges[i]; c.Owner == service && c.Part == PartSelf {
+			return c
+		}
+	}
+	return nil
+}
+
+// Reached returns an owner and everything that it waits for in e, directly or through others.
+func (e *Entry) Reached(owner string) []string {
+	reached := []string{owner}
+	for i := 0; i < len(reached); i++ {
+		for j := range e.Charges {
+			c := &e.Charges[j]
+			if c.Client == reached[i] && c.Part != PartQueue && !slices.Contains(reached, c.Owner) {
+				reached = append(reached, c.Owner)
+			}
+		}
+	}
+	return reached
 }
 
 func (e *Entry) validate() error {

@@ -52,10 +52,8 @@ func amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float6
 // tracedIn returns the number of timed requests of a window that have the spans of a service. Only those can
 // show that one of its calls is missing.
 func tracedIn(e *evidence.Entry, service string, window int) float64 {
-	for i := range e.Charges {
-		if c := &e.Charges[i]; c.Owner == service && c.Part == evidence.PartSelf {
-			return min(e.Timed[window], c.Calls[window])
-		}
+	if own := e.OwnWork(service); own != nil {
+		return min(e.Timed[window], own.Calls[window])
 	}
 	return e.Timed[window]
 }
@@ -287,8 +285,8 @@ func (h Harm) SeriesByOwner() map[string]*evidence.Series {
 	return byOwner
 }
 
-// isMasked reports whether all requests of a window failed before they reached some charges. Such a window
-// shows neither harm nor recovery in them.
+// isMasked reports whether the requests of a window cannot be followed to some charges, because they all failed
+// earlier or their traces end in front of them. Such a window shows neither harm nor recovery in them.
 func isMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {
 	for _, c := range charges {
 		if c.Calls[window]+c.FailedCalls[window]+c.Failed[window]+c.Rejected[window]+c.Unfinished[window] > 0 {
@@ -298,9 +296,24 @@ func isMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {
 
 	var failed float64
 	for i := range e.Charges {
-		failed += e.Charges[i].Failed[window]
+		c := &e.Charges[i]
+		failed += c.Failed[window]
+
+		if len(charges) > 0 && endsTraces(e, c, window) && slices.Contains(e.Reached(c.Owner), charges[0].Owner) {
+			return true
+		}
 	}
 	return e.Timed[window] == 0 && failed > 0
+}
+
+// endsTraces reports whether c has calls in a window to a service that sends spans, but has sent none for them.
+func endsTraces(e *evidence.Entry, c *evidence.Charge, window int) bool {
+	if !isBackend(c) || c.Calls[window]+c.FailedCalls[window] == 0 {
+		return false
+	}
+
+	own := e.OwnWork(c.Owner)
+	return own != nil && own.Calls[window]+own.FailedCalls[window] == 0
 }
 
 // Charges returns the charges that h concerns.

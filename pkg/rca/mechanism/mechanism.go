@@ -51,7 +51,7 @@ type Result struct {
 
 	// host is the host to which the harm of the cause is confined, if any.
 	host string
-	// possibleOwners is empty unless the owner responds without spans.
+	// possibleOwners is empty unless the spans of the owner are late, or may be.
 	possibleOwners []string
 }
 

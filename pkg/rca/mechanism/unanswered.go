@@ -3,6 +3,7 @@ package mechanism
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -12,6 +13,10 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
+
+// maxExportDelay is the time after which missing spans are taken to be lost. It is twice the default timeout of
+// an export in the OpenTelemetry SDKs.
+const maxExportDelay = time.Minute
 
 // isUnanswered reports whether the calls of the main charge have neither a span nor a response of their callee.
 func (a *analysis) isUnanswered() bool { return a.lacksSpans() && !a.respondsWithoutSpans }
@@ -27,6 +32,15 @@ func (a *analysis) findResponses() bool {
 	// A proxy without client spans may report success although its backend is down.
 	if a.main.Entry.Sum(a.charge.Unfinished, a.main.Window.Fault) > 0 {
 		return false
+	}
+
+	if !isSlow && a.succeedsWithoutSpans() {
+		return true
+	}
+
+	// The harm could not arise behind an owner that handles no requests.
+	if a.spansMayArrive() && len(a.originsBehindOwner()) > 0 {
+		return true
 	}
 
 	var all, responded float64
@@ -47,6 +61,31 @@ func (a *analysis) findResponses() bool {
 		return isSlow
 	}
 	return 2*responded > all
+}
+
+// succeedsWithoutSpans reports whether most failures are in windows in which other calls to the owner succeed,
+// although it has almost no spans. Their absence then says nothing about the failed calls.
+func (a *analysis) succeedsWithoutSpans() bool {
+	e, c := a.main.Entry, a.charge
+	own := e.OwnWork(c.Owner)
+	if own == nil {
+		return false
+	}
+
+	// A process that crashes loses the spans of its last successful calls, which may be in the first window.
+	afterOnset := evidence.Range{Start: a.main.Window.Fault.Start.Add(baseline.Resolution), End: a.main.Window.Fault.End}
+
+	var failures float64
+	for i, t := range e.Times {
+		// The calls of degraded requests are among those of the successful ones.
+		hasSuccess := c.Calls[i] > 0 && c.Degraded[i] == 0
+		hasSpans := own.Calls[i]+own.FailedCalls[i] > almostNone*c.Calls[i]
+
+		if afterOnset.Contains(t) && hasSuccess && !hasSpans {
+			failures += c.Failed[i]
+		}
+	}
+	return 2*failures > e.Sum(c.Failed, a.main.Window.Fault)
 }
 
 func hasResponse(call *evidence.Span) bool {
@@ -89,12 +128,12 @@ func (a *analysis) showsOwnFault() bool { return a.hasBadState(a.main.Owner) || 
 // possibleOwners returns the entities that the missing spans of the owner may lead to, given the cause.
 func (a *analysis) possibleOwners(cause string) []string {
 	switch {
-	case !a.respondsWithoutSpans:
+	case !a.respondsWithoutSpans && !a.spansMayArrive():
 		return nil
 	case cause != a.main.Owner, a.showsOwnFault():
 		return []string{cause}
 	}
-	return a.calledByOwner()
+	return a.main.Entry.Reached(a.main.Owner)
 }
 
 // MayBelongTo reports whether the harm may be charged to another owner once late spans have arrived.
@@ -113,24 +152,11 @@ func (a *analysis) originsBehindOwner() (origins []symptom.Observation) {
 	for _, o := range a.Observations {
 		hasMost := o.Kind == kind && o.Strength >= present && 2*(o.During-o.Before) >= added
 		isListed := slices.ContainsFunc(origins, func(other symptom.Observation) bool { return other.Entity == o.Entity })
-		if hasMost && !isListed && slices.Contains(a.calledByOwner(), o.Entity) {
+		if hasMost && !isListed && slices.Contains(a.main.Entry.Reached(a.main.Owner), o.Entity) {
 			origins = append(origins, o)
 		}
 	}
 	return origins
-}
-
-// calledByOwner returns the owner and everything that it waits for in the main entry, directly or through others.
-func (a *analysis) calledByOwner() []string {
-	reached := []string{a.main.Owner}
-	for i := 0; i < len(reached); i++ {
-		for _, c := range a.main.Entry.Charges {
-			if c.Client == reached[i] && c.Part != evidence.PartQueue && !slices.Contains(reached, c.Owner) {
-				reached = append(reached, c.Owner)
-			}
-		}
-	}
-	return reached
 }
 
 // observeResponses returns the symptom and the statement of calls that have a response but no span of the owner.
@@ -144,27 +170,38 @@ func (a *analysis) observeResponses(harmed string) (symptom.Kind, string) {
 	return symptom.CallErrors, statement
 }
 
-// mayHaveResponded reports whether the failed calls to the owner can be responses whose spans are late. Only a
-// sampled trace shows the error of a call, and traces are stored some seconds after the ledger.
-func (a *analysis) mayHaveResponded() bool {
-	if !a.isFailure() || !a.lacksSpans() || len(a.Snapshot.Traces) == 0 || a.showsStop() {
+// spansMayArrive reports whether it is too early to tell the failed calls to the owner from calls whose spans
+// are late. The two look alike if a running service can cause the error, as with a timeout or HTTP 502.
+func (a *analysis) spansMayArrive() bool {
+	isRecent := a.Snapshot.Range.End.Sub(a.main.Window.Fault.Start) < maxExportDelay
+	if !isRecent || !a.isFailure() || !a.lacksSpans() || a.showsStop() {
 		return false
 	}
 
-	for i := range a.Snapshot.Traces {
-		if a.harmedEntry(&a.Snapshot.Traces[i]) >= 0 {
-			return false
-		}
+	// Only a sampled trace shows the error of a call, and traces are stored some seconds after the ledger.
+	examples := a.examples()
+	if len(examples) == 0 {
+		return len(a.Snapshot.Traces) > 0 && !a.failsAtOnce()
 	}
 
-	// A call that fails sooner than the owner usually handles it was refused.
+	var ambiguous int
+	for _, e := range examples {
+		if symptom.MayBeRelayed(e.span.Error) {
+			ambiguous++
+		}
+	}
+	return 2*ambiguous > len(examples)
+}
+
+// failsAtOnce reports whether the calls to the owner end sooner than it usually handles them.
+func (a *analysis) failsAtOnce() bool {
 	var usualSeconds float64
 	for _, c := range a.main.Charges {
 		if c.Part == evidence.PartSelf || c.Part == evidence.PartTransit && c.Client == a.charge.Client {
 			usualSeconds += a.usageOf(c).before.secondsPerCall()
 		}
 	}
-	return a.usage.during.secondsPerCall() >= usualSeconds
+	return a.usage.during.secondsPerCall() < usualSeconds
 }
 
 // mayStillBeWorking reports whether calls time out while the owner continues to write logs. A request has no span
