@@ -58,6 +58,8 @@ type fakeCollector struct {
 	// isLarge omits the services that a request does not name, and scopes records the scope of each call.
 	isLarge bool
 	scopes  []collect.Scope
+	// beforeOverview, if set, runs at the start of each overview, and can fail it.
+	beforeOverview func(context.Context) error
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -84,6 +86,12 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 	if f.generated != nil {
 		extent, err := f.Extent(ctx)
 		return f.generated.snapshot(req, extent.Contains), err
+	}
+
+	if req.Scope == collect.Overview && f.beforeOverview != nil {
+		if err := f.beforeOverview(ctx); err != nil {
+			return nil, err
+		}
 	}
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)

@@ -91,9 +91,14 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 	state.isHastened = false
 
 	if needsOverview {
-		overview, err := t.find(ctx, collect.Overview)
+		overview, err := t.findOverview(ctx)
 		if err != nil {
 			return schedule.Outcome{}, err
+		}
+
+		// The new fault needs later data than the task has.
+		if state.isHastened {
+			return schedule.Outcome{Unsettled: t.task.Range.Duration()}, nil
 		}
 
 		state.setOverview(overview, t.started, t.deps.Now())
@@ -151,6 +156,10 @@ func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, er
 	}
 
 	if f.Input, err = t.input(ctx, t.state, req, t.view); err != nil {
+		return f, err
+	}
+
+	if err := ctx.Err(); err != nil {
 		return f, err
 	}
 
