@@ -159,7 +159,7 @@ func TestNewFaultInterruptsSlowOverview(t *testing.T) {
 		require.Equal(t, collect.Neighborhood, h.scopes[0])
 		require.NotContains(t, h.scopes, collect.Overview)
 		require.NotContains(t, h.log.String(), "failed")
-		h.expect("cart 3-3 OPEN")
+		h.expect("cart 3-4 OPEN")
 
 		require.NotZero(t, h.countScopes(3.5, 4)[collect.Overview], "the overview is repeated")
 	})
