@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -39,6 +40,8 @@ func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(
 
 // fakeCollector generates the telemetry of two unconnected services of the default tenant.
 type fakeCollector struct {
+	// mu orders the changes during an overview before the next call of Updates by the watcher.
+	mu      sync.Mutex
 	written []evidence.Range
 	// slow has the time in which each service is slow.
 	slow map[string]evidence.Range
@@ -74,6 +77,9 @@ func (f *fakeCollector) Extent(context.Context) (extent evidence.Range, err erro
 }
 
 func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
 	ranges := f.written[cursor:]
 	extent, err := f.Extent(ctx)
 	if cursor == 0 && len(ranges) > 0 {

@@ -140,10 +140,11 @@ func TestNewFaultInterruptsSlowOverview(t *testing.T) {
 		// The fault arrives while the next overview runs.
 		isInterrupted := false
 		h.beforeOverview = func(ctx context.Context) error {
+			h.mu.Lock()
 			h.written = append(h.written, minutes(3, 3.5))
 			h.beforeOverview = nil
+			h.mu.Unlock()
 
-			synctest.Wait()
 			err := ctxtime.Sleep(ctx, time.Minute)
 			isInterrupted = err != nil
 			h.scopes = nil
