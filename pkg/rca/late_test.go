@@ -110,13 +110,37 @@ func TestServiceWhoseOtherCallsSucceedWithoutSpansIsNotDown(t *testing.T) {
 func TestAmbiguousErrorsConfirmNoOutageInTheFirstMinute(t *testing.T) {
 	const from = ledgerWindows - 8
 
-	for failure, want := range map[string]rank.Verdict{"HTTP 502": rank.Likely, "timeout": rank.Likely, "connection refused": rank.Confirmed} {
+	for failure, want := range map[string]rank.Verdict{
+		"HTTP 502": rank.Likely, "timeout": rank.Likely, "socket hang up": rank.Likely, "connection reset by peer": rank.Likely,
+		"connection refused": rank.Confirmed, "java.net.ConnectException": rank.Confirmed,
+	} {
 		s := simulateMissingSpansFrom(from, ledgerFault{failed: 1})
 		sampleCalls(s, from+1, ledgerWindows, failure)
 
 		d := onlyDiagnosis(t, s)
 		assert.Equal(t, "orders is down", d.Causes[0].Title, failure)
 		assert.Equal(t, want, d.Verdict, failure)
+	}
+}
+
+func TestCallsWithoutContextConfirmNothingWhileTheSpansOfTheCalleeAreLate(t *testing.T) {
+	const from = ledgerWindows - 8
+
+	for spanWindows, want := range map[int]rank.Verdict{from: rank.Likely, ledgerWindows: rank.Confirmed} {
+		s := simulate(1)
+		fault := ledgerFault{account: callToOrders, from: from, to: ledgerWindows, failed: 1}
+		s.Entries[1] = simulateEntry(rand.NewPCG(1, 1), "POST /checkout", []account{selfOf("web"), callToOrders}, []ledgerFault{fault})
+		sampleCalls(s, from+1, ledgerWindows, "HTTP 502")
+		addStep(s, evidence.Series{Entity: "orders", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
+
+		for i := range s.Series {
+			if items := &s.Series[i]; items.Entity == "orders" && items.Signal == evidence.Items {
+				items.Times = items.Times[:spanWindows]
+				items.Values = items.Values[:spanWindows]
+			}
+		}
+
+		assert.Equal(t, want, onlyDiagnosis(t, s).Verdict, spanWindows)
 	}
 }
 

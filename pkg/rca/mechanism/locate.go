@@ -99,7 +99,7 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 			", which may have read another address, as from a Secret. Check that before you restart {entity}."
 	case charged.Kind == symptom.Unanswered && a.answersScrapes(c.Owner):
 		cause.Doubt = "{entity} still answers scrapes. Check the address that " + entity.ServiceName(a.client()) + " uses, and any proxy between them."
-	case charged.Kind == symptom.Unanswered && a.spansMayArrive():
+	case a.spansMayArrive():
 		cause.Doubt = "The spans of {entity} may still arrive. Check whether it handles the calls, and only its spans are late."
 	case charged.Kind == symptom.Unanswered && a.mayStillBeWorking(charged):
 		cause.Doubt = "{entity} still writes logs. Check whether it is unreachable, or its requests outlast the timeout of their callers."

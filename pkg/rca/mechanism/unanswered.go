@@ -171,10 +171,14 @@ func (a *analysis) observeResponses(harmed string) (symptom.Kind, string) {
 }
 
 // spansMayArrive reports whether it is too early to tell the failed calls to the owner from calls whose spans
-// are late. The two look alike if a running service can cause the error, as with a timeout or HTTP 502.
+// are late. A running service can cause any error except a failure to connect.
 func (a *analysis) spansMayArrive() bool {
-	isRecent := a.Snapshot.Range.End.Sub(a.main.Window.Fault.Start) < maxExportDelay
-	if !isRecent || !a.isFailure() || !a.lacksSpans() || a.showsStop() {
+	if !a.isFailure() || !a.lacksSpans() && !a.hasPausedSpans() || a.showsStop() {
+		return false
+	}
+
+	settled := evidence.Range{Start: a.main.Window.Fault.Start, End: a.Snapshot.Range.End.Add(-maxExportDelay)}
+	if e := a.main.Entry; settled.Duration() > 0 && e.Sum(a.charge.Failed, settled)+e.Sum(a.charge.Degraded, settled) > 0 {
 		return false
 	}
 
@@ -184,13 +188,23 @@ func (a *analysis) spansMayArrive() bool {
 		return len(a.Snapshot.Traces) > 0 && !a.failsAtOnce()
 	}
 
-	var ambiguous int
+	var undelivered int
 	for _, e := range examples {
-		if symptom.MayBeRelayed(e.span.Error) {
-			ambiguous++
+		if symptom.IsUndelivered(e.span.Error) {
+			undelivered++
 		}
 	}
-	return 2*ambiguous > len(examples)
+	return 2*undelivered < len(examples)
+}
+
+// hasPausedSpans reports whether the owner is called without trace context, and has sent no spans for the
+// last calls of the harm.
+func (a *analysis) hasPausedSpans() bool {
+	windows := a.Snapshot.Windows(a.charge.Owner, evidence.Spans)
+	if a.charge.Part != evidence.PartDependency || len(windows) == 0 {
+		return false
+	}
+	return a.main.Window.Fault.End.Sub(windows[len(windows)-1]) > baseline.Resolution
 }
 
 // failsAtOnce reports whether the calls to the owner end sooner than it usually handles them.

@@ -8,7 +8,7 @@ var (
 	unreachableText  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shut(ting )?down|starting up`)
 	timeoutText      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
 	disconnectedText = regexp.MustCompile(`(?i)connect|closed|\bEOF\b|EPIPE|broken pipe|unavailable|terminat|no (servers|responders)|\b50[234]\b`)
-	gatewayText      = regexp.MustCompile(`(?i)\b50[234]\b|bad gateway|unavailable|gRPC status 14$`)
+	undeliveredText  = regexp.MustCompile(`(?i)refused|unreach|no such host|ENOTFOUND|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
 	serverErrorText  = regexp.MustCompile(`(?i)^500\b|(HTTP|status|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
 )
 
@@ -34,8 +34,7 @@ func IsServerError(text string) bool {
 	return serverErrorText.MatchString(text) && !IsUnprocessed(text)
 }
 
-// MayBeRelayed reports whether a running server can cause an error by waiting for a faulty dependency or by
-// passing on its error. An outage of that server can cause the same error.
-func MayBeRelayed(text string) bool {
-	return (IsTimeout(text) || gatewayText.MatchString(text)) && !IsUnreachable(text)
+// IsUndelivered reports whether an error shows that a client had no connection on which to send its call.
+func IsUndelivered(text string) bool {
+	return undeliveredText.MatchString(text) || IsFailedConnection(text)
 }
