@@ -123,6 +123,18 @@ func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	assert.Equal(t, entry, e.origin())
 }
 
+func TestFailureContinuesThroughACalleeThatDisconnects(t *testing.T) {
+	var e example
+	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})
+	call := e.add(entry, 1, 10, 90, Span{Role: Wait, Outcome: Failed})
+	callee := e.add(call, 2, 20, 80, Span{Role: Request})
+	query := e.add(callee, 2, 30, 70, Span{Role: Wait, Outcome: Failed})
+	assert.Equal(t, query, e.origin())
+
+	e.add(callee, 2, 71, 79, Span{Role: Wait})
+	assert.Equal(t, call, e.origin(), "the callee has a fallback")
+}
+
 func TestFailedCallDegradesASuccessfulEntry(t *testing.T) {
 	for outcome, want := range map[Outcome]Outcome{OK: Degraded, Rejected: OK} {
 		var e example

@@ -8,6 +8,13 @@ func (d *Divider) origin(i int32) int32 {
 	outcome := d.spans[i].Outcome
 	for {
 		next := d.lastWait(i, outcome)
+		if next == tree.None && outcome == Failed {
+			if call := d.failureBehindDisconnect(i); call != tree.None {
+				i = call
+				continue
+			}
+		}
+
 		if outcome == Failed && d.timedOut(i, next) {
 			return d.slowest(i)
 		}
@@ -31,6 +38,30 @@ func (d *Divider) lastWait(i int32, outcome Outcome) int32 {
 		}
 	}
 	return last
+}
+
+// failureBehindDisconnect returns the failed call that was the last action of the callee of span i, or tree.None.
+// A server that closes the connection instead of responding records no error in its own span.
+func (d *Divider) failureBehindDisconnect(i int32) int32 {
+	callee := d.lastWait(i, OK)
+	if callee == tree.None || !d.links[callee].abandoned || d.spans[callee].Role != Request {
+		return tree.None
+	}
+
+	if d.spans[i].Canceled || d.outlasts(callee, i) {
+		return tree.None
+	}
+
+	failed := d.lastWait(callee, Failed)
+	if failed == tree.None || d.spans[failed].Canceled || !d.tree.EndsWithin(failed, callee) {
+		return tree.None
+	}
+
+	// The callee had handled the error if it continued with another call.
+	if other := d.lastWait(callee, OK); other != tree.None && d.tree.Spans[other].End > d.tree.Spans[failed].End {
+		return tree.None
+	}
+	return failed
 }
 
 // timedOut reports whether span i failed for lack of time. failed is its last failed wait, or tree.None.
