@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 const (
@@ -27,7 +29,18 @@ const (
 	lookback = 5 * time.Minute
 	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
 	maxSamples, maxQueries = 10_000_000, 8
+	// limitBytesPerSample is the part of the memory limit that a query needs for each sample. A sample has 16
+	// bytes, but the engine copies growing slices, and most of the memory is in use before the query starts.
+	limitBytesPerSample = 256
 )
+
+// sampleLimit returns the number of samples that one query may load.
+func sampleLimit(memory *membudget.Budget) int {
+	if memory.LimitBytes() == 0 {
+		return maxSamples
+	}
+	return int(min(memory.LimitBytes()/limitBytesPerSample, maxSamples))
+}
 
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
 // lookback means five minutes. An error indicates an invalid query.

@@ -34,7 +34,7 @@ const maxUnsynced = 1024
 type Options struct {
 	Dir string
 	Log *slog.Logger
-	// Memory provides the block cache. It may be nil.
+	// Memory provides the block cache and limits the samples of a query. It may be nil.
 	Memory *membudget.Budget
 	// Now defaults to time.Now.
 	Now func() time.Time
@@ -92,7 +92,7 @@ func Open(o Options) (*Store, error) {
 	}
 
 	s.engine = promql.NewEngine(promql.EngineOpts{
-		Logger: o.Log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
+		Logger: o.Log, MaxSamples: sampleLimit(o.Memory), Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
 		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return DefaultSubqueryStep.Milliseconds() },
 	})

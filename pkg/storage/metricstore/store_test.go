@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -270,6 +271,22 @@ func TestQueryCancellation(t *testing.T) {
 		err = q.Exec(ctx).Err
 	}
 	require.ErrorContains(t, err, "cancel")
+}
+
+func TestMemoryLimitBoundsTheSamplesOfAQuery(t *testing.T) {
+	h := newHarness(t, 100)
+	require.NoError(t, h.Close())
+
+	options := h.opts
+	options.Memory = membudget.New(100 * limitBytesPerSample)
+	h.open(options)
+
+	for query, isAllowed := range map[string]bool{"vector(1)[40s:1s]": true, "vector(1)[200s:1s]": false} {
+		q, err := h.InstantQuery(t.Context(), query, baseTime, 0)
+		require.NoError(t, err)
+		require.Equal(t, isAllowed, q.Exec(t.Context()).Err == nil, query)
+		q.Close()
+	}
 }
 
 func BenchmarkWrite(b *testing.B) {

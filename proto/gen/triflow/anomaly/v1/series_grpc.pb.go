@@ -35,7 +35,7 @@ const (
 //
 // A query may load 10 million samples, return 2 million values and run for one minute. At most 8
 // queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
-// UNAVAILABLE after shutdown.
+// UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
 type SeriesServiceClient interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
@@ -109,7 +109,7 @@ func (c *seriesServiceClient) GetLedger(ctx context.Context, in *GetLedgerReques
 //
 // A query may load 10 million samples, return 2 million values and run for one minute. At most 8
 // queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
-// UNAVAILABLE after shutdown.
+// UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
 type SeriesServiceServer interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.

@@ -553,7 +553,7 @@ export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE_
  *
  * A query may load 10 million samples, return 2 million values and run for one minute. At most 8
  * queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
- * UNAVAILABLE after shutdown.
+ * UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
  *
  * @generated from service triflow.anomaly.v1.SeriesService
  */
