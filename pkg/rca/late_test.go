@@ -126,7 +126,7 @@ func TestAmbiguousErrorsConfirmNoOutageInTheFirstMinute(t *testing.T) {
 func TestCallsWithoutContextConfirmNothingWhileTheSpansOfTheCalleeAreLate(t *testing.T) {
 	const from = ledgerWindows - 8
 
-	for spanWindows, want := range map[int]rank.Verdict{from: rank.Likely, ledgerWindows: rank.Confirmed} {
+	for spanWindows, want := range map[int]rank.Verdict{from: rank.Likely, ledgerWindows - 1: rank.Likely, ledgerWindows: rank.Confirmed} {
 		s := simulate(1)
 		fault := ledgerFault{account: callToOrders, from: from, to: ledgerWindows, failed: 1}
 		s.Entries[1] = simulateEntry(rand.NewPCG(1, 1), "POST /checkout", []account{selfOf("web"), callToOrders}, []ledgerFault{fault})

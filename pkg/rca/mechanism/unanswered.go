@@ -198,13 +198,13 @@ func (a *analysis) spansMayArrive() bool {
 }
 
 // hasPausedSpans reports whether the owner is called without trace context, and has sent no spans for the
-// last calls of the harm.
+// last window of the harm.
 func (a *analysis) hasPausedSpans() bool {
 	windows := a.Snapshot.Windows(a.charge.Owner, evidence.Spans)
 	if a.charge.Part != evidence.PartDependency || len(windows) == 0 {
 		return false
 	}
-	return a.main.Window.Fault.End.Sub(windows[len(windows)-1]) > baseline.Resolution
+	return windows[len(windows)-1] < a.main.Window.Fault.End
 }
 
 // failsAtOnce reports whether the calls to the owner end sooner than it usually handles them.
