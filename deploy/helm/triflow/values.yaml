@@ -21,9 +21,9 @@ persistence:
   size: 40Gi
   storageClass: "" # defaults to that of the cluster
 
-# The requests suit about 60 services with 200 spans/s. See docs/how-to/sizing.md for more.
+# The requests suit about 200 services with 2,000 spans/s. See docs/how-to/sizing.md for more.
 resources:
-  requests: {cpu: 500m, memory: 512Mi}
+  requests: {cpu: 500m, memory: 768Mi}
   limits: {memory: 3Gi}
 
 # Exposes the web UI and the API, but not OTLP. Enabled if host is set.
