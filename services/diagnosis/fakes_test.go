@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -40,8 +39,6 @@ func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(
 
 // fakeCollector generates the telemetry of two unconnected services of the default tenant.
 type fakeCollector struct {
-	// mu orders the changes during an overview before the next call of Updates by the watcher.
-	mu      sync.Mutex
 	written []evidence.Range
 	// slow has the time in which each service is slow.
 	slow map[string]evidence.Range
@@ -61,8 +58,6 @@ type fakeCollector struct {
 	// isLarge omits the services that a request does not name, and scopes records the scope of each call.
 	isLarge bool
 	scopes  []collect.Scope
-	// beforeOverview, if set, runs at the start of each overview, and can fail it.
-	beforeOverview func(context.Context) error
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -77,9 +72,6 @@ func (f *fakeCollector) Extent(context.Context) (extent evidence.Range, err erro
 }
 
 func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
 	ranges := f.written[cursor:]
 	extent, err := f.Extent(ctx)
 	if cursor == 0 && len(ranges) > 0 {
@@ -92,12 +84,6 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 	if f.generated != nil {
 		extent, err := f.Extent(ctx)
 		return f.generated.snapshot(req, extent.Contains), err
-	}
-
-	if req.Scope == collect.Overview && f.beforeOverview != nil {
-		if err := f.beforeOverview(ctx); err != nil {
-			return nil, err
-		}
 	}
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)

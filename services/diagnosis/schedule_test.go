@@ -1,9 +1,7 @@
 package diagnosis
 
 import (
-	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -11,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -122,48 +119,6 @@ func TestSecondFaultDoesNotWaitForOverview(t *testing.T) {
 	calls := h.countScopes(6+1.0/12, 6+5.0/12)
 	require.Zero(t, calls[collect.Overview])
 	h.expect("mail 6-6 OPEN", "cart 3-6 OPEN")
-}
-
-func TestNewFaultInterruptsSlowOverview(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-		h.hasLedger = true
-
-		// Only the first overview must be slow to start the watcher in the next one.
-		h.beforeOverview = func(context.Context) error {
-			h.now = h.now.Add(2 * time.Second)
-			h.beforeOverview = nil
-			return nil
-		}
-		h.send(0, 3)
-
-		// The fault arrives while the next overview runs.
-		isInterrupted := false
-		h.beforeOverview = func(ctx context.Context) error {
-			h.mu.Lock()
-			h.written = append(h.written, minutes(3, 3.5))
-			h.beforeOverview = nil
-			h.mu.Unlock()
-
-			err := ctxtime.Sleep(ctx, time.Minute)
-			isInterrupted = err != nil
-			h.scopes = nil
-			return err
-		}
-
-		for !isInterrupted && h.beforeOverview != nil {
-			h.written = append(h.written, minutes(2.9, 3))
-			h.run(time.Second)
-		}
-
-		require.True(t, isInterrupted)
-		require.Equal(t, collect.Neighborhood, h.scopes[0])
-		require.NotContains(t, h.scopes, collect.Overview)
-		require.NotContains(t, h.log.String(), "failed")
-		h.expect("cart 3-4 OPEN")
-
-		require.NotZero(t, h.countScopes(3.5, 4)[collect.Overview], "the overview is repeated")
-	})
 }
 
 func TestOverviewFindsFaultOutsideTheLedger(t *testing.T) {

@@ -91,14 +91,9 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 	state.isHastened = false
 
 	if needsOverview {
-		overview, err := t.findOverview(ctx)
+		overview, err := t.find(ctx, collect.Overview)
 		if err != nil {
 			return schedule.Outcome{}, err
-		}
-
-		// The new fault needs later data than the task has.
-		if state.isHastened {
-			return schedule.Outcome{Unsettled: t.task.Range.Duration()}, nil
 		}
 
 		state.setOverview(overview, t.started, t.deps.Now())

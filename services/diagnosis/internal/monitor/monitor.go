@@ -3,8 +3,8 @@
 // Its work follows harm. While no entry operation is harmed, it watches the entries and now and then looks at an
 // overview of all services. It diagnoses a harm in the neighborhood of its owner.
 //
-// It runs one analysis at a time, and only the watch runs during a slow overview. Analyses are idempotent, so
-// a restart repeats those that followed the last checkpoint.
+// It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
+// the last checkpoint.
 package monitor
 
 import (
@@ -263,10 +263,6 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	switch {
 	case err == nil:
 		m.schedule.Done(task, outcome, now)
-
-		if m.tenants[task.Tenant].isHastened {
-			m.schedule.Hasten(task.Tenant, now)
-		}
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):

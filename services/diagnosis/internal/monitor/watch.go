@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/owner"
@@ -26,8 +25,6 @@ const (
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
 	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
 	firstCohortBaseline = 3 * time.Minute
-	// The entries are also watched during an overview if the last one took at least slowOverview.
-	slowOverview = time.Second
 )
 
 // overviewState is the result of the last overview of a tenant.
@@ -35,9 +32,6 @@ type overviewState struct {
 	omitsServices bool
 	// lastOverview and nextOverview are wall-clock times.
 	lastOverview, nextOverview time.Time
-	// mayYield is true if a new fault may interrupt the next overview. No two in a row are interrupted, so that
-	// a series of faults cannot hide those outside the request ledger.
-	mayYield bool
 	// causes and suspects have the IDs of the entities that the next neighborhood must include.
 	causes, suspects []string
 }
@@ -48,7 +42,6 @@ func (s *overviewState) setOverview(f findings, started, now time.Time) {
 	interval := min(time.Duration(size(f.Snapshot))*idlePerSeries, maxIdle)
 	if s.omitsServices {
 		interval = max(interval, min(overviewCostFactor*now.Sub(started), maxOverviewInterval))
-		s.mayYield = now.Sub(started) >= slowOverview
 	}
 
 	s.nextOverview = started.Add(interval)
@@ -152,100 +145,37 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 		return
 	}
 
-	m.noteFaults(ctx, state, faults)
-
-	if state.isHastened {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-
-		m.schedule.Hasten(tenant.FromContext(ctx), now)
-	}
-}
-
-// noteFaults records the ongoing faults, which are sorted by start, and sets state.isHastened if one has a new owner.
-func (m *Monitor) noteFaults(ctx context.Context, state *tenantState, faults []owner.Fault) {
-	isNew := state.hasNewOwner(faults)
+	earlier := state.owners
 	state.owners = nil
+	isNew, onset := false, written.End
 
 	for _, f := range faults {
 		state.addFault(f)
 		state.owners = append(state.owners, f.Owner)
+		isNew = isNew || !slices.Contains(earlier, f.Owner)
+		onset = min(onset, f.Range.Start)
 	}
 
 	if !isNew {
 		return
 	}
 
-	onset := faults[0].Range.Start
-	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owners", state.owners, "start", onset.UTC())
+	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owners", state.owners,
+		"start", onset.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
 
 	state.isHastened = true
 	if state.attributesSince == 0 {
 		state.attributesSince = onset.Add(-firstCohortBaseline)
 	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.schedule.Hasten(tenant.FromContext(ctx), now)
 }
 
-func (s *watchState) hasNewOwner(faults []owner.Fault) bool {
-	return slices.ContainsFunc(faults, func(f owner.Fault) bool { return !slices.Contains(s.owners, f.Owner) })
-}
-
-// findOverview reads and analyzes an overview. If that is slow, it stops as soon as the request ledger has a new
-// fault, and sets isHastened instead.
-func (t *taskRun) findOverview(ctx context.Context) (findings, error) {
-	if !t.state.mayYield || !t.task.Provisional {
-		return t.find(ctx, collect.Overview)
-	}
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	// The watcher has its own state, because the overview uses that of the tenant.
-	watched := &tenantState{watchState: t.state.watchState}
-	newFaults := make(chan []owner.Fault, 1)
-
-	go func() {
-		defer cancel()
-		newFaults <- t.awaitNewFault(ctx, watched)
-	}()
-
-	overview, err := t.find(ctx, collect.Overview)
-	cancel()
-
-	faults := <-newFaults
-	if len(faults) == 0 {
-		return overview, err
-	}
-
-	t.state.mayYield = false
-	t.noteFaults(ctx, t.state, faults)
-	return findings{}, nil
-}
-
-// awaitNewFault returns the ongoing faults as soon as one has a new owner, or nil when ctx is done.
-func (t *taskRun) awaitNewFault(ctx context.Context, state *tenantState) []owner.Fault {
-	for pause := pollInterval; ctxtime.Sleep(ctx, pause) == nil; {
-		started := t.deps.Now()
-
-		// The coverage extends the range of the task to the data that has arrived since.
-		coverage, _, err := t.deps.Source.Updates(ctx, 0)
-		if err != nil {
-			continue
-		}
-
-		state.coverage = coverage[t.task.Tenant]
-
-		faults, err := t.findFaults(ctx, state, t.task.Range)
-		if err == nil && state.hasNewOwner(faults) {
-			return faults
-		}
-
-		pause = max(pollInterval, (watchCostFactor-1)*t.deps.Now().Sub(started))
-	}
-	return nil
-}
-
-// findFaults returns the ongoing faults in the request ledger, sorted by start. It reads the ledger only of the
-// services with an abnormal entry.
+// findFaults returns the ongoing faults in the request ledger. It reads the ledger only of the services with an
+// abnormal entry.
 func (m *Monitor) findFaults(ctx context.Context, state *tenantState, written evidence.Range) (_ []owner.Fault, err error) {
 	defer recoverAsError(&err)
 
