@@ -197,8 +197,8 @@ func (a *analysis) spansMayArrive() bool {
 	return 2*undelivered < len(examples)
 }
 
-// hasPausedSpans reports whether the owner is called without trace context, and has sent no spans for the
-// last window of the harm.
+// hasPausedSpans reports whether the owner is charged as a dependency although it sends spans, and has sent
+// none for the last window of the harm.
 func (a *analysis) hasPausedSpans() bool {
 	windows := a.Snapshot.Windows(a.charge.Owner, evidence.Spans)
 	if a.charge.Part != evidence.PartDependency || len(windows) == 0 {

@@ -3,7 +3,8 @@ package charge
 import "github.com/triflow/triflow/pkg/trace/tree"
 
 // origin returns the span that is responsible for the outcome of span i. That is the deepest span of
-// an unbroken chain with the same outcome. After a timeout, it is the span that took the most time.
+// a chain with the same outcome, which only a callee that disconnects may interrupt. After a timeout, it
+// is the span that took the most time.
 func (d *Divider) origin(i int32) int32 {
 	outcome := d.spans[i].Outcome
 	for {
