@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
-	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.opentelemetry.io/otel/attribute"
@@ -87,10 +86,6 @@ func detectMemory() (limit int64, source string) {
 	return int64(machine), "machine"
 }
 
-// pressureHold is how long the limit counts as too small after the last pressure. Slowing the intake
-// relieves the pressure, so it comes and goes.
-const pressureHold = 5 * time.Minute
-
 // manageMemory tunes the garbage collector, unless GOGC is set, and updates the memory pressure until
 // ctx is done.
 func (p *process) manageMemory(ctx context.Context) error {
@@ -106,13 +101,10 @@ func (p *process) manageMemory(ctx context.Context) error {
 			tuneGC(heap, cmp.Or(p.maxGCPercent, defaultGCPercent), p.limit.runtime)
 		}
 
-		wasTooSmall := p.isLimitTooSmall()
-		if p.memory.ObserveHeap(heap.live, p.limit.runtime-inFlightBytes) == membudget.Normal {
-			continue
-		}
+		wasTooSmall := p.memory.IsTooSmall()
+		pressure := p.memory.ObserveHeap(heap.live, p.limit.runtime-inFlightBytes)
 
-		p.lastPressure.Store(new(now()))
-		if !wasTooSmall {
+		if pressure != membudget.Normal && !wasTooSmall {
 			p.log.Warn("the memory limit is too small; restart with a higher limit or send fewer series",
 				"limit_bytes", p.limit.process, "live_heap_bytes", heap.live, "delays_telemetry", p.hasConsumer)
 		}
@@ -125,12 +117,6 @@ func (p *process) isCritical() bool { return p.memory.Pressure() == membudget.Cr
 // isPaused reports whether memory pressure keeps the consumers of the process from accepting batches.
 func (p *process) isPaused() bool { return p.hasConsumer && p.isCritical() }
 
-// isLimitTooSmall reports whether there was memory pressure within pressureHold.
-func (p *process) isLimitTooSmall() bool {
-	last := p.lastPressure.Load()
-	return last != nil && now().Sub(*last) < pressureHold
-}
-
 // observeMemory registers the memory gauges.
 func (p *process) observeMemory() error {
 	set := instrument.NewSet(p.meter("memory"), "triflow.memory.")
@@ -142,7 +128,7 @@ func (p *process) observeMemory() error {
 
 	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
 		var isTooSmall int64
-		if p.isLimitTooSmall() {
+		if p.memory.IsTooSmall() {
 			isTooSmall = 1
 		}
 

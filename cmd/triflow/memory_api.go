@@ -105,7 +105,7 @@ func (p *process) describeMemory() *gatewayv1.ProcessMemory {
 	heap := readHeapStats()
 	memory := &gatewayv1.ProcessMemory{
 		Service: p.service, LimitBytes: p.limit.process, RuntimeBytes: heap.total, LiveBytes: heap.live,
-		LimitTooSmall: p.isLimitTooSmall(), Paused: p.isPaused(),
+		LimitTooSmall: p.memory.IsTooSmall(), Paused: p.isPaused(),
 	}
 
 	for _, u := range p.memory.Usage() {

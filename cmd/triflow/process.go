@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -81,8 +80,7 @@ type process struct {
 	maxGCPercent int                                              // 0 uses defaultGCPercent
 	limit        memoryLimit
 	memory       *membudget.Budget
-	lastPressure atomic.Pointer[time.Time] // nil if there was no memory pressure
-	hasConsumer  bool                      // set before run if the process consumes a signal
+	hasConsumer  bool // set before run if the process consumes a signal
 	components   []component
 	closers      []func() error
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -61,7 +62,7 @@ func shareOf(h Holder) (s share, ok bool) {
 		Evidence:     {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
 		PendingSpans: {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
 		Requests:     {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
-		StorageCache: {percent: 6, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
+		StorageCache: {percent: 4, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
 		WALCache:     {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
 	}[h]
 	return s, ok
@@ -73,6 +74,8 @@ type Budget struct {
 	dedicated  bool // the process runs one service
 	pressure   atomic.Int32
 	shared     sync.Map // by Holder
+	// lastPressure is when the pressure was last above Normal, or nil.
+	lastPressure atomic.Pointer[time.Time]
 	// freeBytes is the growth of the live heap that would make the pressure Critical.
 	freeBytes atomic.Int64
 	// admitted holds the percentage of freeBytes that the running queries have reserved.

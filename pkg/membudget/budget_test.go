@@ -72,6 +72,22 @@ func TestWaitPausesUntilPressureFalls(t *testing.T) {
 	})
 }
 
+func TestLimitStaysTooSmallAfterPressure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(1000)
+		b.ObserveHeap(700, 1000)
+		require.False(t, b.IsTooSmall())
+
+		b.ObserveHeap(800, 1000)
+		time.Sleep(tooSmallPeriod - time.Second)
+		b.ObserveHeap(700, 1000)
+		require.True(t, b.IsTooSmall())
+
+		time.Sleep(time.Second)
+		require.False(t, b.IsTooSmall())
+	})
+}
+
 func TestTrimmerReleasesOnlyAfterManySparseUses(t *testing.T) {
 	var trimmer Trimmer
 	buffer := make([]byte, 2*maxSmallBufferBytes)

@@ -36,6 +36,9 @@ const (
 	maxDelay = time.Second
 	// pausePollInterval is how often a paused caller checks the pressure.
 	pausePollInterval = 100 * time.Millisecond
+	// tooSmallPeriod is how long the limit counts as too small after the last pressure. The reactions to
+	// pressure relieve it, so it comes and goes.
+	tooSmallPeriod = 5 * time.Minute
 	// queryBytes is about the memory of a query that returns 100,000 series, with the copies of its response.
 	queryBytes = 128 << 20
 )
@@ -57,6 +60,10 @@ func (b *Budget) ObserveHeap(liveBytes, runtimeLimitBytes int64) Pressure {
 
 	b.pressure.Store(int32(p))
 	b.freeBytes.Store(runtimeLimitBytes/100*criticalPercent - liveBytes)
+
+	if p != Normal {
+		b.lastPressure.Store(new(time.Now()))
+	}
 
 	if p == Critical {
 		for _, interrupt := range b.interrupts {
@@ -118,6 +125,17 @@ func (b *Budget) Pressure() Pressure {
 		return Normal
 	}
 	return Pressure(b.pressure.Load())
+}
+
+// IsTooSmall reports whether the pressure was High or Critical in the last five minutes. Holders then
+// keep on disk what they otherwise keep in memory for speed.
+func (b *Budget) IsTooSmall() bool {
+	if b == nil {
+		return false
+	}
+
+	last := b.lastPressure.Load()
+	return last != nil && time.Since(*last) < tooSmallPeriod
 }
 
 // Wait delays a batch of the given size as the pressure requires. It fails only if ctx is done first.

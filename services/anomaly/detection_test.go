@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
@@ -187,7 +188,31 @@ func TestIdleStreamKeepsItsBaselineUntilItExpires(t *testing.T) {
 		h.wait(48 * time.Hour)
 	}
 	require.Zero(t, h.s.monitor.Stats().Series)
+	require.Zero(t, h.s.monitor.Stats().PackedBytes)
 	require.Zero(t, scratch.Len())
+}
+
+func TestDetectorsLeaveMemoryWhileTheLimitIsTooSmall(t *testing.T) {
+	h := newHarness(t, nil)
+	h.deps.Memory = membudget.New(1 << 30)
+	h.restart(time.Second)
+
+	h.export("a", threads(-500, -10, steady))
+	inMemory := h.s.monitor.Stats().PackedBytes
+	records := h.s.anomalies.Scratch().Len()
+
+	h.deps.Memory.ObserveHeap(800, 1000)
+
+	for window := -9; window <= 0; window++ {
+		h.export("a", threads(window, window, steady))
+	}
+
+	require.Less(t, h.s.monitor.Stats().PackedBytes, inMemory/5)
+	require.LessOrEqual(t, h.s.anomalies.Scratch().Len(), records+1, "each record replaces the previous one")
+	require.Empty(t, h.anomalies())
+
+	h.export("a", threads(1, 3, noisy(2, 3, 3)))
+	require.Equal(t, []string{"pay threads 2-"}, h.anomalies())
 }
 
 func TestLongOutageIsNotLearnedByARestart(t *testing.T) {

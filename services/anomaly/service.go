@@ -139,7 +139,7 @@ func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.S
 	s.monitor, err = monitor.New(monitor.Options{
 		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
 		MaxSeries: cfg.detectedSeries(), HistoryPoints: cmp.Or(cfg.historyPoints, historyPoints),
-		Store: s.store, Anomalies: s.anomalies, Now: s.deps.Now,
+		Store: s.store, Anomalies: s.anomalies, Now: s.deps.Now, Memory: s.deps.Memory,
 	})
 	if err != nil {
 		return err

@@ -129,6 +129,7 @@ func (m *Monitor) removeStream(st *stream) {
 		s.Release()
 	}
 	m.keepPacked(st)
+	m.setPacked(st, nil)
 
 	st.presence.Release()
 	delete(m.unread, st)

@@ -26,6 +26,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -68,6 +69,7 @@ type Options struct {
 	Store         MetricStore
 	Anomalies     *anomalystore.Store
 	Now           func() time.Time
+	Memory        *membudget.Budget // may be nil
 }
 
 // Monitor detects anomalies. It is safe for concurrent use, but calls to Evaluate must not overlap.
@@ -109,6 +111,8 @@ type Monitor struct {
 	// Reused by pack and unpack.
 	spareSeries               [][]streamSeries
 	packedStream, packedTrack []byte
+	// packedBytes is the capacity of stream.packed in all streams.
+	packedBytes int64
 
 	// Wall clock times of New and of the last periodic tasks.
 	started, maintained, expired, snapshotted int64
@@ -213,6 +217,8 @@ func (m *Monitor) countUnevaluated(tenant string, signal handoffv1.Signal, reaso
 type Stats struct {
 	Series, OpenAnomalies int64
 	Unevaluated           map[string]int64 // points by reason
+	// PackedBytes is the memory of the packed OTLP streams. It includes the detectors that are not on disk.
+	PackedBytes int64
 }
 
 // Stats returns the current totals.
@@ -221,6 +227,8 @@ func (m *Monitor) Stats() Stats {
 	defer m.mu.Unlock()
 
 	out := Stats{Series: int64(m.seriesPools[metrics].Used() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
+	out.PackedBytes = m.packedBytes
+
 	for _, g := range m.groups {
 		for _, a := range g.absences {
 			if a.End == 0 {

@@ -61,8 +61,16 @@ func (m *Monitor) keepPacked(st *stream) {
 	st.series = nil
 }
 
-// pack replaces st.series with their packed form, unless they have revisable anomalies.
-func (m *Monitor) pack(st *stream) { m.packWith(st, (*track.Track).AppendPacked) }
+// pack replaces st.series with their packed form, unless they have revisable anomalies. While the memory
+// limit is too small, it moves their detectors out of memory, at the cost of a read and a write per point.
+func (m *Monitor) pack(st *stream) {
+	if m.opts.Memory.IsTooSmall() {
+		m.packWith(st, (*track.Track).AppendEvicted)
+		return
+	}
+
+	m.packWith(st, (*track.Track).AppendPacked)
+}
 
 // evict is like pack for a stream that has no new points. It moves the detectors out of memory.
 func (m *Monitor) evict(st *stream) {
@@ -83,7 +91,7 @@ func (m *Monitor) packWith(st *stream, appendTrack func(*track.Track, []byte) []
 	st.evictedRetention = 0
 	for i := range st.series {
 		if s := &st.series[i]; s.published != nil || !s.CanPack() {
-			st.packed = nil
+			m.setPacked(st, nil)
 			return false
 		}
 	}
@@ -94,9 +102,14 @@ func (m *Monitor) packWith(st *stream, appendTrack func(*track.Track, []byte) []
 		m.packedStream = codec.AppendBytes(m.packedStream, m.packedTrack)
 	}
 
-	st.packed = overwrite(st.packed, m.packedStream)
+	m.setPacked(st, overwrite(st.packed, m.packedStream))
 	m.keepPacked(st)
 	return true
+}
+
+func (m *Monitor) setPacked(st *stream, packed []byte) {
+	m.packedBytes += int64(cap(packed) - cap(st.packed))
+	st.packed = packed
 }
 
 // overwrite returns a copy of data, in the memory of old if that has about the right size.
