@@ -58,6 +58,8 @@ type fakeCollector struct {
 	// isLarge omits the services that a request does not name, and scopes records the scope of each call.
 	isLarge bool
 	scopes  []collect.Scope
+	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
+	beforeCollect func(context.Context, collect.Request) error
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -81,6 +83,12 @@ func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string]
 }
 
 func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	if f.beforeCollect != nil {
+		if err := f.beforeCollect(ctx, req); err != nil {
+			return nil, err
+		}
+	}
+
 	if f.generated != nil {
 		extent, err := f.Extent(ctx)
 		return f.generated.snapshot(req, extent.Contains), err

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -141,4 +143,74 @@ func TestAnalysisWaitsForMemory(t *testing.T) {
 	h.memory.ObserveHeap(800, 1000)
 	h.run(5 * time.Second)
 	h.expect("cart 5-6 OPEN")
+}
+
+// exhaustMemory makes the pressure critical during each call of Collect in a scope, and counts those calls.
+func (h *harness) exhaustMemory(scope collect.Scope) (attempts *int) {
+	attempts = new(int)
+
+	h.beforeCollect = func(ctx context.Context, req collect.Request) error {
+		if req.Scope == scope {
+			*attempts++
+			h.memory.ObserveHeap(990, 1000)
+			h.memory.ObserveHeap(800, 1000)
+		}
+		return ctx.Err()
+	}
+	return attempts
+}
+
+func TestHarmIsDiagnosedWhileOverviewsLackMemory(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(40, 42), "mail": minutes(50, 99)})
+	h.hasLedger = true
+	attempts := h.exhaustMemory(collect.Overview)
+
+	h.send(0, 20)
+	calls := h.countScopes(20, 40)
+	require.Zero(t, calls[collect.Neighborhood])
+	require.Less(t, *attempts, 20)
+	require.Contains(t, h.log.String(), "for lack of memory")
+	require.Greater(t, h.monitor.Delay(), 19*time.Minute)
+
+	h.countScopes(40, 40.5)
+	h.expect("cart 40-40 OPEN")
+
+	h.countScopes(40.5, 50.5)
+	h.expect("mail 50-50 OPEN", "cart 40-42 RESOLVED")
+}
+
+func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		h := newLargeHarness(t, faults{"cart": minutes(12, 14)})
+		h.exhaustMemory(collect.Overview)
+		started := h.now
+
+		h.countScopes(0, 40)
+		h.expect()
+		require.False(t, h.monitor.AnalyzedTime(tenant.Default).After(started.Add(time.Minute)))
+
+		h.beforeCollect = nil
+		if restarts {
+			h.crash()
+		}
+
+		h.countScopes(40, 50)
+		h.expect("cart 12-14 RESOLVED")
+		require.Less(t, h.monitor.Delay(), time.Minute)
+	}
+}
+
+func TestInterruptedDiagnosisDoesNotWaitForOverview(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
+	h.hasLedger = true
+	h.countScopes(0, 3)
+
+	attempts := h.exhaustMemory(collect.Neighborhood)
+	h.countScopes(3, 4.5)
+	require.Greater(t, *attempts, 5)
+	h.expect()
+
+	h.exhaustMemory(collect.Overview)
+	h.countScopes(4.5, 4.75)
+	h.expect("cart 3-5 OPEN")
 }

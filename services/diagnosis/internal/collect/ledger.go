@@ -229,6 +229,12 @@ func (c *Collector) recentIndex(tenant string, req Request) *ledgerIndex {
 	return x
 }
 
+// keepIndex stores x, unless that would replace the index of the live data with one of earlier data.
 func (c *Collector) keepIndex(tenant string, x *ledgerIndex) {
+	old, _ := c.indexes.get(cacheKey{tenant: tenant}).value.(*ledgerIndex)
+	if old != nil && x.end < old.end && c.now().Sub(old.end.UTC()).Abs() <= maxIndexLag {
+		return
+	}
+
 	c.indexes.put(cacheEntry{key: cacheKey{tenant: tenant}, created: c.now()}, x, x.sizeBytes(), 0)
 }

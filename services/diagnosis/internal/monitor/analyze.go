@@ -40,8 +40,9 @@ const (
 )
 
 var (
-	errDense = errors.New("range has too much data")
-	errPanic = errors.New("analysis panicked")
+	errDense               = errors.New("range has too much data")
+	errPanic               = errors.New("analysis panicked")
+	errOverviewInterrupted = errors.New("overview was interrupted for lack of memory")
 )
 
 // analyze updates the incidents in the range of a task.
@@ -50,10 +51,23 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 
 	view := m.deps.Store.View(task.Tenant)
 	state := m.prepare(task.Tenant, view)
+
+	// A postponed range says nothing about the live data.
+	if task.Postponed {
+		live := state.liveState
+		state.liveState = liveState{}
+
+		defer func() { state.liveState = live }()
+	}
+
 	run := &taskRun{Monitor: m, task: task, state: state, view: view, started: m.deps.Now()}
 	run.snapshotRange = state.coverage.Expand(task.Range, view.Known())
 
-	return run.analyze(ctx)
+	outcome, err = run.analyze(ctx)
+	if err == nil {
+		state.isHastened = false
+	}
+	return outcome, err
 }
 
 // recoverAsError turns a panic into an error, because the same stored telemetry would otherwise crash the process
@@ -88,10 +102,12 @@ type findings struct {
 func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 	state := t.state
 	needsOverview := t.needsOverview()
-	state.isHastened = false
 
 	if needsOverview {
 		overview, err := t.find(ctx, collect.Overview)
+		if err != nil && isInterrupted(ctx) {
+			return schedule.Outcome{}, errOverviewInterrupted
+		}
 		if err != nil {
 			return schedule.Outcome{}, err
 		}

@@ -3,6 +3,8 @@
 // Its work follows harm. While no entry operation is harmed, it watches the entries and now and then looks at an
 // overview of all services. It diagnoses a harm in the neighborhood of its owner.
 //
+// An overview that lacks memory is postponed. The watch and the diagnosis of harm continue without it.
+//
 // It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
 // the last checkpoint.
 package monitor
@@ -94,10 +96,15 @@ type tenantState struct {
 	invalidated []evidence.Time
 	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
 	usual []incident.Incident
-	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
-	attributesSince evidence.Time
 	// assessed is the wall-clock time at which health last changed.
 	assessed time.Time
+	liveState
+}
+
+// liveState is what one analysis of a tenant passes to the next.
+type liveState struct {
+	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
+	attributesSince evidence.Time
 	// isActive is true while an incident is ongoing or about to open.
 	isActive bool
 	overviewState
@@ -263,6 +270,8 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	switch {
 	case err == nil:
 		m.schedule.Done(task, outcome, now)
+	case errors.Is(err, errOverviewInterrupted), isInterrupted(ctx) && !task.Provisional:
+		m.postpone(task, now)
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):
@@ -272,6 +281,29 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 		m.reportFailure(ctx, task.Failures == 0, fmt.Errorf("tenant %s: %w", task.Tenant, err))
 		m.schedule.Retry(task, retryDelay, now)
 	}
+}
+
+// isInterrupted reports whether ctx was canceled for lack of memory.
+func isInterrupted(ctx context.Context) bool {
+	return errors.Is(context.Cause(ctx), membudget.ErrCritical)
+}
+
+// postpone sets aside a task that lacked memory. The caller holds m.mu.
+func (m *Monitor) postpone(task schedule.Task, now time.Time) {
+	state := m.tenants[task.Tenant]
+
+	var idle time.Duration
+	if task.Provisional {
+		state.postponeOverview(now)
+
+		if !state.isActive && !state.isHastened {
+			idle = state.nextOverview.Sub(now)
+		}
+	}
+
+	m.schedule.Postpone(task, idle, now)
+	m.deps.Log.Warn("postponed the analysis of a time range for lack of memory; faults that harm no request are found later",
+		"tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
 }
 
 // isPermanent reports whether err is due to the data in a range instead of an outage or overload.

@@ -22,6 +22,8 @@ const (
 	// overviewCostFactor of the time, unless they would be more than maxOverviewInterval apart.
 	// Beyond that the cache would expire, and each slow overview would cause another.
 	overviewCostFactor, maxOverviewInterval = 10, collect.MaxReadInterval
+	// minOverviewPause is the first wait after an overview has lacked memory. It doubles up to maxOverviewInterval.
+	minOverviewPause = 30 * time.Second
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
 	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
 	firstCohortBaseline = 3 * time.Minute
@@ -32,6 +34,8 @@ type overviewState struct {
 	omitsServices bool
 	// lastOverview and nextOverview are wall-clock times.
 	lastOverview, nextOverview time.Time
+	// pause is the time between them if the last overview lacked memory, and otherwise 0.
+	pause time.Duration
 	// causes and suspects have the IDs of the entities that the next neighborhood must include.
 	causes, suspects []string
 }
@@ -46,6 +50,19 @@ func (s *overviewState) setOverview(f findings, started, now time.Time) {
 
 	s.nextOverview = started.Add(interval)
 	s.addSuspects(f)
+}
+
+// postponeOverview records that an overview lacked memory. Until the next one, the tenant is treated as a large
+// one: its entries are watched, and a harm is diagnosed in its neighborhood.
+func (s *overviewState) postponeOverview(now time.Time) {
+	s.omitsServices = true
+	s.pause = min(max(2*s.pause, minOverviewPause), maxOverviewInterval)
+	s.lastOverview = now
+	s.nextOverview = now.Add(s.pause)
+
+	// Only an overview that completes would discard them. Ongoing faults and incidents add theirs again.
+	s.causes = nil
+	s.suspects = nil
 }
 
 // size returns about the number of stored series behind s.

@@ -2,7 +2,8 @@
 //
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
 // which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
-// waits longer, until Wake is called. Tenants take turns, as do the ranges of a tenant.
+// waits longer, until Wake is called. Tenants take turns, as do the ranges of a tenant. A range that
+// lacked memory is postponed, so that it does not block later data.
 package schedule
 
 import (
@@ -27,6 +28,8 @@ const (
 	maxChunk = 4 * time.Hour
 	// A chunk that lacked some stores is repeated at retryInterval until retryPeriod after its write.
 	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
+	// The wait of a postponed job doubles with each attempt that lacks memory, within limits.
+	minPostponement, maxPostponement = 30 * time.Second, 4 * time.Minute
 	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
 	maxJobs = 256
 	// unmodified is later than any telemetry.
@@ -46,7 +49,11 @@ type job struct {
 	chunk         time.Duration
 	replay        bool
 	failures      int
+	// postponement is the last wait for memory. If it is not 0, the job takes no new writes.
+	postponement time.Duration
 }
+
+func (j *job) isPostponed() bool { return j.postponement > 0 }
 
 type queue struct {
 	jobs             []*job // sorted by start
@@ -56,7 +63,7 @@ type queue struct {
 }
 
 // Schedule holds the ranges that await analysis. It is not safe for concurrent use, and Add must not
-// be called between Next and the corresponding Done or Retry.
+// be called between Next and the corresponding Done, Retry or Postpone.
 type Schedule struct {
 	settleTime time.Duration
 	tenants    map[string]*queue
@@ -86,16 +93,7 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 
 	// The new job replaces those that are near it.
 	j := &job{Range: r, modified: modified, since: since, written: now, deadline: now.Add(maxDelay)}
-	var distant []*job
-	for _, other := range q.jobs {
-		if gap(other.Range, r) <= maxLive {
-			j.absorb(other)
-		} else {
-			distant = append(distant, other)
-		}
-	}
-
-	q.jobs = distant
+	q.absorbNear(j)
 
 	j.chunk = retryChunk(max(0, j.failures-1))
 	j.replay = j.Duration() > maxLive
@@ -107,11 +105,28 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 	q.insert(j)
 }
 
+// absorbNear removes the jobs that are near j, and adds them to j. Postponed jobs merge only with each other.
+func (q *queue) absorbNear(j *job) {
+	r := j.Range
+
+	var distant []*job
+	for _, other := range q.jobs {
+		if other.isPostponed() == j.isPostponed() && gap(other.Range, r) <= maxLive {
+			j.absorb(other)
+		} else {
+			distant = append(distant, other)
+		}
+	}
+
+	q.jobs = distant
+}
+
 func (j *job) absorb(other *job) {
 	j.Start, j.End = min(j.Start, other.Start), max(j.End, other.End)
 	j.since, j.written = earlier(j.since, other.since), later(j.written, other.written)
 	j.deadline, j.served = earlier(j.deadline, other.deadline), later(j.served, other.served)
 	j.modified, j.failures = min(j.modified, max(other.modified, other.Start)), max(j.failures, other.failures)
+	j.postponement = max(j.postponement, other.postponement)
 }
 
 func (q *queue) insert(j *job) {
@@ -139,6 +154,8 @@ type Task struct {
 	Written evidence.Range
 	// Provisional is true if the range is live and more data is expected.
 	Provisional bool
+	// Postponed is true if the range was set aside by Postpone. Later data may have been analyzed since.
+	Postponed bool
 	// Failures counts the preceding attempts.
 	Failures int
 
@@ -152,7 +169,7 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
-				Provisional: s.isProvisional(j, now), Failures: j.failures, job: j, started: now,
+				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, job: j, started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
@@ -246,6 +263,8 @@ type Outcome struct {
 func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	q, j := s.charge(t, now), t.job
 	j.Start, j.failures = t.Range.End, 0
+	j.postponement = min(j.postponement, minPostponement)
+
 	if t.Provisional {
 		q.idleUntil = t.started.Add(o.Idle)
 		if o.Urgent || q.idleUntil.After(q.nextLive) {
@@ -257,7 +276,7 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 
 	j.chunk = min(2*j.chunk, maxChunk)
 	if !o.Sparse {
-		j.chunk = MinChunk
+		j.chunk = min(j.chunk, MinChunk)
 	}
 
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool { return other.Start >= other.End })
@@ -299,6 +318,23 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 	t.job.failures++
 }
 
+// Postpone records that a task lacked memory. All that remains of its job is set aside, and is later analyzed
+// in the smallest chunks. If the task is provisional, the next live one can wait for idle.
+func (s *Schedule) Postpone(t Task, idle time.Duration, now time.Time) {
+	q, j := s.charge(t, now), t.job
+	if t.Provisional {
+		q.idleUntil = now.Add(idle)
+	}
+
+	j.postponement = min(max(2*j.postponement, minPostponement), maxPostponement)
+	q.absorbNear(j)
+
+	j.replay = true
+	j.chunk = maxLive
+	j.due = now.Add(j.postponement)
+	q.insert(j)
+}
+
 func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, maxLive) }
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
@@ -325,14 +361,18 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 	return polled
 }
 
-// Delay returns the longest time for which a range has been due.
+// Delay returns the longest time for which a range has been due. A postponed range stays due.
 func (s *Schedule) Delay(now time.Time) (longest time.Duration) {
 	for _, q := range s.tenants {
 		for _, j := range q.jobs {
 			due := j.due
-			if !j.replay {
+			switch {
+			case j.isPostponed():
+				due = j.deadline
+			case !j.replay:
 				due = later(due, q.idleUntil)
 			}
+
 			// A live job can be due before it was added, which is maxDelay before its deadline.
 			longest = max(longest, now.Sub(later(due, j.deadline.Add(-maxDelay))))
 		}
