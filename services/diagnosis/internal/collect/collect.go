@@ -83,6 +83,8 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
+	// strata has the samples of traces that were cached at the start, until they are used.
+	strata map[evidence.Time]cacheEntry
 	// index describes the whole ledger. Unless entryServices is nil, only their part of it was read.
 	index         *ledgerIndex
 	entryServices []string
@@ -116,6 +118,7 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	run.index = c.recentIndex(run.tenant, req)
+	run.strata = run.cache.getAll(run.tenant, strataKind)
 
 	ledger, err := run.readLedger(ctx)
 	if err != nil {

@@ -256,6 +256,24 @@ func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
 	require.Zero(t, c.sizeBytes)
 }
 
+func TestSampleThatExceedsTheCacheIsPartlyReused(t *testing.T) {
+	f, c := newFakeStores()
+	for n := range 101 {
+		f.write(n, spans, traces)
+	}
+
+	req := Request{Range: windows(0, 100)}
+	want := collectFor(t, c, "a", req)
+	all := f.strata
+
+	c.cache = newCache(c.cache.sizeBytes/2, c.now)
+	collectFor(t, c, "a", req)
+
+	f.strata = 0
+	require.Equal(t, want, collectFor(t, c, "a", req))
+	require.InDelta(t, all/2, f.strata, float64(all)/10)
+}
+
 func TestCacheLastsFromOneOverviewToTheNext(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(1, spans, traces)

@@ -17,6 +17,7 @@ import (
 const (
 	// Traces are sampled and cached in strata of this length, aligned to the Unix epoch.
 	stratumLength = 10 * time.Second
+	strataKind    = "traces"
 	// maxTraces is divided equally among the strata that have data.
 	maxTraces = 6144
 	// The quota of a stratum is a power of two, so that it rarely changes. If minQuota would exceed
@@ -73,13 +74,23 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	for _, start := range starts {
 		c.input.Traces = append(c.input.Traces, s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)})...)
 	}
+
+	c.strata = nil
+
 	c.warn("Traces", s.traceErr)
 	c.warn("The logs of traces", s.logErr)
 }
 
 // cached returns the relevant traces of a stratum.
 func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snapshot.Trace) {
-	entry := s.cache.get(cacheKey{s.tenant, "traces", r.Start})
+	entry, isCached := s.strata[r.Start]
+	if !isCached {
+		entry = s.cache.get(cacheKey{s.tenant, strataKind, r.Start})
+	}
+
+	// A stratum that is read again must not be held twice.
+	delete(s.strata, r.Start)
+
 	st, _ := entry.value.(stratum)
 
 	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
