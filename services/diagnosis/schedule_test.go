@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -208,6 +209,7 @@ func TestInterruptedDiagnosisDoesNotWaitForOverview(t *testing.T) {
 	attempts := h.exhaustMemory(collect.Neighborhood)
 	h.countScopes(3, 4.5)
 	require.Greater(t, *attempts, 5)
+	require.Equal(t, 1, strings.Count(h.log.String(), "the diagnosis of a harm lacks memory"))
 	h.expect()
 
 	h.exhaustMemory(collect.Overview)

@@ -153,8 +153,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	readCtx, cancel := m.deps.Memory.WithInterrupt(ctx)
 	defer cancel()
 
-	mayRead := err == nil && readCtx.Err() == nil
-	if mayRead {
+	if err == nil && readCtx.Err() == nil {
 		m.watch(readCtx)
 	}
 
@@ -167,7 +166,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err == nil {
 		m.reportOutages(ctx)
 	}
-	if !mayRead || !due {
+	if err != nil || readCtx.Err() != nil || !due {
 		return false
 	}
 	m.run(tenant.NewContext(readCtx, task.Tenant), task)
@@ -272,6 +271,12 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 		m.schedule.Done(task, outcome, now)
 	case errors.Is(err, errOverviewInterrupted), isInterrupted(ctx) && !task.Provisional:
 		m.postpone(task, now)
+	case isInterrupted(ctx):
+		if task.Failures == 0 {
+			m.deps.Log.Warn("the diagnosis of a harm lacks memory; its incident is delayed", "tenant", task.Tenant)
+		}
+
+		m.schedule.Retry(task, retryDelay, now)
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):
