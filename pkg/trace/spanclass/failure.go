@@ -24,6 +24,11 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 			continue
 		}
 
+		// All HTTP calls may have the name "GET". A call to another address is a failover only if it helps.
+		if nodes[j].Peer != n.Peer && nodes[n.request].Outcome >= Error {
+			continue
+		}
+
 		isSibling := t.Parent[j] == t.Parent[i]
 		if nodes[j].Name == n.Name && (isSibling || isCousin(t, j, i)) {
 			n.repaired = true

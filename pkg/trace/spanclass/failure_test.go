@@ -60,6 +60,29 @@ func markSpans(t *testing.T, spans []testSpan, history History) []Node {
 	return nodes
 }
 
+func TestLaterCallRepairsFailedCall(t *testing.T) {
+	const get = "http.request.method=GET server.address="
+
+	for name, c := range map[string]struct {
+		requestStatus uint8
+		laterPeer     string
+		want          bool
+	}{
+		"retry":                            {requestStatus: unset, laterPeer: "cart", want: true},
+		"retry in a failed request":        {requestStatus: statusError, laterPeer: "cart", want: true},
+		"failover":                         {requestStatus: unset, laterPeer: "cart-2", want: true},
+		"other call in the failed request": {requestStatus: statusError, laterPeer: "ads"},
+	} {
+		nodes := markSpans(t, []testSpan{
+			{0, "GET /", serverKind, 0, 100, c.requestStatus, ""},
+			{1, "GET", clientKind, 5, 20, statusError, get + "cart http.response.status_code=500"},
+			{1, "GET", clientKind, 25, 90, unset, get + c.laterPeer + " http.response.status_code=200"},
+		}, fixedHistory{})
+
+		require.Equal(t, c.want, nodes[1].Repaired(), name)
+	}
+}
+
 func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 	const resolver, tool = "graphql.field.name=invoice ", "gen_ai.tool.name=search"
 	const get = "http.request.method=GET server.address=api http.response.status_code="

@@ -36,6 +36,8 @@ type Node struct {
 	Handling Handling
 	Canceled bool
 	PeerKind PeerKind
+	// Peer is the result of Peer.AppendName.
+	Peer string
 
 	// The remaining fields are results.
 	Marks Marks
@@ -70,7 +72,7 @@ type History interface {
 func NewNode(name string, c *Class) Node {
 	return Node{
 		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling,
-		Canceled: c.Canceled, PeerKind: c.Peer.Kind,
+		Canceled: c.Canceled, PeerKind: c.Peer.Kind, Peer: string(c.Peer.AppendName(nil)),
 	}
 }
 
