@@ -37,7 +37,25 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 			return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
 		},
 	})
-	return withChanges(s, all.addIncidents(s, append(charged, ranked...), m))
+
+	incidents := withChanges(s, all.addIncidents(s, append(charged, ranked...), m))
+	for i := range incidents {
+		incidents[i].Diagnosis = limitToEvidence(s, incidents[i].Diagnosis)
+	}
+	return incidents
+}
+
+// limitToEvidence returns d, which is not confirmed if s is reduced.
+func limitToEvidence(s *evidence.Snapshot, d Diagnosis) Diagnosis {
+	if !s.Reduced {
+		return d
+	}
+
+	d = d.Unconfirmed()
+	for i := range d.Concurrent {
+		d.Concurrent[i] = d.Concurrent[i].Unconfirmed()
+	}
+	return d
 }
 
 // withChanges answers the fifth question for each incident, and joins those that have the same answer.

@@ -75,7 +75,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 
 		if len(faults) == 0 {
-			return ranked
+			return limitToEvidence(s, ranked)
 		}
 
 		ranked.Concurrent = nil
@@ -87,7 +87,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	d := faults[0]
 	d.Concurrent = faults[1:]
 	d.Health = rank.AssessHealth(s, w, observations, m)
-	return d
+	return limitToEvidence(s, d)
 }
 
 // afterBaseline returns the part of r that can be compared with earlier data. If r starts before the data

@@ -135,6 +135,11 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 	f.scopes = append(f.scopes, req.Scope)
 	s.AttributesSince = req.AttributesSince
 
+	if req.Reduced {
+		s.Reduced = true
+		s.Warnings = []string{"needs more memory"}
+	}
+
 	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
 	if req.Scope != collect.Entries && req.Scope != collect.Ledger {
 		f.collected++

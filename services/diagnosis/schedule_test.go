@@ -146,12 +146,12 @@ func TestAnalysisWaitsForMemory(t *testing.T) {
 	h.expect("cart 5-6 OPEN")
 }
 
-// exhaustMemory makes the pressure critical during each call of Collect in a scope, and counts those calls.
-func (h *harness) exhaustMemory(scope collect.Scope) (attempts *int) {
+// exhaustMemory makes the pressure critical during the calls of Collect that are too large, and counts them.
+func (h *harness) exhaustMemory(isTooLarge func(collect.Request) bool) (attempts *int) {
 	attempts = new(int)
 
 	h.beforeCollect = func(ctx context.Context, req collect.Request) error {
-		if req.Scope == scope {
+		if isTooLarge(req) {
 			*attempts++
 			h.memory.ObserveHeap(990, 1000)
 			h.memory.ObserveHeap(800, 1000)
@@ -161,10 +161,35 @@ func (h *harness) exhaustMemory(scope collect.Scope) (attempts *int) {
 	return attempts
 }
 
+func isAnalysis(req collect.Request) bool {
+	return req.Scope == collect.Overview || req.Scope == collect.Neighborhood
+}
+
+func isFullAnalysis(req collect.Request) bool { return isAnalysis(req) && !req.Reduced }
+
+func TestDiagnosisThatLacksMemoryIsReduced(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
+	h.hasLedger = true
+	h.countScopes(0, 3)
+	h.expectStates("HEALTHY", "HEALTHY")
+
+	h.exhaustMemory(isFullAnalysis)
+	h.countScopes(3, 3.5)
+	h.expect("cart 3-4 OPEN")
+	h.expectStates("UNKNOWN", "UNKNOWN")
+	require.Contains(t, h.latest().String(), "more memory")
+
+	h.beforeCollect = nil
+	h.countScopes(3.5, 5)
+	h.expect("cart 3-5 OPEN")
+	h.expectStates("DEGRADED", "HEALTHY")
+	require.NotContains(t, h.latest().String(), "more memory")
+}
+
 func TestHarmIsDiagnosedWhileOverviewsLackMemory(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(40, 42), "mail": minutes(50, 99)})
 	h.hasLedger = true
-	attempts := h.exhaustMemory(collect.Overview)
+	attempts := h.exhaustMemory(isFullAnalysis)
 
 	h.send(0, 20)
 	calls := h.countScopes(20, 40)
@@ -183,7 +208,7 @@ func TestHarmIsDiagnosedWhileOverviewsLackMemory(t *testing.T) {
 func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		h := newLargeHarness(t, faults{"cart": minutes(12, 14)})
-		h.exhaustMemory(collect.Overview)
+		h.exhaustMemory(isFullAnalysis)
 		started := h.now
 
 		h.countScopes(0, 40)
@@ -206,13 +231,13 @@ func TestInterruptedDiagnosisDoesNotWaitForOverview(t *testing.T) {
 	h.hasLedger = true
 	h.countScopes(0, 3)
 
-	attempts := h.exhaustMemory(collect.Neighborhood)
+	attempts := h.exhaustMemory(isAnalysis)
 	h.countScopes(3, 4.5)
 	require.Greater(t, *attempts, 5)
 	require.Equal(t, 1, strings.Count(h.log.String(), "the diagnosis of a harm lacks memory"))
 	h.expect()
 
-	h.exhaustMemory(collect.Overview)
+	h.exhaustMemory(isFullAnalysis)
 	h.countScopes(4.5, 4.75)
 	h.expect("cart 3-5 OPEN")
 }

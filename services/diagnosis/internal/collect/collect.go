@@ -7,11 +7,13 @@ package collect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -70,6 +72,8 @@ type Request struct {
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
 	// have them only if they are cached.
 	AttributesSince evidence.Time
+	// Reduced limits a neighborhood to a quarter of the services and traces, to save memory.
+	Reduced bool
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
 }
@@ -103,6 +107,13 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	if err != nil {
 		return nil, err
 	}
+
+	// The cache holds much of what an interrupted call has read.
+	defer func() {
+		if errors.Is(context.Cause(ctx), membudget.ErrCritical) {
+			c.cache.forget(tenant.FromContext(ctx))
+		}
+	}()
 
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
 	run.Causes = c.knowledge.WithAliases(req.Causes)
@@ -155,7 +166,20 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	s.Omitted = run.Omitted
 	s.OmittedAccounts = run.omittedAccounts()
 	s.AttributesSince = req.AttributesSince
+
+	if req.Reduced {
+		s.Reduced = true
+		s.Warnings = append(s.Warnings, "Triflow lacked memory, so it read fewer services and traces than usual. Diagnose this time range again with more memory.")
+	}
 	return s, nil
+}
+
+// limit returns the part of a limit of the snapshot that applies to the request.
+func (r *Request) limit(n int) int {
+	if r.Reduced {
+		return n / 4
+	}
+	return n
 }
 
 // Forget discards the cached telemetry of a tenant.

@@ -199,7 +199,7 @@ func (c *collection) omittedAccounts() (n int) {
 }
 
 // isLarge reports whether the system has more services than one neighborhood.
-func (c *collection) isLarge() bool { return len(c.index.services) > neighborhoodSize }
+func (c *collection) isLarge() bool { return len(c.index.services) > c.limit(neighborhoodSize) }
 
 // buildLedger returns the snapshot of the scope Ledger.
 func (c *collection) buildLedger(ledger []*snapshot.Series) *evidence.Snapshot {

@@ -144,6 +144,11 @@ func (c *collection) selectServices(ledger []*snapshot.Series) {
 	harmed := withIDs(slices.Concat(c.Causes, c.Services), c.index.services)
 	harmed = harmed[:min(len(harmed), maxHarmed)]
 
+	size := c.limit(neighborhoodSize)
+	if c.Reduced {
+		harmed = harmed[:min(len(harmed), size)]
+	}
+
 	origins := withIDs(c.Causes, c.index.services)
 	if len(origins) == 0 {
 		origins = harmed
@@ -153,7 +158,7 @@ func (c *collection) selectServices(ledger []*snapshot.Series) {
 	adjacent := g.adjacent(origins)
 
 	if c.isLarge() {
-		near := g.neighborhood(harmed, origins)
+		near := g.neighborhood(harmed, origins, size)
 		c.reachesHarm = entriesReaching(ledger, origins)
 		c.Omitted = slices.DeleteFunc(all, func(id string) bool { return near[id] || slices.Contains(harmed, id) })
 
@@ -191,8 +196,8 @@ func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool
 	return reaches
 }
 
-// neighborhood returns the harmed services, and those nearest to the origins of the harm.
-func (g callGraph) neighborhood(harmed, origins []string) map[string]bool {
+// neighborhood returns the harmed services, and those nearest to the origins of the harm, for a total of size.
+func (g callGraph) neighborhood(harmed, origins []string, size int) map[string]bool {
 	near := map[string]bool{}
 	if len(harmed) == 0 {
 		return near
@@ -205,12 +210,12 @@ func (g callGraph) neighborhood(harmed, origins []string) map[string]bool {
 	}
 
 	// Many harmed entries must not displace the neighbors of their cause.
-	const minNearest = neighborhoodSize / 2
+	minNearest := size / 2
 
 	nearest := 0
 
 	for _, id := range g.byDistance(origins) {
-		if nearest >= minNearest && len(near) >= neighborhoodSize {
+		if nearest >= minNearest && len(near) >= size {
 			break
 		}
 

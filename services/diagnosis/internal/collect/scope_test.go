@@ -148,6 +148,8 @@ func TestOmittedServices(t *testing.T) {
 		"without harm":      {services: 100, omitted: 100},
 		"overview":          {services: 100, req: Request{Scope: Overview, Causes: []string{"s0099"}}, omitted: 100, summarize: true},
 		"known cause":       {services: 100, req: Request{Causes: []string{"s0099"}}, omitted: 68},
+		"reduced":           {services: 100, req: Request{Causes: []string{"s0099"}, Reduced: true}, omitted: 92},
+		"a few, reduced":    {services: neighborhoodSize, req: Request{Causes: []string{"s0009"}, Reduced: true}, omitted: 24},
 		"both":              {services: 100, req: Request{Scope: NeighborhoodAndOverview, Services: []string{"s0099"}}, omitted: 68, summarize: true},
 		"one neighborhood":  {services: neighborhoodSize},
 		"overview of a few": {services: neighborhoodSize, req: Request{Scope: Overview}},

@@ -46,14 +46,14 @@ func (c *collection) activeStrata(source evidence.Source) map[evidence.Time]bool
 	return starts
 }
 
-// planSample returns the strata to read and the number of traces for each.
-func planSample(active map[evidence.Time]bool) (starts []evidence.Time, quota int) {
-	stride := max(0, len(active)-1)/(maxTraces/minQuota) + 1
+// planSample returns the strata to read and the number of traces for each, for a total of at most limit.
+func planSample(active map[evidence.Time]bool, limit int) (starts []evidence.Time, quota int) {
+	stride := max(0, len(active)-1)/(limit/minQuota) + 1
 	for group := range slices.Chunk(slices.Sorted(maps.Keys(active)), stride) {
 		starts = append(starts, group[len(group)-1])
 	}
 
-	for quota = maxQuota; quota*len(starts) > maxTraces; {
+	for quota = maxQuota; quota*len(starts) > limit; {
 		quota /= 2
 	}
 	return starts, quota
@@ -69,7 +69,7 @@ type sampler struct {
 func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
 	active := c.activeStrata(evidence.Spans)
 	maps.Copy(active, withLogs)
-	starts, quota := planSample(active)
+	starts, quota := planSample(active, c.limit(maxTraces))
 	s := sampler{collection: c, quota: quota}
 	for _, start := range starts {
 		c.input.Traces = append(c.input.Traces, s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)})...)

@@ -161,6 +161,7 @@ func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, er
 	if scope == collect.Neighborhood {
 		req.Causes = slices.Clone(t.state.causes)
 		req.Services = slices.Clone(t.state.suspects)
+		req.Reduced = t.state.lacksMemory()
 	}
 	if scope == collect.Neighborhood || !t.state.omitsServices {
 		req.AttributesSince = t.state.attributesSince

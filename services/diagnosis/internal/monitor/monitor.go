@@ -3,7 +3,7 @@
 // Its work follows harm. While no entry operation is harmed, it watches the entries and now and then looks at an
 // overview of all services. It diagnoses a harm in the neighborhood of its owner.
 //
-// An overview that lacks memory is postponed. The watch and the diagnosis of harm continue without it.
+// An overview that lacks memory is postponed. The watch continues, and a harm is diagnosed with less evidence.
 //
 // It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
 // the last checkpoint.
@@ -272,11 +272,7 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	case errors.Is(err, errOverviewInterrupted), isInterrupted(ctx) && !task.Provisional:
 		m.postpone(task, now)
 	case isInterrupted(ctx):
-		if task.Failures == 0 {
-			m.deps.Log.Warn("the diagnosis of a harm lacks memory; its incident is delayed", "tenant", task.Tenant)
-		}
-
-		m.schedule.Retry(task, retryDelay, now)
+		m.reduce(task, now)
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):
@@ -300,6 +296,11 @@ func (m *Monitor) postpone(task schedule.Task, now time.Time) {
 	var idle time.Duration
 	if task.Provisional {
 		state.postponeOverview(now)
+		state.health.Expiry = time.Time{}
+
+		// Otherwise only a complete overview discards them. Ongoing faults and incidents add theirs again.
+		state.causes = nil
+		state.suspects = nil
 
 		if !state.isActive && !state.isHastened {
 			idle = state.nextOverview.Sub(now)
@@ -309,6 +310,24 @@ func (m *Monitor) postpone(task schedule.Task, now time.Time) {
 	m.schedule.Postpone(task, idle, now)
 	m.deps.Log.Warn("postponed the analysis of a time range for lack of memory; faults that harm no request are found later",
 		"tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
+}
+
+// reduce repeats a live diagnosis that lacked memory, with a reduced neighborhood. The caller holds m.mu.
+func (m *Monitor) reduce(task schedule.Task, now time.Time) {
+	state := m.tenants[task.Tenant]
+	state.health.Expiry = time.Time{}
+
+	if task.Failures == 0 {
+		m.deps.Log.Warn("the diagnosis of a harm lacks memory; its incident is delayed", "tenant", task.Tenant)
+	}
+
+	if state.lacksMemory() {
+		m.schedule.Retry(task, retryDelay, now)
+		return
+	}
+
+	state.postponeOverview(now)
+	m.schedule.Retry(task, 0, now)
 }
 
 // isPermanent reports whether err is due to the data in a range instead of an outage or overload.

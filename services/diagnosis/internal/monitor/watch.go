@@ -34,7 +34,7 @@ type overviewState struct {
 	omitsServices bool
 	// lastOverview and nextOverview are wall-clock times.
 	lastOverview, nextOverview time.Time
-	// pause is the time between them if the last overview lacked memory, and otherwise 0.
+	// pause is the time between them if an analysis has lacked memory since the last complete overview, and otherwise 0.
 	pause time.Duration
 	// causes and suspects have the IDs of the entities that the next neighborhood must include.
 	causes, suspects []string
@@ -52,18 +52,16 @@ func (s *overviewState) setOverview(f findings, started, now time.Time) {
 	s.addSuspects(f)
 }
 
-// postponeOverview records that an overview lacked memory. Until the next one, the tenant is treated as a large
-// one: its entries are watched, and a harm is diagnosed in its neighborhood.
+// postponeOverview records that an analysis lacked memory. Until an overview completes, the tenant is treated as a
+// large one: its entries are watched, and a harm is diagnosed in a reduced neighborhood.
 func (s *overviewState) postponeOverview(now time.Time) {
 	s.omitsServices = true
 	s.pause = min(max(2*s.pause, minOverviewPause), maxOverviewInterval)
 	s.lastOverview = now
 	s.nextOverview = now.Add(s.pause)
-
-	// Only an overview that completes would discard them. Ongoing faults and incidents add theirs again.
-	s.causes = nil
-	s.suspects = nil
 }
+
+func (s *overviewState) lacksMemory() bool { return s.pause > 0 }
 
 // size returns about the number of stored series behind s.
 func size(s *evidence.Snapshot) int {

@@ -231,7 +231,7 @@ func (r *reconciler) showRecovery(old *diagnosisv1.IncidentRecord, found *diagno
 
 // retire withdraws or resolves an incident that was not found again, if the pass justifies it.
 func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosisv1.IncidentRecord) {
-	if r.Snapshot.Partial || fault(old).End > r.Snapshot.Range.End {
+	if r.Snapshot.Partial || r.Snapshot.Reduced || fault(old).End > r.Snapshot.Range.End {
 		return
 	}
 
