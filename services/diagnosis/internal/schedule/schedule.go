@@ -58,7 +58,7 @@ func (j *job) isPostponed() bool { return j.postponement > 0 }
 type queue struct {
 	jobs             []*job // sorted by start
 	served, nextLive time.Time
-	// idleUntil postpones provisional tasks.
+	// idleUntil delays provisional tasks.
 	idleUntil time.Time
 }
 
@@ -181,7 +181,7 @@ func (s *Schedule) isProvisional(j *job, now time.Time) bool {
 	return !j.replay && now.Sub(j.written) < s.settleTime
 }
 
-// Idle returns the tenants whose live data is due but postponed, with the end of that data.
+// Idle returns the tenants whose live data is due but may wait, with the end of that data.
 func (s *Schedule) Idle(now time.Time) map[string]evidence.Time {
 	idle := map[string]evidence.Time{}
 	for name, q := range s.tenants {
@@ -225,7 +225,7 @@ func (s *Schedule) Hasten(tenant string, now time.Time) {
 	}
 }
 
-// Wake ends the postponement of the live data of a tenant.
+// Wake ends the wait of the live data of a tenant.
 func (s *Schedule) Wake(tenant string, now time.Time) {
 	if q := s.tenants[tenant]; q != nil {
 		q.idleUntil = earlier(q.idleUntil, now)
@@ -234,15 +234,23 @@ func (s *Schedule) Wake(tenant string, now time.Time) {
 
 func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 	for _, j := range q.jobs {
-		postponed := q.idleUntil.After(now) && s.isProvisional(j, now)
-		if j.due.After(now) || postponed {
+		isIdle := q.idleUntil.After(now) && s.isProvisional(j, now)
+		if j.due.After(now) || isIdle {
 			continue
 		}
-		if next == nil || j.served.Before(next.served) {
+		if next == nil || j.precedes(next) {
 			next = j
 		}
 	}
 	return next
+}
+
+// precedes reports whether j runs before other if both are due. A postponed job is slow, and may fail again.
+func (j *job) precedes(other *job) bool {
+	if j.isPostponed() != other.isPostponed() {
+		return other.isPostponed()
+	}
+	return j.served.Before(other.served)
 }
 
 // Outcome describes a completed analysis.
