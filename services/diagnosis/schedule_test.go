@@ -234,7 +234,7 @@ func TestInterruptedDiagnosisDoesNotWaitForOverview(t *testing.T) {
 	attempts := h.exhaustMemory(isAnalysis)
 	h.countScopes(3, 4.5)
 	require.Greater(t, *attempts, 5)
-	require.Equal(t, 1, strings.Count(h.log.String(), "the diagnosis of a harm lacks memory"))
+	require.Equal(t, 1, strings.Count(h.log.String(), "a diagnosis lacked memory"))
 	h.expect()
 
 	h.exhaustMemory(isFullAnalysis)

@@ -318,7 +318,7 @@ func (m *Monitor) reduce(task schedule.Task, now time.Time) {
 	state.health.Expiry = time.Time{}
 
 	if task.Failures == 0 {
-		m.deps.Log.Warn("the diagnosis of a harm lacks memory; its incident is delayed", "tenant", task.Tenant)
+		m.deps.Log.Warn("a diagnosis lacked memory and is repeated; incidents may open or resolve late", "tenant", task.Tenant, "causes", state.causes)
 	}
 
 	if state.lacksMemory() {
