@@ -29,6 +29,8 @@ type world struct {
 	cure            remediationv1.ActionKind
 	recovered       bool
 	improved        bool
+	fall            time.Time // when the harm fell, if the cure did not end it
+	propagation     time.Duration
 	stateOnly       bool // the incident has no signals
 	progressErr     error
 	worsened        bool
@@ -39,6 +41,7 @@ type world struct {
 	rollingOut      bool
 	dryRunErrors    map[remediationv1.ActionKind]error
 	applied, undone []remediationv1.ActionKind
+	outcomes        int // calls of ReportOutcome
 }
 
 // do calls f with the lock held.
@@ -86,6 +89,14 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 		if out.Improved = f.improved; f.recovered {
 			out.Recovery = diagnosisv1.Recovery_RECOVERY_RECOVERED
 		}
+
+		request := in.(*diagnosisv1.CheckRecoveryRequest)
+		isOutside := f.fall.Before(request.GetEffectStartTime().AsTime()) || f.fall.After(request.GetEffectEndTime().AsTime())
+		if !f.fall.IsZero() && request.GetEffectEndTime() != nil && isOutside {
+			out.UnrelatedFallTime = timestamppb.New(f.fall)
+		}
+	case *diagnosisv1.ReportOutcomeResponse:
+		f.outcomes++
 	case *assemblyv1.GetGraphResponse:
 		out.Services = []*assemblyv1.Service{{Id: "cart", Red: &assemblyv1.Red{Rate: 1}}, {Id: "web", Red: &assemblyv1.Red{Rate: 3}}}
 	case *samplingv1.AcquireLeaseResponse:
@@ -130,7 +141,7 @@ func (f fakeAction) Apply(context.Context, action.Call) (string, error) {
 func (f fakeAction) Progress(context.Context, action.Call) (action.Progress, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return action.Progress{Done: !f.rollingOut, Detail: strconv.Itoa(f.updated)}, f.progressErr
+	return action.Progress{Done: !f.rollingOut, Detail: strconv.Itoa(f.updated), Propagation: f.propagation}, f.progressErr
 }
 
 func (f fakeAction) Undo(context.Context, action.Call) (string, error) {

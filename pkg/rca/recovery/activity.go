@@ -72,8 +72,25 @@ func (c *checker) judgeActivity(s Subject, source evidence.Source, a *baseline.A
 		signal.State = Unstable
 	default:
 		signal.State = Recovered
+		signal.fall = c.fallOfEpisode(c.endOfSilence(a), 2*a.Step)
 	}
 	return signal, true
+}
+
+// endOfSilence returns the time at which an activity last resumed.
+func (c *checker) endOfSilence(a *baseline.Activity) evidence.Time {
+	onset := c.Window.Fault.Start
+	for i := len(a.Times) - 1; i > 0 && a.Times[i] > onset; i-- {
+		pause := evidence.Range{Start: a.Times[i-1], End: a.Times[i]}
+		if pause.Duration() <= a.Step {
+			continue
+		}
+
+		if gap, ok := a.Compare(pause, onset, c.Window.Baseline...); ok && gap.IsSuspect() {
+			return pause.End
+		}
+	}
+	return 0
 }
 
 // errorLogs returns the rate of each error template of an entity, and their sum.

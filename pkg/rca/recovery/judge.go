@@ -18,8 +18,6 @@ const (
 	// These are shares of the deviation during the fault. A residual above normalShare is not normal
 	// unless it is noise, and one above noiseShare never is. One below abnormalShare is not a failure.
 	normalShare, noiseShare, abnormalShare = 1.0 / 3, 0.5, 0.1
-	// improvedShare is the largest share of its deviation that an improved signal retains.
-	improvedShare = 0.5
 	// worsenedFactor multiplies the deviation of a worsened signal, or divides its successes.
 	worsenedFactor = 2
 	// pausePoints exceeds the two adjacent points that a brief pause affects.
@@ -114,12 +112,12 @@ func (c *checker) judge(s Subject, r reference) Signal {
 	}
 
 	period := r.latest(recent, c.StableFor)
+	before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
 	signal.Current = r.original(period.mean())
+
 	switch covered := period.extent(r.step); {
 	case r.isAbnormal(period):
-		before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
 		signal.State = NotRecovered
-		signal.Improved = len(before) > 0 && period.mean()-r.baseline <= improvedShare*(before.mean()-r.baseline)
 		signal.Worsened = r.hasWorsened(before, recent, c.after.Start)
 	case !c.hasTraffic(s.Entity, r.Source, covered):
 		signal.State = NoData
@@ -127,6 +125,11 @@ func (c *checker) judge(s Subject, r reference) Signal {
 		signal.State = Unstable
 	case r.suffices(period, c.StableFor):
 		signal.State = Recovered
+	}
+
+	if signal.State != NoData {
+		signal.excess = r.excessOf(before, recent, period)
+		signal.fall = c.fallOfLevel(r, before, recent)
 	}
 	return signal
 }

@@ -52,6 +52,8 @@ type Input struct {
 	Shared []string
 	// Since excludes earlier data from the checked period. It is usually the end of an action.
 	Since evidence.Time
+	// Effect, if set, is the period in which the action can have reduced the harm. It contains Since.
+	Effect evidence.Range
 	// StableFor is the length of the checked period, which is extended if it has too few requests.
 	StableFor time.Duration
 	// Idle is the wall-clock time since any telemetry arrived.
@@ -66,10 +68,13 @@ type Signal struct {
 	Series *evidence.Series
 	// Baseline, During and Current are typical values. Current is invalid if State is NoData.
 	Baseline, During, Current float64
-	// Improved is true if the signal has lost at least half of the deviation that it had before Since.
-	Improved bool
 	// Worsened is true if the signal is clearly worse than it was at any time before Since.
 	Worsened bool
+
+	// excess is zero if State is NoData.
+	excess excess
+	// fall is the time at which the signal fell, if that is outside Input.Effect.
+	fall evidence.Time
 }
 
 // Result is the outcome of Check.
@@ -77,25 +82,14 @@ type Result struct {
 	State State
 	// Signals begins with the signal that determines State. It is empty if none can be measured.
 	Signals []Signal
+	// UnrelatedFall is set with Recovered if the harm did not fall within Input.Effect. It is the time
+	// at which it fell instead.
+	UnrelatedFall evidence.Time
 }
 
-// Improved reports whether the state is NotRecovered although the incident has become less severe:
-// each abnormal signal has improved, or shows no failures while the failures of the incident have
-// ended or improved.
-func (r Result) Improved() bool {
-	fewerFailures := slices.ContainsFunc(r.Signals, func(s Signal) bool { return isFailure(s.Kind) && (s.State == Recovered || s.Improved) })
-	return r.State == NotRecovered && !slices.ContainsFunc(r.Signals, func(s Signal) bool {
-		return s.State == NotRecovered && !s.Improved && (isFailure(s.Kind) || !fewerFailures)
-	})
-}
-
-// Worsened reports whether a signal has worsened, and fewer failures do not make up for it.
+// Worsened reports whether a signal has worsened, and the change has not removed most of the harm.
 func (r Result) Worsened() bool {
 	return !r.Improved() && slices.ContainsFunc(r.Signals, func(s Signal) bool { return s.Worsened })
-}
-
-func isFailure(k symptom.Kind) bool {
-	return slices.Contains([]symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.CallErrors, symptom.ErrorOrigin, symptom.Unanswered, symptom.Silence}, k)
 }
 
 // checker holds the state of one call to Check.
@@ -105,6 +99,8 @@ type checker struct {
 	harms    *harm.Finder
 	// after is the time from Since to the end of the data.
 	after evidence.Range
+	// lastSymptom is the end of the fault, even if that is after Since.
+	lastSymptom evidence.Time
 }
 
 // Check compares the latest values of an incident's signals with their baseline. It is deterministic,
@@ -127,16 +123,23 @@ func Check(in Input) Result {
 		return Result{}
 	}
 	slices.SortStableFunc(signals, func(a, b Signal) int { return cmp.Compare(c.distance(a.Subject), c.distance(b.Subject)) })
+	fall := c.unrelatedFall(signals)
+
 	signals = append(signals, c.regressions(signals)...)
 	// The primary signal must have data. The others may concern rare requests.
 	if signals[0].State != NoData || slices.ContainsFunc(signals, func(s Signal) bool { return s.State == NotRecovered }) {
 		slices.SortStableFunc(signals, func(a, b Signal) int { return cmp.Compare(b.State, a.State) })
 	}
-	return Result{signals[0].State, signals}
+
+	result := Result{State: signals[0].State, Signals: signals}
+	if result.State == Recovered && in.Effect != (evidence.Range{}) {
+		result.UnrelatedFall = fall
+	}
+	return result
 }
 
 func newChecker(in Input) *checker {
-	c := &checker{Input: in, prepared: map[Subject][]*series.Prepared{}}
+	c := &checker{Input: in, prepared: map[Subject][]*series.Prepared{}, lastSymptom: in.Window.Fault.End}
 	c.after = evidence.Range{Start: max(in.Since, in.Window.Fault.Start), End: in.Snapshot.Range.End}
 	if in.Since.Sub(in.Window.Fault.Start) >= time.Minute { // enough to measure the fault before the action
 		c.Window.Fault.End = min(in.Window.Fault.End, in.Since)

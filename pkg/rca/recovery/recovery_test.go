@@ -227,9 +227,119 @@ func TestNoiseDoesNotReverseTheResult(t *testing.T) {
 	require.GreaterOrEqual(t, recovered, 95)
 }
 
+// withCaller adds the latency of the service "web" to an incident.
+func withCaller(in Input, c curve) Input {
+	s := spans(evidence.Latency, c)
+	s.Entity = "web"
+
+	in.Snapshot.Series = append(in.Snapshot.Series, s)
+	in.Subjects = append(in.Subjects, Subject{Kind: symptom.Latency, Entity: "web"})
+	return in
+}
+
+// checkEffect checks an action that took effect within 30 s. The incident had symptoms until lastSymptom.
+func checkEffect(in Input, lastSymptom int) Result {
+	in.Effect = evidence.Range{Start: at(action), End: at(action + 30)}
+	in.Window.Fault.End = at(lastSymptom)
+	return Check(in)
+}
+
+func TestUnrelatedFall(t *testing.T) {
+	errors, latency, steady := levels(0, 0.2, 0), levels(0.02, 0.6, 0.02), levels(4, 4, 4)
+	draining := func(second int) float64 {
+		if second <= action {
+			return latency(second)
+		}
+		return max(0.02, 0.6-0.007*float64(second-action))
+	}
+	paused := errors.with(0, onset+30, onset+60).with(0, action-20, action)
+	slowToo := withCaller(failing(errors), latency.with(0.6, action, action+75))
+
+	for name, tt := range map[string]struct {
+		in          Input
+		lastSymptom int
+		want        evidence.Time
+	}{
+		"errors end at once":         {in: failing(errors), lastSymptom: action},
+		"errors end within 30 s":     {in: failing(errors.with(0.2, action, action+30)), lastSymptom: action + 30},
+		"errors fall, and end later": {in: failing(errors.with(0.05, action, action+75)), lastSymptom: action + 75},
+		"warm-up":                    {in: slow(latency.with(0.2, action, action+60)), lastSymptom: action + 60},
+		"later spike":                {in: slow(latency.with(2, action+40, action+45)), lastSymptom: action + 45},
+		"backlog drains":             {in: slow(draining), lastSymptom: action + 80},
+		"action during a pause":      {in: failing(paused), lastSymptom: action - 20},
+		"errors end, latency later":  {in: slowToo, lastSymptom: action + 75},
+		"another symptom remained":   {in: failing(errors.with(0, action-25, action)), lastSymptom: action},
+		"silence ends at once":       {in: silent(levels(4, absent, 4), steady), lastSymptom: action},
+		"traces recover at once":     {in: traced(levels(0, 1, 0)), lastSymptom: action},
+
+		"errors continue":   {in: failing(errors.with(0.2, action, action+75)), lastSymptom: action + 75, want: at(action + 75)},
+		"errors return":     {in: failing(errors.with(0.2, action+25, action+75)), lastSymptom: action + 75, want: at(action + 75)},
+		"latency continues": {in: slow(latency.with(0.6, action, action+40)), lastSymptom: action + 40, want: at(action + 40)},
+		"errors had ended":  {in: failing(errors.with(0, action-25, action)), lastSymptom: action - 25, want: at(action - 25)},
+		"silence continues": {in: silent(levels(4, absent, 4).with(absent, action, action+70), steady), lastSymptom: action + 70, want: at(action + 75)},
+		"silence had ended": {in: silent(levels(4, absent, 4).with(4, action-30, action), steady), lastSymptom: action - 30, want: at(action - 25)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := checkEffect(tt.in, tt.lastSymptom)
+			require.Equal(t, Recovered, got.State)
+			require.Equal(t, tt.want, got.UnrelatedFall)
+		})
+	}
+
+	require.InDelta(t, int64(at(action+70)), int64(checkEffect(traced(levels(0, 1, 0).with(1, action, action+70)), action+70).UnrelatedFall), 5000)
+}
+
+// Each of the 20 requests in a window fails at random, and latency varies by 40%.
+func TestNoiseDoesNotChangeTheCredit(t *testing.T) {
+	const trials = 200
+
+	random := rand.New(rand.NewPCG(3, 4))
+	noisyErrors := func(c curve) Input {
+		return failing(func(second int) (ratio float64) {
+			for range 20 {
+				if random.Float64() < c(second) {
+					ratio += 0.05
+				}
+			}
+			return ratio
+		})
+	}
+	noisyLatency := func(c curve) Input {
+		return slow(func(second int) float64 { return c(second) * math.Exp(0.4*random.NormFloat64()) })
+	}
+
+	for name, tt := range map[string]struct {
+		noisy         func(curve) Input
+		usual, faulty float64
+	}{
+		"errors":  {noisy: noisyErrors, usual: 0.002, faulty: 0.1},
+		"latency": {noisy: noisyLatency, usual: 0.1, faulty: 0.5},
+	} {
+		fixed := levels(tt.usual, tt.faulty, tt.usual)
+		wronglyWithheld, wronglyCredited := 0, 0
+
+		for range trials {
+			if checkEffect(tt.noisy(fixed), action).UnrelatedFall != 0 {
+				wronglyWithheld++
+			}
+
+			late := checkEffect(tt.noisy(fixed.with(tt.faulty, action, action+75)), action+75)
+			if late.State == Recovered && late.UnrelatedFall == 0 {
+				wronglyCredited++
+			}
+		}
+
+		t.Logf("%s: %d wrongly withheld and %d wrongly credited in %d trials", name, wronglyWithheld, wronglyCredited, trials)
+		require.LessOrEqual(t, wronglyWithheld, trials/50, name)
+		require.LessOrEqual(t, wronglyCredited, trials/20, name)
+	}
+}
+
 func TestImproved(t *testing.T) {
 	untreated, prompt := failing(levels(0, 0.9, 0.15)), failing(levels(0, 0.9, 0.2).with(0.2, onset+20, action))
 	untreated.Since, prompt.Since = 0, at(onset+20)
+	faster := levels(0.014, 0.2, 0.04)
+
 	for name, tt := range map[string]struct {
 		in   Input
 		want bool
@@ -242,6 +352,16 @@ func TestImproved(t *testing.T) {
 		"fast failures":          {slow(levels(0.02, 0.6, 0.02), spans(evidence.Errors, levels(0, 0, 0.5))), false},
 		"before any action":      {untreated, false},
 		"recovered, not partial": {failing(levels(0, 0.9, 0)), false},
+
+		"much faster":                   {slow(faster), true},
+		"faster, with a spike":          {slow(faster.with(3, end-10, end-5)), true},
+		"faster, but slow at the check": {slow(faster.with(0.2, end-20, end)), true},
+		"faster than a growing fault":   {slow(levels(0.014, 0.05, 0.09).with(0.4, action-60, action)), true},
+		"slightly faster":               {slow(levels(0.014, 0.2, 0.15)), false},
+		"faster before the action":      {slow(levels(0.014, 0.6, 0.1).with(0.1, action-60, action)), false},
+		"minor signal unchanged":        {withCaller(slow(faster), levels(0.014, 0.05, 0.05)), true},
+		"minor signal worse":            {withCaller(slow(faster), levels(0.014, 0.03, 0.08)), true},
+		"major signal unchanged":        {withCaller(slow(faster), levels(0.014, 0.9, 0.9)), false},
 	} {
 		require.Equal(t, tt.want, Check(tt.in).Improved(), name)
 	}

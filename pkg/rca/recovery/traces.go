@@ -45,6 +45,7 @@ func (c *checker) judgeEpisode(s Subject, last symptom.Episode) Signal {
 		signal.State = Unstable
 	default:
 		signal.State = Recovered
+		signal.fall = c.fallOfEpisode(last.Range.End, eventtime.Step)
 	}
 	return signal
 }

@@ -31,6 +31,12 @@ const (
 func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecoveryRequest) (out *diagnosisv1.CheckRecoveryResponse, err error) {
 	var violations rpc.Violations
 	violations.Check("start_time", checkTime(in.GetStartTime()))
+	violations.Check("effect_start_time", checkTime(in.GetEffectStartTime()))
+	violations.Check("effect_end_time", checkTime(in.GetEffectEndTime()))
+	if (in.GetEffectStartTime() == nil) != (in.GetEffectEndTime() == nil) {
+		violations.Add("effect_end_time", "must be set together with effect_start_time")
+	}
+
 	stableFor := cmp.Or(in.GetStableFor().AsDuration(), defaultStableFor)
 	if stableFor < 0 || stableFor > maxStableFor {
 		violations.Add("stable_for", fmt.Sprintf("must be between 0s and %v, got %v", maxStableFor, stableFor))
@@ -51,6 +57,10 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 		Cause: report.FirstCause(record.GetIncident()).GetServiceId(),
 		Since: evidence.TimeOf(in.GetStartTime().AsTime()), StableFor: stableFor, Idle: srv.Monitor.IdleTime(name),
 	}
+	if in.GetEffectStartTime() != nil {
+		check.Effect = evidence.Range{Start: evidence.TimeOf(in.GetEffectStartTime().AsTime()), End: evidence.TimeOf(in.GetEffectEndTime().AsTime())}
+	}
+
 	err = srv.Source.Latest(ctx, record, stableFor, srv.Now(), func(s *evidence.Snapshot) error {
 		if s.Partial {
 			return status.Error(codes.Unavailable, "traces or logs are unavailable")

@@ -27,6 +27,10 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 	out := &diagnosisv1.CheckRecoveryResponse{
 		Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + ".", Improved: r.Improved(), Worsened: r.Worsened(),
 	}
+	if r.UnrelatedFall != 0 {
+		out.UnrelatedFallTime = timestamp(r.UnrelatedFall)
+	}
+
 	for _, s := range r.Signals[:min(len(r.Signals), maxRecoverySignals)] {
 		signal := &diagnosisv1.RecoverySignal{
 			Title: text(chartTitle(s.Series)), Unit: chartUnit(s.Series), Baseline: s.Baseline, During: s.During, Recovery: recoveries[s.State].value,

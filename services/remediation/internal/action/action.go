@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -102,4 +103,7 @@ type Progress struct {
 	Done bool
 	// Detail describes what is outstanding, such as "2 of 3 replicas are updated".
 	Detail string
+	// Propagation is how long a change that is done may need to reach the processes of the target, if
+	// that cannot be observed.
+	Propagation time.Duration
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -93,7 +94,7 @@ func (e *execution) apply(ctx context.Context, i int) error {
 		if err := e.checkMayChange(ctx); err != nil {
 			return err
 		}
-		if err := e.checkProgress(ctx, i); action.IsPermanent(err) {
+		if _, err := e.checkProgress(ctx, i); action.IsPermanent(err) {
 			return e.failStep(i, err)
 		} else if err != nil {
 			return err
@@ -132,21 +133,24 @@ func (e *execution) reportAction(ctx context.Context) {
 	}
 }
 
-// checkProgress returns nil if the first n steps have taken effect.
-func (e *execution) checkProgress(ctx context.Context, n int) error {
+// checkProgress returns a nil error if the first n steps are done, and the longest time that one of them
+// may need to reach its target.
+func (e *execution) checkProgress(ctx context.Context, n int) (propagation time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout/3)
 	defer cancel()
 
 	for i, step := range e.plan.GetSteps()[:n] {
 		progress, err := e.Actions[step.GetKind()].Progress(ctx, action.Call{Plan: e.plan, Index: i})
 		if err != nil {
-			return fmt.Errorf("step %d: %w", i+1, err)
+			return 0, fmt.Errorf("step %d: %w", i+1, err)
 		}
 		if !progress.Done {
-			return fmt.Errorf("%w for step %d: %s", errWaiting, i+1, progress.Detail)
+			return 0, fmt.Errorf("%w for step %d: %s", errWaiting, i+1, progress.Detail)
 		}
+
+		propagation = max(propagation, progress.Propagation)
 	}
-	return nil
+	return propagation, nil
 }
 
 // failStep records an error. If an earlier attempt may have made the change, the step remains started

@@ -23,21 +23,26 @@ import (
 )
 
 // improvedSuffix explains why a change remains although the incident has not recovered.
-const improvedSuffix = "; the incident has improved, so nothing was undone"
+const improvedSuffix = "; most of the harm has ended, so nothing was undone"
 
 // settleTime is how long after a change the signals may still show the previous state: a few points,
-// and the time to store them.
+// the time to store them, and the default grace period of a terminating pod.
 const settleTime = 30 * time.Second
 
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
 	_ = e.acquire(ctx) // verification changes nothing, so it continues without the leases
-	progress := e.checkProgress(ctx, len(e.plan.GetSteps()))
+	propagation, progress := e.checkProgress(ctx, len(e.plan.GetSteps()))
 	if errors.Is(progress, action.ErrTargetChanged) {
 		return e.setState(plan.Inconclusive, progress.Error())
 	}
 
 	v := e.plan.GetVerification()
+	if progress == nil && v.GetEffectTime() == nil {
+		effect := timestamppb.New(e.Now().Add(propagation))
+		return e.update(store.Event{}, func(p *remediationv1.Remediation) { p.Verification.EffectTime = effect })
+	}
+
 	overdue := e.Now().Sub(e.timeoutStart(progress)) - v.GetTimeout().AsDuration()
 	out, err := e.checkRecovery(ctx, v.GetStartTime())
 	if err == nil {
@@ -59,11 +64,18 @@ func (e *execution) verify(ctx context.Context) error {
 		reason = fmt.Sprintf("%s (%v)", reason, progress)
 	}
 
+	if len(out.GetSignals()) == 0 && progress == nil {
+		if end, ok := e.endOfState(ctx); ok {
+			return e.concludeState(ctx, end)
+		}
+	}
+
+	hasRecovered := out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil
 	switch {
-	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil:
+	case hasRecovered && out.GetUnrelatedFallTime() != nil:
+		return e.withholdCredit(reason, out.GetUnrelatedFallTime().AsTime())
+	case hasRecovered:
 		return e.conclude(ctx, plan.Recovered, reason)
-	case len(out.GetSignals()) == 0 && progress == nil && e.hasStateEnded(ctx):
-		return e.conclude(ctx, plan.Recovered, "the bad state of the incident has ended")
 	case out.GetImproved() && overdue >= 0:
 		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
@@ -76,24 +88,50 @@ func (e *execution) verify(ctx context.Context) error {
 	return e.setState(plan.Inconclusive, reason)
 }
 
-// hasStateEnded reports whether the incident consists of a bad state, such as a stuck rollout, that has
-// been absent for long enough. Such an incident has no baseline, and therefore no signals.
-func (e *execution) hasStateEnded(ctx context.Context) bool {
+// effectEnd returns the time by which the harm must have fallen if the plan was the reason.
+func (e *execution) effectEnd() time.Time {
+	return e.plan.GetVerification().GetEffectTime().AsTime().Add(settleTime)
+}
+
+// withholdCredit ends a run after which the incident has recovered, but at a time that the plan does not
+// explain. The change remains, and the outcome counts neither for nor against the playbook.
+func (e *execution) withholdCredit(recovery string, fall time.Time) error {
+	timing := fmt.Sprintf("the harm had ended %v before the first step", e.plan.GetStartTime().AsTime().Sub(fall).Round(time.Second))
+	if applied := e.plan.GetVerification().GetStartTime().AsTime(); fall.After(applied) {
+		timing = fmt.Sprintf("the harm continued for %v after the last step", fall.Sub(applied).Round(time.Second))
+	}
+	return e.setState(plan.Inconclusive, fmt.Sprintf("%s, but %s, so the plan does not count as the fix", recovery, timing))
+}
+
+// concludeState ends the run for a bad state that was last seen at end.
+func (e *execution) concludeState(ctx context.Context, end time.Time) error {
+	const reason = "the bad state of the incident has ended"
+
+	if end.After(e.effectEnd()) {
+		return e.withholdCredit(reason, end)
+	}
+	return e.conclude(ctx, plan.Recovered, reason)
+}
+
+// endOfState returns the end of an incident that consists of a bad state, such as a stuck rollout, if the
+// state has been absent for long enough. Such an incident has no baseline, and therefore no signals.
+func (e *execution) endOfState(ctx context.Context) (end time.Time, ok bool) {
 	out, err := e.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: e.plan.GetIncidentId()})
 	incident := out.GetIncident()
 	if err != nil || incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED || incident.GetManualResolution() != nil {
-		return false
+		return time.Time{}, false
 	}
 
 	// Harm also ends when the traffic does, so its end alone is no recovery.
 	harmedRequests := incident.GetImpact().GetFailedRequests() > 0 || incident.GetImpact().GetSlowedRequests() > 0
 	if harmedRequests && playbook.CauseOf(incident).GetProblem() == "" {
-		return false
+		return time.Time{}, false
 	}
 
 	v := e.plan.GetVerification()
-	absentFor := min(e.Now().Sub(incident.GetEndTime().AsTime()), e.Now().Sub(v.GetStartTime().AsTime()))
-	return absentFor >= v.GetStableFor().AsDuration()
+	end = incident.GetEndTime().AsTime()
+	absentFor := min(e.Now().Sub(end), e.Now().Sub(v.GetStartTime().AsTime()))
+	return end, absentFor >= v.GetStableFor().AsDuration()
 }
 
 // hasSettled reports whether worse signals can be attributed to the result of the plan. A step that
@@ -184,7 +222,13 @@ func (e *execution) timeoutStart(progress error) time.Time {
 // checkRecovery checks the signals since a given time and stores their values in the plan.
 func (e *execution) checkRecovery(ctx context.Context, since *timestamppb.Timestamp) (*diagnosisv1.CheckRecoveryResponse, error) {
 	v := e.plan.GetVerification()
-	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{IncidentId: e.plan.GetIncidentId(), StartTime: since, StableFor: v.GetStableFor()})
+	in := &diagnosisv1.CheckRecoveryRequest{IncidentId: e.plan.GetIncidentId(), StartTime: since, StableFor: v.GetStableFor()}
+	if v.GetEffectTime() != nil {
+		in.EffectStartTime = e.plan.GetStartTime()
+		in.EffectEndTime = timestamppb.New(e.effectEnd())
+	}
+
+	out, err := e.Diagnosis.CheckRecovery(ctx, in)
 	if err != nil {
 		return out, err
 	}

@@ -2599,6 +2599,9 @@ type Cause struct {
 	HarmShare string `protobuf:"bytes,24,opt,name=harm_share,json=harmShare,proto3" json:"harm_share,omitempty"`
 	// Without a cohort, one sentence that says whether requests could be compared. Empty without traces.
 	NoCohortReason string `protobuf:"bytes,25,opt,name=no_cohort_reason,json=noCohortReason,proto3" json:"no_cohort_reason,omitempty"`
+	// ID of another entity to which the fault may belong, such as a dependency that failed first. One of
+	// next_steps is the check that decides.
+	OtherSuspectId string `protobuf:"bytes,26,opt,name=other_suspect_id,json=otherSuspectId,proto3" json:"other_suspect_id,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2804,6 +2807,13 @@ func (x *Cause) GetHarmShare() string {
 func (x *Cause) GetNoCohortReason() string {
 	if x != nil {
 		return x.NoCohortReason
+	}
+	return ""
+}
+
+func (x *Cause) GetOtherSuspectId() string {
+	if x != nil {
+		return x.OtherSuspectId
 	}
 	return ""
 }
@@ -4303,12 +4313,16 @@ func (x *RecoverySignal) GetRecovery() Recovery {
 // CheckRecoveryRequest selects the latest stable_for of telemetry, none of it before start_time.
 // start_time is optional. stable_for defaults to 30 seconds and is at most 1 hour.
 type CheckRecoveryRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	IncidentId    string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	StableFor     *durationpb.Duration   `protobuf:"bytes,3,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	IncidentId string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	StartTime  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	StableFor  *durationpb.Duration   `protobuf:"bytes,3,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
+	// The optional period in which a change can have reduced the harm: from its first step until the
+	// time by which it had taken effect. Both or neither must be set.
+	EffectStartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=effect_start_time,json=effectStartTime,proto3" json:"effect_start_time,omitempty"`
+	EffectEndTime   *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=effect_end_time,json=effectEndTime,proto3" json:"effect_end_time,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CheckRecoveryRequest) Reset() {
@@ -4362,19 +4376,36 @@ func (x *CheckRecoveryRequest) GetStableFor() *durationpb.Duration {
 	return nil
 }
 
+func (x *CheckRecoveryRequest) GetEffectStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EffectStartTime
+	}
+	return nil
+}
+
+func (x *CheckRecoveryRequest) GetEffectEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EffectEndTime
+	}
+	return nil
+}
+
 // CheckRecoveryResponse has the overall result and that of each signal.
 type CheckRecoveryResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Recovery Recovery               `protobuf:"varint,1,opt,name=recovery,proto3,enum=triflow.diagnosis.v1.Recovery" json:"recovery,omitempty"`
 	Reason   string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Signals  []*RecoverySignal      `protobuf:"bytes,3,rep,name=signals,proto3" json:"signals,omitempty"`
-	// Set with NOT_RECOVERED if every abnormal signal has lost at least half of the deviation that it
-	// had before start_time, or if the incident's errors have and only latency remains abnormal.
+	// Set with NOT_RECOVERED if the incident has lost at least half of the harm that it had before
+	// start_time. Failed requests take precedence over latency.
 	Improved bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
 	// Set with NOT_RECOVERED if a signal is clearly worse than it was at any time before start_time.
-	Worsened      bool `protobuf:"varint,5,opt,name=worsened,proto3" json:"worsened,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Worsened bool `protobuf:"varint,5,opt,name=worsened,proto3" json:"worsened,omitempty"`
+	// Set with RECOVERED if the harm fell before effect_start_time or after effect_end_time, and
+	// therefore not because of the change. It is the time at which the harm fell.
+	UnrelatedFallTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=unrelated_fall_time,json=unrelatedFallTime,proto3" json:"unrelated_fall_time,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CheckRecoveryResponse) Reset() {
@@ -4440,6 +4471,13 @@ func (x *CheckRecoveryResponse) GetWorsened() bool {
 		return x.Worsened
 	}
 	return false
+}
+
+func (x *CheckRecoveryResponse) GetUnrelatedFallTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnrelatedFallTime
+	}
+	return nil
 }
 
 // ReportActionRequest describes a remediation that is starting.
@@ -5969,7 +6007,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	" \x01(\bR\x10withoutTelemetry\"2\n" +
 	"\bNextStep\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
-	"\x04view\x18\x02 \x01(\tR\x04view\"\xc3\a\n" +
+	"\x04view\x18\x02 \x01(\tR\x04view\"\xed\a\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1e\n" +
@@ -6003,7 +6041,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x05steps\x18\x17 \x03(\v2\x1e.triflow.diagnosis.v1.NextStepR\x05steps\x12\x1d\n" +
 	"\n" +
 	"harm_share\x18\x18 \x01(\tR\tharmShare\x12(\n" +
-	"\x10no_cohort_reason\x18\x19 \x01(\tR\x0enoCohortReason\"\xa5\x02\n" +
+	"\x10no_cohort_reason\x18\x19 \x01(\tR\x0enoCohortReason\x12(\n" +
+	"\x10other_suspect_id\x18\x1a \x01(\tR\x0eotherSuspectId\"\xa5\x02\n" +
 	"\x06Cohort\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12'\n" +
@@ -6124,20 +6163,23 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\acurrent\x18\x05 \x01(\x01H\x00R\acurrent\x88\x01\x01\x12:\n" +
 	"\brecovery\x18\x06 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecoveryB\n" +
 	"\n" +
-	"\b_current\"\xac\x01\n" +
+	"\b_current\"\xb8\x02\n" +
 	"\x14CheckRecoveryRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x128\n" +
 	"\n" +
-	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xe3\x01\n" +
+	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\x12F\n" +
+	"\x11effect_start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0feffectStartTime\x12B\n" +
+	"\x0feffect_end_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\reffectEndTime\"\xaf\x02\n" +
 	"\x15CheckRecoveryResponse\x12:\n" +
 	"\brecovery\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecovery\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12>\n" +
 	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
 	"\bimproved\x18\x04 \x01(\bR\bimproved\x12\x1a\n" +
-	"\bworsened\x18\x05 \x01(\bR\bworsened\"s\n" +
+	"\bworsened\x18\x05 \x01(\bR\bworsened\x12J\n" +
+	"\x13unrelated_fall_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x11unrelatedFallTime\"s\n" +
 	"\x13ReportActionRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12%\n" +
@@ -6540,68 +6582,71 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	6,   // 80: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
 	79,  // 81: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
 	81,  // 82: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	6,   // 83: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	55,  // 84: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	79,  // 85: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	7,   // 86: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	63,  // 87: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	64,  // 88: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	7,   // 89: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	79,  // 90: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	62,  // 91: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	79,  // 92: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	79,  // 93: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	62,  // 94: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	8,   // 95: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	70,  // 96: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	69,  // 97: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	81,  // 98: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	77,  // 99: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	43,  // 100: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	45,  // 101: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	25,  // 102: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	47,  // 103: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	49,  // 104: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	51,  // 105: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	53,  // 106: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	14,  // 107: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	16,  // 108: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	56,  // 109: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	58,  // 110: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	60,  // 111: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	65,  // 112: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	67,  // 113: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	19,  // 114: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	21,  // 115: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	23,  // 116: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	71,  // 117: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	75,  // 118: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	73,  // 119: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	44,  // 120: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	46,  // 121: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	26,  // 122: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	48,  // 123: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	50,  // 124: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	52,  // 125: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	54,  // 126: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	15,  // 127: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	17,  // 128: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	57,  // 129: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	59,  // 130: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	61,  // 131: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	66,  // 132: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	68,  // 133: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	20,  // 134: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	22,  // 135: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	24,  // 136: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	72,  // 137: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	76,  // 138: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	74,  // 139: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	120, // [120:140] is the sub-list for method output_type
-	100, // [100:120] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	79,  // 83: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	79,  // 84: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	6,   // 85: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	55,  // 86: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	79,  // 87: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	79,  // 88: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	7,   // 89: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	63,  // 90: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	64,  // 91: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	7,   // 92: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	79,  // 93: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	62,  // 94: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	79,  // 95: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 96: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	62,  // 97: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	8,   // 98: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	70,  // 99: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	69,  // 100: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	81,  // 101: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	77,  // 102: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	43,  // 103: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	45,  // 104: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	25,  // 105: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	47,  // 106: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	49,  // 107: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	51,  // 108: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	53,  // 109: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	14,  // 110: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	16,  // 111: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	56,  // 112: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	58,  // 113: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	60,  // 114: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	65,  // 115: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	67,  // 116: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	19,  // 117: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	21,  // 118: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	23,  // 119: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	71,  // 120: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	75,  // 121: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	73,  // 122: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	44,  // 123: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	46,  // 124: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	26,  // 125: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	48,  // 126: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	50,  // 127: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	52,  // 128: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	54,  // 129: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	15,  // 130: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	17,  // 131: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	57,  // 132: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	59,  // 133: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	61,  // 134: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	66,  // 135: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	68,  // 136: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	20,  // 137: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	22,  // 138: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	24,  // 139: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	72,  // 140: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	76,  // 141: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	74,  // 142: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	123, // [123:143] is the sub-list for method output_type
+	103, // [103:123] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }

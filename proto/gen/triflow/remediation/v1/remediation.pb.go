@@ -38,7 +38,7 @@ const (
 	RemediationState_REMEDIATION_STATE_PLANNED   RemediationState = 1
 	RemediationState_REMEDIATION_STATE_APPROVED  RemediationState = 2
 	RemediationState_REMEDIATION_STATE_EXECUTING RemediationState = 3
-	// The signals of the incident returned to normal while traffic flowed.
+	// The harm fell when the plan took effect, and the signals returned to normal while traffic flowed.
 	RemediationState_REMEDIATION_STATE_RECOVERED RemediationState = 4
 	// A step or its undo failed. The state of each step shows what remains applied.
 	RemediationState_REMEDIATION_STATE_FAILED   RemediationState = 5
@@ -49,8 +49,8 @@ const (
 	RemediationState_REMEDIATION_STATE_UNDOING   RemediationState = 9
 	// The signals remained abnormal, and the steps that have an undo were undone.
 	RemediationState_REMEDIATION_STATE_NOT_RECOVERED RemediationState = 10
-	// There was too little traffic or telemetry to verify the result, or someone else changed the
-	// target. The steps are not undone.
+	// There was too little traffic or telemetry to verify the result, the incident only improved or ended
+	// at another time, or someone else changed the target. The steps are not undone.
 	RemediationState_REMEDIATION_STATE_INCONCLUSIVE RemediationState = 11
 	// The target or the diagnosis changed, or the incident ended, before the plan started.
 	RemediationState_REMEDIATION_STATE_VOID RemediationState = 12
@@ -746,7 +746,10 @@ type Verification struct {
 	// The signals, with their latest values.
 	Signals []*v1.RecoverySignal `protobuf:"bytes,5,rep,name=signals,proto3" json:"signals,omitempty"`
 	// Whether the latest check found the incident clearly worse than before the first step.
-	Worsened      bool `protobuf:"varint,6,opt,name=worsened,proto3" json:"worsened,omitempty"`
+	Worsened bool `protobuf:"varint,6,opt,name=worsened,proto3" json:"worsened,omitempty"`
+	// Set when all steps have taken effect, as when a rollout has finished. The plan is credited with a
+	// recovery only if the harm fell between its start and 30 seconds after this time.
+	EffectTime    *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=effect_time,json=effectTime,proto3" json:"effect_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,6 +824,13 @@ func (x *Verification) GetWorsened() bool {
 		return x.Worsened
 	}
 	return false
+}
+
+func (x *Verification) GetEffectTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EffectTime
+	}
+	return nil
 }
 
 // GuardResult is the result of a safety check.
@@ -2417,7 +2427,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x0fapproval_reason\x18\x11 \x01(\tR\x0eapprovalReason\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x02\n" +
 	"\fVerification\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x128\n" +
 	"\n" +
@@ -2426,7 +2436,9 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12>\n" +
 	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
-	"\bworsened\x18\x06 \x01(\bR\bworsened\"s\n" +
+	"\bworsened\x18\x06 \x01(\bR\bworsened\x12;\n" +
+	"\veffect_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"effectTime\"s\n" +
 	"\vGuardResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
@@ -2675,50 +2687,51 @@ var file_triflow_remediation_v1_remediation_proto_depIdxs = []int32{
 	31, // 7: triflow.remediation.v1.Verification.timeout:type_name -> google.protobuf.Duration
 	32, // 8: triflow.remediation.v1.Verification.start_time:type_name -> google.protobuf.Timestamp
 	33, // 9: triflow.remediation.v1.Verification.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	34, // 10: triflow.remediation.v1.Remediation.cause_kind:type_name -> triflow.diagnosis.v1.CauseKind
-	0,  // 11: triflow.remediation.v1.Remediation.state:type_name -> triflow.remediation.v1.RemediationState
-	7,  // 12: triflow.remediation.v1.Remediation.steps:type_name -> triflow.remediation.v1.Step
-	32, // 13: triflow.remediation.v1.Remediation.create_time:type_name -> google.protobuf.Timestamp
-	32, // 14: triflow.remediation.v1.Remediation.expire_time:type_name -> google.protobuf.Timestamp
-	32, // 15: triflow.remediation.v1.Remediation.update_time:type_name -> google.protobuf.Timestamp
-	1,  // 16: triflow.remediation.v1.Remediation.mode:type_name -> triflow.remediation.v1.Mode
-	8,  // 17: triflow.remediation.v1.Remediation.verification:type_name -> triflow.remediation.v1.Verification
-	9,  // 18: triflow.remediation.v1.Remediation.guards:type_name -> triflow.remediation.v1.GuardResult
-	32, // 19: triflow.remediation.v1.Remediation.start_time:type_name -> google.protobuf.Timestamp
-	32, // 20: triflow.remediation.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	0,  // 21: triflow.remediation.v1.ListRemediationsRequest.state:type_name -> triflow.remediation.v1.RemediationState
-	10, // 22: triflow.remediation.v1.ListRemediationsResponse.remediations:type_name -> triflow.remediation.v1.Remediation
-	10, // 23: triflow.remediation.v1.GetRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	11, // 24: triflow.remediation.v1.GetRemediationResponse.audit:type_name -> triflow.remediation.v1.AuditEntry
-	10, // 25: triflow.remediation.v1.ApproveRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	10, // 26: triflow.remediation.v1.RejectRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	1,  // 27: triflow.remediation.v1.Playbook.mode:type_name -> triflow.remediation.v1.Mode
-	20, // 28: triflow.remediation.v1.ListPlaybooksResponse.playbooks:type_name -> triflow.remediation.v1.Playbook
-	32, // 29: triflow.remediation.v1.StopSwitch.update_time:type_name -> google.protobuf.Timestamp
-	23, // 30: triflow.remediation.v1.GetStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
-	23, // 31: triflow.remediation.v1.UpdateStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
-	11, // 32: triflow.remediation.v1.ListAuditEntriesResponse.entries:type_name -> triflow.remediation.v1.AuditEntry
-	12, // 33: triflow.remediation.v1.RemediationService.ListRemediations:input_type -> triflow.remediation.v1.ListRemediationsRequest
-	14, // 34: triflow.remediation.v1.RemediationService.GetRemediation:input_type -> triflow.remediation.v1.GetRemediationRequest
-	16, // 35: triflow.remediation.v1.RemediationService.ApproveRemediation:input_type -> triflow.remediation.v1.ApproveRemediationRequest
-	18, // 36: triflow.remediation.v1.RemediationService.RejectRemediation:input_type -> triflow.remediation.v1.RejectRemediationRequest
-	21, // 37: triflow.remediation.v1.RemediationService.ListPlaybooks:input_type -> triflow.remediation.v1.ListPlaybooksRequest
-	24, // 38: triflow.remediation.v1.RemediationService.GetStopSwitch:input_type -> triflow.remediation.v1.GetStopSwitchRequest
-	26, // 39: triflow.remediation.v1.RemediationService.UpdateStopSwitch:input_type -> triflow.remediation.v1.UpdateStopSwitchRequest
-	28, // 40: triflow.remediation.v1.RemediationService.ListAuditEntries:input_type -> triflow.remediation.v1.ListAuditEntriesRequest
-	13, // 41: triflow.remediation.v1.RemediationService.ListRemediations:output_type -> triflow.remediation.v1.ListRemediationsResponse
-	15, // 42: triflow.remediation.v1.RemediationService.GetRemediation:output_type -> triflow.remediation.v1.GetRemediationResponse
-	17, // 43: triflow.remediation.v1.RemediationService.ApproveRemediation:output_type -> triflow.remediation.v1.ApproveRemediationResponse
-	19, // 44: triflow.remediation.v1.RemediationService.RejectRemediation:output_type -> triflow.remediation.v1.RejectRemediationResponse
-	22, // 45: triflow.remediation.v1.RemediationService.ListPlaybooks:output_type -> triflow.remediation.v1.ListPlaybooksResponse
-	25, // 46: triflow.remediation.v1.RemediationService.GetStopSwitch:output_type -> triflow.remediation.v1.GetStopSwitchResponse
-	27, // 47: triflow.remediation.v1.RemediationService.UpdateStopSwitch:output_type -> triflow.remediation.v1.UpdateStopSwitchResponse
-	29, // 48: triflow.remediation.v1.RemediationService.ListAuditEntries:output_type -> triflow.remediation.v1.ListAuditEntriesResponse
-	41, // [41:49] is the sub-list for method output_type
-	33, // [33:41] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	32, // 10: triflow.remediation.v1.Verification.effect_time:type_name -> google.protobuf.Timestamp
+	34, // 11: triflow.remediation.v1.Remediation.cause_kind:type_name -> triflow.diagnosis.v1.CauseKind
+	0,  // 12: triflow.remediation.v1.Remediation.state:type_name -> triflow.remediation.v1.RemediationState
+	7,  // 13: triflow.remediation.v1.Remediation.steps:type_name -> triflow.remediation.v1.Step
+	32, // 14: triflow.remediation.v1.Remediation.create_time:type_name -> google.protobuf.Timestamp
+	32, // 15: triflow.remediation.v1.Remediation.expire_time:type_name -> google.protobuf.Timestamp
+	32, // 16: triflow.remediation.v1.Remediation.update_time:type_name -> google.protobuf.Timestamp
+	1,  // 17: triflow.remediation.v1.Remediation.mode:type_name -> triflow.remediation.v1.Mode
+	8,  // 18: triflow.remediation.v1.Remediation.verification:type_name -> triflow.remediation.v1.Verification
+	9,  // 19: triflow.remediation.v1.Remediation.guards:type_name -> triflow.remediation.v1.GuardResult
+	32, // 20: triflow.remediation.v1.Remediation.start_time:type_name -> google.protobuf.Timestamp
+	32, // 21: triflow.remediation.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	0,  // 22: triflow.remediation.v1.ListRemediationsRequest.state:type_name -> triflow.remediation.v1.RemediationState
+	10, // 23: triflow.remediation.v1.ListRemediationsResponse.remediations:type_name -> triflow.remediation.v1.Remediation
+	10, // 24: triflow.remediation.v1.GetRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	11, // 25: triflow.remediation.v1.GetRemediationResponse.audit:type_name -> triflow.remediation.v1.AuditEntry
+	10, // 26: triflow.remediation.v1.ApproveRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	10, // 27: triflow.remediation.v1.RejectRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	1,  // 28: triflow.remediation.v1.Playbook.mode:type_name -> triflow.remediation.v1.Mode
+	20, // 29: triflow.remediation.v1.ListPlaybooksResponse.playbooks:type_name -> triflow.remediation.v1.Playbook
+	32, // 30: triflow.remediation.v1.StopSwitch.update_time:type_name -> google.protobuf.Timestamp
+	23, // 31: triflow.remediation.v1.GetStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
+	23, // 32: triflow.remediation.v1.UpdateStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
+	11, // 33: triflow.remediation.v1.ListAuditEntriesResponse.entries:type_name -> triflow.remediation.v1.AuditEntry
+	12, // 34: triflow.remediation.v1.RemediationService.ListRemediations:input_type -> triflow.remediation.v1.ListRemediationsRequest
+	14, // 35: triflow.remediation.v1.RemediationService.GetRemediation:input_type -> triflow.remediation.v1.GetRemediationRequest
+	16, // 36: triflow.remediation.v1.RemediationService.ApproveRemediation:input_type -> triflow.remediation.v1.ApproveRemediationRequest
+	18, // 37: triflow.remediation.v1.RemediationService.RejectRemediation:input_type -> triflow.remediation.v1.RejectRemediationRequest
+	21, // 38: triflow.remediation.v1.RemediationService.ListPlaybooks:input_type -> triflow.remediation.v1.ListPlaybooksRequest
+	24, // 39: triflow.remediation.v1.RemediationService.GetStopSwitch:input_type -> triflow.remediation.v1.GetStopSwitchRequest
+	26, // 40: triflow.remediation.v1.RemediationService.UpdateStopSwitch:input_type -> triflow.remediation.v1.UpdateStopSwitchRequest
+	28, // 41: triflow.remediation.v1.RemediationService.ListAuditEntries:input_type -> triflow.remediation.v1.ListAuditEntriesRequest
+	13, // 42: triflow.remediation.v1.RemediationService.ListRemediations:output_type -> triflow.remediation.v1.ListRemediationsResponse
+	15, // 43: triflow.remediation.v1.RemediationService.GetRemediation:output_type -> triflow.remediation.v1.GetRemediationResponse
+	17, // 44: triflow.remediation.v1.RemediationService.ApproveRemediation:output_type -> triflow.remediation.v1.ApproveRemediationResponse
+	19, // 45: triflow.remediation.v1.RemediationService.RejectRemediation:output_type -> triflow.remediation.v1.RejectRemediationResponse
+	22, // 46: triflow.remediation.v1.RemediationService.ListPlaybooks:output_type -> triflow.remediation.v1.ListPlaybooksResponse
+	25, // 47: triflow.remediation.v1.RemediationService.GetStopSwitch:output_type -> triflow.remediation.v1.GetStopSwitchResponse
+	27, // 48: triflow.remediation.v1.RemediationService.UpdateStopSwitch:output_type -> triflow.remediation.v1.UpdateStopSwitchResponse
+	29, // 49: triflow.remediation.v1.RemediationService.ListAuditEntries:output_type -> triflow.remediation.v1.ListAuditEntriesResponse
+	42, // [42:50] is the sub-list for method output_type
+	34, // [34:42] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_triflow_remediation_v1_remediation_proto_init() }

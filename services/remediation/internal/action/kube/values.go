@@ -265,6 +265,9 @@ func (a revertValues) Progress(ctx context.Context, call action.Call) (action.Pr
 		root, _ := o.root()
 		return action.Progress{}, changedDuringRun(call, o.ref(), o, "f:"+root)
 	}
+	if o.ref().Kind == kindConfigMap && s.Reload.Restart == nil {
+		return action.Progress{Done: true, Propagation: configMapPropagation}, nil
+	}
 	if s.Reload.Restart == nil {
 		return action.Progress{Done: true}, nil
 	}
