@@ -16,7 +16,7 @@ playbooks:
   - name: shop-restart
     description: Restart a failing service of the demo shop.
     match: {fault_types: [errors], min_confidence: 0.5}
-    when: HasSuffix(cause.service_id, ",namespace=shop,environment=demo")
+    when: HasSuffix(cause.service_id, ",namespace=shop,environment=demo") and cause.restartable == true
     verify: {stable_for: 15s, timeout: 2m}
     steps:
       - webhook:

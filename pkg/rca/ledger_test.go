@@ -161,6 +161,15 @@ func TestErrorsOfAClientDoNotFollowFromABriefOrLaterSlowdown(t *testing.T) {
 	}
 }
 
+func TestDependencyThatFailedFirstIsAnotherSuspect(t *testing.T) {
+	bug := ledgerFault{account: selfOf("orders"), from: 130, to: ledgerWindows, failed: 0.4}
+	for start, want := range map[int]string{110: database, 135: ""} {
+		slowdown := ledgerFault{account: query, from: start, to: ledgerWindows, addedSeconds: 1}
+		found := incidentIn(t, rca.Analyze(simulate(1, bug, slowdown), rca.Model{}), "orders")
+		assert.Equal(t, want, found.Diagnosis.Causes[0].OtherSuspect, start)
+	}
+}
+
 func TestFaultThatAnotherOneMasksDoesNotEnd(t *testing.T) {
 	// No request reaches pay while all queries fail.
 	for _, end := range []int{180, ledgerWindows} {

@@ -300,8 +300,67 @@ func TestWorseningIsUndoneBeforeTheTimeout(t *testing.T) {
 func TestImprovementIsNotUndone(t *testing.T) {
 	withService(t, "automatic", func(t *testing.T, f *fixture) {
 		f.do(func() { f.cure, f.improved = rollback, true })
-		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "improved")
+		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "most of the harm has ended")
 		require.Empty(t, f.undone)
+	})
+}
+
+func TestPlanIsCreditedOnlyIfHarmFellWhenItTookEffect(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rollout, propagation, fall time.Duration
+		wantReason                 string
+	}{
+		"at once":              {fall: 10 * time.Second},
+		"after the rollout":    {rollout: 20 * time.Second, fall: 45 * time.Second},
+		"after the volume":     {propagation: 90 * time.Second, fall: 77 * time.Second},
+		"much later":           {fall: 77 * time.Second, wantReason: "the harm continued for 1m17s after the last step"},
+		"long after a rollout": {rollout: 20 * time.Second, fall: 77 * time.Second, wantReason: "the harm continued for 1m17s"},
+		"earlier":              {fall: -20 * time.Second, wantReason: "the harm had ended 20s before the first step"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, "approval", func(t *testing.T, f *fixture) {
+				p := f.expect(time.Second, "first planned")
+				f.do(func() {
+					f.cure = rollback
+					f.fall = time.Now().Add(tt.fall)
+					f.rollingOut = tt.rollout > 0
+					f.propagation = tt.propagation
+				})
+				require.NoError(t, f.approve(p))
+
+				advance(tt.rollout)
+				f.do(func() { f.rollingOut = false })
+				f.expect(3*time.Second, "first verifying")
+
+				// A restart must not move the time of the effect.
+				f.stop()
+				advance(time.Minute)
+				f.recovered = true
+				f.symptomAge = time.Hour
+				f.start()
+
+				if tt.wantReason == "" {
+					f.expect(5*time.Second, "first recovered")
+					require.Equal(t, 1, f.outcomes)
+					return
+				}
+
+				require.Contains(t, f.expect(5*time.Second, "first inconclusive").GetReason(), tt.wantReason)
+				require.Zero(t, f.outcomes)
+				require.Empty(t, f.undone)
+			})
+		})
+	}
+}
+
+func TestRestartBecomesVoidIfFaultIsConfinedToOneCustomer(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.expect(time.Second, "first planned")
+		f.do(func() {
+			f.incident.Causes[0].Cohort = &diagnosisv1.Cohort{Key: "customer.id", Value: "initech", ServiceId: "cart"}
+			f.dryRunErrors = map[remediationv1.ActionKind]error{restart: action.ErrNotApplicable}
+		})
+		f.expect(10*time.Second, "first void", "second planned")
 	})
 }
 
@@ -362,6 +421,21 @@ func TestEndOfBadStateIsRecovery(t *testing.T) {
 			f.expect(time.Minute, want)
 		})
 	}
+}
+
+func TestLateEndOfBadStateIsNotCredited(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.stateOnly = true })
+		f.expect(5*time.Second, "first verifying")
+
+		f.stop()
+		advance(2 * time.Minute)
+		f.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
+		f.incident.EndTime = timestamppb.New(time.Now().Add(-time.Minute))
+		f.start()
+
+		require.Contains(t, f.expect(5*time.Second, "first inconclusive").GetReason(), "does not count as the fix")
+	})
 }
 
 func TestForeignChangeIsNoSuccess(t *testing.T) {

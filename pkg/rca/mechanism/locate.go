@@ -85,6 +85,7 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 	switch {
 	case a.Fault.FaultyDependency != "":
 		cause.Doubt = "Check whether this follows from the fault of " + entity.ServiceName(a.Fault.FaultyDependency) + ", on which {entity} depends."
+		cause.OtherSuspect = a.Fault.FaultyDependency
 	case charged.Kind == symptom.Lag && a.main.Kind == harm.Unfinished:
 		cause.Doubt = "Check whether {entity} has stopped consuming, or only its spans are missing."
 	case a.main.Kind == harm.Degraded:
@@ -93,10 +94,12 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.Doubt = "Check whether the callers of {entity} began to send invalid requests."
 	case a.isOwnFailure() && a.wasChangingAtOnset(a.client()) && a.changeAtOnset(c.Owner) == nil:
 		cause.Doubt = "The errors began when " + entity.ServiceName(a.client()) + " was changed. Check whether its requests to {entity} have changed."
+		cause.OtherSuspect = a.client()
 	case charged.Kind == symptom.Unanswered && a.beganWithNewClientInstance():
 		cause.Share /= 2
 		cause.Doubt = "The failures began with a new instance of " + entity.ServiceName(c.Client) +
 			", which may have read another address, as from a Secret. Check that before you restart {entity}."
+		cause.OtherSuspect = c.Client
 	case charged.Kind == symptom.Unanswered && a.answersScrapes(c.Owner):
 		cause.Doubt = "{entity} still answers scrapes. Check the address that " + entity.ServiceName(a.client()) + " uses, and any proxy between them."
 	case a.spansMayArrive():
@@ -106,6 +109,7 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 	case a.rejectedCall() != nil:
 		callee := entity.ServiceName(a.rejectedCall().Peer)
 		cause.Doubt = "Check why " + callee + " rejects the calls from {entity}, and whether it was changed too."
+		cause.OtherSuspect = a.rejectedCall().Peer
 	case a.answersWithError(charged):
 		answered := charged
 		answered.Kind = failedCalls

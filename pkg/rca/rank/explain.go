@@ -22,6 +22,8 @@ type Located struct {
 	// Doubt, if set, is the check without which the cause is at most likely. It may have placeholders
 	// like the texts of the knowledge base.
 	Doubt string
+	// OtherSuspect, if set, is another entity to which the fault may belong. Doubt names the check.
+	OtherSuspect string
 }
 
 // Explain determines the fault type of a located cause, and assesses the changes. It ranks nothing, and
@@ -30,6 +32,7 @@ func Explain(s *evidence.Snapshot, w symptom.Window, cause Located, m Model) Dia
 	a := &analysis{Model: m.withDefaults(), snapshot: s, window: w, byID: map[string]*node{}, isLocated: true}
 	n := a.node(cause.Entity)
 	n.doubt = cause.Doubt
+	n.otherSuspect = cause.OtherSuspect
 	n.host = cause.Node
 	n.title = cause.Title
 

@@ -49,6 +49,8 @@ type node struct {
 	version, host string
 	// doubt, if set, is the check without which the entity is at most a likely cause.
 	doubt string
+	// otherSuspect is Located.OtherSuspect.
+	otherSuspect string
 	// title is Located.Title.
 	title string
 	// victim is true if a dependency is known to cause the symptoms that appear to be its own.

@@ -34,6 +34,8 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 
 	for i, h := range r[:min(len(r), maxCauses)] {
 		c := a.cause(h)
+		c.OtherSuspect = h.otherSuspect
+
 		// Doubt about the type lowers the confidence but does not change the order of entities.
 		c.Confidence = min(c.Confidence, limit, a.confidenceLimit(h.node))
 		if check := a.decidingCheck(h.node); check != "" {

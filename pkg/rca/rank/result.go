@@ -118,6 +118,8 @@ type Cause struct {
 	Cohort *Cohort `json:",omitempty"`
 	// NoCohortReason is set instead if traces were examined.
 	NoCohortReason string `json:",omitempty"`
+	// OtherSuspect is another entity to which the fault may belong, such as a dependency that failed first.
+	OtherSuspect string `json:",omitempty"`
 }
 
 // Cohort is the set of requests in which a service has one of a few attribute values.

@@ -1,9 +1,13 @@
 package playbook
 
 import (
+	"fmt"
+
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -16,7 +20,9 @@ func CauseOf(incident *diagnosisv1.Incident) *diagnosisv1.Cause {
 		}
 		if c.GetServiceId() == f.GetServiceId() && c.GetFaultType() == f.GetFaultType() {
 			c = proto.CloneOf(c)
-			c.Confidence, c.Tied = 1, false
+			c.Confidence = 1
+			c.Tied = false
+			c.OtherSuspectId = ""
 			return c
 		}
 	}
@@ -37,4 +43,39 @@ func EditOf(incident *diagnosisv1.Incident, cause *diagnosisv1.Cause) *diagnosis
 		}
 	}
 	return nil
+}
+
+// RestartObstacle returns the reason why a restart of the service of a cause would not end its fault,
+// as a clause. It returns "" if the incident shows none.
+func RestartObstacle(incident *diagnosisv1.Incident, cause *diagnosisv1.Cause) string {
+	object, cohort := cause.GetObject(), cause.GetCohort()
+	objectName := fmt.Sprintf("%s %s/%s", object.GetKind(), object.GetNamespace(), object.GetName())
+
+	switch {
+	case EditOf(incident, cause) != nil:
+		return "the cause is an edit of " + objectName
+	case cause.GetProblem() != "":
+		return fmt.Sprintf("the cause is the problem %s of %s", cause.GetProblem(), objectName)
+	case cause.GetOtherSuspectId() != "":
+		return "the fault may belong to " + entity.ServiceName(cause.GetOtherSuspectId())
+	case cohort != nil && !selectsOwnProcesses(cause):
+		return fmt.Sprintf("the fault is confined to the requests with %s=%s", cohort.GetKey(), cohort.GetValue())
+	}
+	return ""
+}
+
+// selectsOwnProcesses reports whether the cohort of a cause is the requests of some of its own processes.
+func selectsOwnProcesses(cause *diagnosisv1.Cause) bool {
+	if cause.GetCohort().GetServiceId() != cause.GetServiceId() {
+		return false
+	}
+
+	switch attribute, _ := semconv.Lookup([]byte(cause.GetCohort().GetKey())); attribute {
+	case semconv.ServiceInstanceID, semconv.K8sPodName, semconv.K8sPodUID, semconv.K8sPodIP, semconv.ContainerID, semconv.ProcessID:
+		return true
+	case semconv.HostName, semconv.HostID: // a container has its own host name
+		return true
+	default:
+		return false
+	}
 }

@@ -35,6 +35,7 @@ func (f facts) variables() map[string]any {
 		"cause.instances":   f.cause.GetInstances(),
 		"cause.node":        f.cause.GetNode(),
 		"cause.edited":      EditOf(f.incident, f.cause) != nil,
+		"cause.restartable": RestartObstacle(f.incident, f.cause) == "",
 		"incident.id":       f.incident.GetId(),
 		"incident.title":    f.incident.GetTitle(),
 		"incident.services": f.incident.GetServices(),

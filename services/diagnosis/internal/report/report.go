@@ -142,6 +142,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare), NoCohortReason: text(c.NoCohortReason),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
+		OtherSuspectId: c.OtherSuspect,
 	}
 	for _, step := range c.NextSteps {
 		out.NextSteps = append(out.NextSteps, step.Text)

@@ -154,8 +154,10 @@ func addresses(p *remediationv1.Remediation, incident *diagnosisv1.Incident, c *
 	}
 
 	// The dry run of these steps would now refuse them.
-	addsPods := hasStep(p, remediationv1.ActionKind_ACTION_KIND_RESTART) || hasStep(p, remediationv1.ActionKind_ACTION_KIND_SCALE)
-	if addsPods && c.GetProblem() != "" {
+	if hasStep(p, remediationv1.ActionKind_ACTION_KIND_RESTART) && playbook.RestartObstacle(incident, c) != "" {
+		return false
+	}
+	if hasStep(p, remediationv1.ActionKind_ACTION_KIND_SCALE) && c.GetProblem() != "" {
 		return false
 	}
 

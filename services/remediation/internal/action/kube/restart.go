@@ -6,19 +6,21 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
+
+// dnsErrors is the symptom whose pattern matches the errors of DNS lookups.
+const dnsErrors = "dns_errors"
 
 // restart is a rollingRestart that is refused if it cannot help.
 type restart struct{ rollingRestart }
 
 func (r restart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error) {
-	if e := in.Edit(); e != nil {
-		return nil, refused("a restart would not revert the edit of %s", refOf(e.GetObject()))
-	}
-	if problem := in.Cause.GetProblem(); problem != "" {
-		return nil, refused("a restart would not solve the problem %s of %s", problem, refOf(in.Cause.GetObject()))
+	if obstacle := playbook.RestartObstacle(in.Incident, in.Cause); obstacle != "" {
+		return nil, refused("a restart would not help: %s", obstacle)
 	}
 
 	const down = diagnosisv1.CauseKind_CAUSE_KIND_DOWN
@@ -26,6 +28,11 @@ func (r restart) plan(ctx context.Context, in planInput, s *workloadSnapshot) (*
 	if isDown && in.workload.allReady() {
 		if err := r.checkRouting(ctx, in); err != nil {
 			return nil, err
+		}
+
+		// The name of a ready pod has a record, so the fault is in the resolver or the caller.
+		if knowledge.Default().Symptom(dnsErrors).Text.MatchString(in.Cause.GetErrorText()) {
+			return nil, refused("a restart would not help: the pods of %s are ready, and its callers fail in their DNS lookups", in.workload.ref())
 		}
 	}
 	return r.rollingRestart.plan(ctx, in, s)

@@ -321,6 +321,14 @@ func TestIntegrationUselessRestartIsRefused(t *testing.T) {
 	service := f.addService()
 	f.plan(restartKind)
 
+	f.request.Cause.ErrorText = "dial tcp: lookup cart on 10.96.0.10:53: server misbehaving"
+	f.requireError(restartKind, action.ErrRefused, "fail in their DNS lookups")
+	f.request.Cause.ErrorText = ""
+
+	f.request.Cause.Cohort = &diagnosisv1.Cohort{Key: "customer.id", Value: "initech"}
+	f.requireError(restartKind, action.ErrRefused, "customer.id=initech")
+	f.request.Cause.Cohort = nil
+
 	for _, patch := range []string{"spec: {selector: {app: wrong}}", "spec: {selector: {app: cart}, ports: [{port: 80, targetPort: web}]}"} {
 		f.patch(service, patch)
 		f.requireError(restartKind, action.ErrRefused, "has no endpoint")
@@ -329,7 +337,7 @@ func TestIntegrationUselessRestartIsRefused(t *testing.T) {
 	f.request.Cause.Problem = "oom_killed"
 	f.requireError(restartKind, action.ErrRefused, "oom_killed")
 	f.edit(f.ref, "spec: {minReadySeconds: 1}")
-	f.requireError(restartKind, action.ErrRefused, "would not revert")
+	f.requireError(restartKind, action.ErrRefused, "the cause is an edit")
 }
 
 func TestIntegrationRevertPlanSurvivesRefinedDiagnosis(t *testing.T) {
