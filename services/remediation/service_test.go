@@ -16,6 +16,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 func TestApprovedPlanRunsOnce(t *testing.T) {
@@ -435,6 +436,43 @@ func TestLateEndOfBadStateIsNotCredited(t *testing.T) {
 		f.start()
 
 		require.Contains(t, f.expect(5*time.Second, "first inconclusive").GetReason(), "does not count as the fix")
+	})
+}
+
+func TestStepFailsOnceItsPodsCannotStart(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cure   remediationv1.ActionKind
+		want   string
+		undone []remediationv1.ActionKind
+	}{
+		"no effect":  {want: "first failed", undone: []remediationv1.ActionKind{restart}},
+		"has helped": {cure: restart, want: "first inconclusive"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, "automatic", func(t *testing.T, f *fixture) {
+				f.do(func() { f.cure, f.rollingOut = tc.cure, true })
+				f.expect(15*time.Second, "first verifying")
+				f.do(func() { f.progressErr = fmt.Errorf("%w: no such image", action.ErrCannotStart) })
+				advance(3 * time.Second)
+
+				plans := f.list().GetRemediations()
+				p := plans[len(plans)-1]
+				require.Equal(t, tc.want, p.GetPlaybook()+" "+plan.Name(p.GetState()))
+				require.Equal(t, "pods cannot start: no such image", p.GetSteps()[0].GetError())
+				require.Equal(t, tc.undone, f.undone)
+			})
+		})
+	}
+}
+
+func TestChangedTargetDelaysEveryFix(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.do(func() { f.dryRunErrors = map[remediationv1.ActionKind]error{restart: action.ErrAwaitingEvidence} })
+		f.expect(time.Minute)
+		require.Equal(t, "waiting for new evidence", f.list().GetNoPlanReason())
+
+		f.do(func() { f.dryRunErrors = nil })
+		f.expect(10*time.Second, "first planned")
 	})
 }
 

@@ -22,11 +22,22 @@ var (
 	ErrRefused = errors.New("refused")
 	// ErrTargetChanged reports that someone else has changed the target since the dry run.
 	ErrTargetChanged = errors.New("target has changed")
+	// ErrCannotStart reports that an applied change cannot take effect, because its pods cannot start.
+	ErrCannotStart = errors.New("pods cannot start")
 )
+
+// ErrAwaitingEvidence is the result of a dry run whose target was changed during the incident. The change may be
+// a fix, so no plan may be created until symptoms show otherwise.
+var ErrAwaitingEvidence = errors.New("waiting for new evidence")
 
 // IsPermanent reports whether err is one of the permanent errors.
 func IsPermanent(err error) bool {
-	return errors.Is(err, ErrNotApplicable) || errors.Is(err, ErrRefused) || errors.Is(err, ErrTargetChanged)
+	for _, permanent := range []error{ErrNotApplicable, ErrRefused, ErrTargetChanged, ErrCannotStart} {
+		if errors.Is(err, permanent) {
+			return true
+		}
+	}
+	return false
 }
 
 // Action is one kind of step. Implementations keep no state between calls and are safe for
@@ -41,7 +52,7 @@ type Action interface {
 	// change again.
 	Apply(ctx context.Context, c Call) (string, error)
 	// Progress reports whether an applied change has taken effect. It returns ErrTargetChanged if
-	// someone else has changed the target since.
+	// someone else has changed the target since, and ErrCannotStart if waiting would not help.
 	Progress(ctx context.Context, c Call) (Progress, error)
 	// Undo reverts an undoable step, and succeeds if there is nothing to revert. It returns
 	// ErrTargetChanged instead of overwriting a later change.

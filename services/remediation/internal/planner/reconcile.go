@@ -96,6 +96,9 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		case err == nil && guard.IsFix(p):
 			return "", nil
 		case err == nil:
+		case errors.Is(err, action.ErrAwaitingEvidence):
+			// A later playbook could undo the same change, for example with a webhook.
+			return err.Error(), nil
 		case errors.As(err, &skipError{}) && !guard.IsFix(p) && m.Err == nil:
 			// A playbook that only collects evidence does not explain why there is no fix.
 		case errors.As(err, &skipError{}) || !guard.IsFix(p):

@@ -279,6 +279,27 @@ func TestUnknownOutcomeAfterLongOutage(t *testing.T) {
 	}
 }
 
+// unstartableAction is an action whose pods cannot start.
+type unstartableAction struct{ action.Action }
+
+func (unstartableAction) Progress(context.Context, action.Call) (action.Progress, error) {
+	return action.Progress{}, action.ErrCannotStart
+}
+
+func TestNextStepDoesNotFollowPodsThatCannotStart(t *testing.T) {
+	s, steps := newSimulation(t, 0), dryRuns(t)
+	rollback, hook := steps[0], steps[5]
+	s.actions[rollback.GetKind()] = unstartableAction{s.actions[rollback.GetKind()]}
+	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, rollback, hook)
+	s.finish()
+
+	p := s.plans.rows["a"]
+	require.Equal(t, plan.Failed, p.GetState())
+	require.Equal(t, "pods cannot start", p.GetSteps()[0].GetError())
+	require.Equal(t, stepPending, p.GetSteps()[1].GetState())
+	require.Equal(t, badTemplate, s.objects["cart"].fields["/spec/template"])
+}
+
 func TestRevertedStepIsNotRepeated(t *testing.T) {
 	s, rollback := newSimulation(t, 0), dryRuns(t)[0]
 	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, rollback)

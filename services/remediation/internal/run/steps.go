@@ -94,11 +94,18 @@ func (e *execution) apply(ctx context.Context, i int) error {
 		if err := e.checkMayChange(ctx); err != nil {
 			return err
 		}
-		if _, err := e.checkProgress(ctx, i); action.IsPermanent(err) {
+
+		_, err := e.checkProgress(ctx, i)
+		if failure, ok := errors.AsType[startError](err); ok {
+			return e.failStart(ctx, failure)
+		}
+		if action.IsPermanent(err) {
 			return e.failStep(i, err)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
+
 		e.reportAction(ctx)
 		if err := e.setStep(i, "step_started", stepStarted, "", nil); err != nil {
 			return err
@@ -141,6 +148,9 @@ func (e *execution) checkProgress(ctx context.Context, n int) (propagation time.
 
 	for i, step := range e.plan.GetSteps()[:n] {
 		progress, err := e.Actions[step.GetKind()].Progress(ctx, action.Call{Plan: e.plan, Index: i})
+		if errors.Is(err, action.ErrCannotStart) {
+			return 0, startError{err, i}
+		}
 		if err != nil {
 			return 0, fmt.Errorf("step %d: %w", i+1, err)
 		}
@@ -151,6 +161,36 @@ func (e *execution) checkProgress(ctx context.Context, n int) (propagation time.
 		propagation = max(propagation, progress.Propagation)
 	}
 	return propagation, nil
+}
+
+// startError is the action.ErrCannotStart of the applied step with the given index.
+type startError struct {
+	error
+	index int
+}
+
+// failStart fails an applied step whose pods cannot start, and starts the undo. The change remains if it has
+// helped nevertheless, as when it has removed faulty pods.
+func (e *execution) failStart(ctx context.Context, failure startError) error {
+	state := plan.Undoing
+	reason := fmt.Sprintf("step %d failed: %v", failure.index+1, failure)
+	if kept, err := e.keepChange(ctx, reason); kept || err != nil {
+		return err
+	}
+
+	if e.plan.GetVerification() != nil {
+		out, _ := e.checkRecovery(ctx, e.plan.GetStartTime()) // without signals, nothing shows that it has helped
+		if out.GetImproved() || out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED {
+			state = plan.Inconclusive
+			reason += improvedSuffix
+		}
+	}
+
+	return e.update(store.Event{Detail: reason}, func(p *remediationv1.Remediation) {
+		p.Steps[failure.index].Error = failure.Error()
+		p.State = state
+		p.Reason = reason
+	})
 }
 
 // failStep records an error. If an earlier attempt may have made the change, the step remains started

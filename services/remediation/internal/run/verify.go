@@ -36,6 +36,9 @@ func (e *execution) verify(ctx context.Context) error {
 	if errors.Is(progress, action.ErrTargetChanged) {
 		return e.setState(plan.Inconclusive, progress.Error())
 	}
+	if failure, ok := errors.AsType[startError](progress); ok {
+		return e.failStart(ctx, failure)
+	}
 
 	v := e.plan.GetVerification()
 	if progress == nil && v.GetEffectTime() == nil {
