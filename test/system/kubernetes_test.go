@@ -56,7 +56,8 @@ func TestIntegrationKubernetesRollbackFromOTLP(t *testing.T) {
 	})
 }
 
-// deployCart deploys a version and returns the name of its pod.
+// deployCart deploys a version and returns the name of its pod. The tests backdate their incidents, so a plan
+// waits for symptoms after this rollout and its grace period.
 func deployCart(t *testing.T, cluster *kubetest.Cluster, version string) string {
 	t.Helper()
 	require.NoError(t, cluster.Apply(t.Context(), "shop", fmt.Sprintf(`
@@ -67,7 +68,7 @@ spec:
   selector: {matchLabels: {app: cart}}
   template:
     metadata: {labels: {app: cart, version: %q}}
-    spec: {containers: [{name: app, image: "cart:%[1]s"}]}`, version)))
+    spec: {terminationGracePeriodSeconds: 0, containers: [{name: app, image: "cart:%[1]s"}]}`, version)))
 	return awaitCartPod(t, cluster, version)
 }
 

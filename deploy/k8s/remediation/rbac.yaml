@@ -14,6 +14,7 @@ rules:
   - {apiGroups: [apps], resources: [controllerrevisions], verbs: [list]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
   - {apiGroups: [""], resources: [services, configmaps], verbs: [get, patch]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims, serviceaccounts], verbs: [get]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
 ---

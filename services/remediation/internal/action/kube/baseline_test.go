@@ -33,7 +33,7 @@ func timelineOf(kind string, rollouts []pastRollout) timeline {
 			"spec":     map[string]any{"containers": []any{map[string]any{"image": "cart:" + r.tag}}},
 		}
 		name := "cart-" + strings.Repeat("h", i+1)
-		history = append([]revision{{name, int64(i + 1), at(r.created), w.Spec.Template}}, history...)
+		history = append([]revision{{name: name, number: int64(i + 1), created: at(r.created), template: w.Spec.Template}}, history...)
 		in.Cause = &diagnosisv1.Cause{Version: r.version}
 		pod := name + "-abcde"
 		if kind == kindStatefulSet {
@@ -79,10 +79,11 @@ func TestBaseline(t *testing.T) {
 	}
 }
 
-func TestRollbackWithoutVersionKeepsFix(t *testing.T) {
+func TestRollbackWithoutVersionRequiresTrigger(t *testing.T) {
 	rollouts := []pastRollout{{"1", "", -40, -35, 5}, {"2", "", 2, 5, 40}, {"3", "", 34, 35, 40}}
 	require.NoError(t, checkRecent(timelineOf(kindDeployment, rollouts[:2])))
-	require.ErrorContains(t, checkRecent(timelineOf(kindDeployment, rollouts)), "newer than the incident")
+	require.NoError(t, checkRecent(timelineOf(kindDeployment, rollouts)), "checkEvidence protects a fix")
+	require.ErrorContains(t, checkRecent(timelineOf(kindDeployment, []pastRollout{{"1", "", -9000, -3900, 40}, rollouts[2]})), "newer than the incident")
 	rolledBack := timelineOf(kindDeployment, append(rollouts[:2], pastRollout{tag: "1", created: 34}))
 	require.ErrorContains(t, checkRecent(rolledBack), "already been rolled back")
 }

@@ -43,6 +43,10 @@ const (
 	kindNode        = "Node"
 	kindService     = "Service"
 	kindConfigMap   = "ConfigMap"
+
+	kindSecret         = "Secret"
+	kindClaim          = "PersistentVolumeClaim"
+	kindServiceAccount = "ServiceAccount"
 )
 
 // ref identifies an object, or a collection if Name is empty.
@@ -69,7 +73,7 @@ func (r ref) target(owner ref) *remediationv1.Target {
 
 func (r ref) apiPath() string {
 	switch r.Kind {
-	case kindPod, kindNode, kindService, kindConfigMap:
+	case kindPod, kindNode, kindService, kindConfigMap, kindClaim, kindServiceAccount:
 		return "/api/v1"
 	case kindAutoscaler:
 		return "/apis/autoscaling/v2"
@@ -82,6 +86,7 @@ type cluster struct {
 	cfg      Config
 	entities Entities
 	client   *rest.RESTClient // nil if no namespace is allowed
+	now      func() time.Time
 }
 
 func newClient(kubeconfig string) (*rest.RESTClient, error) {

@@ -26,9 +26,9 @@ type evictSnapshot struct {
 	Owner         ref
 	// Ready is the number of ready replicas once the pod has been replaced.
 	Ready int32
-	// SpecDigest and Autoscaled describe the owner, as in workloadSnapshot.
-	SpecDigest string
-	Autoscaled bool
+	// The digests and Autoscaled describe the owner, as in workloadSnapshot.
+	SpecDigest, ConfigDigest string
+	Autoscaled               bool
 }
 
 // hasOtherSpec reports whether the spec of the owner has changed. Plans from earlier releases have no digest.
@@ -49,6 +49,12 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 	if err != nil {
 		return nil, err
 	}
+	if w, err = a.observedWorkload(ctx, w.ref(), w.UID); err != nil {
+		return nil, err
+	}
+	if err := a.checkEvidence(ctx, r, w); err != nil {
+		return nil, err
+	}
 
 	radius, err := a.check(ctx, p, w)
 	if err != nil {
@@ -62,6 +68,10 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 
 	s := evictSnapshot{UID: p.Metadata.UID, Owner: w.ref(), OwnerUID: w.UID, Ready: radius.GetMinReadyReplicas() + 1, Autoscaled: autoscaler != ""}
 	s.SpecDigest = specDigest(w, s.Autoscaled)
+	if s.ConfigDigest, err = a.configDigest(ctx, w); err != nil {
+		return nil, err
+	}
+
 	snapshot, err := json.Marshal(s)
 	return &remediationv1.Step{
 		Kind:        remediationv1.ActionKind_ACTION_KIND_EVICT_POD,
@@ -148,6 +158,9 @@ func (a evictAction) Check(ctx context.Context, call action.Call) (*remediationv
 	if err != nil {
 		return nil, err
 	}
+	if err := a.checkConfig(ctx, w, s.ConfigDigest); err != nil {
+		return nil, err
+	}
 	return a.check(ctx, *p, w)
 }
 
@@ -199,8 +212,11 @@ func (a evictAction) Progress(ctx context.Context, call action.Call) (action.Pro
 	}
 
 	ready, err := a.readyExcept(ctx, w, s.UID)
-	if desired := w.replicas().desired; err != nil || ready < min(s.Ready, desired) {
-		return action.Progress{Detail: fmt.Sprintf("%d of %d replicas are ready", ready, desired)}, err
+	if err != nil {
+		return action.Progress{}, err
+	}
+	if desired := w.replicas().desired; ready < min(s.Ready, desired) {
+		return action.Progress{Detail: fmt.Sprintf("%d of %d replicas are ready", ready, desired)}, a.checkStart(ctx, call, w)
 	}
 	return action.Progress{Done: true}, nil
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
+	"os/exec"
 	"path"
 	"slices"
 	"strings"
@@ -25,6 +27,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/entity"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -209,6 +212,39 @@ func (f *fixture) deploy(releases ...release) {
 			return r.labels == unready && w.observed() && w.replicas().updated > 0
 		})
 	}
+}
+
+// command runs helm or kubectl as an administrator, and waits for the rollout unless its pods are not ready.
+func (f *fixture) command(line string, args ...string) {
+	f.t.Helper()
+
+	words := slices.Concat(strings.Fields(line), args, []string{"--namespace", f.ref.Namespace})
+	cmd := exec.CommandContext(f.t.Context(), testenv.Program(f.t, words[0]), words[1:]...)
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+shared.AdminConfig, "HOME="+f.t.TempDir())
+	out, err := cmd.CombinedOutput()
+	require.NoError(f.t, err, "%s", out)
+
+	f.await(func() bool {
+		w := f.workload()
+		if _, isUnready := w.Spec.Template.metadata("labels")[kubetest.UnreadyLabel]; isUnready {
+			return w.observed() && w.replicas().updated > 0
+		}
+		return w.progress().Done
+	})
+}
+
+// upgrade releases testdata/chart with values, which is a YAML fragment.
+func (f *fixture) upgrade(values string, flags ...string) {
+	f.t.Helper()
+
+	data, err := yaml.YAMLToJSON([]byte("{" + values + "}"))
+	require.NoError(f.t, err)
+	f.command("helm upgrade shop testdata/chart --install --reset-values", append(flags, "--set-json", string(data))...)
+}
+
+// advance moves the clock of the actions ahead of that of the cluster.
+func (f *fixture) advance(d time.Duration) {
+	f.cluster.now = func() time.Time { return time.Now().Add(d) }
 }
 
 func resource(r ref) dynamic.ResourceInterface {

@@ -15,9 +15,10 @@ const (
 )
 
 type containerStatus struct {
+	Name             string
 	RestartCount     int32
 	State, LastState struct {
-		Waiting    struct{ Reason string }
+		Waiting    struct{ Reason, Message string }
 		Running    struct{ StartedAt time.Time }
 		Terminated struct{ FinishedAt time.Time }
 	}
@@ -41,6 +42,14 @@ func (p pod) crashLooping() bool {
 		}
 	}
 	return false
+}
+
+// restarts returns the highest restart count of the containers of p.
+func (p pod) restarts() (n int32) {
+	for _, c := range p.containers() {
+		n = max(n, c.RestartCount)
+	}
+	return n
 }
 
 // startedSince reports whether a running container of p started at or after t.

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/rest"
@@ -83,7 +84,7 @@ func New(cfg Config, entities Entities) (action.Set, error) {
 
 // NewWithClient is like New, but uses client instead of cfg.Kubeconfig.
 func NewWithClient(cfg Config, entities Entities, client *rest.RESTClient) action.Set {
-	c := &cluster{cfg: cfg, entities: entities, client: client}
+	c := &cluster{cfg: cfg, entities: entities, client: client, now: time.Now}
 	return action.Set{
 		remediationv1.ActionKind_ACTION_KIND_REVERT:      revertAction{c},
 		remediationv1.ActionKind_ACTION_KIND_ROLLBACK:    workloadAction{c, rollback{rollout{c}}},

@@ -1,9 +1,6 @@
 package kube
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/triflow/triflow/internal/testenv"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
@@ -55,20 +51,7 @@ func TestIntegrationNewManagerVoidsPlan(t *testing.T) {
 }
 
 func TestIntegrationHelmUpgradeAfterRollback(t *testing.T) {
-	program, home := testenv.Program(t, "helm"), t.TempDir()
 	f := newFixture(t, kindDeployment)
-	helm := func(args ...string) {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), program, args...)
-		cmd.Env = append(os.Environ(), "KUBECONFIG="+shared.AdminConfig, "HOME="+home)
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		f.await(func() bool { return f.workload().progress().Done })
-	}
-	upgrade := func(version string) {
-		t.Helper()
-		helm("upgrade", "shop", filepath.Join("testdata", "chart"), "--install", "--namespace", f.ref.Namespace, "--set-string", "version="+version)
-	}
 	requireVersions := func(image, config string) {
 		t.Helper()
 		o, err := shared.Resource("v1", "ConfigMap", f.ref.Namespace).Get(t.Context(), "cart", metav1.GetOptions{})
@@ -76,8 +59,8 @@ func TestIntegrationHelmUpgradeAfterRollback(t *testing.T) {
 		require.Equal(t, map[string]any{"version": config}, o.Object["data"])
 		require.Equal(t, "cart:"+image, f.image())
 	}
-	upgrade("1")
-	upgrade("2")
+	f.upgrade("version: 1")
+	f.upgrade("version: 2")
 
 	plan := newPlanFixture(f, "rollback").reconcile()
 	require.Equal(t, remediationv1.Mode_MODE_APPROVAL, plan.Mode)
@@ -87,9 +70,9 @@ func TestIntegrationHelmUpgradeAfterRollback(t *testing.T) {
 	require.Contains(t, p.Warnings[0], "ConfigMaps and Secrets remain at the faulty version")
 	p.run()
 	requireVersions("1", "2")
-	upgrade("3")
+	f.upgrade("version: 3")
 	requireVersions("3", "3")
 
-	helm(strings.Fields(p.PreferredCommand)[1:]...)
+	f.command(p.PreferredCommand)
 	requireVersions("2", "2") // the previous revision of the release
 }

@@ -20,16 +20,18 @@ import (
 // The types in this file declare only the fields that the actions read. Specs are written from
 // untyped maps, which preserves fields that were added in later Kubernetes versions.
 
-type condition struct{ Type, Status, Reason, Message string }
-
-func isReady(conditions []condition) bool {
-	for _, c := range conditions {
-		if c.Type == "Ready" && c.Status == "True" {
-			return true
-		}
-	}
-	return false
+type condition struct {
+	Type, Status, Reason, Message      string
+	LastTransitionTime, LastUpdateTime time.Time
 }
+
+// findCondition returns the condition of a type, or the zero value.
+func findCondition(conditions []condition, conditionType string) condition {
+	c, _ := first(conditions, func(c condition) bool { return c.Type == conditionType })
+	return c
+}
+
+func isReady(conditions []condition) bool { return findCondition(conditions, "Ready").Status == "True" }
 
 // metadata is the part of metav1.ObjectMeta that is retained for listed objects.
 type metadata struct {
@@ -64,6 +66,16 @@ func (p pod) ref() ref          { return ref{kindPod, p.Metadata.Namespace, p.Me
 func (p pod) terminating() bool { return p.Metadata.DeletionTimestamp != nil }
 func (p pod) ready() bool       { return !p.terminating() && isReady(p.Status.Conditions) }
 
+// readyTime returns when the readiness of p last changed.
+func (p pod) readyTime() time.Time {
+	return findCondition(p.Status.Conditions, "Ready").LastTransitionTime
+}
+
+// createdSince reports whether p was created in the second of t or later.
+func (p pod) createdSince(t time.Time) bool {
+	return !p.Metadata.CreationTimestamp.Before(t.Truncate(time.Second))
+}
+
 type strategy struct {
 	Type          string
 	RollingUpdate struct {
@@ -94,6 +106,7 @@ type workloadSpec struct {
 	Paused                         bool
 	Strategy, UpdateStrategy       strategy
 	PodManagementPolicy            string
+	Ordinals                       struct{ Start int32 }
 
 	PersistentVolumeClaimRetentionPolicy struct{ WhenScaled string }
 
@@ -106,6 +119,15 @@ func (s *workloadSpec) UnmarshalJSON(data []byte) error {
 }
 
 func (w *workload) ref() ref { return ref{w.Kind, w.Namespace, w.Name} }
+
+// rolloutEnd returns when the latest rollout of a Deployment finished, or else the zero time. Scaling does not
+// change it.
+func (w *workload) rolloutEnd() time.Time {
+	if c := findCondition(w.Status.Conditions, "Progressing"); c.Reason == "NewReplicaSetAvailable" {
+		return c.LastUpdateTime
+	}
+	return time.Time{}
+}
 
 // observed reports whether the status and the revisions reflect the current spec.
 func (w *workload) observed() bool { return w.Status.ObservedGeneration >= w.Generation }

@@ -51,7 +51,7 @@ func (a revertValues) restartAction() workloadAction {
 
 // planReload checks that a workload of the cause reads the edited ConfigMap. It adds the restart or the
 // evictions that the workload needs to step.
-func (a revertValues) planReload(ctx context.Context, r action.Request, owner causeOwner, step *remediationv1.Step) (reloadSnapshot, error) {
+func (a revertValues) planReload(ctx context.Context, r action.Request, owner causeOwner, values valuesSnapshot, step *remediationv1.Step) (reloadSnapshot, error) {
 	configMap, keys := refOf(r.Edit().GetObject()), dataKeys(r.Edit())
 	all, err := a.workloads(ctx, configMap.Namespace)
 	if err != nil {
@@ -69,7 +69,17 @@ func (a revertValues) planReload(ctx context.Context, r action.Request, owner ca
 		w = reported
 	}
 
-	if others := filter(readers, func(other *workload) bool { return other != w }); len(others) > 0 {
+	if w, err = a.observedWorkload(ctx, w.ref(), w.UID); err != nil {
+		return reloadSnapshot{}, err
+	}
+	if err := a.checkEvidence(ctx, r, w); err != nil {
+		return reloadSnapshot{}, err
+	}
+	if err := checkRemovedKeys(configMap, values, readers); err != nil {
+		return reloadSnapshot{}, err
+	}
+
+	if others := filter(readers, func(other *workload) bool { return other.UID != w.UID }); len(others) > 0 {
 		step.Warnings = append(step.Warnings, fmt.Sprintf("Other workloads read these keys and are not restarted: %d, including %s.", len(others), others[0].ref()))
 	}
 
@@ -110,9 +120,15 @@ func needsRestart(pods []pod, edited time.Time) bool {
 }
 
 func (a revertValues) planRestart(ctx context.Context, r action.Request, w *workload, step *remediationv1.Step) (reloadSnapshot, error) {
-	w, err := a.observedWorkload(ctx, w.ref(), w.UID)
+	// The edited ConfigMap may lack a key until the revert.
+	edited := r.Edit().GetObject().GetName()
+	refs := filter(referencesOf(w, w.Spec.Template), func(r reference) bool { return r.kind != kindConfigMap || r.name != edited })
+	objects, err := a.getReferents(ctx, w.Namespace, refs)
 	if err != nil {
 		return reloadSnapshot{}, err
+	}
+	if reason := objects.missing(refs); reason != "" {
+		return reloadSnapshot{}, refused("the restarted pods of %s could not start: %s", w.ref(), reason)
 	}
 
 	restart, err := a.restartAction().plan(ctx, planInput{r, w})

@@ -24,11 +24,12 @@ const (
 // portPath matches a field of a Service port. Its groups are the name or index of the port, and the field.
 var portPath = regexp.MustCompile(`^spec\.ports\[([^\]]+)\]\.(\w+)$`)
 
-// valueObject is a Service or a ConfigMap. Neither has a revision history.
+// valueObject is an object without a revision history, such as a Service or a ConfigMap.
 type valueObject struct {
 	Kind              string
 	metav1.ObjectMeta `json:"metadata"`
 	Spec, Data        map[string]any
+	BinaryData        map[string]any
 }
 
 func (o *valueObject) ref() ref { return ref{o.Kind, o.Namespace, o.Name} }

@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	watched "github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -94,6 +95,9 @@ func (a revertAction) planWorkload(ctx context.Context, r action.Request, owner 
 	if err != nil {
 		return nil, err
 	}
+	if err := a.checkEvidence(ctx, r, w); err != nil {
+		return nil, err
+	}
 
 	step, err := a.forField(guilty).plan(ctx, planInput{r, w})
 	if err != nil {
@@ -163,35 +167,68 @@ func (r revertTemplate) plan(ctx context.Context, in planInput, s *workloadSnaps
 		return nil, err
 	}
 
-	previous, ok := first(history, func(rev revision) bool { return !rev.template.equivalent(w.Spec.Template) })
-	if !ok {
-		return nil, refused("the revision history of %s has no earlier pod template", w.ref())
+	previous, mismatch := revisionBefore(e, w, w.Spec.Template, history)
+
+	// The revisions from during the incident may be attempts to fix it. checkEvidence has shown that they failed.
+	t := timeline{history: history}
+	attemptsStart := in.Incident.GetStartTime().AsTime().Add(startTolerance + eventtime.Step)
+	skipped := 0
+	for mismatch != nil && skipped+1 < len(history) && t.created(history[skipped].template).After(attemptsStart) {
+		skipped++
+		if earlier, err := revisionBefore(e, w, history[skipped].template, history[skipped:]); err == nil {
+			previous = earlier
+			mismatch = nil
+		}
+	}
+	if mismatch != nil {
+		return nil, mismatch
 	}
 
-	actual := objectdiff.Diff("spec.template", previous.template, w.Spec.Template)
+	step, err := r.planRevision(ctx, w, history, previous, s)
+	if err != nil {
+		return nil, err
+	}
+
+	step.Kind = remediationv1.ActionKind_ACTION_KIND_REVERT
+	step.DryRun = fmt.Sprintf("Revert %s to revision %d", w.ref(), previous.number)
+	if skipped > 0 {
+		step.ApprovalReason = "the revert includes later changes"
+		step.Warnings = append(step.Warnings, "The pod template was changed again during the incident, and the symptoms continued. Those changes are reverted too.")
+	}
+	return step, nil
+}
+
+// revisionBefore returns the revision that precedes a template of w, if the difference between them is e.
+// history begins with the revision of that template.
+func revisionBefore(e *diagnosisv1.Change, w *workload, edited podTemplate, history []revision) (revision, error) {
+	previous, ok := first(history, func(rev revision) bool { return !rev.template.equivalent(edited) })
+	if !ok {
+		return revision{}, refused("the revision history of %s has no earlier pod template", w.ref())
+	}
+
+	actual := objectdiff.Diff("spec.template", previous.template, edited)
 	reported := filter(e.GetFields(), func(f *diagnosisv1.FieldChange) bool { return strings.HasPrefix(f.GetPath(), watched.TemplatePath) })
 	if len(e.GetFields()) >= watched.MaxFields { // the report omits the last paths
 		last := slices.MaxFunc(reported, func(a, b *diagnosisv1.FieldChange) int { return cmp.Compare(a.GetPath(), b.GetPath()) })
 		actual = filter(actual, func(f watched.FieldChange) bool { return f.Path <= last.GetPath() })
 	}
 	if path := firstMismatch(actual, reported); path != "" {
-		return nil, refused("the latest change of %s, from revision %d, is not the reported edit: they differ in %s", w.ref(), previous.number, path)
+		return revision{}, refused("the latest change of %s, from revision %d, is not the reported edit: they differ in %s", w.ref(), previous.number, path)
 	}
 
 	// Masked values would not reveal a later edit of the same fields.
 	isMasked := slices.ContainsFunc(reported, (*diagnosisv1.FieldChange).GetRedacted)
-	created := timeline{history: history}.created(w.Spec.Template)
+	created := timeline{history: history}.created(edited)
 	if isMasked && created.After(e.GetTime().AsTime().Add(startTolerance)) {
-		return nil, refused("the pod template of %s is newer than the reported edit", w.ref())
+		return revision{}, refused("the pod template of %s is newer than the reported edit", w.ref())
 	}
-
-	step, err := r.planRevision(ctx, w, history, previous, s)
-	step.Kind = remediationv1.ActionKind_ACTION_KIND_REVERT
-	step.DryRun = fmt.Sprintf("Revert %s to revision %d", w.ref(), previous.number)
-	return step, err
+	return previous, nil
 }
 
-func (r revertTemplate) check(ctx context.Context, w *workload, _ string) (*remediationv1.BlastRadius, error) {
+func (r revertTemplate) check(ctx context.Context, w *workload, value string) (*remediationv1.BlastRadius, error) {
+	if _, err := r.rollback.check(ctx, w, value); err != nil {
+		return nil, err
+	}
 	return r.checkRevert(ctx, w)
 }
 

@@ -96,6 +96,9 @@ type revision struct {
 	number   int64
 	created  time.Time
 	template podTemplate
+	// written is the last time at which the revision was restored or scaled.
+	written    time.Time
+	conditions []condition
 }
 
 // owns reports whether p was created from the revision.
@@ -118,6 +121,7 @@ func (c *cluster) revisions(ctx context.Context, w *workload) ([]revision, error
 		Spec     spec
 		Data     struct{ Spec spec }
 		Revision int64
+		Status   struct{ Conditions []condition }
 	}
 	kind := kindRevision
 	if w.Kind == kindDeployment {
@@ -131,7 +135,10 @@ func (c *cluster) revisions(ctx context.Context, w *workload) ([]revision, error
 			continue
 		}
 
-		r := revision{o.Metadata.Name, o.Revision, o.Metadata.CreationTimestamp.Time, o.Data.Spec.Template}
+		r := revision{
+			name: o.Metadata.Name, number: o.Revision, template: o.Data.Spec.Template,
+			created: o.Metadata.CreationTimestamp.Time, written: lastWrite(o.Metadata.ManagedFields), conditions: o.Status.Conditions,
+		}
 		if kind == kindReplicaSet {
 			r.number, _ = strconv.ParseInt(o.Metadata.Annotations["deployment.kubernetes.io/revision"], 10, 64) // 0 if adopted
 			r.template = o.Spec.Template

@@ -51,21 +51,38 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 
 // planRevision describes the step that restores good, which is a revision in history.
 func (r rollback) planRevision(ctx context.Context, w *workload, history []revision, good revision, s *workloadSnapshot) (*remediationv1.Step, error) {
+	warnings, err := r.checkReferences(ctx, w, good.template)
+	if err != nil {
+		return nil, err
+	}
+
 	s.Requested = good.template.digest()
-	s.Deployer = soleApplier(w)
+	s.Deployer = templateDeployer(w)
 	step := &remediationv1.Step{
-		Kind:   remediationv1.ActionKind_ACTION_KIND_ROLLBACK,
-		DryRun: fmt.Sprintf("Roll back %s to revision %d", w.ref(), good.number),
-		Undo:   "The rollback cannot be undone, because the revision history does not retain the current template.",
+		Kind:     remediationv1.ActionKind_ACTION_KIND_ROLLBACK,
+		DryRun:   fmt.Sprintf("Roll back %s to revision %d", w.ref(), good.number),
+		Undo:     "The rollback cannot be undone, because the revision history does not retain the current template.",
+		Warnings: warnings,
 	}
 	if current, ok := findRevision(history, s.Before); ok && w.Spec.RevisionHistoryLimit > 0 {
 		step.Undoable = true
 		step.Undo = fmt.Sprintf("Restore the pod template of revision %d.", current.number)
 	}
-	if addsFields(w.Spec.Template, good.template) && s.Deployer == "" {
+	if addsFields(w.Spec.Template, good.template) && !usesServerSideApply(w) {
 		step.Warnings = append(step.Warnings, "The rollback restores fields that the current manifest lacks. The next deploy may not remove them.")
 	}
 	return step, r.planEvictions(ctx, w, step, s)
+}
+
+func (r rollback) check(ctx context.Context, w *workload, value string) (*remediationv1.BlastRadius, error) {
+	template, err := r.template(ctx, w, value)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := r.checkReferences(ctx, w, template); err != nil {
+		return nil, err
+	}
+	return r.rollout.check(ctx, w, value)
 }
 
 // addsFields reports whether after has a field that before lacks.
@@ -78,7 +95,7 @@ func addsFields(before, after podTemplate) bool {
 	return false
 }
 
-// checkAtFault refuses to roll back a template other than the one at fault, such as a fix.
+// checkAtFault refuses to roll back a template other than the one at fault.
 func (r rollback) checkAtFault(ctx context.Context, t timeline) error {
 	w := t.workload
 	version := t.Cause.GetVersion()
@@ -109,17 +126,19 @@ func (r rollback) checkAtFault(ctx context.Context, t timeline) error {
 	return refused("the current revision of %s does not run version %q", w.ref(), version)
 }
 
-// checkRecent checks that the current template is the newest and dates from the start of the incident.
+// checkRecent checks that the current template is the newest, and that it or an earlier one dates from the start
+// of the incident. checkEvidence has shown that a later template is no fix.
 func checkRecent(t timeline) error {
 	w := t.workload
 	start := t.Incident.GetStartTime().AsTime()
 	created := t.created(w.Spec.Template)
 	newer := filter(t.history, func(r revision) bool { return r.created.After(created) })
+	_, followsTrigger := t.trigger()
 
 	switch {
 	case created.Before(start.Add(-recentRollout)):
 		return refused("the cause has no version, and the pod template of %s is not from the hour before the incident", w.ref())
-	case created.After(start.Add(startTolerance)):
+	case created.After(start.Add(startTolerance)) && !followsTrigger:
 		return refused("the cause has no version, and the pod template of %s is newer than the incident", w.ref())
 	case !allEquivalent(newer, w.Spec.Template):
 		return refused("%s has already been rolled back", w.ref())
@@ -130,6 +149,12 @@ func checkRecent(t timeline) error {
 func (rollback) value(w *workload) string { return w.Spec.Template.digest() }
 
 func (r rollback) fields(ctx context.Context, w *workload, value string) (map[string]any, error) {
+	template, err := r.template(ctx, w, value)
+	return map[string]any{"/spec/template": template}, err
+}
+
+// template returns the template with the given digest from the history of w.
+func (r rollback) template(ctx context.Context, w *workload, value string) (podTemplate, error) {
 	history, err := r.revisions(ctx, w)
 	if err != nil {
 		return nil, err
@@ -139,5 +164,5 @@ func (r rollback) fields(ctx context.Context, w *workload, value string) (map[st
 	if !ok {
 		return nil, changed("the revision to restore is no longer in the history of %s", w.ref())
 	}
-	return map[string]any{"/spec/template": rev.template}, nil
+	return rev.template, nil
 }

@@ -84,6 +84,7 @@ func TestIntegrationRollbackWithoutVersionRequiresRecentRollout(t *testing.T) {
 	f.request.Cause.Version = ""
 	f.deploy(v1, release{version: "1", env: "{name: DEBUG}"})
 	require.Equal(t, []string{"containers[app].env[DEBUG].name: DEBUG -> "}, f.plan(rollbackKind).changes())
+	f.request.Incident.LastTime = timestamppb.New(time.Now().Add(time.Hour))
 
 	for offset, want := range map[time.Duration]string{-time.Hour: "newer than the incident", 2 * time.Hour: "hour before the incident"} {
 		f.request.Incident.StartTime = timestamppb.New(time.Now().Add(offset))

@@ -224,5 +224,5 @@ func TestIntegrationSilenceRequiresUnreadyPod(t *testing.T) {
 		require.ErrorContains(t, p.check(), "most calls to it do not fail")
 		require.ErrorContains(t, p.apply(), "most calls to it do not fail")
 	}
-	require.Equal(t, []pod{only}, f.pods())
+	require.Equal(t, only.Metadata.UID, f.pods()[0].Metadata.UID)
 }

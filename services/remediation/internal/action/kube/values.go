@@ -82,9 +82,9 @@ func (a revertValues) plan(ctx context.Context, r action.Request, owner causeOwn
 
 	step := describeValues(o, s)
 	if o.Kind == kindService {
-		err = a.confirmService(ctx, o, previous, owner)
+		err = a.confirmService(ctx, r, o, previous, owner)
 	} else {
-		s.Reload, err = a.planReload(ctx, r, owner, step)
+		s.Reload, err = a.planReload(ctx, r, owner, s, step)
 	}
 	if err != nil {
 		return nil, err
@@ -116,8 +116,9 @@ func describeValues(o *valueObject, s valuesSnapshot) *remediationv1.Step {
 	return step
 }
 
-// confirmService checks that the previous spec of a Service selects a workload of the cause.
-func (a revertValues) confirmService(ctx context.Context, o *valueObject, previous map[string]any, owner causeOwner) error {
+// confirmService checks that the previous spec of a Service selects a workload of the cause, and that the
+// evidence is newer than the changes to both.
+func (a revertValues) confirmService(ctx context.Context, r action.Request, o *valueObject, previous map[string]any, owner causeOwner) error {
 	all, err := a.workloads(ctx, o.Namespace)
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (a revertValues) confirmService(ctx context.Context, o *valueObject, previo
 
 	for _, w := range all {
 		if owner.includes(w) && selects(previous, w) {
-			return nil
+			return a.checkEvidence(ctx, r, w, change{object: o.ref(), time: lastWrite(fieldOwners(o, "f:spec"))})
 		}
 	}
 	return refused("the previous selector of %s matches no workload of service %q", o.ref(), owner.name)

@@ -40,12 +40,14 @@ type workloadSnapshot struct {
 	UID types.UID
 	// The digests of the spec before and after the step.
 	SpecDigest, ResultDigest string
+	// ConfigDigest is the result of configDigest before the step.
+	ConfigDigest string
 	// Autoscaled excludes the replica count from the digests.
 	Autoscaled bool
 	Sequence   int64
 	// Values of the field. After is Requested with defaulting and admission applied.
 	Before, Requested, After string
-	// Deployer is the field manager that receives ownership of the changed fields, if any.
+	// Deployer is the argument of releaseFields.
 	Deployer string
 	// Evict holds the pods that would block the rollout, by name.
 	Evict map[string]types.UID
@@ -101,6 +103,9 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 	err = retryOnConflict(func() error {
 		w, err := a.observedWorkload(ctx, target.ref(), target.UID)
 		if err == nil {
+			err = a.checkEvidence(ctx, r, w)
+		}
+		if err == nil {
 			step, err = a.plan(ctx, planInput{r, w})
 		}
 		return err
@@ -133,6 +138,9 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 		return nil, err
 	}
 	if s.Sequence, err = a.edit.sequence(ctx, w); err != nil {
+		return nil, err
+	}
+	if s.ConfigDigest, err = a.configDigest(ctx, w); err != nil {
 		return nil, err
 	}
 
@@ -179,7 +187,12 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 	if err != nil {
 		return nil, err
 	}
-	return a.precondition(ctx, call, w, s)
+
+	radius, err := a.precondition(ctx, call, w, s)
+	if err != nil {
+		return nil, err
+	}
+	return radius, a.checkConfig(ctx, w, s.ConfigDigest)
 }
 
 // precondition checks that the step can be applied to w.
@@ -333,5 +346,10 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 	if hasOtherSpec || a.edit.value(w) != s.After {
 		return action.Progress{}, changedDuringRun(call, w.ref(), w, "f:spec")
 	}
-	return w.progress(), nil
+
+	progress := w.progress()
+	if progress.Done {
+		return progress, nil
+	}
+	return progress, a.checkStart(ctx, call, w)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -110,7 +111,7 @@ func TestIntegrationAutoscaler(t *testing.T) {
 	require.EqualValues(t, 2, f.workload().Spec.Replicas)
 }
 
-func TestIntegrationScaleBeyondQuotaDoesNotComplete(t *testing.T) {
+func TestIntegrationScaleBeyondQuotaFails(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1)
 	f.apply(`{apiVersion: v1, kind: ResourceQuota, metadata: {name: one}, spec: {hard: {pods: "1"}}}`)
@@ -118,6 +119,9 @@ func TestIntegrationScaleBeyondQuotaDoesNotComplete(t *testing.T) {
 	p := f.plan(scaleKind)
 	require.NoError(t, p.apply())
 	f.await(func() bool { return strings.Contains(p.progress().Detail, "quota: one") })
+
+	f.advance(retryPeriod + time.Minute)
+	p.awaitFailure("exceeded quota")
 }
 
 func TestDesiredReplicas(t *testing.T) {

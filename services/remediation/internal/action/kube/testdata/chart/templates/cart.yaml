@@ -1,7 +1,14 @@
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: cart}
+metadata: {name: {{ .Values.configName }}}
 data: {version: "{{ .Values.version }}"}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart}
+spec:
+  selector: {app: cart}
+  ports: [{name: http, port: {{ .Values.port }}, targetPort: 8080}]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -10,7 +17,13 @@ spec:
   selector: {matchLabels: {app: cart}}
   template:
     metadata:
-      labels: {app: cart}
-      annotations: {checksum/config: "{{ sha256sum .Values.version }}"}
+      labels: {app: cart{{ if .Values.unready }}, unready: "true"{{ end }}}
+      annotations: {checksum/config: "{{ toString .Values.version | sha256sum }}"}
     spec:
-      containers: [{name: app, image: "cart:{{ .Values.version }}"}]
+      containers:
+        - name: app
+          image: "cart:{{ .Values.version }}"
+          envFrom: [{configMapRef: {name: {{ .Values.configName }}}}]
+          {{- range $field, $value := .Values.container }}
+          {{ $field }}: {{ toJson $value }}
+          {{- end }}
