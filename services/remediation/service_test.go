@@ -354,6 +354,40 @@ func TestPlanIsCreditedOnlyIfHarmFellWhenItTookEffect(t *testing.T) {
 	}
 }
 
+func TestWebhookPlanNeedsHarmAfterAnotherDeploy(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		const playbooks = `playbooks: [{name: hook, steps: [{webhook: {url: "https://hooks.example"}}]}, {name: last, steps: []}]`
+
+		deploy := func(version string) {
+			change := &diagnosisv1.Change{Time: timestamppb.Now(), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, ServiceId: "cart", Version: version}
+			f.do(func() { f.incident.Changes = append(f.incident.Changes, change) })
+		}
+
+		f.stop()
+		require.NoError(t, os.WriteFile(f.cfg.Playbooks, []byte(playbooks), 0o600))
+		f.cfg.Webhook.Allow = []string{"hooks.example"}
+		f.cfg.Webhook.Secret = "secret"
+		f.incident.StartTime = timestamppb.Now()
+		deploy("2")
+		f.start()
+		f.expect(time.Minute, "hook planned")
+
+		deploy("2") // the faulty version reaches another instance
+		f.expect(10*time.Second, "hook planned")
+
+		deploy("3")
+		f.expect(40*time.Second, "hook void")
+		require.Contains(t, f.list().GetNoPlanReason(), "cart was changed during the incident")
+
+		// A bad state keeps the incident open, but requests are no longer harmed.
+		f.do(func() { f.recovered = true })
+		f.expect(time.Minute, "hook void")
+
+		f.do(func() { f.recovered = false })
+		f.expect(10*time.Second, "hook void", "hook planned")
+	})
+}
+
 func TestRestartBecomesVoidIfFaultIsConfinedToOneCustomer(t *testing.T) {
 	withService(t, "approval", func(t *testing.T, f *fixture) {
 		f.expect(time.Second, "first planned")

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -68,6 +69,28 @@ type Request struct {
 	Cause    *diagnosisv1.Cause
 	// Parameters come from the playbook, after template expansion.
 	Parameters map[string]string
+	// Signals is optional.
+	Signals Signals
+}
+
+// Signals measures the harm of an incident.
+type Signals interface {
+	// Contradict reports whether the incident has signals, and they show no continuing harm since a given time.
+	// It returns false if they are unavailable.
+	Contradict(ctx context.Context, since time.Time) bool
+}
+
+// SymptomDelay is how long after the exit of a process its requests can still appear as symptoms: the
+// timeouts of their callers, and the width of a point.
+const SymptomDelay = 10*time.Second + eventtime.Step
+
+// HasHarmSince reports whether the incident shows harm that arose after t. Its latest symptom alone does not
+// suffice, because a bad state is reported for some time after its end.
+func (r Request) HasHarmSince(ctx context.Context, t time.Time) bool {
+	if !r.Incident.GetLastTime().AsTime().After(t.Add(SymptomDelay)) {
+		return false
+	}
+	return r.Signals == nil || !r.Signals.Contradict(ctx, t)
 }
 
 // Edit returns the edit of a Kubernetes object that is implicated in the cause, or nil.

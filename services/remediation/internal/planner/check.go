@@ -111,6 +111,9 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	if incident.GetMute() != nil {
 		return "the incident was muted"
 	}
+	if precedesChange(p, incident) {
+		return p.GetService() + " was changed after the plan had been created"
+	}
 
 	cause := proto.CloneOf(playbook.CauseOf(incident))
 	if !addresses(p, incident, cause) || p.GetSilenceOnly() != (action.Request{Incident: incident, Cause: cause}).SilenceOnly() {

@@ -143,8 +143,14 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
+	request := pl.request(incident)
+	if err := checkWebhookEvidence(ctx, p, request); err != nil {
+		return err
+	}
+
 	for i, s := range p.GetSteps() {
-		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, action.Request{Incident: incident, Cause: playbook.CauseOf(incident), Parameters: s.GetParameters()})
+		request.Parameters = s.GetParameters()
+		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, request)
 		if err != nil {
 			// Only the action can remove secrets from the parameters.
 			for _, rest := range p.GetSteps()[i:] {

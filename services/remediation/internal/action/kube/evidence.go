@@ -24,9 +24,6 @@ const (
 	// stuckAfter is the time after which a pod that has not become ready is considered stuck. It is also the
 	// kubelet's longest back-off, after which a crashed container has read its new configuration.
 	stuckAfter = 5 * time.Minute
-	// symptomDelay is how long after the exit of a pod its requests can still appear as symptoms: the
-	// timeouts of their callers, and the width of a point.
-	symptomDelay = 10*time.Second + eventtime.Step
 )
 
 // change is a write to a workload, or to an object that determines how its pods work.
@@ -101,7 +98,7 @@ func (c *cluster) checkEvidence(ctx context.Context, r action.Request, w *worklo
 	}
 
 	changes = append(changes, reportedChanges(r.Incident, changes, autoscaler)...)
-	return s.checkChanges(r.Incident, changes)
+	return s.checkChanges(ctx, r, changes)
 }
 
 // templateChanges returns the changes of the pod template that the history shows.
@@ -204,8 +201,8 @@ func changesDuring(start time.Time, changes []change) []change {
 }
 
 // checkChanges implements checkEvidence.
-func (s workloadState) checkChanges(incident *diagnosisv1.Incident, all []change) error {
-	changes := changesDuring(incident.GetStartTime().AsTime(), all)
+func (s workloadState) checkChanges(ctx context.Context, r action.Request, all []change) error {
+	changes := changesDuring(r.Incident.GetStartTime().AsTime(), all)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -213,7 +210,7 @@ func (s workloadState) checkChanges(incident *diagnosisv1.Incident, all []change
 	last := changes[len(changes)-1]
 
 	// New pods can fail briefly, while the other objects of a release are created.
-	if s.now.Sub(last.time) > symptomDelay && s.hasFailedSince(last.time) {
+	if s.now.Sub(last.time) > action.SymptomDelay && s.hasFailedSince(last.time) {
 		return nil
 	}
 
@@ -222,17 +219,31 @@ func (s workloadState) checkChanges(incident *diagnosisv1.Incident, all []change
 		return fmt.Errorf("%w: %s, and the rollout has not finished (%s)", action.ErrAwaitingEvidence, prefix, s.progress().Detail)
 	}
 
+	// Events and metrics report the failures of the old pods for minutes.
+	if isPodFailure(r.Cause) && s.allReady() {
+		return fmt.Errorf("%w: %s, and all of its pods are ready", action.ErrAwaitingEvidence, prefix)
+	}
+
 	var effective time.Time
 	for _, c := range changes {
 		effective = later(effective, s.effectTime(c))
 	}
 
-	required := effective.Add(s.gracePeriod() + symptomDelay)
-	if incident.GetLastTime().AsTime().After(required) {
+	effective = effective.Add(s.gracePeriod())
+	if r.HasHarmSince(ctx, effective) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s, and only symptoms after %s would show that the fault remains",
-		action.ErrAwaitingEvidence, prefix, required.UTC().Format(time.RFC3339))
+		action.ErrAwaitingEvidence, prefix, effective.Add(action.SymptomDelay).UTC().Format(time.RFC3339))
+}
+
+// isPodFailure reports whether a cause consists in pods that are not ready.
+func isPodFailure(c *diagnosisv1.Cause) bool {
+	failures := []diagnosisv1.CauseKind{
+		diagnosisv1.CauseKind_CAUSE_KIND_CRASH_LOOP, diagnosisv1.CauseKind_CAUSE_KIND_IMAGE_PULL, diagnosisv1.CauseKind_CAUSE_KIND_UNSCHEDULABLE,
+		diagnosisv1.CauseKind_CAUSE_KIND_FAILING_PROBE, diagnosisv1.CauseKind_CAUSE_KIND_MISSING_REPLICAS,
+	}
+	return slices.Contains(failures, c.GetKind()) || slices.Contains(failures, c.GetMechanism())
 }
 
 // hasFailedSince reports whether the pods that result from a change at t cannot start, keep crashing or are stuck.

@@ -71,8 +71,12 @@ func TestIntegrationFixIsNotUndone(t *testing.T) {
 		f.requireError(kind, action.ErrAwaitingEvidence, "only symptoms after")
 	}
 
-	// The symptoms outlast the fix.
+	// The symptoms outlast the fix. Those of failed pods must be old, because all pods are ready.
 	f.setSymptoms(-10*time.Minute, time.Minute)
+	f.request.Cause.Mechanism = diagnosisv1.CauseKind_CAUSE_KIND_CRASH_LOOP
+	f.requireError(rollbackKind, action.ErrAwaitingEvidence, "all of its pods are ready")
+	f.request.Cause.Mechanism = diagnosisv1.CauseKind_CAUSE_KIND_FAILING
+
 	second := pf.reconcile()
 	require.Equal(t, "Revert "+f.ref.String()+" to revision 1", second.Title)
 	require.Contains(t, second.Steps[0].ApprovalReason, "later changes")

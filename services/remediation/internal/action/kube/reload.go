@@ -14,10 +14,6 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
-// configMapPropagation is the time in which a kubelet with default settings updates a mounted ConfigMap: its
-// sync period of one minute, plus up to 50% of jitter.
-const configMapPropagation = 90 * time.Second
-
 // reloadSnapshot describes how a workload receives the reverted values of a ConfigMap.
 type reloadSnapshot struct {
 	Workload  ref

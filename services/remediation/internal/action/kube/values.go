@@ -267,7 +267,7 @@ func (a revertValues) Progress(ctx context.Context, call action.Call) (action.Pr
 		return action.Progress{}, changedDuringRun(call, o.ref(), o, "f:"+root)
 	}
 	if o.ref().Kind == kindConfigMap && s.Reload.Restart == nil {
-		return action.Progress{Done: true, Propagation: configMapPropagation}, nil
+		return action.Progress{Done: true, Propagation: mountDelay}, nil
 	}
 	if s.Reload.Restart == nil {
 		return action.Progress{Done: true}, nil
