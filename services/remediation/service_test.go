@@ -301,7 +301,7 @@ func TestWorseningIsUndoneBeforeTheTimeout(t *testing.T) {
 func TestImprovementIsNotUndone(t *testing.T) {
 	withService(t, "automatic", func(t *testing.T, f *fixture) {
 		f.do(func() { f.cure, f.improved = rollback, true })
-		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "most of the harm has ended")
+		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "fell by at least half")
 		require.Empty(t, f.undone)
 	})
 }

@@ -82,8 +82,8 @@ type Result struct {
 	State State
 	// Signals begins with the signal that determines State. It is empty if none can be measured.
 	Signals []Signal
-	// UnrelatedFall is set with Recovered if the harm did not fall within Input.Effect. It is the time
-	// at which it fell instead.
+	// UnrelatedFall is set if the incident has recovered or improved, but the harm did not fall within
+	// Input.Effect. It is the time at which it fell instead.
 	UnrelatedFall evidence.Time
 }
 
@@ -132,7 +132,7 @@ func Check(in Input) Result {
 	}
 
 	result := Result{State: signals[0].State, Signals: signals}
-	if result.State == Recovered && in.Effect != (evidence.Range{}) {
+	if hasFallen := result.State == Recovered || result.Improved(); hasFallen && in.Effect != (evidence.Range{}) {
 		result.UnrelatedFall = fall
 	}
 	return result

@@ -286,6 +286,10 @@ func TestUnrelatedFall(t *testing.T) {
 		})
 	}
 
+	improved := checkEffect(failing(errors.with(0.2, action, action+75), spans(evidence.Latency, levels(0.02, 0.02, 3))), action+75)
+	require.True(t, improved.Improved())
+	require.Equal(t, at(action+75), improved.UnrelatedFall)
+
 	require.InDelta(t, int64(at(action+70)), int64(checkEffect(traced(levels(0, 1, 0).with(1, action, action+70)), action+70).UnrelatedFall), 5000)
 }
 

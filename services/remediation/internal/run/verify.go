@@ -23,7 +23,7 @@ import (
 )
 
 // improvedSuffix explains why a change remains although the incident has not recovered.
-const improvedSuffix = "; most of the harm has ended, so nothing was undone"
+const improvedSuffix = "; the harm fell by at least half after the change, so nothing was undone"
 
 // settleTime is how long after a change the signals may still show the previous state: a few points,
 // the time to store them, and the default grace period of a terminating pod.
@@ -74,12 +74,17 @@ func (e *execution) verify(ctx context.Context) error {
 	}
 
 	hasRecovered := out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil
+	hasOnlyImproved := out.GetImproved() && overdue >= 0
+	fellAtAnotherTime := out.GetUnrelatedFallTime() != nil
+
 	switch {
-	case hasRecovered && out.GetUnrelatedFallTime() != nil:
+	case hasRecovered && fellAtAnotherTime:
 		return e.withholdCredit(reason, out.GetUnrelatedFallTime().AsTime())
+	case hasOnlyImproved && fellAtAnotherTime:
+		return e.withholdCredit("most of the harm has ended", out.GetUnrelatedFallTime().AsTime())
 	case hasRecovered:
 		return e.conclude(ctx, plan.Recovered, reason)
-	case out.GetImproved() && overdue >= 0:
+	case hasOnlyImproved:
 		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
 		return e.revert(ctx, reason)
@@ -96,7 +101,7 @@ func (e *execution) effectEnd() time.Time {
 	return e.plan.GetVerification().GetEffectTime().AsTime().Add(settleTime)
 }
 
-// withholdCredit ends a run after which the incident has recovered, but at a time that the plan does not
+// withholdCredit ends a run after which the harm fell, but at a time that the plan does not
 // explain. The change remains, and the outcome counts neither for nor against the playbook.
 func (e *execution) withholdCredit(recovery string, fall time.Time) error {
 	timing := fmt.Sprintf("the harm had ended %v before the first step", e.plan.GetStartTime().AsTime().Sub(fall).Round(time.Second))

@@ -4401,8 +4401,8 @@ type CheckRecoveryResponse struct {
 	Improved bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
 	// Set with NOT_RECOVERED if a signal is clearly worse than it was at any time before start_time.
 	Worsened bool `protobuf:"varint,5,opt,name=worsened,proto3" json:"worsened,omitempty"`
-	// Set with RECOVERED if the harm fell before effect_start_time or after effect_end_time, and
-	// therefore not because of the change. It is the time at which the harm fell.
+	// Set with RECOVERED or improved if the harm fell before effect_start_time or after effect_end_time,
+	// and therefore not because of the change. It is the time at which the harm fell.
 	UnrelatedFallTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=unrelated_fall_time,json=unrelatedFallTime,proto3" json:"unrelated_fall_time,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache

@@ -2151,8 +2151,8 @@ export type CheckRecoveryResponse = Message<"triflow.diagnosis.v1.CheckRecoveryR
   worsened: boolean;
 
   /**
-   * Set with RECOVERED if the harm fell before effect_start_time or after effect_end_time, and
-   * therefore not because of the change. It is the time at which the harm fell.
+   * Set with RECOVERED or improved if the harm fell before effect_start_time or after effect_end_time,
+   * and therefore not because of the change. It is the time at which the harm fell.
    *
    * @generated from field: google.protobuf.Timestamp unrelated_fall_time = 6;
    */
