@@ -12,6 +12,9 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 )
 
+// OrderSuffix follows the path of a list whose items are reordered.
+const OrderSuffix = " (order)"
+
 // Diff returns the changed leaves of two decoded JSON objects, sorted by path. All paths begin with root. An item
 // of a list is identified by its name if it has one, as in "spec.containers[app].image", and otherwise by its index.
 // Reordered items are a change to "PATH (order)". The empty string has the value `""`.
@@ -21,8 +24,8 @@ func Diff(root string, before, after map[string]any) (changes []kube.FieldChange
 	updatedLists := lists(root, after)
 	for field, a := range lists(root, before) {
 		if b := updatedLists[field]; !slices.Equal(common(a, b), common(b, a)) {
-			old[field+" (order)"] = strings.Join(a, ", ")
-			updated[field+" (order)"] = strings.Join(b, ", ")
+			old[field+OrderSuffix] = strings.Join(a, ", ")
+			updated[field+OrderSuffix] = strings.Join(b, ", ")
 		}
 	}
 

@@ -1,5 +1,9 @@
-// Package redact masks credentials in text. It recognizes them by their names and their forms, so it
-// misses a short password under an ordinary name. Its functions are safe for concurrent use.
+// Package redact decides what is a credential, and masks it. It recognizes credentials by their names
+// and their forms, so it misses a short password under an ordinary name.
+//
+// Text, Value, Object and Field are for configuration, where any long random string may be a
+// credential. Message, Attribute and Telemetry are for prose, where such a string is usually an ID.
+// Masking a result again does not change it. All functions are safe for concurrent use.
 package redact
 
 import (
@@ -19,41 +23,56 @@ var (
 	// secretValue matches every parameter of a URL, and the secrets of a connection string.
 	secretValue = regexp.MustCompile(`(?i)([?&][\w.-]+=|(?:password|passwd|pwd|secret|token|(?:api|access|account)[_-]?key)=)('[^']*'|[^\s&;"']+)`)
 
-	// In each form, the first two groups are the text before and after the credential.
-	forms = []*regexp.Regexp{
-		regexp.MustCompile(`(?s)()-----BEGIN [A-Z0-9 ]+-----.*?(?:-----END [A-Z0-9 ]+-----|$)()`),
-		regexp.MustCompile(`(://[^\s/:@]*:)\d*[^\d\s/@"',][^\s@"',]*(@)`), // a password with a slash
-		regexp.MustCompile(`(://)[^\s/:@]{12,}(:?@|:` + mask + `@)`),      // a token as the user
-		regexp.MustCompile(`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]{8,}()`),
-		regexp.MustCompile(`()eyJ[\w-]{8,}\.[\w-]{4,}\.[\w-]*()`),
-		regexp.MustCompile(`()\b(?:(?:AKIA|ASIA)[A-Z0-9]{16}|(?:gh[pousr]_|github_pat_|glpat-|xox[a-z]-|[sr]k_(?:live|test)_|sk-|AIza|hvs\.|npm_|whsec_)[\w-]{16,})()`),
-		regexp.MustCompile(`(?i)(\b(?:identified (?:with \w+ )?(?:by|as)|password)\s+['"])[^'"]+(['"])`),                     // SQL
-		regexp.MustCompile(`(?i)((?:passw(?:or)?d|secret|token|key|salt)['"],\s*['"])[^'"]+(['"]\s*\))`),                     // a call with a name and a value
-		regexp.MustCompile(`(?i)(header\s+(?:set\s+)?[\w-]*(?:key|token|auth|secret|cookie)[\w-]*\s+)(?:"[^"]*"|[^\s;]+)()`), // a proxy
-		regexp.MustCompile(`(?i)((?:^|[\s,])x-[\w-]+=)[^\s,]+()`),                                                            // a list of headers
-		regexp.MustCompile(`(\b(?:login|machine)\s+\S+\s+password\s+)\S+()`),                                                 // .netrc
-		regexp.MustCompile(`(?m)^([^:\s]+:(?:\d+|\*):[^:\s]+:[^:\s]+:)\S+()$`),                                               // .pgpass
-		regexp.MustCompile(`(?m)^("[^"\n]+" +")[^"\n]+(")`),                                                                  // the users of PgBouncer
-		regexp.MustCompile(`(\bsshpass +-p *|\bsqlcmd (?:.* )?-P *|\bstats auth [^\s:]+:|\buser \S+ on (?:.* )?>)\S+()`),
-		regexp.MustCompile(`(\becho +)\S+( *\|.*--password-stdin)`),
-		regexp.MustCompile(`(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
-		regexp.MustCompile(`(?i)(<\w*(?:password|secret|token)>\s+)[^\s<]+()`),
-		regexp.MustCompile(`(?i)(\bvalue: *)\S.*(\n\s*name: *"?\w*(?:pass|secret|token|key))`),
-		regexp.MustCompile(`(hooks\.slack\.com/\w+/)[\w/]+()`),
-		regexp.MustCompile(`(\bmysql\w* (?:.* )?-p|\bredis-cli (?:.* )?-a +|\bcurl (?:.* )?(?:-u|--user) +[^\s:]+:)\S+()`),
+	// forms are unambiguous in any text. In each list of forms, the first two groups of a pattern are
+	// the text before and after the credential.
+	forms = []*form{
+		newForm("-----begin", `(?s)()-----BEGIN [A-Z0-9 ]+-----.*?(?:-----END [A-Z0-9 ]+-----|$)()`),
+		newForm("@", `(://[^\s/:@]*:)\d*[^\d\s/@"',][^\s@"',]*(@)`), // a password with a slash
+		newForm("@", `(://)[^\s/:@]{12,}(:?@|:`+mask+`@)`),          // a token as the user
+		newForm("@", `(?i)(\bhttps?\\?://)[\w.~%+=-]+(:?@)`),        // HTTP has no use for a user alone, except as a key
+		newForm("eyj", `()eyJ[\w-]{8,}\.[\w-]{4,}\.[\w-]*()`),
+		newForm("identified password", `(?i)(\b(?:identified (?:with \w+ )?(?:by|as)|password)\s+['"])[^'"]+(['"])`),         // SQL
+		newForm("passw secret token key salt", `(?i)((?:passw(?:or)?d|secret|token|key|salt)['"],\s*['"])[^'"]+(['"]\s*\))`), // a call with a name and a value
+		newForm("sshpass sqlcmd", `(\bsshpass +-p *|\bsqlcmd (?:.* )?-P *)\S+()`),
+		newForm("--password-stdin", `(\becho +)\S+( *\|.*--password-stdin)`),
+		newForm(".auth(", `(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
+		newForm("hooks.slack.com", `(hooks\.slack\.com/\w+/)[\w/]+()`),
+		newForm("mysql redis-cli curl", `(\bmysql\w* (?:.* )?-p|\bredis-cli (?:.* )?-a +|\bcurl (?:.* )?(?:-u|--user) +[^\s:]+:)\S+()`),
+		// The Kubernetes API server quotes a rejected value without its name.
+		newForm("invalid", `(\.(?:value|args|command)(?:\[\d+\])?: Invalid value: ")(?:[^"\\]|\\.)+(")`),
+	}
+	// fileForms would also match ordinary prose.
+	fileForms = []*form{
+		newForm("header", `(?i)(header\s+(?:set\s+)?[\w-]*(?:key|token|auth|secret|cookie)[\w-]*\s+)(?:"[^"]*"|[^\s;]+)()`), // a proxy
+		newForm("x-", `(?i)((?:^|[\s,])x-[\w-]+=)[^\s,]+()`),                                                                // a list of headers
+		newForm("password", `(\b(?:login|machine)\s+\S+\s+password\s+)\S+()`),                                               // .netrc
+		newForm(":", `(?m)^([^:\s]+:(?:\d+|\*):[^:\s]+:[^:\s]+:)\S+()$`),                                                    // .pgpass
+		newForm(`"`, `(?m)^("[^"\n]+" +")[^"\n]+(")`),                                                                       // the users of PgBouncer
+		newForm("stats user", `(\bstats auth [^\s:]+:|\buser \S+ on (?:.* )?>)\S+()`),
+		newForm("<", `(?i)(<\w*(?:password|secret|token)>\s+)[^\s<]+()`),
+		newForm("value:", `(?i)(\bvalue: *)\S.*(\n\s*name: *"?\w*(?:pass|secret|token|key))`),
+		newForm("bearer basic", `(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]{8,}()`),
+	}
+	// messageForms are stricter variants of fileForms. The token of "Basic authentication" is a word.
+	messageForms = []*form{
+		newForm("bearer basic", `(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]{2,}[A-Z\d][\w.~+/=-]*()`),
 	}
 
 	// Each of these matches a name, as its first group, up to the start of the value.
-	assignment = regexp.MustCompile(`([\w.-]+)\\?["']?[ \t]*(?:=>|[:=])[ \t]*`)
-	flag       = regexp.MustCompile(`\B(--?[A-Za-z][\w.-]*)(?:[ \t]+|["'],\s*)`)
-	directive  = regexp.MustCompile(`(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|passwd|bindpw|rootpw|community|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
-	element    = regexp.MustCompile(`<([\w.-]+)>`)
-	namedValue = regexp.MustCompile(`(?:name|key)"?[:=] *"?([\w.-]+)"?,?\s+"?value"?[:=] *`)
+	assignment = newForm(": =", `([\w.-]+)\\?["']?[ \t]*(?:=>|[:=])[ \t]*`)
+	flag       = newForm("-", `\B(--?[A-Za-z][\w.-]*)(?:[ \t]+|\\?["'],\s*)`)
+	directive  = newForm("passw pw community requirepass masterauth _secret _token _key", `(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|passwd|bindpw|rootpw|community|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
+	element    = newForm("<", `<([\w.-]+)>`)
+	namedValue = newForm("value", `(?i)(?:name|key)\\?"?[:=] *\\?"?([\w.-]+)\\?"?(?:,\s*|\s+)\\?"?value\\?"?[:=] *`)
 
 	word       = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|bindpw|rootpw|r[ow]community|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
 		`\b(?:pass|pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds|pgpass|netrc|npmrc|userlist|headers)\b`)
-	passwordWord = regexp.MustCompile(`(?i)pass|pw|secret`)
+	// secretStems has a part of each secretWord, and is much faster to search for.
+	secretStems = strings.Fields("pass pw community secret token cred key auth cookie salt sig netrc npmrc userlist headers")
+	// lastSecretWord ends a name that is rarely followed by a colon in a sentence.
+	lastSecretWord = regexp.MustCompile(`(?i)(?:passw(?:or)?d|passphrase|secret|token|[\w-]key|authorization|cookie)$`)
+	passwordWord   = regexp.MustCompile(`(?i)pass|pw|secret`)
 	// settingWord ends the name of a setting that only concerns a credential, such as TOKEN_URL.
 	settingWord = regexp.MustCompile(`\b(?:file|path|dir|url|uri|addr|address|host|port|endpoint|service|server|name|ref|ttl|timeout|interval|expiry|` +
 		`seconds|enabled|prefix|size|length|type|mode|method|provider|issuer|audience|algorithm|version)$`)
@@ -67,13 +86,88 @@ var (
 	longRun      = regexp.MustCompile(`[A-Za-z0-9]{32,}`)
 )
 
-// Telemetry masks the passwords of URLs and connection strings, and the values of all URL parameters,
-// which may hold the data of users.
+// form is a notation of a credential.
+type form struct {
+	// keywords are in lower case. Each match contains one, so most texts need not be searched.
+	keywords []string
+	pattern  *regexp.Regexp
+}
+
+func newForm(keywords, pattern string) *form {
+	return &form{strings.Fields(keywords), regexp.MustCompile(pattern)}
+}
+
+// maskForms masks the forms in s. lower is the original text in lower case.
+func maskForms(s, lower string, forms []*form) string {
+	for _, f := range forms {
+		if containsAny(lower, f.keywords) {
+			s = f.pattern.ReplaceAllString(s, "${1}"+mask+"${2}")
+		}
+	}
+	return s
+}
+
+func containsAny(s string, parts []string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(s, part) })
+}
+
+// Message masks the credentials in prose, such as an error, a title or a note. It keeps IDs, hashes and
+// the names of objects.
+func Message(s string) string { return untilStable(s, maskMessage) }
+
+func maskMessage(s string) string {
+	lower := strings.ToLower(s)
+	s = maskUnambiguous(s, lower)
+	s = maskForms(s, lower, messageForms)
+
+	if containsAny(lower, secretStems) {
+		for _, names := range []*form{namedValue, assignment, flag, element} {
+			s = maskNamed(s, lower, names, messageValueRange)
+		}
+	}
+	return s
+}
+
+// Telemetry is like Message, and also masks the values of all URL parameters, which may hold the data
+// of users.
 func Telemetry(s string) string {
-	return secretValue.ReplaceAllString(maskURLPasswords(s), "${1}"+mask)
+	return secretValue.ReplaceAllString(Message(s), "${1}"+mask)
+}
+
+// Attribute masks the value of an attribute, a label or a parameter. Unlike Value, it keeps IDs.
+func Attribute(name, value string) string {
+	if isCredential(name, value) {
+		return mask
+	}
+	return Message(value)
+}
+
+// untilStable repeats a pass, because a mask can complete the form of another credential.
+func untilStable(s string, pass func(string) string) string {
+	const maxPasses = 4
+
+	for range maxPasses {
+		masked := pass(s)
+		if masked == s {
+			break
+		}
+
+		s = masked
+	}
+	return s
+}
+
+func maskUnambiguous(s, lower string) string {
+	s = maskURLPasswords(s)
+	s = maskForms(s, lower, forms)
+	s = maskVendorTokens(s, lower)
+	return maskXMLPairs(s)
 }
 
 func maskURLPasswords(s string) string {
+	if !strings.Contains(s, "@") {
+		return s
+	}
 	return urlPassword.ReplaceAllString(s, "${1}${3}"+mask+"${2}${4}")
 }
 
@@ -91,18 +185,6 @@ func Value(name, value string) string {
 	return Text(value)
 }
 
-// Args returns a command line with its credentials masked.
-func Args(args []string) []string {
-	masked := make([]string, len(args))
-	for i, arg := range args {
-		masked[i] = Text(arg)
-		if i > 0 && isCredentialArg(args[:i], arg) {
-			masked[i] = mask
-		}
-	}
-	return masked
-}
-
 func isCredentialArg(before []string, arg string) bool {
 	previous := before[len(before)-1]
 	switch {
@@ -118,21 +200,29 @@ func isCredentialArg(before []string, arg string) bool {
 	return isCredential(previous, arg)
 }
 
-// Text masks the credentials in a message, a script or a configuration file, and leaves the rest unchanged.
-func Text(s string) string {
-	s = maskURLPasswords(s)
-	for _, form := range forms {
-		s = form.ReplaceAllString(s, "${1}"+mask+"${2}")
-	}
+// Text masks the credentials in a script, a configuration file or the output of a container, and leaves
+// the rest unchanged.
+func Text(s string) string { return untilStable(s, maskFile) }
 
-	for _, names := range []*regexp.Regexp{namedValue, assignment, flag, directive, element} {
-		s = maskNamed(s, names)
+func maskFile(s string) string {
+	lower := strings.ToLower(s)
+	s = maskUnambiguous(s, lower)
+	s = maskForms(s, lower, fileForms)
+
+	if containsAny(lower, secretStems) {
+		for _, names := range []*form{namedValue, assignment, flag, directive, element} {
+			s = maskNamed(s, lower, names, valueRange)
+		}
 	}
 	return maskRandom(s)
 }
 
 // IsCredentialName reports whether the name of a setting or an attribute suggests a credential.
 func IsCredentialName(name string) bool {
+	if !containsAny(strings.ToLower(name), secretStems) {
+		return false
+	}
+
 	words := strings.ToLower(strings.Join(word.FindAllString(name, -1), " "))
 	return secretWord.MatchString(words) && !settingWord.MatchString(words)
 }
@@ -145,19 +235,23 @@ func isCredential(name, value string) bool {
 	return passwordWord.MatchString(name) || !ordinary.MatchString(value)
 }
 
-// maskNamed masks the values that follow the names of credentials.
-func maskNamed(s string, names *regexp.Regexp) string {
+// maskNamed masks the values that follow the names of credentials. findValue is like valueRange.
+func maskNamed(s, lower string, names *form, findValue func(s string, name, from int) (start, end int)) string {
+	if !containsAny(lower, names.keywords) {
+		return s
+	}
+
 	var out strings.Builder
 	done := 0
-	for _, m := range names.FindAllStringSubmatchIndex(s, -1) {
+	for _, m := range names.pattern.FindAllStringSubmatchIndex(s, -1) {
 		name, separator := s[m[2]:m[3]], s[m[3]:m[1]]
 		isAddress := separator == ":" && !passwordWord.MatchString(name) && !strings.HasPrefix(s[m[1]:], "\n") // or an image
-		isMapKey := name == "key" && strings.Contains(separator, ":")
-		if m[2] < done || isAddress || isMapKey {
+		isMapKey := name == "key" && (strings.Contains(separator, ":") || restOfXMLKey.MatchString(s[m[1]:]))
+		if m[2] < done || isAddress || isMapKey || !IsCredentialName(name) {
 			continue
 		}
 
-		start, end := valueRange(s, m[2], m[1])
+		start, end := findValue(s, m[2], m[1])
 		isNextFlag := names == flag && strings.HasPrefix(s[start:end], "--")
 		isAssignment := names == directive && strings.IndexAny(s[start:end], "=:") == 0
 		if isNextFlag || isAssignment || !isCredential(name, s[start:end]) {
@@ -195,11 +289,40 @@ func valueRange(s string, name, from int) (start, end int) {
 	case startsLine:
 		return from, from + len(strings.TrimRight(line, " \r"))
 	}
+	return from, from + wordLength(line)
+}
 
-	if n := strings.IndexAny(line, " \t\r&;\"'<"); n >= 0 {
-		line = line[:n]
+// messageValueRange is like valueRange for prose. The range is empty if a colon seems to continue a
+// sentence, as in "invalid token: expired" or "Deployment shop/auth: spec.replicas changed".
+func messageValueRange(s string, name, from int) (start, end int) {
+	start, end = from, from+wordLength(s[from:])
+	if strings.IndexAny(s[from:], `"'\[`) == 0 {
+		start, end = valueRange(s, name, from)
 	}
-	return from, from + len(strings.TrimRight(line, ","))
+
+	label, hasColon := strings.CutSuffix(strings.TrimSpace(s[name:from]), ":")
+	isFieldOfDocument := strings.ContainsAny(label, `"'=:`)
+	if !hasColon || isFieldOfDocument {
+		return start, end
+	}
+
+	const minBytes = 6
+
+	value := s[start:end]
+	isObjectName := strings.HasSuffix(s[:name], "/")
+	isWord := len(value) < minBytes || !strings.ContainsAny(value, "0123456789")
+	if isObjectName || isWord || !lastSecretWord.MatchString(label) {
+		return from, from
+	}
+	return start, end
+}
+
+// wordLength returns the length of the unquoted value at the start of s.
+func wordLength(s string) int {
+	if n := strings.IndexAny(s, " \t\r\n&;\"'<"); n >= 0 {
+		s = s[:n]
+	}
+	return len(strings.TrimRight(s, `,\`))
 }
 
 func quotedLength(s, quote string) int {

@@ -1,10 +1,15 @@
 package redact
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
 )
 
 func TestTextMasksCredentials(t *testing.T) {
@@ -48,10 +53,11 @@ func TestTextMasksCredentials(t *testing.T) {
 		"<password>hunter2</password>":                          "<password>xxxxx</password>",
 		"port 6379\nrequirepass hunter2\n":                      "port 6379\nrequirepass xxxxx\n",
 		"a\n-----BEGIN TEST-----\nabc\n-----END TEST-----\nb":   "a\nxxxxx\nb",
-		"id ghp_" + strings.Repeat("a", 20):                     "id xxxxx",
+		"id ghp_" + strings.Repeat("a1", 18):                    "id xxxxx",
 		"id aB3dE9fGh1JkLm4nOp7QrS2t":                           "id xxxxx",
 	} {
 		assert.Equal(t, want, Text(in))
+		assert.Equal(t, want, Text(want), "masking must be idempotent")
 	}
 }
 
@@ -87,8 +93,100 @@ func TestValueIsMaskedByName(t *testing.T) {
 	}
 }
 
-func TestArgsMasksValuesOfFlags(t *testing.T) {
-	assert.Equal(t, []string{"--token", mask, "--port", "80", "--password=" + mask, "run"},
-		Args([]string{"--token", "hunter2", "--port", "80", "--password=hunter2", "run"}))
-	assert.Equal(t, []string{"exec", "mysql", "-uroot", mask}, Args([]string{"exec", "mysql", "-uroot", "-phunter2"}))
+func TestCredentialsAreMaskedInFilesAndMessages(t *testing.T) {
+	for _, format := range []string{
+		"https://%s@o1.ingest.sentry.example/42",
+		`dsn=https\://%s@sentry.example/42`,
+		"http://app:%s@db",
+		"failed: app --db-password %s --port 80",
+		"password: %s",
+		"GET /a?api_key=%s&page=2",
+		`{"name":"DB_PASSWORD","value":"%s"}`,
+		`patch: "{\"name\":\"DB_PASSWORD\",\"value\":\"%s\"}"`,
+		`patch: "{\"args\":[\"--token\",\"%s\"]}"`,
+		`core.EnvVar{Name:"DB_PASSWORD", Value:"%s"}`,
+		`containers[0].env[1].value: Invalid value: "%s": too long`,
+		"<property>\n <name>fs.s3a.secret.key</name>\n <description>A key.</description>\n <value>%s</value>\n</property>",
+		"<p><value>%s</value><name>db.password</name></p><p><value>5</value><name>retries</name></p>",
+		"<p><name>retries</name><value>5</value></p><p><name>db.password</name><value>%s</value></p>",
+		"<param-name>apiToken</param-name><param-value>%s</param-value>",
+		"<dict><key>Debug</key><true/><key>Password</key><string>%s</string></dict>",
+		`<property name="db.password" value="%s"/><property name="retries" value="5"/>`,
+		`<property value='%s' type="text" name='db.password' />`,
+		`<add key="ApiKey" value="%s"/><add key="Retries" value="5"/>`,
+		`<entry key="db.password">%s</entry>`,
+		`<setting name="Password" serializeAs="String"><value>%s</value></setting>`,
+		"<p><name>db.password</name><value>%s",
+		"<p><value>%s</value><na",
+	} {
+		in, want := fmt.Sprintf(format, "hunter2"), fmt.Sprintf(format, mask)
+		for _, maskText := range []func(string) string{Text, Message} {
+			assert.Equal(t, want, maskText(in))
+			assert.Equal(t, want, maskText(want), "masking must be idempotent")
+		}
+	}
+
+	assert.Equal(t, "<name>password</name><value>xxxxx</value>", Message("<name>password</name><value><![CDATA[a<b>c]]></value>"))
+}
+
+func TestMessageMasksVendorTokens(t *testing.T) {
+	for _, token := range []string{
+		"ghp_" + strings.Repeat("a1", 18),
+		"hf_" + strings.Repeat("ab", 17),
+		"glpat-" + strings.Repeat("a1", 10),
+		"AKIA" + strings.Repeat("A2", 8),
+		"dop_v1_" + strings.Repeat("a1", 32),
+		"sk_live_" + strings.Repeat("a1", 12),
+	} {
+		assert.Equal(t, "rejected (xxxxx), then xxxxx.", Message("rejected ("+token+"), then "+token+"."))
+	}
+}
+
+func TestMessageKeepsProseAndIdentifiers(t *testing.T) {
+	hex := strings.Repeat("0a", 16)
+	for _, s := range []string{
+		`password authentication failed for user "cart"`,
+		"Basic authentication failed: invalid token: expired",
+		"auth: dial tcp 10.0.0.1:443: connection refused",
+		"Deployment shop/api-token: spec.template.spec.containers[app1].env[TIMEOUT].value from 3s to 5ms",
+		"Errors in token: 30% of requests fail in trace " + hex,
+		"Deploy of datadog-agent:" + hex + " with shop/cart@sha256:" + hex + hex,
+		"request req_aB3dE9fGh1JkLm4nOp7QrS2t failed",
+		"tss_requests_in_flight_per_instance rose",
+		"data.site.xml from <value>5</value> to <value>6</value>",
+	} {
+		assert.Equal(t, s, Message(s))
+	}
+}
+
+func TestObjectAndFieldAgree(t *testing.T) {
+	const object = `{
+		"metadata": {"annotations": {"example.com/token": "%[1]s", "team": "shop", "a/last-applied-configuration": "%[1]s"}},
+		"data": {"app.ini": "password = %[1]s\nretries = 5", "name": "cart", "value": "5", "api.key": "%[1]s"},
+		"containers": [{
+			"name": "auth", "image": "cart:0123456789abcdef0123456789abcdef",
+			"command": ["mysql", "--password=%[1]s"],
+			"args": ["--token", "%[2]s", "--port", "80", "http://app:%[1]s@db"],
+			"env": [{"name": "DB_PASSWORD", "value": "%[1]s"}, {"name": "TIMEOUT", "value": "5ms"}],
+			"livenessProbe": {"httpGet": {"path": "/?token=%[1]s", "httpHeaders": [{"name": "Authorization", "value": "%[1]s"}]}},
+			"readinessProbe": {"exec": {"command": ["redis-cli", "-a", "%[2]s"]}}
+		}]}`
+	decode := func(secret, secretAfterFlag string) (v any) {
+		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, object, secret, secretAfterFlag), &v))
+		return v
+	}
+
+	original := decode("hunter2", "hunter2")
+	require.Equal(t, decode(mask, mask), Object("spec", original))
+	require.Equal(t, decode("hunter2", "hunter2"), original, "the argument must not be modified")
+
+	want := objectdiff.Flatten("spec", decode(mask, "hunter2"))
+	for path, value := range objectdiff.Flatten("spec", original) {
+		assert.Equal(t, want[path], Field(path, value), path)
+		assert.NotContains(t, UncheckedField(path, value), "hunter2", path)
+	}
+}
+
+func TestObjectMasksPasswordOfMySQLClient(t *testing.T) {
+	assert.Equal(t, []any{"exec", "mysql", "-uroot", mask}, Object("args", []any{"exec", "mysql", "-uroot", "-phunter2"}))
 }

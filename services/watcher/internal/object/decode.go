@@ -31,7 +31,7 @@ type document struct {
 		ManagedFields []Manager
 	}
 	Spec, Status     json.RawMessage
-	Data, BinaryData map[string]string
+	Data, BinaryData map[string]any
 	Endpoints        []struct{}
 
 	InvolvedObject                           struct{ Kind, Namespace, Name, UID, FieldPath string }

@@ -85,71 +85,15 @@ func lastingTaints(all []Taint) (taints []map[string]string) {
 }
 
 func configMapState(d *document) map[string]any {
-	data, binary := map[string]string{}, map[string]string{}
-	for key, value := range d.Data {
-		data[key] = maskValue(key, value)
-	}
-
-	for key, value := range d.BinaryData {
-		binary[key] = leaf(value, kube.Mask)
-	}
-	return map[string]any{"data": data, "binaryData": binary}
+	return map[string]any{"data": maskField("data", d.Data), "binaryData": maskField("binaryData", d.BinaryData)}
 }
 
-// maskField masks the free text in a decoded JSON value, in place. field is its key in its parent.
+// maskField returns a copy of a decoded JSON value in the form of Object.Desired. field is its key in its parent.
 func maskField(field string, value any) any {
-	switch v := value.(type) {
-	case map[string]any:
-		for key, child := range v {
-			v[key] = maskMember(field, v, key, child)
-		}
-	case []any:
-		if field == "args" || field == "command" {
-			return maskArgs(v)
-		}
-
-		for i, item := range v {
-			v[i] = maskField(field, item)
-		}
-	}
-	return value
+	return redact.ObjectFunc(field, value, func(original string, maskText func(string) string) string {
+		return leaf(original, maskText(head(original)))
+	})
 }
-
-// maskMember masks the member key of parent, which is the value of field or an item of it.
-func maskMember(field string, parent map[string]any, key string, value any) any {
-	text, isText := value.(string)
-	if !isText {
-		return maskField(key, value)
-	}
-
-	name, isNamed := parent["name"].(string)
-	switch {
-	case strings.HasSuffix(key, "/last-applied-configuration"):
-		return leaf(text, kube.Mask)
-	case field == "annotations", field == "volumeAttributes", field == "options":
-		return maskValue(key, text)
-	case key == "value" && isNamed:
-		return maskValue(name, text)
-	case field == "httpGet", field == "gitRepo":
-		return maskValue("", text)
-	}
-	return leaf(text, text)
-}
-
-func maskArgs(items []any) []string {
-	args := make([]string, len(items))
-	for i, item := range items {
-		args[i], _ = item.(string)
-	}
-
-	masked := redact.Args(args)
-	for i := range masked {
-		masked[i] = leaf(args[i], masked[i])
-	}
-	return masked
-}
-
-func maskValue(name, value string) string { return leaf(value, redact.Value(name, head(value))) }
 
 func maskMessage(s string) string {
 	if s == "" {
