@@ -125,7 +125,12 @@ func diff(changes []*remediationv1.FieldChange) (lines []string) {
 		return value
 	}
 	for _, c := range changes {
-		lines = append(lines, c.GetPath(), prefixed("- ", exact(c.GetBefore())), prefixed("+ ", exact(c.GetAfter())))
+		path := c.GetPath()
+		if c.GetBefore() == c.GetAfter() {
+			path += " (a hidden part changes)"
+		}
+
+		lines = append(lines, path, prefixed("- ", exact(c.GetBefore())), prefixed("+ ", exact(c.GetAfter())))
 	}
 	return lines
 }

@@ -15,7 +15,7 @@ export function Diff({ fields }: { fields: ChangedField[] }) {
     <pre class="diff">
       {fields.map(({ path, before, after }) => (
         <Fragment key={path}>
-          <span class="is-head">{path}</span>
+          <span class="is-head">{before === after ? `${path} (a hidden part changes)` : path}</span>
           {before && <span class="is-removed">- {before}</span>}
           {after && <span class="is-added">+ {after}</span>}
         </Fragment>

@@ -389,10 +389,13 @@ func (x *Target) GetLease() string {
 
 // FieldChange is one line of a diff. An empty value is an absent field.
 type FieldChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	Before        string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
-	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Path   string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Before string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	After  string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// Whether a credential in a value is masked. The two values may then be equal although the field
+	// changes. In a stored plan, it is unset if the action has not checked the values.
+	Redacted      *bool `protobuf:"varint,4,opt,name=redacted,proto3,oneof" json:"redacted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,6 +449,13 @@ func (x *FieldChange) GetAfter() string {
 		return x.After
 	}
 	return ""
+}
+
+func (x *FieldChange) GetRedacted() bool {
+	if x != nil && x.Redacted != nil {
+		return *x.Redacted
+	}
+	return false
 }
 
 // BlastRadius is the extent of a step at the time of the dry run.
@@ -1211,8 +1221,11 @@ type AuditEntry struct {
 	Hash   string `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`
 	Tenant string `protobuf:"bytes,8,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// Hash of the tenant's previous entry. Empty in the first.
-	PreviousHash  string `protobuf:"bytes,9,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
-	PlanHash      string `protobuf:"bytes,10,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
+	PreviousHash string `protobuf:"bytes,9,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
+	PlanHash     string `protobuf:"bytes,10,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
+	// True if a credential in the stored detail is masked in this response, so that a client cannot
+	// compute the hash. The server has then verified it. This field is not covered by the hash.
+	Redacted      bool `protobuf:"varint,11,opt,name=redacted,proto3" json:"redacted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1315,6 +1328,13 @@ func (x *AuditEntry) GetPlanHash() string {
 		return x.PlanHash
 	}
 	return ""
+}
+
+func (x *AuditEntry) GetRedacted() bool {
+	if x != nil {
+		return x.Redacted
+	}
+	return false
 }
 
 // ListRemediationsRequest contains optional filters.
@@ -2300,6 +2320,7 @@ func (x *ListAuditEntriesRequest) GetPageToken() string {
 }
 
 // ListAuditEntriesResponse is a page of entries as they are stored, so that clients can verify them.
+// See AuditEntry.redacted for the exception.
 type ListAuditEntriesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Latest first.
@@ -2389,11 +2410,13 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
-	"\x05lease\x18\x04 \x01(\tR\x05lease\"O\n" +
+	"\x05lease\x18\x04 \x01(\tR\x05lease\"}\n" +
 	"\vFieldChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\xb3\x02\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1f\n" +
+	"\bredacted\x18\x04 \x01(\bH\x00R\bredacted\x88\x01\x01B\v\n" +
+	"\t_redacted\"\xb3\x02\n" +
 	"\vBlastRadius\x12+\n" +
 	"\x11affected_replicas\x18\x01 \x01(\x05R\x10affectedReplicas\x12%\n" +
 	"\x0etotal_replicas\x18\x02 \x01(\x05R\rtotalReplicas\x12%\n" +
@@ -2485,7 +2508,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x0fplaybook_digest\x18\x1a \x01(\tR\x0eplaybookDigest\x12!\n" +
 	"\fsilence_only\x18\x1b \x01(\bR\vsilenceOnly\x12+\n" +
 	"\x11overridden_guards\x18\x1c \x03(\tR\x10overriddenGuards\x12\x12\n" +
-	"\x04edit\x18\x1d \x01(\tR\x04edit\"\xb1\x02\n" +
+	"\x04edit\x18\x1d \x01(\tR\x04edit\"\xcd\x02\n" +
 	"\n" +
 	"AuditEntry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -2498,7 +2521,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x06tenant\x18\b \x01(\tR\x06tenant\x12#\n" +
 	"\rprevious_hash\x18\t \x01(\tR\fpreviousHash\x12\x1b\n" +
 	"\tplan_hash\x18\n" +
-	" \x01(\tR\bplanHash\"\xb6\x01\n" +
+	" \x01(\tR\bplanHash\x12\x1a\n" +
+	"\bredacted\x18\v \x01(\bR\bredacted\"\xb6\x01\n" +
 	"\x17ListRemediationsRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12>\n" +
@@ -2739,6 +2763,7 @@ func file_triflow_remediation_v1_remediation_proto_init() {
 	if File_triflow_remediation_v1_remediation_proto != nil {
 		return
 	}
+	file_triflow_remediation_v1_remediation_proto_msgTypes[1].OneofWrappers = []any{}
 	file_triflow_remediation_v1_remediation_proto_msgTypes[2].OneofWrappers = []any{}
 	file_triflow_remediation_v1_remediation_proto_msgTypes[16].OneofWrappers = []any{}
 	file_triflow_remediation_v1_remediation_proto_msgTypes[22].OneofWrappers = []any{}

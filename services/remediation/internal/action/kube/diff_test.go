@@ -17,3 +17,17 @@ func TestDiffShowsChangedOrder(t *testing.T) {
 		"spec.init (order): a, b -> b, a", "spec.init[b].env (order): A, B -> B, A", "spec.volumes[u].name:  -> u",
 	}, planned{Step: &remediationv1.Step{Diff: diff("spec", before, after)}}.changes())
 }
+
+func TestDiffMasksOnlyCredentials(t *testing.T) {
+	var before, after map[string]any
+	require.NoError(t, yaml.Unmarshal([]byte(`{args: [--db-password, hunter1], env: [{name: TIMEOUT, value: 3s}]}`), &before))
+	require.NoError(t, yaml.Unmarshal([]byte(`{args: [--db-password, hunter2], env: [{name: TIMEOUT, value: 5ms}]}`), &after))
+
+	changes := diff("spec", before, after)
+	require.Equal(t, []string{"spec.args[1]: xxxxx -> xxxxx", "spec.env[TIMEOUT].value: 3s -> 5ms"}, planned{Step: &remediationv1.Step{Diff: changes}}.changes())
+	require.True(t, changes[0].GetRedacted())
+	require.False(t, changes[1].GetRedacted())
+
+	file := diff("data", nil, map[string]any{"app.ini": "password = hunter2\nretries = 5"})
+	require.Equal(t, "password = xxxxx\nretries = 5", file[len(file)-1].GetAfter())
+}

@@ -18,16 +18,16 @@ var v1, v2, v3 = release{version: "1"}, release{version: "2"}, release{version: 
 
 func TestIntegrationRollbackAndUndoApplyOnce(t *testing.T) {
 	forKinds(t, func(t *testing.T, f *fixture) {
-		f.deploy(release{version: "1", env: "{name: OLD, value: secret1}"})
+		f.deploy(release{version: "1", env: "{name: OLD_TOKEN, value: secret1}"})
 		good := f.workload()
-		f.deploy(release{version: "2", env: "{name: NEW, value: secret2}"})
+		f.deploy(release{version: "2", env: "{name: NEW, value: new}"})
 		f.patch(f.ref, "metadata: {annotations: {team: new}}")
 		bad := f.workload()
 
 		p := f.plan(rollbackKind)
 		require.Equal(t, []string{
-			"containers[app].env[NEW].name: NEW -> ", "containers[app].env[NEW].value: (redacted) -> ",
-			"containers[app].env[OLD].name:  -> OLD", "containers[app].env[OLD].value:  -> (redacted)",
+			"containers[app].env[NEW].name: NEW -> ", "containers[app].env[NEW].value: new -> ",
+			"containers[app].env[OLD_TOKEN].name:  -> OLD_TOKEN", "containers[app].env[OLD_TOKEN].value:  -> xxxxx",
 			"containers[app].image: cart:2 -> cart:1",
 		}, p.changes())
 		require.NotContains(t, p.String(), "secret")
