@@ -49,6 +49,7 @@ func openBundle(cfg Config, bundle []byte) (analysis.Input, error) {
 		return in, err
 	}
 
+	in = in.Masked() // an earlier version may have exported it
 	in.Knowledge = append(in.Knowledge, files...)
 	model, err := in.Model()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -115,11 +116,13 @@ func APIs() []*grpc.ServiceDesc {
 	return []*grpc.ServiceDesc{&diagnosisv1.DiagnosisService_ServiceDesc, &diagnosisv1.EvidenceService_ServiceDesc, &diagnosisv1.AlertService_ServiceDesc}
 }
 
-// Register registers the services of APIs with r.
+// Register registers the services of APIs with r. EvidenceService masks its bundles itself, and must not
+// mask backups.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
+	masked := response.Masked(r)
+	diagnosisv1.RegisterDiagnosisServiceServer(masked, s.server)
 	diagnosisv1.RegisterEvidenceServiceServer(r, s.server)
-	diagnosisv1.RegisterAlertServiceServer(r, s.server)
+	diagnosisv1.RegisterAlertServiceServer(masked, s.server)
 }
 
 // Run analyzes telemetry and alerts until ctx is canceled, then closes the store.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -146,9 +147,9 @@ func APIs() []*grpc.ServiceDesc {
 	return []*grpc.ServiceDesc{&remediationv1.RemediationService_ServiceDesc, &remediationv1.NotificationService_ServiceDesc, &remediationv1.BackupService_ServiceDesc}
 }
 
-// Register registers the APIs with r.
+// Register registers the APIs with r. Backups are not masked, because they must restore the same state.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	remediationv1.RegisterRemediationServiceServer(r, &api.Server{
+	remediationv1.RegisterRemediationServiceServer(response.Masked(r), &api.Server{
 		Store: s.store, Planner: s.planner, NoPlanReason: s.watcher.NoPlanReason, PlaybookErr: s.playbooks.Err,
 	})
 	remediationv1.RegisterNotificationServiceServer(r, s.notifier)

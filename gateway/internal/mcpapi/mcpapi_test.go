@@ -49,3 +49,7 @@ func TestLargeTraceKeepsFailedSpansWithTheirAncestors(t *testing.T) {
   "api call 0" offset=0s duration=1ms
 `)
 }
+
+func TestTelemetryIsMasked(t *testing.T) {
+	require.Equal(t, ` body="dial postgres://app:xxxxx@db"`, field("body", "dial postgres://app:hunter2@db"))
+}

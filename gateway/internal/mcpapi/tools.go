@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/truncate"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -176,8 +177,12 @@ func field(name, value string) string {
 	return " " + name + "=" + quote(value)
 }
 
-// quote limits text from telemetry, and escapes its line breaks and invisible characters.
+// quote masks and limits text from telemetry, and escapes its line breaks and invisible characters.
 func quote(text string) string {
+	// The margin keeps a credential at the limit recognizable, without searching all of a long text.
+	const marginBytes = 4096
+
+	text = redact.Message(truncate.Prefix(text, maxValueBytes+marginBytes))
 	if len(text) > maxValueBytes {
 		text = truncate.Prefix(text, maxValueBytes) + "…"
 	}

@@ -13,6 +13,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/pkg/security/redact"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -113,7 +114,7 @@ func joinAttributes(attributes []*commonv1.KeyValue) string {
 	for _, a := range attributes {
 		m := a.GetValue().ProtoReflect()
 		if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil && f.Message() == nil {
-			pairs = append(pairs, fmt.Sprintf("%s=%v", a.GetKey(), m.Get(f)))
+			pairs = append(pairs, a.GetKey()+"="+redact.Attribute(a.GetKey(), m.Get(f).String()))
 		}
 	}
 	return strings.Join(pairs, ", ")

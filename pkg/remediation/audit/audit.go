@@ -28,7 +28,7 @@ func Hash(e *remediationv1.AuditEntry) string {
 }
 
 // Verify returns an error if an entry is modified, missing or out of order. log must have all retained
-// entries, latest first.
+// entries, latest first. Of a redacted entry, it checks only the position and the stated hashes.
 func Verify(log *remediationv1.ListAuditEntriesResponse) error {
 	// The sequence number and hash that the next entry must have.
 	sequence := log.GetLastSequence()
@@ -37,7 +37,7 @@ func Verify(log *remediationv1.ListAuditEntriesResponse) error {
 		switch {
 		case e.GetSequence() != sequence:
 			return fmt.Errorf("found entry %d, expected entry %d", e.GetSequence(), sequence)
-		case e.GetHash() != hash || Hash(e) != hash:
+		case e.GetHash() != hash, !e.GetRedacted() && Hash(e) != hash:
 			return fmt.Errorf("hash mismatch in entry %d", sequence)
 		}
 		sequence--

@@ -39,6 +39,16 @@ func TestVerify(t *testing.T) {
 
 	fields := new(remediationv1.AuditEntry).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
+		if fields.Get(i).Name() == "redacted" { // not stored
+			continue
+		}
+
 		require.Error(t, verify(func(p *page) { p.Entries[1].ProtoReflect().Clear(fields.Get(i)) }), fields.Get(i).Name())
 	}
+}
+
+func TestVerifyChecksLinksOfRedactedEntry(t *testing.T) {
+	require.NoError(t, verify(func(p *page) { p.Entries[1].Detail, p.Entries[1].Redacted = "masked", true }))
+	require.Error(t, verify(func(p *page) { p.Entries[1].Hash, p.Entries[1].Redacted = "other", true }))
+	require.Error(t, verify(func(p *page) { p.Entries[1].PreviousHash, p.Entries[1].Redacted = "other", true }))
 }

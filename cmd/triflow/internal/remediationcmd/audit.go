@@ -84,6 +84,10 @@ func (c verifyCmd) Run(ctx context.Context, out io.Writer) error {
 		text = fmt.Sprintf("Verified entries %d to %d.\nHead hash: %s\n", entries[len(entries)-1].GetSequence(), log.GetLastSequence(), log.GetLastHash())
 	}
 
-	log.Entries = nil
+	// The result lists the entries that the client could not verify.
+	log.Entries = slices.DeleteFunc(entries, func(e *remediationv1.AuditEntry) bool { return !e.GetRedacted() })
+	for _, e := range log.GetEntries() {
+		text += fmt.Sprintf("Entry %d has a masked credential, so only the server has verified its hash.\n", e.GetSequence())
+	}
 	return c.Write(out, log, text)
 }

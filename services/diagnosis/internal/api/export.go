@@ -29,7 +29,7 @@ func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvi
 
 	out := new(diagnosisv1.ExportEvidenceResponse)
 	return out, srv.Source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
-		out.Bundle, err = input.Encode()
+		out.Bundle, err = input.Masked().Encode()
 		return err
 	})
 }
@@ -68,7 +68,7 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 
 	i := record.GetIncident()
 	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId()}
-	return in.Encode()
+	return in.Masked().Encode()
 }
 
 func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -189,7 +190,10 @@ func (srv *server) GetIncidentReport(ctx context.Context, in *diagnosisv1.GetInc
 	if err != nil {
 		return nil, err
 	}
-	return &diagnosisv1.GetIncidentReportResponse{Markdown: incidentreport.Markdown(out.GetIncident())}, nil
+
+	// Markdown escapes the characters by which credentials are recognized.
+	masked := response.Mask(out.GetIncident())
+	return &diagnosisv1.GetIncidentReportResponse{Markdown: incidentreport.Markdown(masked)}, nil
 }
 
 // incidentError converts an error of the store to a gRPC status, unless it is one.

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/security/redact"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
@@ -183,6 +184,11 @@ func (l locator) edits(in *Input) (all []evidence.Edit) {
 		e, err := kube.ParseEdit(r.GetData())
 		if err != nil || evidence.TimeOf(e.Time) > in.Range.End {
 			continue
+		}
+
+		// An earlier watcher may have missed a credential, which a description would quote without its name.
+		for i, f := range e.Fields {
+			e.Fields[i] = redact.Change(f)
 		}
 
 		for _, t := range e.Targets {

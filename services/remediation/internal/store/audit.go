@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/remediation/audit"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/storage/table"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -50,6 +51,8 @@ func (s *Store) load(tenant string) error {
 	}
 
 	for _, e := range slices.Backward(log.GetEntries()) {
+		e.Redacted = false // only responses have redacted entries, which Verify would skip
+
 		if trail, ok := t.trails[e.GetRemediationId()]; ok {
 			t.trails[e.GetRemediationId()] = append(trail, e.GetSequence())
 		}
@@ -95,7 +98,7 @@ func (s *Store) newEntry(tenant string, p *remediationv1.Remediation, event Even
 	e := &remediationv1.AuditEntry{
 		Sequence: head.GetSequence() + 1, PreviousHash: head.GetHash(), Time: timestamppb.New(s.now()),
 		Tenant: tenant, RemediationId: p.GetId(), PlanHash: p.GetPlanHash(),
-		Event: event.Name, Actor: limitText(actor), Detail: limitText(event.Detail),
+		Event: event.Name, Actor: limitText(actor), Detail: limitText(redact.Message(event.Detail)),
 	}
 	e.Hash = audit.Hash(e)
 	return e

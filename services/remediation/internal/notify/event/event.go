@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -54,6 +55,30 @@ type Event struct {
 	Plan     Plan      `json:"plan,omitzero"`
 	// Condition is set in the events about Triflow itself.
 	Condition Condition `json:"condition,omitzero"`
+}
+
+// Masked returns e with the credentials in its prose masked. It applies at delivery, because an earlier
+// version may have queued e.
+func (e Event) Masked() Event {
+	in, cause := &e.Incident, &e.Incident.Cause
+	texts := []*string{
+		&e.Condition.Summary, &in.Title, &in.Impact, &in.Operation, &in.ReopenReason, &in.History,
+		&cause.Explanation, &cause.ErrorText, &cause.OtherErrors, &cause.Cohort, &cause.Change, &cause.NextStep,
+	}
+
+	for _, p := range []*Plan{&e.Plan, &in.Fix} {
+		texts = append(texts, &p.Title, &p.Reason)
+
+		p.Warnings = slices.Clone(p.Warnings)
+		for i := range p.Warnings {
+			texts = append(texts, &p.Warnings[i])
+		}
+	}
+
+	for _, text := range texts {
+		*text = redact.Message(*text)
+	}
+	return e
 }
 
 // Condition is a problem of Triflow itself, or its heartbeat.
@@ -207,13 +232,13 @@ func faultOf(c *diagnosisv1.Cause) Fault {
 
 func summarizePlan(p *remediationv1.Remediation) Plan {
 	out := Plan{
-		ID: p.GetId(), Title: clip(p.GetTitle()), State: enumWord(p.GetState(), "REMEDIATION_STATE_"),
-		Reason: clip(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
+		ID: p.GetId(), Title: clipMessage(p.GetTitle()), State: enumWord(p.GetState(), "REMEDIATION_STATE_"),
+		Reason: clipMessage(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
 	}
 	for _, step := range p.GetSteps() {
 		for _, warning := range step.GetWarnings() {
 			if len(out.Warnings) < maxWarnings {
-				out.Warnings = append(out.Warnings, clip(warning))
+				out.Warnings = append(out.Warnings, clipMessage(warning))
 			}
 		}
 	}
@@ -241,6 +266,9 @@ func summarizeFix(plans []*remediationv1.Remediation) Plan {
 }
 
 func clip(s string) string { return truncate.Valid(s, maxTextBytes) }
+
+// clipMessage masks the text of a stored plan first, because a part of a credential may not be recognized.
+func clipMessage(s string) string { return clip(redact.Message(s)) }
 
 func enumWord(value fmt.Stringer, prefix string) string {
 	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))

@@ -30,6 +30,7 @@ type message struct {
 }
 
 func (c Client) newMessage(ctx context.Context, e event.Event) message {
+	e = e.Masked()
 	m := message{Event: e, Tenant: tenant.FromContext(ctx), Summary: summary(e)}
 	m.cluster = cmp.Or(e.Incident.Cluster, c.Location.Cluster)
 

@@ -67,3 +67,34 @@ func TestErrorsOmitURL(t *testing.T) {
 		require.EqualError(t, client.Send(t.Context(), newReceiver(t, Slack, address+"/token"), opened()), want)
 	}
 }
+
+func TestQueuedEventIsMasked(t *testing.T) {
+	const text = "dial http://app:hunter2@db"
+
+	bodies := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- string(body)
+	}))
+	defer server.Close()
+
+	e := opened()
+	e.Incident.Title = text
+	e.Incident.Cause.ErrorText = text
+	e.Incident.Cause.Change = text
+	e.Plan = event.Plan{ID: "p1", Title: text, Reason: text, Warnings: []string{text}}
+	e.Incident.Fix = e.Plan
+
+	for _, kind := range []Kind{Webhook, Slack, Alertmanager} {
+		if r := newReceiver(t, kind, server.URL); kind == Alertmanager {
+			require.NoError(t, client.SendAlerts(t.Context(), r, []event.Alert{{Event: e}}))
+		} else {
+			require.NoError(t, client.Send(t.Context(), r, e))
+		}
+
+		body := <-bodies
+		assert.Contains(t, body, "app:xxxxx@", kind)
+		assert.NotContains(t, body, "hunter2", kind)
+	}
+	require.Equal(t, []string{text}, e.Plan.Warnings, "receivers share the event")
+}

@@ -1,0 +1,100 @@
+package analysis
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/security/redact"
+)
+
+// Masked returns a copy of in with the credentials in its snapshot masked. It keeps the names of entities
+// and operations, which link the parts of a snapshot. It does not modify in.
+func (in Input) Masked() Input {
+	m := masker{}
+	s := *in.Snapshot
+	s.Series = maskEach(s.Series, m.series)
+	s.Traces = maskEach(s.Traces, m.trace)
+	s.Templates = maskEach(s.Templates, m.template)
+	s.Changes = maskEach(s.Changes, m.change)
+	s.Edits = maskEach(s.Edits, maskEdit)
+	s.Problems = maskEach(s.Problems, m.problem)
+	s.Earlier = maskEach(s.Earlier, m.earlier)
+	s.Warnings = maskEach(s.Warnings, m.text)
+
+	in.Snapshot = &s
+	return in
+}
+
+// masker holds the masked form of each text, because the spans of a snapshot repeat a few of them.
+type masker map[string]string
+
+func (m masker) text(s string) string {
+	if _, ok := m[s]; !ok {
+		m[s] = redact.Message(s)
+	}
+	return m[s]
+}
+
+func maskEach[T any](items []T, mask func(T) T) []T {
+	items = slices.Clone(items)
+	for i := range items {
+		items[i] = mask(items[i])
+	}
+	return items
+}
+
+// series does not judge a label by its name. Labels such as "key" distinguish series.
+func (m masker) series(s evidence.Series) evidence.Series {
+	s.Attributes = maps.Clone(s.Attributes)
+	for name, value := range s.Attributes {
+		s.Attributes[name] = m.text(value)
+	}
+	return s
+}
+
+func (m masker) trace(t evidence.Trace) evidence.Trace {
+	t.Spans = maskEach(t.Spans, m.span)
+	return t
+}
+
+func (m masker) span(s evidence.Span) evidence.Span {
+	s.Error = m.text(s.Error)
+	s.Query = m.text(s.Query)
+	s.Attributes = maskEach(s.Attributes, m.attribute)
+	return s
+}
+
+// attribute checks only the value, because a snapshot omits the attributes that name a credential.
+func (m masker) attribute(a evidence.Attribute) evidence.Attribute {
+	a.Value = m.text(a.Value)
+	return a
+}
+
+func (m masker) template(t evidence.Template) evidence.Template {
+	t.Text = m.text(t.Text)
+	t.Example = m.text(t.Example)
+	return t
+}
+
+func (m masker) change(c evidence.Change) evidence.Change {
+	c.Description = m.text(c.Description)
+	c.URL = m.text(c.URL)
+	return c
+}
+
+func maskEdit(e evidence.Edit) evidence.Edit {
+	e.Fields = maskEach(e.Fields, redact.Change)
+	return e
+}
+
+func (m masker) problem(p evidence.Problem) evidence.Problem {
+	p.Message = m.text(p.Message)
+	return p
+}
+
+func (m masker) earlier(e evidence.Earlier) evidence.Earlier {
+	e.Series = maskEach(e.Series, m.series)
+	e.Templates = maskEach(e.Templates, m.template)
+	return e
+}
