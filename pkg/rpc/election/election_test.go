@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fullstorydev/grpchan"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -48,6 +49,9 @@ func advance(d time.Duration) {
 
 // instance is the lease client and the service of one process.
 type instance struct {
+	// intercepted counts the calls of the interceptor that Register adds.
+	intercepted atomic.Int32
+
 	diagnosisv1.UnimplementedDiagnosisServiceServer
 	*cluster
 	lease                    *Lease
@@ -102,7 +106,11 @@ func (i *instance) ListLeases(context.Context, *samplingv1.ListLeasesRequest, ..
 }
 
 func (i *instance) Register(r grpc.ServiceRegistrar) {
-	diagnosisv1.RegisterDiagnosisServiceServer(r, i)
+	count := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		i.intercepted.Add(1)
+		return next(ctx, req)
+	}
+	diagnosisv1.RegisterDiagnosisServiceServer(grpchan.WithUnaryInterceptors(r, count), i)
 }
 
 func (i *instance) Run(ctx context.Context) error {
@@ -190,6 +198,18 @@ func TestStandbyForwardsAndTakesOverAfterShutdown(t *testing.T) {
 		a.stop()
 		advance(interval)
 		require.Equal(t, "b/shop/1", b.call())
+	})
+}
+
+// Services mask their responses with an interceptor.
+func TestReplicaKeepsInterceptorsOfService(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		a := c.instance("a").start()
+		b := c.instance("b").start()
+
+		a.call()
+		b.call()
+		require.EqualValues(t, 2, a.intercepted.Load())
 	})
 }
 

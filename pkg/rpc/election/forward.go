@@ -25,7 +25,7 @@ func (r *Replica) Register(s grpc.ServiceRegistrar) {
 	for _, api := range r.opts.APIs {
 		desc := &grpc.ServiceDesc{ServiceName: api.ServiceName, HandlerType: (*any)(nil), Metadata: api.Metadata}
 		for _, m := range api.Methods {
-			desc.Methods = append(desc.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: r.handler(api.ServiceName, m)})
+			desc.Methods = append(desc.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: r.handler(api.ServiceName, m.MethodName)})
 		}
 
 		for _, stream := range api.Streams {
@@ -48,14 +48,14 @@ func (r *Replica) streamHandler(service string, handle grpc.StreamHandler) grpc.
 	}
 }
 
-func (r *Replica) handler(service string, m grpc.MethodDesc) grpc.MethodHandler {
-	method := "/" + service + "/" + m.MethodName
+func (r *Replica) handler(service, name string) grpc.MethodHandler {
+	method := "/" + service + "/" + name
 	return func(_ any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		r.mu.Lock()
 		a, holder := r.active, r.holder
 		r.mu.Unlock()
 		if a != nil && a.ctx.Err() == nil {
-			out, err := m.Handler(a.handlers[service], ctx, decode, intercept)
+			out, err := a.methods[method](a.handlers[service], ctx, decode, intercept)
 			if err != nil && a.ctx.Err() != nil { // the service may have closed its stores
 				return nil, unavailable()
 			}

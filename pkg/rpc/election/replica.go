@@ -56,11 +56,17 @@ type Replica struct {
 type active struct {
 	ctx      context.Context
 	handlers map[string]any // by gRPC service name
+	// methods has the unary methods as they were registered, with any interceptors, by full name.
+	methods map[string]grpc.MethodHandler
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
 func (a *active) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	a.handlers[desc.ServiceName] = impl
+
+	for _, m := range desc.Methods {
+		a.methods["/"+desc.ServiceName+"/"+m.MethodName] = m.Handler
+	}
 }
 
 type peer struct {
@@ -161,7 +167,7 @@ func (r *Replica) serve(term context.Context) error {
 		return nil
 	}
 
-	a := &active{ctx: resignable{ctx, term}, handlers: map[string]any{}}
+	a := &active{ctx: resignable{ctx, term}, handlers: map[string]any{}, methods: map[string]grpc.MethodHandler{}}
 	service.Register(a)
 	r.setActive(a)
 	r.setReady(nil)
