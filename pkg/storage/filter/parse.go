@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/regexpsize"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	MaxDepth = 32
 	// MaxPerSearch is the maximum number of filters in a trace search.
 	MaxPerSearch = 20
+	// maxRegexpBytes limits the compiled regular expressions of one text.
+	maxRegexpBytes = 8 << 20
 )
 
 // Parse parses a filter on spans (otlp.SignalTraces) or log records (otlp.SignalLogs). A syntax or
@@ -39,11 +42,12 @@ func Parse(signal otlp.Signal, text string) (Expr, error) {
 // Parser is a recursive descent parser, exported for languages that embed filters. After the first
 // error it has no more input, and its results are meaningless. It is not safe for concurrent use.
 type Parser struct {
-	signal     otlp.Signal
-	text, rest string
-	nesting    int // open parentheses
-	fields     []Field
-	err        error
+	signal      otlp.Signal
+	text, rest  string
+	nesting     int // open parentheses
+	fields      []Field
+	regexpBytes int64 // of the regular expressions so far
+	err         error
 }
 
 // NewParser returns a parser at the start of text. It has already failed if text exceeds MaxLength.
@@ -52,6 +56,15 @@ func NewParser(signal otlp.Signal, text string) *Parser {
 		return &Parser{err: fmt.Errorf("%d bytes, want at most %d", len(text), MaxLength)}
 	}
 	return &Parser{signal: signal, text: text, rest: text}
+}
+
+// Regexp is like NewRegexp, but also fails if the regular expressions of the text need too much memory together.
+func (p *Parser) Regexp(f Field, pattern string) (Regexp, error) {
+	p.regexpBytes += regexpsize.Measure(pattern, maxRegexpBytes).Bytes
+	if p.regexpBytes > maxRegexpBytes {
+		return Regexp{}, fmt.Errorf("the regular expressions exceed the limit of %d MiB when compiled", maxRegexpBytes>>20)
+	}
+	return NewRegexp(f, pattern)
 }
 
 // Err returns the first error.
@@ -170,7 +183,7 @@ func (p *Parser) parenthesized() Expr {
 func (p *Parser) regexp(f Field) Regexp {
 	at := p.Rest()
 	v := p.Value()
-	r, err := NewRegexp(f, v.Str)
+	r, err := p.Regexp(f, v.Str)
 	switch {
 	case v.Type != TypeString && v.Type != TypeText:
 		p.Fail(at, "want a regular expression in quotes")

@@ -262,7 +262,7 @@ func wildcards(text string) string {
 func containing(text string) string { return "(?i).*" + wildcards(text) + ".*" }
 
 func (p *parser) regexp(f filter.Field, at, pattern string) filter.Regexp {
-	r, err := filter.NewRegexp(f, pattern)
+	r, err := p.Regexp(f, pattern)
 	if err != nil {
 		p.Fail(at, "%v", err)
 	}

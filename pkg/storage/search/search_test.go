@@ -65,6 +65,19 @@ func TestParseLogs(t *testing.T) {
 	}
 }
 
+func TestRegularExpressionsAreLimitedTogether(t *testing.T) {
+	const condition = `a=~"[a-z]{1000}"`
+
+	for _, format := range []string{"%s", "{ span.%s }"} {
+		one := fmt.Sprintf(format, condition)
+		_, err := ParseTraces(one)
+		require.NoError(t, err)
+
+		_, err = ParseTraces(one + " && " + one)
+		require.ErrorContains(t, err, "the regular expressions exceed the limit of 8 MiB when compiled")
+	}
+}
+
 func TestErrorsHavePositions(t *testing.T) {
 	for text, want := range map[string]string{
 		`service=`:                       "character 9: want a value after service=",
