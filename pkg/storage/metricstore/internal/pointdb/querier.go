@@ -34,7 +34,7 @@ func (q querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints,
 	}
 
 	var found []storage.Series
-	for _, s := range q.table.Select(matchers) {
+	for _, s := range q.table.selectSeries(ctx, matchers) {
 		if ctx.Err() == nil && q.hasSamples(s) {
 			found = append(found, &selectedSeries{q, s})
 		}
@@ -100,7 +100,7 @@ func (q querier) LabelValues(ctx context.Context, name string, _ *storage.LabelH
 // distinct returns the sorted strings that pick selects from the labels of the matching series.
 func (q querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) ([]string, annotations.Annotations, error) {
 	found := map[string]bool{}
-	for _, s := range q.table.Select(matchers) {
+	for _, s := range q.table.selectSeries(ctx, matchers) {
 		s.Labels.Range(func(l labels.Label) {
 			text, ok := pick(l)
 			isNew := ok && !found[text]

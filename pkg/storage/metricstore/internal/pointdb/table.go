@@ -3,6 +3,7 @@ package pointdb
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -145,22 +146,30 @@ func (t *Table) index(e *entry) {
 // Select returns the series that match any of the matcher sets, sorted by labels. It includes
 // series whose increments have all been retracted.
 func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
+	return t.selectSeries(context.Background(), sets...)
+}
+
+// selectSeries is like Select, but its result is incomplete if ctx is done. It evaluates no matcher while it holds
+// t.mu, because a slow regular expression would delay writes.
+func (t *Table) selectSeries(ctx context.Context, sets ...[]*labels.Matcher) []Series {
 	var found []Series
-	t.mu.RLock()
 
 	for _, matchers := range sets {
-		if i := slices.IndexFunc(matchers, isNameEquality); i >= 0 {
-			found = t.byName[matchers[i].Value].appendMatches(found, matchers)
-			continue
-		}
+		for _, name := range t.candidateNames(matchers) {
+			if ctx.Err() != nil || !matchesName(matchers, name) {
+				continue
+			}
 
-		for name, p := range t.byName {
-			if matchesName(matchers, name) {
-				found = p.appendMatches(found, matchers)
+			candidates := t.candidates(name, matchers)
+			found = slices.Grow(found, len(candidates))
+
+			for _, e := range candidates {
+				if ctx.Err() == nil && labels.Selector(matchers).Matches(e.labels) {
+					found = append(found, Series{Labels: e.labels, entry: e})
+				}
 			}
 		}
 	}
-	t.mu.RUnlock()
 
 	slices.SortFunc(found, func(a, b Series) int { return labels.Compare(a.Labels, b.Labels) })
 	return slices.CompactFunc(found, func(a, b Series) bool { return a.entry == b.entry })
@@ -179,16 +188,24 @@ func matchesName(matchers []*labels.Matcher, name string) bool {
 	return true
 }
 
-func (p postings) appendMatches(found []Series, matchers []*labels.Matcher) []Series {
-	candidates := p.candidates(matchers)
-	found = slices.Grow(found, len(candidates))
-
-	for _, e := range candidates {
-		if labels.Selector(matchers).Matches(e.labels) {
-			found = append(found, Series{Labels: e.labels, entry: e})
-		}
+// candidateNames returns a list of metric names that contains all matching ones.
+func (t *Table) candidateNames(matchers []*labels.Matcher) []string {
+	if i := slices.IndexFunc(matchers, isNameEquality); i >= 0 {
+		return []string{matchers[i].Value}
 	}
-	return found
+
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+
+	return slices.Collect(maps.Keys(t.byName))
+}
+
+// candidates returns a new list that contains all matching series of a metric.
+func (t *Table) candidates(name string, matchers []*labels.Matcher) []*entry {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+
+	return slices.Clone(t.byName[name].candidates(matchers))
 }
 
 // candidates returns the shortest list that contains all matching series.
