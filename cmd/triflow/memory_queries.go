@@ -17,7 +17,8 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-// metricQueryMethods lists the methods whose response can hold all series of a tenant. They call no other method.
+// metricQueryMethods lists the methods whose response can hold all series of a tenant. They call no other method,
+// and have no side effects. Detection and diagnosis do not use them.
 func metricQueryMethods() []string {
 	return []string{
 		anomalyv1.AnomalyService_ChartMetrics_FullMethodName,
@@ -62,7 +63,7 @@ func queryMethods() []string {
 }
 
 // limitQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
-// including those that are running when it begins. It runs only as many metric queries as the free memory allows.
+// including those that are running when it begins. Metric queries also reserve their memory.
 func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 	methods, metricMethods := queryMethods(), metricQueryMethods()
 	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or restart with a higher limit")
@@ -73,11 +74,7 @@ func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 		}
 
 		if slices.Contains(metricMethods, info.FullMethod) {
-			release, err := memory.Admit(ctx)
-			if err != nil {
-				return nil, status.Error(status.FromContextError(err).Code(), "the query waited for others to release their memory: "+err.Error())
-			}
-			defer release()
+			next = withReservation(memory, next)
 		}
 
 		ctx, cancel := memory.WithInterrupt(ctx)
@@ -93,6 +90,28 @@ func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 			return nil, errUnavailable
 		}
 		return resp, err
+	}
+}
+
+// withReservation returns a handler that runs next within the memory of metric queries.
+func withReservation(memory *membudget.Budget, next grpc.UnaryHandler) grpc.UnaryHandler {
+	return func(ctx context.Context, req any) (resp any, err error) {
+		err = memory.RunQuery(ctx, func(ctx context.Context) (err error) {
+			resp, err = next(ctx, req)
+			return err
+		})
+
+		switch {
+		case err == nil:
+			return resp, nil
+		case errors.Is(err, membudget.ErrQueryTooLarge):
+			return nil, status.Error(codes.ResourceExhausted, err.Error())
+		case errors.Is(err, membudget.ErrQueriesBusy):
+			return nil, status.Error(codes.Unavailable, err.Error())
+		case errors.Is(err, context.Canceled):
+			return nil, status.FromContextError(err).Err()
+		}
+		return nil, err
 	}
 }
 

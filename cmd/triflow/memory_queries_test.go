@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -49,25 +47,30 @@ func TestCriticalPressureInterruptsOnlyQueries(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestMetricQueriesTakeTurnsWhenMemoryIsScarce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		intercept := limitQueries(membudget.New(1000))
-		query := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_QueryPrometheus_FullMethodName}
-		other := &grpc.UnaryServerInfo{FullMethod: diagnosisv1.DiagnosisService_Diagnose_FullMethodName}
-		succeed := func(context.Context, any) (any, error) { return "result", nil }
+func TestOnlyMetricQueriesAreLimitedByTheirShare(t *testing.T) {
+	intercept := limitQueries(membudget.New(400 << 20))
+	query := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_QueryPrometheus_FullMethodName}
+	diagnosisRead := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_ReadIncrements_FullMethodName}
 
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
+	hold := func(ctx context.Context, bytes any) (any, error) {
+		return "result", membudget.Hold(ctx, int64(bytes.(int)))
+	}
 
-		_, err := intercept(ctx, nil, query, func(ctx context.Context, _ any) (any, error) {
-			_, err := intercept(ctx, nil, other, succeed)
-			require.NoError(t, err)
+	resp, err := intercept(t.Context(), 76<<20, query, hold)
+	require.Nil(t, resp)
+	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+	require.ErrorContains(t, err, "exceeding the limit of 75.0 MiB")
+	require.ErrorContains(t, err, "--memory-limit")
 
-			return intercept(ctx, nil, query, succeed)
-		})
-		require.Equal(t, codes.DeadlineExceeded, status.Code(err))
-
-		_, err = intercept(t.Context(), nil, query, succeed)
+	// The other calls run while the largest possible query does.
+	_, err = intercept(t.Context(), 75<<20, query, func(ctx context.Context, bytes any) (any, error) {
+		_, err := hold(ctx, bytes)
 		require.NoError(t, err)
+
+		_, err = intercept(t.Context(), 76<<20, diagnosisRead, hold)
+		require.NoError(t, err)
+
+		return intercept(t.Context(), 1<<20, query, hold)
 	})
+	require.NoError(t, err)
 }

@@ -14,8 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 )
 
 // Holder names a cache, buffer or index. It is the value of a metric label.
@@ -25,6 +23,8 @@ type Holder string
 const (
 	// Evidence is the cache of the series and traces that diagnosis has read.
 	Evidence Holder = "evidence_cache"
+	// MetricQueries is the memory that the running queries of metrics have reserved. See Budget.RunQuery.
+	MetricQueries Holder = "metric_queries"
 	// PendingSpans are the spans that wait for a sampling decision.
 	PendingSpans Holder = "pending_spans"
 	// Requests are the OTLP requests that ingestion has not yet written to its WAL.
@@ -59,11 +59,12 @@ func shareOf(h Holder) (s share, ok bool) {
 	const mib = 1 << 20
 
 	s, ok = map[Holder]share{
-		Evidence:     {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
-		PendingSpans: {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
-		Requests:     {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
-		StorageCache: {percent: 4, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
-		WALCache:     {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
+		Evidence:      {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
+		MetricQueries: {percent: 25, minBytes: 8 * mib, maxBytes: 2048 * mib, dedicatedMaxBytes: 2048 * mib},
+		PendingSpans:  {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		Requests:      {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		StorageCache:  {percent: 4, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
+		WALCache:      {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
 	}[h]
 	return s, ok
 }
@@ -76,10 +77,7 @@ type Budget struct {
 	shared     sync.Map // by Holder
 	// lastPressure is when the pressure was last above Normal, or nil.
 	lastPressure atomic.Pointer[time.Time]
-	// freeBytes is the growth of the live heap that would make the pressure Critical.
-	freeBytes atomic.Int64
-	// admitted holds the percentage of freeBytes that the running queries have reserved.
-	admitted *semaphore.Weighted
+	queries      queryPool
 
 	mu         sync.Mutex // guards the fields below
 	gauges     map[int]gauge
@@ -95,13 +93,11 @@ type gauge struct {
 
 // New returns the budget of a process with the given memory limit, or without a limit if it is 0.
 func New(limitBytes int64) *Budget {
-	b := &Budget{
-		limitBytes: limitBytes, admitted: semaphore.NewWeighted(100),
-		gauges: map[int]gauge{}, interrupts: map[int]context.CancelCauseFunc{}, overrides: map[Holder]int64{},
+	return &Budget{
+		limitBytes: limitBytes,
+		queries:    queryPool{tenants: map[string]queryUsage{}, availableBytes: math.MaxInt64, changed: make(chan struct{})},
+		gauges:     map[int]gauge{}, interrupts: map[int]context.CancelCauseFunc{}, overrides: map[Holder]int64{},
 	}
-
-	b.freeBytes.Store(limitBytes)
-	return b
 }
 
 // NewDedicated is like New for a process that runs one service. It has fewer holders, so their shares

@@ -125,28 +125,3 @@ func TestCriticalPressureInterruptsWork(t *testing.T) {
 	cancel()
 	require.Len(t, b.interrupts, 1)
 }
-
-func TestQueriesAreAdmittedByTheFreeMemory(t *testing.T) {
-	const limit = 100 * queryBytes
-
-	for liveQueries, want := range map[int64]int{81: 4, 83: 2, 84: 1, 90: 1} {
-		synctest.Test(t, func(t *testing.T) {
-			b := New(limit)
-			b.ObserveHeap(liveQueries*queryBytes, limit)
-
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-
-			var running []func()
-			for release, err := b.Admit(ctx); err == nil; release, err = b.Admit(ctx) {
-				running = append(running, release)
-			}
-			require.Len(t, running, want)
-
-			running[0]()
-
-			_, err := b.Admit(t.Context())
-			require.NoError(t, err)
-		})
-	}
-}

@@ -39,8 +39,6 @@ const (
 	// tooSmallPeriod is how long the limit counts as too small after the last pressure. The reactions to
 	// pressure relieve it, so it comes and goes.
 	tooSmallPeriod = 5 * time.Minute
-	// queryBytes is about the memory of a query that returns 100,000 series, with the copies of its response.
-	queryBytes = 128 << 20
 )
 
 // ObserveHeap sets the pressure from the result of a garbage collection, and returns it. b must not be
@@ -55,11 +53,14 @@ func (b *Budget) ObserveHeap(liveBytes, runtimeLimitBytes int64) Pressure {
 		p = High
 	}
 
+	if b.limitBytes != 0 {
+		b.queries.observeFree(runtimeLimitBytes/100*criticalPercent - liveBytes)
+	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	b.pressure.Store(int32(p))
-	b.freeBytes.Store(runtimeLimitBytes/100*criticalPercent - liveBytes)
 
 	if p != Normal {
 		b.lastPressure.Store(new(time.Now()))
@@ -102,21 +103,6 @@ func (b *Budget) WithInterrupt(parent context.Context) (ctx context.Context, can
 
 		delete(b.interrupts, id)
 	}
-}
-
-// Admit waits until the free memory suffices for one more large query, or no other is running. The pressure alone
-// cannot stop queries that grow together between two garbage collections. Admit fails only if ctx is done first.
-// The caller must call release when the query is done, and must not call Admit again before that.
-func (b *Budget) Admit(ctx context.Context) (release func(), err error) {
-	if b.LimitBytes() == 0 {
-		return func() {}, nil
-	}
-
-	percent := 100 * queryBytes / max(b.freeBytes.Load(), queryBytes)
-	if err := b.admitted.Acquire(ctx, percent); err != nil {
-		return nil, err
-	}
-	return func() { b.admitted.Release(percent) }, nil
 }
 
 // Pressure returns the result of the last ObserveHeap.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -107,6 +108,10 @@ func (a API) queryMetrics(ctx context.Context, in queryArguments) (string, error
 	start, end, err := parseRange(in.Start, cmp.Or(in.End, "now"), a.Now())
 	if err != nil {
 		return "", err
+	}
+
+	if err := querylimit.CheckText(ctx, in.Query); err != nil {
+		return "", rpc.InvalidArgument("query", err.Error())
 	}
 
 	expr, err := parser.NewParser(parser.Options{}).ParseExpr(in.Query)

@@ -1,6 +1,7 @@
 package metricstore
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
@@ -15,6 +17,9 @@ import (
 
 // maxExemplars is the number of slots in a tenant's circular buffer of exemplars.
 const maxExemplars = 20_000
+
+// exemplarCopies is the memory of a selected exemplar, relative to its stored size.
+const exemplarCopies = 3
 
 func exemplarKey(tenant string, slot uint64) []byte {
 	return binary.BigEndian.AppendUint32(tenantKey(keyExemplars, tenant), uint32(slot))
@@ -27,8 +32,14 @@ func (x *transaction) addExemplar(series labels.Labels, e exemplar.Exemplar) {
 	x.tenant.exemplars++
 }
 
+// exemplarQuerier reads the exemplars of a tenant for one query.
+type exemplarQuerier struct {
+	storedSource
+	ctx context.Context //nolint:containedctx // storage.ExemplarQuerier takes no context
+}
+
 // Select implements storage.ExemplarQuerier.
-func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exemplar.QueryResult, error) {
+func (s exemplarQuerier) Select(start, end int64, sets ...[]*labels.Matcher) ([]exemplar.QueryResult, error) {
 	if err := s.store.enter(); err != nil {
 		return nil, err
 	}
@@ -44,6 +55,10 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 
 		series := labelcodec.Read(&r)
 		if matchesAny(sets, series) {
+			if err := membudget.Hold(s.ctx, int64(exemplarCopies*len(value))); err != nil {
+				return err
+			}
+
 			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: r.Float(), Ts: at, HasTs: true}
 			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}
@@ -52,7 +67,7 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 			return pointdb.ErrCorrupt
 		}
 
-		return nil
+		return s.ctx.Err()
 	})
 
 	return MergeExemplars(found), err

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/updates"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
@@ -31,6 +32,8 @@ const (
 	chargePrefix              = "triflow_charged_"
 	// maxReadValues limits the increments and buckets that ReadIncrements returns.
 	maxReadValues = 4_000_000
+	// The memory of a value that has been read, including the points that callers derive from it.
+	bytesPerIncrement, bytesPerBucket, bytesPerStreamPoint = 256, 16, 64
 	// maxBucketIndex covers the range of float64.
 	maxBucketIndex = 1075 << spanseries.Schema
 )
@@ -230,8 +233,15 @@ func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*
 		values := 0
 		for _, series := range all {
 			increments := series.sumIntervals(q)
+
+			buckets := 0
 			for _, increment := range increments {
-				values += 1 + len(increment.GetDistribution().GetBucketCounts())
+				buckets += len(increment.GetDistribution().GetBucketCounts())
+			}
+
+			values += len(increments) + buckets
+			if err := membudget.Hold(ctx, int64(len(increments)*bytesPerIncrement+buckets*bytesPerBucket)); err != nil {
+				return err
 			}
 
 			switch {

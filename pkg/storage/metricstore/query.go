@@ -18,20 +18,24 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 )
 
 const (
 	// MaxTimeout is the maximum duration of a query.
 	MaxTimeout = time.Minute
-	// DefaultSubqueryStep is the step of a subquery that has none.
-	DefaultSubqueryStep = time.Minute
+	// defaultSubqueryStep is the step of a subquery that has none.
+	defaultSubqueryStep = time.Minute
 	// lookback is the default PromQL lookback delta.
 	lookback = 5 * time.Minute
-	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
-	maxSamples, maxQueries = 10_000_000, 8
+	// maxSamples limits the samples that one query holds at once.
+	maxSamples = 10_000_000
 	// limitBytesPerSample is the part of the memory limit that a query needs for each sample. A sample has 16
 	// bytes, but the engine copies growing slices, and most of the memory is in use before the query starts.
 	limitBytesPerSample = 256
+	// bytesPerListed is the size of a label name or value in the sets and lists of a response, without its text.
+	bytesPerListed = 128
 )
 
 // sampleLimit returns the number of samples that one query may load.
@@ -60,7 +64,12 @@ func (s *Store) RangeQuery(ctx context.Context, query string, r Range, lookback 
 }
 
 // Parse parses a PromQL expression.
-func (s *Store) Parse(query string) (parser.Expr, error) { return s.parser.ParseExpr(query) }
+func (s *Store) Parse(ctx context.Context, query string) (parser.Expr, error) {
+	if err := querylimit.CheckText(ctx, query); err != nil {
+		return nil, err
+	}
+	return s.parser.ParseExpr(query)
+}
 
 // Selection selects series that match any of the matcher sets and have samples between Start and
 // End. A zero time is unbounded.
@@ -72,7 +81,12 @@ type Selection struct {
 }
 
 // ParseSelectors parses series selectors such as up{job="cart"}.
-func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) {
+func (s *Store) ParseSelectors(ctx context.Context, selectors []string) ([][]*labels.Matcher, error) {
+	for _, selector := range selectors {
+		if err := querylimit.CheckText(ctx, selector); err != nil {
+			return nil, err
+		}
+	}
 	return s.parser.ParseMetricSelectors(selectors)
 }
 
@@ -96,7 +110,13 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 	var sets []storage.SeriesSet
 	for _, m := range sel.Matchers {
 		hints := &storage.SelectHints{Start: start, End: end, Func: LabelsOnly, Limit: sel.Limit + 1}
-		sets = append(sets, q.Select(ctx, true, hints, m...))
+
+		set, err := holdSeries(ctx, q.Select(ctx, true, hints, m...))
+		if err != nil {
+			return nil, nil, fmt.Errorf("read series: %w", err)
+		}
+
+		sets = append(sets, set)
 	}
 
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
@@ -113,6 +133,21 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 
 	found, warnings = truncate(found, sel.Limit, set.Warnings())
 	return found, warnings, nil
+}
+
+// holdSeries reserves the memory of a set until the query of ctx ends, and returns an equal set. The queriers of a
+// Source return no warnings.
+func holdSeries(ctx context.Context, set storage.SeriesSet) (storage.SeriesSet, error) {
+	var all []storage.Series
+	for set.Next() {
+		series := set.At()
+		if err := membudget.Hold(ctx, querylimit.SeriesBytes(series.Labels())); err != nil {
+			return nil, err
+		}
+
+		all = append(all, series)
+	}
+	return pointdb.NewSeriesSet(all), set.Err()
 }
 
 // LabelNames returns the sorted label names of the selected series, and any warnings.
@@ -149,6 +184,13 @@ func (s *Store) list(ctx context.Context, sel Selection, read func(storage.Queri
 		annos.Merge(more)
 
 		for _, text := range found {
+			if _, ok := all[text]; ok {
+				continue
+			}
+			if err := membudget.Hold(ctx, int64(bytesPerListed+len(text))); err != nil {
+				return nil, nil, err
+			}
+
 			all[strings.Clone(text)] = struct{}{} // text may be memory-mapped until q is closed
 		}
 	}
@@ -205,25 +247,3 @@ func millisRange(from, to time.Time) (start, end int64) {
 	}
 	return start, end
 }
-
-// querySemaphore is a promql.QueryTracker that limits concurrent queries.
-type querySemaphore chan struct{}
-
-// GetMaxConcurrent implements promql.QueryTracker.
-func (s querySemaphore) GetMaxConcurrent() int { return cap(s) }
-
-// Insert implements promql.QueryTracker.
-func (s querySemaphore) Insert(ctx context.Context, _ string) (int, error) {
-	select {
-	case s <- struct{}{}:
-		return 0, nil
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
-
-// Delete implements promql.QueryTracker.
-func (s querySemaphore) Delete(int) { <-s }
-
-// Close implements promql.QueryTracker.
-func (querySemaphore) Close() error { return nil }

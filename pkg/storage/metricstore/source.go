@@ -10,8 +10,10 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -67,8 +69,8 @@ func (s storedSource) Querier(mint, maxt int64) (storage.Querier, error) {
 	return merge(), nil
 }
 
-func (s storedSource) ExemplarQuerier(context.Context) (storage.ExemplarQuerier, error) {
-	return s, nil
+func (s storedSource) ExemplarQuerier(ctx context.Context) (storage.ExemplarQuerier, error) {
+	return exemplarQuerier{s, ctx}, nil
 }
 
 func (s storedSource) Families() (all []Family) {
@@ -113,11 +115,18 @@ func (s relabeledSeries) InitialTotal() pointdb.Value {
 
 func (q streamQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	var short []relabeledSeries
+	var bytes int64
 	uses := map[uint64]int{}
 	set := q.Querier.Select(ctx, true, hints, matchers...)
 	for set.Next() {
 		s := set.At()
 		ls := withoutStreamLabel(s.Labels())
+
+		bytes += querylimit.SeriesBytes(ls)
+		if err := membudget.Reserve(ctx, bytes); err != nil {
+			return storage.ErrSeriesSet(err)
+		}
+
 		short = append(short, relabeledSeries{s, ls})
 		uses[ls.Hash()]++
 	}

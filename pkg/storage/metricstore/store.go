@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
@@ -54,7 +55,7 @@ type Store struct {
 	opts     Options
 	kv       *pebble.DB
 	untrack  func() // removes kv from the memory budget
-	engine   *promql.Engine
+	engine   *querylimit.Engine
 	parser   parser.Parser
 	limits   *limiter
 	unsynced chan func()
@@ -91,10 +92,10 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("open metric store in %s: %w", o.Dir, err)
 	}
 
-	s.engine = promql.NewEngine(promql.EngineOpts{
+	s.engine = querylimit.NewEngine(promql.EngineOpts{
 		Logger: o.Log, MaxSamples: sampleLimit(o.Memory), Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
-		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
-		NoStepSubqueryIntervalFn: func(int64) int64 { return DefaultSubqueryStep.Milliseconds() },
+		EnableAtModifier: true, EnableNegativeOffset: true,
+		NoStepSubqueryIntervalFn: func(int64) int64 { return defaultSubqueryStep.Milliseconds() },
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop

@@ -239,7 +239,7 @@ func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
 func TestListSeriesAndLabels(t *testing.T) {
 	h := newHarness(t, 100)
 	h.write(batchOf(nil).gauge("m0", 0, 1, attrs{"a": 1}).gauge("m1", 0, 1, nil).sum("m2", delta, 0, 0, 1))
-	matchers, err := h.ParseSelectors([]string{`m1`, `{__name__=~"m.*"}`})
+	matchers, err := h.ParseSelectors(h.ctx, []string{`m1`, `{__name__=~"m.*"}`})
 	require.NoError(t, err)
 	found, warnings, err := h.Series(h.ctx, Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
@@ -265,12 +265,11 @@ func TestQueryCancellation(t *testing.T) {
 	cancel()
 
 	q, err := h.InstantQuery(ctx, "vector(1)", baseTime, 0)
-	if err == nil { // the semaphore was acquired before cancellation was noticed
-		defer q.Close()
+	require.NoError(t, err)
 
-		err = q.Exec(ctx).Err
-	}
-	require.ErrorContains(t, err, "cancel")
+	defer q.Close()
+
+	require.ErrorContains(t, q.Exec(ctx).Err, "cancel")
 }
 
 func TestMemoryLimitBoundsTheSamplesOfAQuery(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/restore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
@@ -213,6 +214,10 @@ func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) 
 			return nil, err
 		}
 		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+
+		if err := membudget.Hold(ctx, int64(len(columns.Times)*bytesPerStreamPoint)); err != nil {
 			return nil, err
 		}
 

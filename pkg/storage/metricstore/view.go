@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 )
 
 // LabelsOnly is the SelectHints.Func by which Prometheus selects series without their samples.
@@ -54,7 +56,14 @@ func (q viewQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHi
 	}
 
 	var all []storage.Series
-	if err := q.compute(ctx, q.base, h, matchers, func(s storage.Series) { all = append(all, s) }); err != nil {
+	var bytes int64
+
+	add := func(s storage.Series) {
+		all = append(all, s)
+		bytes += querylimit.SeriesBytes(s.Labels())
+		_ = membudget.Reserve(ctx, bytes) // a failure cancels ctx, which stops compute
+	}
+	if err := q.compute(ctx, q.base, h, matchers, add); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
 

@@ -13,6 +13,7 @@ const holderLabels: Record<string, [name: string, description: string]> = {
   journal_index: ["Journal index", "Matches late and repeated spans in span metrics"],
   log_fingerprints: ["Log fingerprints", "Detects repeated log records"],
   log_stores: ["Log stores", "Indexes and write buffers of stored logs"],
+  metric_queries: ["Metric queries", "Memory that running queries of metrics have reserved"],
   pending_spans: ["Pending spans", "Spans that wait for a sampling decision"],
   requests: ["Requests", "OTLP requests that are not yet in the WAL"],
   sampling_decisions: ["Sampling decisions", "Decisions that late spans follow"],

@@ -21,6 +21,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -86,7 +87,7 @@ func toStatus(err error) error {
 		code = codes.DeadlineExceeded
 	case errors.Is(err, metricstore.ErrClosed):
 		code = codes.Unavailable
-	case errors.As(err, new(promql.ErrTooManySamples)), errors.Is(err, metricstore.ErrTooManyValues):
+	case errors.As(err, new(promql.ErrTooManySamples)), errors.Is(err, metricstore.ErrTooManyValues), errors.Is(err, querylimit.ErrTooMuchWork):
 		code = codes.ResourceExhausted
 	case errors.As(err, new(promql.ErrStorage)):
 		code = codes.Internal
@@ -95,13 +96,14 @@ func toStatus(err error) error {
 }
 
 // selection parses the parameters of the series and label endpoints.
-func (r *request) selection(minSelectors int) (sel metricstore.Selection, err error) {
+func (r *request) selection(ctx context.Context, minSelectors int) (sel metricstore.Selection, err error) {
 	selectors := r.values["match[]"]
 	if n := len(selectors); n < minSelectors || n > maxSelectors {
 		r.Add("match[]", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
+		return sel, r.Err()
 	}
 
-	sel.Matchers, err = r.store.ParseSelectors(selectors)
+	sel.Matchers, err = r.store.ParseSelectors(ctx, selectors)
 	r.Check("match[]", err)
 	sel.Start, sel.End = r.timeRange()
 	sel.Limit = r.limit()
@@ -109,7 +111,7 @@ func (r *request) selection(minSelectors int) (sel metricstore.Selection, err er
 }
 
 func (r *request) series(ctx context.Context) (any, error) {
-	sel, err := r.selection(1)
+	sel, err := r.selection(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -124,19 +126,23 @@ func (r *request) series(ctx context.Context) (any, error) {
 }
 
 func (r *request) labelNames(ctx context.Context) (any, error) {
-	sel, err := r.selection(0)
+	sel, err := r.selection(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
 
 	names, warnings, err := r.store.LabelNames(ctx, sel)
+	if err != nil {
+		return nil, err
+	}
+
 	r.warnings = warnings
-	return nonNil(names), err
+	return encodeList(ctx, "", names, "")
 }
 
 func (r *request) labelValues(ctx context.Context) (any, error) {
 	r.require("name")
-	sel, err := r.selection(0)
+	sel, err := r.selection(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -147,8 +153,12 @@ func (r *request) labelValues(ctx context.Context) (any, error) {
 	}
 
 	values, warnings, err := r.store.LabelValues(ctx, name, sel)
+	if err != nil {
+		return nil, err
+	}
+
 	r.warnings = warnings
-	return nonNil(values), err
+	return encodeList(ctx, "", values, "")
 }
 
 func (r *request) metadata(ctx context.Context) (any, error) {
@@ -170,13 +180,17 @@ func (r *request) exemplars(ctx context.Context) (any, error) {
 		Exemplars []exemplar    `json:"exemplars"`
 	}
 	start, end := r.timeRange()
-	query, err := r.store.Parse(r.values.Get("query"))
+	query, err := r.store.Parse(ctx, r.values.Get("query"))
 	r.Check("query", err)
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
 
 	found, err := r.store.Exemplars(ctx, query, start, end)
+	if err != nil {
+		return nil, err
+	}
+
 	all := make([]series, len(found))
 	for i, f := range found {
 		all[i].Labels = f.SeriesLabels
@@ -184,21 +198,13 @@ func (r *request) exemplars(ctx context.Context) (any, error) {
 			all[i].Exemplars = append(all[i].Exemplars, exemplar{e.Labels, model.SampleValue(e.Value), model.Time(e.Ts)})
 		}
 	}
-	return all, err
+	return encodeList(ctx, "", all, "")
 }
 
-func (r *request) formatQuery(context.Context) (any, error) {
-	expr, err := r.store.Parse(r.values.Get("query"))
+func (r *request) formatQuery(ctx context.Context) (any, error) {
+	expr, err := r.store.Parse(ctx, r.values.Get("query"))
 	if err != nil {
 		return nil, rpc.InvalidArgument("query", err.Error())
 	}
 	return expr.Pretty(0), nil
-}
-
-// nonNil returns a slice that marshals as [] instead of null if it is empty.
-func nonNil[T any](list []T) []T {
-	if list == nil {
-		return []T{}
-	}
-	return list
 }

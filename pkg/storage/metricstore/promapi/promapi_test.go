@@ -21,6 +21,9 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/membudget"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // latency returns a cumulative histogram with n observations in each of (1, 2] and (2, 4].
@@ -278,8 +281,6 @@ func TestErrors(t *testing.T) {
 	}
 	require.Equal(t, codes.NotFound, codeOf("targets"))
 	require.Equal(t, codes.OK, codeOf("query?query="+url.QueryEscape("max_over_time(up[1h:1s])")))
-	require.Equal(t, codes.InvalidArgument, codeOf("query?query="+url.QueryEscape("max_over_time(up[12d:1s])")))
-	require.Equal(t, codes.InvalidArgument, codeOf("query?query="+url.QueryEscape("max_over_time(max_over_time(up[1m:1s])[12d:1d])")))
 	require.Equal(t, codes.DeadlineExceeded, codeOf("query?timeout=1e-9&query="+url.QueryEscape("up + on() group_left() vector(1) + 2 ^ 3")))
 	require.NoError(t, r.store.Close())
 	require.Equal(t, codes.Unavailable, codeOf("query?query=up"))
@@ -295,6 +296,43 @@ func TestOversizedResultIsRejected(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, `{"resultType":"matrix","result":[{"metric":{},"values":[[0,"0"]]}]}`, string(got))
 	require.Equal(t, []string{"results truncated due to limit"}, r.warnings)
+}
+
+func TestEndpointsReserveMemory(t *testing.T) {
+	r := newHarness(t)
+	r.push(1, gauge("queue_length", begin, 1))
+
+	memory := membudget.New(1)
+	limit := memory.Share(membudget.MetricQueries) * 3 / 4
+
+	for _, request := range []string{
+		"query?query=queue_length", "query_range?query=1&start=0&end=1&step=1", "series?match[]=queue_length",
+		"labels", "label_values?name=job", "query_exemplars?query=queue_length", "format_query?query=queue_length",
+	} {
+		endpoint, parameters, _ := strings.Cut(request, "?")
+
+		for heldBytes, want := range map[int64]error{0: nil, limit: membudget.ErrQueryTooLarge} {
+			err := memory.RunQuery(t.Context(), func(ctx context.Context) error {
+				require.NoError(t, membudget.Hold(ctx, heldBytes))
+
+				_, err := Serve(ctx, r.store, begin, &anomalyv1.QueryPrometheusRequest{Endpoint: endpoint, Parameters: parameters})
+				return err
+			})
+			require.ErrorIs(t, err, want, request)
+		}
+	}
+}
+
+func TestEncodingReservesMemory(t *testing.T) {
+	long := promql.Series{Metric: labels.FromStrings("a", strings.Repeat("x", 1000))}
+
+	for series, want := range map[int]error{100: nil, 2000: membudget.ErrQueryTooLarge} {
+		err := membudget.New(1).RunQuery(t.Context(), func(ctx context.Context) error {
+			_, err := new(request).encode(ctx, slices.Repeat(promql.Matrix{long}, series), series)
+			return err
+		})
+		require.ErrorIs(t, err, want)
+	}
 }
 
 func TestEncodingStopsWithItsContext(t *testing.T) {

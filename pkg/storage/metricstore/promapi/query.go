@@ -1,7 +1,6 @@
 package promapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,14 +17,12 @@ import (
 )
 
 const (
-	maxSteps      = 11_000
-	maxLookback   = 24 * time.Hour
-	maxQueryBytes = 100_000
+	maxSteps    = 11_000
+	maxLookback = 24 * time.Hour
 	// maxResultValues limits the samples and buckets in a result so that it fits in one message.
 	maxResultValues = 2_000_000
-	// maxSubquerySteps limits the points of each series in a subquery. The sample limit of the engine did not
-	// keep longer ones from exhausting the memory.
-	maxSubquerySteps = 1_000_000
+	// minValueBytes is the size of a short sample in JSON.
+	minValueBytes = 16
 )
 
 // PrepareFunc prepares a query, as metricstore.Store.InstantQuery and RangeQuery do.
@@ -33,10 +30,6 @@ type PrepareFunc func(ctx context.Context, query string) (promql.Query, error)
 
 // Exec prepares and evaluates a query and passes its result to use, which must not retain it.
 func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*promql.Result) error) error {
-	if n := len(query); n == 0 || n > maxQueryBytes {
-		return rpc.InvalidArgument("query", fmt.Sprintf("must be 1 to %d bytes, got %d", maxQueryBytes, n))
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, metricstore.MaxTimeout)
 	defer cancel()
 
@@ -49,43 +42,11 @@ func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*prom
 	}
 	defer prepared.Close()
 
-	if err := checkSubqueries(prepared.Statement()); err != nil {
-		return rpc.InvalidArgument("query", err.Error())
-	}
-
 	result := prepared.Exec(ctx)
 	if result.Err != nil {
 		return toStatus(result.Err)
 	}
 	return use(result)
-}
-
-// checkSubqueries returns an error if a subquery has more than maxSubquerySteps.
-func checkSubqueries(statement parser.Statement) error {
-	s, ok := statement.(*parser.EvalStmt)
-	if !ok {
-		return nil
-	}
-	return checkSubqueriesIn(s.Expr, s.End.Sub(s.Start).Seconds())
-}
-
-// checkSubqueriesIn checks a node that is evaluated over a range of the given length.
-func checkSubqueriesIn(node parser.Node, rangeSeconds float64) error {
-	if sub, ok := node.(*parser.SubqueryExpr); ok {
-		rangeSeconds += sub.Range.Seconds()
-
-		step := cmp.Or(sub.Step, metricstore.DefaultSubqueryStep)
-		if steps := rangeSeconds / step.Seconds(); steps > maxSubquerySteps {
-			return fmt.Errorf("a subquery has %.0f steps, exceeding the limit of %d; increase its step", steps, maxSubquerySteps)
-		}
-	}
-
-	for child := range parser.ChildrenIter(node) {
-		if err := checkSubqueriesIn(child, rangeSeconds); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (r *request) query(ctx context.Context) (any, error) {
@@ -151,13 +112,13 @@ func (r *request) encode(ctx context.Context, value parser.Value, limit int) (js
 	switch v := value.(type) {
 	case promql.Vector:
 		v = v[:r.truncate(len(v), limit)]
-		if err := checkValues(vectorValues(v)); err != nil {
+		if err := checkValues(ctx, vectorValues(v)); err != nil {
 			return nil, err
 		}
 		return encodeList(ctx, prefix, v, "}")
 	case promql.Matrix:
 		v = v[:r.truncate(len(v), limit)]
-		if err := checkValues(matrixValues(v)); err != nil {
+		if err := checkValues(ctx, matrixValues(v)); err != nil {
 			return nil, err
 		}
 		return encodeList(ctx, prefix, v, "}")
@@ -175,11 +136,12 @@ func (r *request) truncate(series, limit int) int {
 	return min(series, limit)
 }
 
-func checkValues(n int) error {
+// checkValues reserves the memory to encode n samples and buckets, unless they are too many.
+func checkValues(ctx context.Context, n int) error {
 	if n > maxResultValues {
 		return status.Errorf(codes.ResourceExhausted, "result exceeds %d samples and buckets; select fewer series or increase the step", maxResultValues)
 	}
-	return nil
+	return reserveResponse(ctx, n*minValueBytes)
 }
 
 func vectorValues(v promql.Vector) (n int) {

@@ -8,8 +8,12 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
+
+// bytesPerInput is the memory that a query needs to add a stored series to the inputs of a view series.
+const bytesPerInput = 192
 
 // selectSeries is the metricstore.SelectFunc of all views.
 func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error {
@@ -66,9 +70,15 @@ func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.
 			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
 			for set.Next() && ctx.Err() == nil {
 				for _, o := range v.outputs(set.At().Labels()) {
-					if o.matches(matchers) {
-						visit(&v, o, set.At())
+					if !o.matches(matchers) {
+						continue
 					}
+
+					if err := membudget.Hold(ctx, bytesPerInput); err != nil {
+						return err
+					}
+
+					visit(&v, o, set.At())
 				}
 			}
 			if err := errors.Join(set.Err(), ctx.Err()); err != nil {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
-	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -39,8 +38,6 @@ type constantQuery struct {
 
 func (q constantQuery) Exec(context.Context) *promql.Result { return &promql.Result{Value: q.matrix} }
 func (constantQuery) Close()                                {}
-
-func (constantQuery) Statement() parser.Statement { return nil }
 
 func TestChartMetrics(t *testing.T) {
 	start := time.Date(2026, 1, 2, 10, 0, 0, 0, time.UTC)

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -76,6 +78,10 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 			appendPoint(row, p.At, p.Value)
 		}
 
+		if err := holdMessage(ctx, row); err != nil {
+			return nil, err
+		}
+
 		rows = append(rows, row)
 	}
 	return rows, err
@@ -109,6 +115,10 @@ func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, l
 				appendPoint(row, p.At, p.Value)
 			}
 
+			if err := holdMessage(ctx, row); err != nil {
+				return nil, err
+			}
+
 			rows = append(rows, row)
 		}
 	}
@@ -121,6 +131,14 @@ func compareStreams(a, b monitor.ActiveStream) int {
 		return c
 	}
 	return cmp.Compare(a.ID, b.ID)
+}
+
+// holdMessage reserves the memory of a part of a response.
+func holdMessage(ctx context.Context, m proto.Message) error {
+	// A point takes about five times its encoded size. The gateway decodes another copy, and encodes that as JSON.
+	const copies = 16
+
+	return membudget.Hold(ctx, copies*int64(proto.Size(m)))
 }
 
 func appendPoint(row *anomalyv1.SeriesPoints, unixNano int64, value float64) {

@@ -50,7 +50,12 @@ func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsReq
 			return nil, toStatus(err)
 		}
 
-		out.Streams = append(out.Streams, metricStream(stream.StreamRef, stored))
+		converted := metricStream(stream.StreamRef, stored)
+		if err := holdMessage(ctx, converted); err != nil {
+			return nil, err
+		}
+
+		out.Streams = append(out.Streams, converted)
 		if stored.truncated {
 			out.Warnings = []string{truncationWarning}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
@@ -18,6 +19,9 @@ import (
 )
 
 const maxQueryPoints = 2_000_000
+
+// bytesPerPoint is the memory of a detect.Point in a slice that grows by doubling.
+const bytesPerPoint = 64
 
 // ErrTooManyPoints is returned for a query whose result is too large.
 var ErrTooManyPoints = errors.New("result exceeds 2000000 points; select fewer series or a shorter range")
@@ -105,6 +109,9 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 		total += len(points)
 		if total > maxQueryPoints {
 			return nil, ErrTooManyPoints
+		}
+		if err := membudget.Hold(ctx, int64(len(points)*bytesPerPoint)); err != nil {
+			return nil, err
 		}
 	}
 	return out, nil

@@ -1,0 +1,259 @@
+package membudget
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/tenant"
+)
+
+const (
+	// One query may reserve queryPercent of the share, and the queries of one tenant tenantPercent. The rest
+	// stays available to smaller queries and to other tenants.
+	queryPercent, tenantPercent = 75, 88
+	// guaranteedPercent is the part of the share that is available even if the heap has less room.
+	guaranteedPercent = 25
+	// The limits on running queries bound their use of the CPU.
+	maxQueries, maxTenantQueries = 16, 8
+	// maxQueryWait is how long a query waits for others to finish.
+	maxQueryWait = time.Minute
+)
+
+var (
+	// ErrQueryTooLarge is wrapped by the error of a query that needs more memory than one query may use.
+	ErrQueryTooLarge = errors.New("the query is too large")
+	// ErrQueriesBusy is wrapped by the error of a query that waited too long for others to finish.
+	ErrQueriesBusy = errors.New("too many queries are running")
+
+	// errRestart cancels a query that cannot reserve more memory until others have finished.
+	errRestart = errors.New("the memory for queries is in use")
+)
+
+// queryPool holds the reservations of the running queries.
+type queryPool struct {
+	mu      sync.Mutex // guards the fields below, and those of each reservation
+	total   queryUsage
+	tenants map[string]queryUsage
+	// availableBytes is the memory that all queries together can use before the pressure is Critical.
+	availableBytes int64
+	// changed is closed and replaced when a waiting query may be able to start.
+	changed chan struct{}
+}
+
+type queryUsage struct{ queries, bytes int64 }
+
+// reservation is the memory of one attempt to run a query.
+type reservation struct {
+	budget *Budget
+	tenant string
+	cancel context.CancelCauseFunc
+
+	reservedBytes int64 // taken from the pool; it never shrinks
+	heldBytes     int64 // the sum of the calls to Hold
+	wantedBytes   int64 // the amount that was refused, or 0
+	err           error // the reason for that refusal
+}
+
+type reservationKey struct{}
+
+// RunQuery calls query with a context through which Hold and Reserve take memory from the share MetricQueries. The
+// context also provides the tenant. b must not be nil.
+//
+// A query never waits while it holds memory. If others hold what it needs, its context is canceled, and query is
+// called again when the memory is free. query must therefore have no side effects. Waiting queries delay no others.
+//
+// RunQuery returns an error that wraps ErrQueryTooLarge or ErrQueriesBusy, the error of ctx, or else that of query.
+func (b *Budget) RunQuery(ctx context.Context, query func(context.Context) error) error {
+	waitCtx, stop := context.WithTimeout(ctx, maxQueryWait)
+	defer stop()
+
+	var neededBytes int64
+	for {
+		r := &reservation{budget: b, tenant: tenant.FromContext(ctx)}
+		if err := r.start(waitCtx, neededBytes); err != nil {
+			return err
+		}
+
+		err := r.run(ctx, query)
+		if !errors.Is(err, errRestart) {
+			return err
+		}
+
+		// The query was still growing. Doubling keeps the number of attempts small.
+		neededBytes = 2 * r.wantedBytes
+	}
+}
+
+// Hold reserves memory that the query of ctx keeps until it ends. If that fails, it cancels the query and returns an
+// error, which RunQuery handles. It does nothing outside of RunQuery, and is safe for concurrent use.
+func Hold(ctx context.Context, bytes int64) error { return reserve(ctx, bytes, 0) }
+
+// Reserve is like Hold for memory that the query needs only during its current phase. Its calls do not add up: the
+// reservation is the held memory plus bytes, unless it is already larger.
+func Reserve(ctx context.Context, bytes int64) error { return reserve(ctx, 0, bytes) }
+
+func reserve(ctx context.Context, heldBytes, phaseBytes int64) error {
+	r, ok := ctx.Value(reservationKey{}).(*reservation)
+	if !ok {
+		return nil
+	}
+
+	if err := r.grow(heldBytes, phaseBytes); err != nil {
+		r.cancel(err)
+		return err
+	}
+	return nil
+}
+
+// start waits until the query can run with the given memory, or with the most that a query may have.
+func (r *reservation) start(ctx context.Context, bytes int64) error {
+	for {
+		started, changed := r.tryStart(bytes)
+		if started {
+			return nil
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return ctx.Err()
+			}
+			return fmt.Errorf("%w: a tenant may run %d and all tenants %d, within %s of memory; retry later or raise --memory-limit",
+				ErrQueriesBusy, maxTenantQueries, maxQueries, formatMiB(r.budget.Share(MetricQueries)))
+		}
+	}
+}
+
+func (r *reservation) tryStart(bytes int64) (started bool, changed <-chan struct{}) {
+	p := &r.budget.queries
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	bytes = min(bytes, r.limitBytes(queryPercent))
+	hasSlot := p.total.queries < maxQueries && p.tenants[r.tenant].queries < maxTenantQueries
+
+	if !hasSlot || !r.fits(bytes) {
+		return false, p.changed
+	}
+
+	r.reservedBytes = bytes
+	p.add(r.tenant, 1, bytes)
+	return true, nil
+}
+
+// run calls query and releases the reservation. A refusal replaces the result, which may be incomplete.
+func (r *reservation) run(ctx context.Context, query func(context.Context) error) (err error) {
+	ctx, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
+
+	defer func() {
+		if refusal := r.release(); refusal != nil {
+			err = refusal
+		}
+	}()
+	return query(context.WithValue(ctx, reservationKey{}, r))
+}
+
+func (r *reservation) release() (refusal error) {
+	p := &r.budget.queries
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.add(r.tenant, -1, -r.reservedBytes)
+	p.notify()
+
+	refusal = r.err
+	r.err = context.Canceled // later calls must not reserve memory that nothing would release
+	return refusal
+}
+
+func (r *reservation) grow(heldBytes, phaseBytes int64) error {
+	p := &r.budget.queries
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if r.err != nil {
+		return r.err
+	}
+
+	r.heldBytes += heldBytes
+	wanted := r.heldBytes + min(phaseBytes, math.MaxInt64-r.heldBytes)
+	added := wanted - r.reservedBytes
+
+	switch {
+	case added <= 0:
+		return nil
+	case wanted > r.limitBytes(queryPercent):
+		r.err = fmt.Errorf("%w: it may need %s of memory or more, exceeding the limit of %s for one query; "+
+			"select fewer series, shorten the range, increase the step or raise --memory-limit",
+			ErrQueryTooLarge, formatMiB(wanted), formatMiB(r.limitBytes(queryPercent)))
+	case !r.fits(added):
+		r.wantedBytes = wanted
+		r.err = errRestart
+	default:
+		r.reservedBytes = wanted
+		p.add(r.tenant, 0, added)
+	}
+	return r.err
+}
+
+// fits reports whether the pool and the tenant's part of it have room. The caller must hold the mutex of the pool.
+func (r *reservation) fits(bytes int64) bool {
+	p := &r.budget.queries
+	return p.total.bytes+bytes <= r.limitBytes(100) && p.tenants[r.tenant].bytes+bytes <= r.limitBytes(tenantPercent)
+}
+
+// limitBytes returns a percentage of the memory that queries can use now. The caller must hold the mutex of the pool.
+func (r *reservation) limitBytes(percent int64) int64 {
+	share := r.budget.Share(MetricQueries)
+	usable := min(max(r.budget.queries.availableBytes, share*guaranteedPercent/100), share)
+	return usable * percent / 100
+}
+
+// add changes the usage of a tenant. The caller must hold p.mu.
+func (p *queryPool) add(tenant string, queries, bytes int64) {
+	p.total.queries += queries
+	p.total.bytes += bytes
+
+	usage := p.tenants[tenant]
+	usage.queries += queries
+	usage.bytes += bytes
+
+	p.tenants[tenant] = usage
+	if usage.queries == 0 {
+		delete(p.tenants, tenant)
+	}
+}
+
+// notify wakes the waiting queries. The caller must hold p.mu.
+func (p *queryPool) notify() {
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
+// observeFree records by how much the live heap, which includes the running queries, can still grow.
+func (p *queryPool) observeFree(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.availableBytes = bytes + p.total.bytes
+	p.notify()
+}
+
+// QueryBytes returns the memory that the running queries have reserved.
+func (b *Budget) QueryBytes() int64 {
+	b.queries.mu.Lock()
+	defer b.queries.mu.Unlock()
+
+	return b.queries.total.bytes
+}
+
+func formatMiB(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
