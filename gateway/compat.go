@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/gateway/internal/tempoapi"
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 // compatTimeout limits requests to the Jaeger, Tempo and Prometheus APIs.
@@ -39,12 +40,12 @@ func bodyLimit(path string) int64 {
 }
 
 // mountCompat serves the Jaeger, Tempo and Prometheus query APIs.
-func mountCompat(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
+func mountCompat(mux *route.Mux, conn func(string) grpc.ClientConnInterface, memory *membudget.Budget) {
 	assembly := assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName))
 	series := anomalyv1.NewSeriesServiceClient(conn(anomalyv1.SeriesService_ServiceDesc.ServiceName))
 	jaeger := &jaegerapi.API{Assembly: assembly, Series: series, Now: time.Now}
 	mountQueryService(mux, jaeger)
-	mountPrometheus(mux, series)
+	mountPrometheus(mux, series, memory)
 	jaegerHandler := mountPrefixed(mux, jaegerPath, jaeger.Mount)
 	mountPrefixed(mux, "/tempo", (&tempoapi.API{Assembly: assembly}).Mount)
 	// Grafana 12.1 omits the data source's path prefix when searching.

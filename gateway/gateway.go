@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/mcpapi"
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -62,6 +63,8 @@ type Deps struct {
 	UI fs.FS
 	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
+	// Memory signals when responses must be given up. It may be nil.
+	Memory *membudget.Budget
 	// Version is the version of Triflow, for the OpenAPI description and MCP clients.
 	Version string
 }
@@ -176,7 +179,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		return nil, err
 	}
 	mountConnect(mux, conn)
-	mountCompat(mux, conn)
+	mountCompat(mux, conn, deps.Memory)
 	mux.Handle("/mcp", mcpapi.API{
 		Diagnosis:   diagnosisv1.NewDiagnosisServiceClient(conn(diagnosisv1.DiagnosisService_ServiceDesc.ServiceName)),
 		Assembly:    assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName)),

@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/pkg/membudget"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -22,11 +24,17 @@ const prometheusPath = "/prometheus"
 // prometheusVersion is the version of the embedded engine. Grafana enables features based on it.
 const prometheusVersion = "3.13.0"
 
+// largeResponseBytes is the size from which a response may not fit in the buffers of its connection.
+const largeResponseBytes = 64 << 10
+
 // promHandler returns the data and annotations of a response of the Prometheus API.
 type promHandler func(*http.Request) (*anomalyv1.QueryPrometheusResponse, error)
 
 // mountPrometheus registers the endpoints used by Prometheus data sources.
-func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient) {
+func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient, memory *membudget.Budget) {
+	handle := func(pattern string, h promHandler) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, memory) })
+	}
 	forward := func(endpoint string) promHandler {
 		return func(r *http.Request) (*anomalyv1.QueryPrometheusResponse, error) {
 			if name := r.PathValue("name"); name != "" {
@@ -36,23 +44,23 @@ func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient) {
 		}
 	}
 	for _, endpoint := range []string{"query", "query_range", "query_exemplars", "format_query", "series", "labels"} {
-		mux.HandleFunc("GET "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint).serve)
-		mux.HandleFunc("POST "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint).serve)
+		handle("GET "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint))
+		handle("POST "+prometheusPath+"/api/v1/"+endpoint, forward(endpoint))
 	}
 
 	for path, handler := range map[string]promHandler{
 		"label/{name}/values": forward("label_values"), "metadata": forward("metadata"), "status/buildinfo": constant(buildInfo()),
 		"rules": constant(map[string][]string{"groups": {}}), "alerts": constant(map[string][]string{"alerts": {}}),
 	} {
-		mux.HandleFunc("GET "+prometheusPath+"/api/v1/"+path, handler.serve)
+		handle("GET "+prometheusPath+"/api/v1/"+path, handler)
 	}
-	mux.HandleFunc(prometheusPath+"/", promHandler(func(r *http.Request) (*anomalyv1.QueryPrometheusResponse, error) {
+	handle(prometheusPath+"/", func(r *http.Request) (*anomalyv1.QueryPrometheusResponse, error) {
 		return nil, status.Errorf(codes.NotFound, "%s %s is not supported", r.Method, r.URL.Path)
-	}).serve)
+	})
 }
 
 // serve writes the result in the Prometheus response envelope.
-func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
+func (h promHandler) serve(w http.ResponseWriter, r *http.Request, memory *membudget.Budget) {
 	ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
 	defer cancel()
 
@@ -69,6 +77,11 @@ func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	if len(result.GetData()) >= largeResponseBytes {
+		stop := limitWrites(r.Context(), w, memory)
+		defer stop()
+	}
+
 	// The data can have tens of megabytes, which json.Marshal would copy twice.
 	_, _ = io.WriteString(w, `{"status":"success","data":`)
 	_, _ = w.Write(result.GetData())
@@ -77,6 +90,29 @@ func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
 	writePromAnnotations(w, "infos", result.GetInfos())
 
 	_, _ = io.WriteString(w, "}")
+}
+
+// limitWrites makes the writes to w fail after compatTimeout, or when the memory pressure is critical, until stop is
+// called. Clients that do not read their responses would otherwise keep them in memory for any time.
+func limitWrites(ctx context.Context, w http.ResponseWriter, memory *membudget.Budget) (stop func()) {
+	ctx, cancelTimeout := context.WithTimeout(ctx, compatTimeout)
+	ctx, cancelInterrupt := memory.WithInterrupt(ctx)
+
+	aborted := make(chan struct{})
+	keep := context.AfterFunc(ctx, func() {
+		defer close(aborted)
+
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0)) // net/http supports it
+	})
+
+	return func() {
+		if !keep() {
+			<-aborted // w must not be used after the handler has returned
+		}
+
+		cancelInterrupt()
+		cancelTimeout()
+	}
 }
 
 // writePromAnnotations writes a further field of the envelope, unless texts is empty.

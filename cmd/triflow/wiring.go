@@ -223,7 +223,7 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
 		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: conn, Access: p.auth, Guard: p.guard, Listen: p.listen,
-		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version,
+		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version, Memory: p.memory,
 	})
 	if err != nil {
 		return nil, err
