@@ -62,7 +62,7 @@ func (a *fakeAnomaly) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrem
 }
 
 func (a *fakeAnomaly) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncrementsRequest, _ ...grpc.CallOption) (*anomalyv1.ReadIncrementsResponse, error) {
-	matchers, err := a.store.ParseSelectors(ctx, in.GetSelectors())
+	matchers, err := a.store.ParseSelectors(in.GetSelectors())
 	if err != nil {
 		return nil, err
 	}

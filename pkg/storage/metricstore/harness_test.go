@@ -89,7 +89,7 @@ func (h *harness) add(series ...*anomalyv1.IncrementSeries) {
 }
 
 func (h *harness) read(selector string, from, to, step time.Duration) []*anomalyv1.IncrementSeries {
-	matchers, err := h.ParseSelectors(h.ctx, []string{selector})
+	matchers, err := h.ParseSelectors([]string{selector})
 	require.NoError(h.t, err)
 	found, err := h.ReadIncrements(h.ctx, IncrementQuery{matchers, baseTime.Add(from), baseTime.Add(to), step})
 	require.NoError(h.t, err)
@@ -136,7 +136,7 @@ func (h *harness) ledger() Ledger {
 
 // exemplars returns the trace IDs of the exemplars that a query selects.
 func (h *harness) exemplars(query string) (ids []string) {
-	expr, err := h.Parse(h.ctx, query)
+	expr, err := h.Parse(query)
 	require.NoError(h.t, err)
 	found, err := h.Exemplars(h.ctx, expr, time.Time{}, time.Time{})
 	require.NoError(h.t, err)

@@ -63,13 +63,8 @@ func (s *Store) RangeQuery(ctx context.Context, query string, r Range, lookback 
 	return s.engine.NewRangeQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
-// Parse parses a PromQL expression.
-func (s *Store) Parse(ctx context.Context, query string) (parser.Expr, error) {
-	if err := querylimit.CheckText(ctx, query); err != nil {
-		return nil, err
-	}
-	return s.parser.ParseExpr(query)
-}
+// Parse parses a PromQL expression. The text of a user must first pass querylimit.CheckText.
+func (s *Store) Parse(query string) (parser.Expr, error) { return s.parser.ParseExpr(query) }
 
 // Selection selects series that match any of the matcher sets and have samples between Start and
 // End. A zero time is unbounded.
@@ -80,13 +75,8 @@ type Selection struct {
 	Limit int
 }
 
-// ParseSelectors parses series selectors such as up{job="cart"}.
-func (s *Store) ParseSelectors(ctx context.Context, selectors []string) ([][]*labels.Matcher, error) {
-	for _, selector := range selectors {
-		if err := querylimit.CheckText(ctx, selector); err != nil {
-			return nil, err
-		}
-	}
+// ParseSelectors parses series selectors such as up{job="cart"}. Those of a user must first pass querylimit.CheckText.
+func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) {
 	return s.parser.ParseMetricSelectors(selectors)
 }
 

@@ -239,7 +239,7 @@ func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
 func TestListSeriesAndLabels(t *testing.T) {
 	h := newHarness(t, 100)
 	h.write(batchOf(nil).gauge("m0", 0, 1, attrs{"a": 1}).gauge("m1", 0, 1, nil).sum("m2", delta, 0, 0, 1))
-	matchers, err := h.ParseSelectors(h.ctx, []string{`m1`, `{__name__=~"m.*"}`})
+	matchers, err := h.ParseSelectors([]string{`m1`, `{__name__=~"m.*"}`})
 	require.NoError(t, err)
 	found, warnings, err := h.Series(h.ctx, Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)

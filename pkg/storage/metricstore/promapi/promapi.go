@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/metadata"
 	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -103,7 +104,13 @@ func (r *request) selection(ctx context.Context, minSelectors int) (sel metricst
 		return sel, r.Err()
 	}
 
-	sel.Matchers, err = r.store.ParseSelectors(ctx, selectors)
+	for _, selector := range selectors {
+		if err := querylimit.CheckText(ctx, selector); err != nil {
+			return sel, rpc.InvalidArgument("match[]", err.Error())
+		}
+	}
+
+	sel.Matchers, err = r.store.ParseSelectors(selectors)
 	r.Check("match[]", err)
 	sel.Start, sel.End = r.timeRange()
 	sel.Limit = r.limit()
@@ -180,7 +187,7 @@ func (r *request) exemplars(ctx context.Context) (any, error) {
 		Exemplars []exemplar    `json:"exemplars"`
 	}
 	start, end := r.timeRange()
-	query, err := r.store.Parse(ctx, r.values.Get("query"))
+	query, err := r.parseQuery(ctx)
 	r.Check("query", err)
 	if err := r.Err(); err != nil {
 		return nil, err
@@ -201,8 +208,17 @@ func (r *request) exemplars(ctx context.Context) (any, error) {
 	return encodeList(ctx, "", all, "")
 }
 
+// parseQuery parses the query of an endpoint that does not evaluate it.
+func (r *request) parseQuery(ctx context.Context) (parser.Expr, error) {
+	query := r.values.Get("query")
+	if err := querylimit.CheckText(ctx, query); err != nil {
+		return nil, err
+	}
+	return r.store.Parse(query)
+}
+
 func (r *request) formatQuery(ctx context.Context) (any, error) {
-	expr, err := r.store.Parse(ctx, r.values.Get("query"))
+	expr, err := r.parseQuery(ctx)
 	if err != nil {
 		return nil, rpc.InvalidArgument("query", err.Error())
 	}

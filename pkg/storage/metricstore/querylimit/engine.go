@@ -104,6 +104,11 @@ func (q *query) Exec(ctx context.Context) *promql.Result {
 		return &promql.Result{Err: q.err}
 	}
 
+	// The iterators end early when ctx is done, so the result could be incomplete.
+	if result.Err == nil && ctx.Err() != nil {
+		return &promql.Result{Err: ctx.Err()}
+	}
+
 	if errors.As(result.Err, new(promql.ErrTooManySamples)) {
 		result.Err = fmt.Errorf("%w: the limit is %d samples; select fewer series, increase the step or raise --memory-limit", result.Err, q.opts.MaxSamples)
 	}

@@ -101,7 +101,7 @@ func TestViewsHaveLabelsMetadataAndExemplars(t *testing.T) {
 	assert.Subset(t, names, []string{name, spanseries.EdgeClient})
 	assert.NotContains(t, names, "traces_span_metrics_calls_total")
 
-	matchers, err := store.ParseSelectors(t.Context(), []string{name})
+	matchers, err := store.ParseSelectors([]string{name})
 	require.NoError(t, err)
 
 	selection := metricstore.Selection{Matchers: matchers, Limit: 100}
@@ -114,7 +114,7 @@ func TestViewsHaveLabelsMetadataAndExemplars(t *testing.T) {
 	assert.Len(t, found, 1)
 	assert.EqualValues(t, "counter", store.Families(ctx, name, 1)[0].Type)
 
-	expr, err := store.Parse(t.Context(), `traces_service_graph_request_client_seconds_bucket{client="api"}`)
+	expr, err := store.Parse(`traces_service_graph_request_client_seconds_bucket{client="api"}`)
 	require.NoError(t, err)
 	exemplars, err := store.Exemplars(ctx, expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
@@ -162,7 +162,7 @@ func TestCollectorHistogram(t *testing.T) {
 		q.Close()
 	}
 
-	expr, err := store.Parse(t.Context(), name+"_bucket")
+	expr, err := store.Parse(name + "_bucket")
 	require.NoError(t, err)
 	exemplars, err := store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)

@@ -56,7 +56,7 @@ func (s *seriesServer) ReadIncrements(ctx context.Context, in *anomalyv1.ReadInc
 		violations.Add("selectors", fmt.Sprintf("must have 1 to %d entries, got %d", maxSelectors, n))
 	}
 
-	matchers, err := s.store.ParseSelectors(ctx, in.GetSelectors())
+	matchers, err := s.store.ParseSelectors(in.GetSelectors())
 	violations.Check("selectors", err)
 	violations.Check("start_time", in.GetStartTime().CheckValid())
 	violations.Check("end_time", in.GetEndTime().CheckValid())

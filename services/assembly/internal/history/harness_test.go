@@ -54,7 +54,7 @@ func newHarness(t *testing.T) *harness {
 
 func (h *harness) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncrementsRequest, _ ...grpc.CallOption) (*anomalyv1.ReadIncrementsResponse, error) {
 	h.flush()
-	matchers, err := h.store.ParseSelectors(ctx, in.GetSelectors())
+	matchers, err := h.store.ParseSelectors(in.GetSelectors())
 	require.NoError(h.t, err)
 	found, err := h.store.ReadIncrements(ctx, metricstore.IncrementQuery{
 		Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration(),

@@ -33,9 +33,10 @@ const (
 // Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
 // Prometheus HTTP API under /prometheus.
 //
-// A query may load 10 million samples, return 2 million values and run for one minute. At most 8
-// queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
-// UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
+// A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
+// below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
+// others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
+// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
 type SeriesServiceClient interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
@@ -107,9 +108,10 @@ func (c *seriesServiceClient) GetLedger(ctx context.Context, in *GetLedgerReques
 // Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
 // Prometheus HTTP API under /prometheus.
 //
-// A query may load 10 million samples, return 2 million values and run for one minute. At most 8
-// queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
-// UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
+// A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
+// below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
+// others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
+// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
 type SeriesServiceServer interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.

@@ -551,9 +551,10 @@ export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE_
  * Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
  * Prometheus HTTP API under /prometheus.
  *
- * A query may load 10 million samples, return 2 million values and run for one minute. At most 8
- * queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
- * UNAVAILABLE after shutdown. A memory limit below 2.4 GiB lowers the samples to one per 256 bytes.
+ * A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
+ * below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
+ * others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
+ * DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
  *
  * @generated from service triflow.anomaly.v1.SeriesService
  */
