@@ -19,8 +19,9 @@ const (
 	guaranteedPercent = 25
 	// The limits on running queries bound their use of the CPU.
 	maxQueries, maxTenantQueries = 16, 8
-	// maxQueryWait is how long a query waits for others to finish.
-	maxQueryWait = time.Minute
+	// maxQueryWait is how long a query waits for others to finish. It is shorter than the timeout of the Prometheus
+	// API, so that the client learns the reason.
+	maxQueryWait = 50 * time.Second
 )
 
 var (
