@@ -35,7 +35,7 @@ func (x *transaction) addExemplar(series labels.Labels, e exemplar.Exemplar) {
 // exemplarQuerier reads the exemplars of a tenant for one query.
 type exemplarQuerier struct {
 	storedSource
-	ctx context.Context //nolint:containedctx // storage.ExemplarQuerier takes no context
+	ctx context.Context // storage.ExemplarQuerier takes no context
 }
 
 // Select implements storage.ExemplarQuerier.

@@ -71,7 +71,7 @@ type query struct {
 	source storage.Queryable
 
 	// The fields below are set by Exec, and used by its goroutine.
-	ctx       context.Context //nolint:containedctx // the iterators of Prometheus take no context
+	ctx       context.Context // the iterators of Prometheus take no context
 	cancel    context.CancelFunc
 	statement *parser.EvalStmt
 	// selectors maps the first matcher of each selector that the engine has not yet requested to that selector.
@@ -99,7 +99,7 @@ func (q *query) Exec(ctx context.Context) *promql.Result {
 	})
 	q.planIfSelected()
 
-	result := q.Query.Exec(q.ctx) //nolint:contextcheck // q.ctx is derived from ctx
+	result := q.Query.Exec(q.ctx)
 	if q.err != nil {
 		return &promql.Result{Err: q.err}
 	}

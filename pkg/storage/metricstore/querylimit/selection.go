@@ -18,7 +18,7 @@ import (
 const selectedSeriesBytes = 384
 
 // SeriesBytes returns the memory that a query needs to select a series.
-func SeriesBytes(series labels.Labels) int64 { return selectedSeriesBytes + int64(series.ByteSize()) } //nolint:gosec // a size in memory
+func SeriesBytes(series labels.Labels) int64 { return selectedSeriesBytes + int64(series.ByteSize()) }
 
 // selection is the storage.SeriesSet of one selector. It measures the samples that the engine reads.
 type selection struct {

@@ -29,7 +29,7 @@ func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints 
 			add(all[key])
 		}
 
-		all[key].inputs = append(all[key].inputs, stored)
+		all[key].addInput(ctx, stored)
 	})
 
 	if err != nil || len(all) == 0 || hints.Start <= 0 {
@@ -39,9 +39,14 @@ func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints 
 	// A total must not decrease when one of its inputs, such as that of failed calls, becomes idle.
 	return c.each(ctx, base, storage.SelectHints{End: hints.Start - 1}, matchers, func(_ *view, o output, stored storage.Series) {
 		if s := all[o.labels.String()]; s != nil && !s.hasInput(stored) {
-			s.inputs = append(s.inputs, stored)
+			s.addInput(ctx, stored)
 		}
 	})
+}
+
+func (s *series) addInput(ctx context.Context, stored storage.Series) {
+	s.inputs = append(s.inputs, stored)
+	_ = membudget.Hold(ctx, bytesPerInput) // a failure cancels ctx, which stops each
 }
 
 // hasInput reports whether an input of s has the labels of stored.
@@ -70,15 +75,9 @@ func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.
 			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
 			for set.Next() && ctx.Err() == nil {
 				for _, o := range v.outputs(set.At().Labels()) {
-					if !o.matches(matchers) {
-						continue
+					if o.matches(matchers) {
+						visit(&v, o, set.At())
 					}
-
-					if err := membudget.Hold(ctx, bytesPerInput); err != nil {
-						return err
-					}
-
-					visit(&v, o, set.At())
 				}
 			}
 			if err := errors.Join(set.Err(), ctx.Err()); err != nil {

@@ -36,7 +36,7 @@ const (
 // A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
 // below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
 // others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
-// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
+// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or 50 s of waiting.
 type SeriesServiceClient interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
@@ -111,7 +111,7 @@ func (c *seriesServiceClient) GetLedger(ctx context.Context, in *GetLedgerReques
 // A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
 // below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
 // others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
-// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
+// DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or 50 s of waiting.
 type SeriesServiceServer interface {
 	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
 	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.

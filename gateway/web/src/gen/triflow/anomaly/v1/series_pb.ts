@@ -554,7 +554,7 @@ export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE_
  * A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
  * below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
  * others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
- * DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or a minute of waiting.
+ * DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or 50 s of waiting.
  *
  * @generated from service triflow.anomaly.v1.SeriesService
  */
