@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
@@ -382,7 +383,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 		i = before
 	}
 
-	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", i.GetTitle(),
+	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", redact.Message(i.GetTitle()),
 		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
 
 	reopened := !report.IsOpen(before) && report.IsOpen(after)
@@ -394,7 +395,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 	case after == nil:
 		log.Info("incident withdrawn")
 	case !report.SameCause(before, after):
-		log.Info("incident cause changed", "previous", before.GetTitle())
+		log.Info("incident cause changed", "previous", redact.Message(before.GetTitle()))
 	case before.GetAcknowledgement() == nil && after.GetAcknowledgement() != nil:
 		log.Info("incident acknowledged", "actor", after.GetAcknowledgement().GetActor())
 	}
