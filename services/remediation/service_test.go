@@ -336,6 +336,7 @@ func TestPlanIsCreditedOnlyIfHarmFellWhenItTookEffect(t *testing.T) {
 				// A restart must not move the time of the effect.
 				f.stop()
 				advance(time.Minute)
+
 				f.recovered = true
 				f.symptomAge = time.Hour
 				f.start()
@@ -465,6 +466,7 @@ func TestLateEndOfBadStateIsNotCredited(t *testing.T) {
 
 		f.stop()
 		advance(2 * time.Minute)
+
 		f.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
 		f.incident.EndTime = timestamppb.New(time.Now().Add(-time.Minute))
 		f.start()

@@ -215,6 +215,7 @@ func (r reference) lateFall(level float64, ps points, deadline evidence.Time) ev
 	for len(ps) > 0 && deadline.Sub(ps[0].time) >= pausePoints*r.step {
 		ps = ps[1:]
 	}
+
 	for len(ps) > 0 && ps[len(ps)-1].value <= limit {
 		ps = ps[:len(ps)-1]
 	}

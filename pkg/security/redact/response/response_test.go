@@ -17,6 +17,7 @@ import (
 
 func requireMasked(t *testing.T, want, stored proto.Message) {
 	t.Helper()
+
 	original, clean := proto.Clone(stored), newCleanSet(cleanBuckets)
 
 	for _, m := range []proto.Message{stored, want, stored} {

@@ -64,6 +64,7 @@ func scan(text string) (operators int, patterns []string) {
 		previous := item.Typ
 
 		lexer.NextItem(&item)
+
 		for item.Typ == parser.COMMENT {
 			lexer.NextItem(&item)
 		}

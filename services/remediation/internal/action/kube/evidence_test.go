@@ -47,6 +47,7 @@ func TestIntegrationFixIsNotUndone(t *testing.T) {
 	const playbooks = "playbooks: [{name: boost-root-cause-sampling, disabled: true}]"
 	pf := newPlanFixtureWith(f, playbooks)
 	f.setSymptoms(0, 0)
+
 	first := pf.reconcile()
 	require.Equal(t, plan.Planned, first.State, "the first plan is not delayed")
 
@@ -67,6 +68,7 @@ func TestIntegrationFixIsNotUndone(t *testing.T) {
 	require.Empty(t, restarted.store.Plans(tenant.Default))
 
 	f.blame(f.awaitNewPod())
+
 	for _, kind := range []remediationv1.ActionKind{revertKind, rollbackKind, restartKind, scaleKind, evictKind} {
 		f.requireError(kind, action.ErrAwaitingEvidence, "only symptoms after")
 	}
@@ -120,12 +122,14 @@ func TestIntegrationConfigMapFixDelaysPlan(t *testing.T) {
 	plans := []planned{f.plan(restartKind), f.plan(evictKind)}
 
 	f.patch(settings, "data: {OTHER: unrelated}")
+
 	for _, p := range plans {
 		require.NoError(t, p.check())
 	}
 
 	f.awaitNextSecond()
 	f.patch(settings, "data: {CALLS: fixed}")
+
 	for _, p := range plans {
 		require.ErrorIs(t, p.check(), action.ErrTargetChanged)
 	}

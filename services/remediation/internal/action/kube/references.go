@@ -105,6 +105,7 @@ func referencesOf(w *workload, t podTemplate) references {
 		}
 
 		refs.add(reference{kind: kindSecret, name: text(volume, "csi", "nodePublishSecretRef", "name")})
+
 		for _, source := range append(items(volume, "projected", "sources"), volume) {
 			refs.addSource(kindConfigMap, source, "configMap")
 			refs.addSource(kindSecret, source, "secret")

@@ -55,6 +55,7 @@ func TestIntegrationStepFailsIfNewPodCannotStart(t *testing.T) {
 	p := f.plan(revertKind)
 	p.call.Plan.StartTime = timestamppb.Now()
 	require.NoError(t, p.apply())
+
 	restored := f.awaitNewPod()
 
 	f.setContainerStatus(old, waiting("InvalidImageName", ""))
