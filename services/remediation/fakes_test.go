@@ -2,6 +2,7 @@ package remediation
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -41,6 +42,8 @@ type world struct {
 	rollingOut      bool
 	dryRunErrors    map[remediationv1.ActionKind]error
 	applied, undone []remediationv1.ActionKind
+	reported        []*diagnosisv1.Change
+	versions        []*assemblyv1.Entity
 	outcomes        int // calls of ReportOutcome
 }
 
@@ -95,6 +98,10 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 		if !f.fall.IsZero() && request.GetEffectEndTime() != nil && isOutside {
 			out.UnrelatedFallTime = timestamppb.New(f.fall)
 		}
+	case *diagnosisv1.ListChangesResponse:
+		out.Changes = slices.Clone(f.reported)
+	case *assemblyv1.ListEntitiesResponse:
+		out.Entities = slices.Clone(f.versions)
 	case *diagnosisv1.ReportOutcomeResponse:
 		f.outcomes++
 	case *assemblyv1.GetGraphResponse:

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -301,7 +302,7 @@ func TestWorseningIsUndoneBeforeTheTimeout(t *testing.T) {
 func TestImprovementIsNotUndone(t *testing.T) {
 	withService(t, "automatic", func(t *testing.T, f *fixture) {
 		f.do(func() { f.cure, f.improved = rollback, true })
-		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "fell by at least half")
+		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "nothing was undone")
 		require.Empty(t, f.undone)
 	})
 }
@@ -355,38 +356,53 @@ func TestPlanIsCreditedOnlyIfHarmFellWhenItTookEffect(t *testing.T) {
 	}
 }
 
+func deployOf(version string) *diagnosisv1.Change {
+	return &diagnosisv1.Change{Time: timestamppb.Now(), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, ServiceId: "cart", Version: version}
+}
+
+func versionOf(name string) *assemblyv1.Entity {
+	return &assemblyv1.Entity{Name: name, ServiceIds: []string{"cart"}, FirstSeenTime: timestamppb.Now(), LastSeenTime: timestamppb.Now()}
+}
+
 func TestWebhookPlanNeedsHarmAfterAnotherDeploy(t *testing.T) {
-	withService(t, "approval", func(t *testing.T, f *fixture) {
-		const playbooks = `playbooks: [{name: hook, steps: [{webhook: {url: "https://hooks.example"}}]}, {name: last, steps: []}]`
+	const playbooks = `playbooks: [{name: hook, steps: [{webhook: {url: "https://hooks.example"}}]}, {name: last, steps: []}]`
 
-		deploy := func(version string) {
-			change := &diagnosisv1.Change{Time: timestamppb.Now(), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_DEPLOY, ServiceId: "cart", Version: version}
-			f.do(func() { f.incident.Changes = append(f.incident.Changes, change) })
-		}
+	for source, deployFix := range map[string]func(*world){
+		"incident":  func(w *world) { w.incident.Changes = append(w.incident.Changes, deployOf("3")) },
+		"report":    func(w *world) { w.reported = append(w.reported, deployOf("3")) },
+		"telemetry": func(w *world) { w.versions = append(w.versions, versionOf("3")) },
+	} {
+		t.Run(source, func(t *testing.T) {
+			withService(t, "approval", func(t *testing.T, f *fixture) {
+				f.stop()
+				require.NoError(t, os.WriteFile(f.cfg.Playbooks, []byte(playbooks), 0o600))
 
-		f.stop()
-		require.NoError(t, os.WriteFile(f.cfg.Playbooks, []byte(playbooks), 0o600))
-		f.cfg.Webhook.Allow = []string{"hooks.example"}
-		f.cfg.Webhook.Secret = "secret"
-		f.incident.StartTime = timestamppb.Now()
-		deploy("2")
-		f.start()
-		f.expect(time.Minute, "hook planned")
+				f.cfg.Webhook.Allow = []string{"hooks.example"}
+				f.cfg.Webhook.Secret = "secret"
+				f.incident.StartTime = timestamppb.Now()
+				f.incident.Changes = []*diagnosisv1.Change{deployOf("2")}
+				f.versions = []*assemblyv1.Entity{versionOf("2")}
+				f.start()
+				f.expect(time.Minute, "hook planned")
 
-		deploy("2") // the faulty version reaches another instance
-		f.expect(10*time.Second, "hook planned")
+				// The faulty version reaches another instance.
+				f.do(func() { f.incident.Changes = append(f.incident.Changes, deployOf("2")) })
+				p := f.expect(10*time.Second, "hook planned")
 
-		deploy("3")
-		f.expect(40*time.Second, "hook void")
-		require.Contains(t, f.list().GetNoPlanReason(), "cart was changed during the incident")
+				f.do(func() { deployFix(f.world) })
+				require.ErrorContains(t, f.approve(p), "cart was changed at")
+				f.expect(40*time.Second, "hook void")
+				require.Contains(t, f.list().GetNoPlanReason(), "cart was changed during the incident")
 
-		// A bad state keeps the incident open, but requests are no longer harmed.
-		f.do(func() { f.recovered = true })
-		f.expect(time.Minute, "hook void")
+				// A bad state keeps the incident open, but requests are no longer harmed.
+				f.do(func() { f.recovered = true })
+				f.expect(time.Minute, "hook void")
 
-		f.do(func() { f.recovered = false })
-		f.expect(10*time.Second, "hook void", "hook planned")
-	})
+				f.do(func() { f.recovered = false })
+				f.expect(20*time.Second, "hook void", "hook planned")
+			})
+		})
+	}
 }
 
 func TestRestartBecomesVoidIfFaultIsConfinedToOneCustomer(t *testing.T) {

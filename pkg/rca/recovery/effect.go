@@ -74,9 +74,12 @@ func (r reference) levelBefore(before points) float64 {
 	return r.level(r.latest(before, levelPeriod))
 }
 
+// hasBursts reports whether isolated high points can be the fault, and not noise.
+func (r reference) hasBursts() bool { return r.intermittent || r.Class == semantics.Errors }
+
 // level returns the typical value of ps. It ignores spikes, unless the fault consists of them.
 func (r reference) level(ps points) float64 {
-	if r.intermittent || r.Class == semantics.Errors {
+	if r.hasBursts() {
 		return ps.mean()
 	}
 
@@ -96,15 +99,26 @@ func totalExcess(signals []Signal, u unit) excess {
 	return total
 }
 
+// Reduction is the kind of harm of which a change has removed at least half.
+type Reduction int
+
+// The reductions.
+const (
+	NoReduction Reduction = iota
+	FewerFailures
+	LessDelay
+	// LessDeviation applies to an incident whose harm to requests is not measured.
+	LessDeviation
+)
+
 // Improved reports whether the state is NotRecovered although the change has removed most of the harm.
+func (r Result) Improved() bool { return r.State == NotRecovered && r.Reduction() != NoReduction }
+
+// Reduction returns the harm that the change has mostly removed.
 //
 // The harm is the sum over all signals, so that a minor one cannot outweigh the others. Failed requests
 // take precedence over delay. Signals such as logs and pool waits count only if no request shows harm.
-func (r Result) Improved() bool {
-	if r.State != NotRecovered {
-		return false
-	}
-
+func (r Result) Reduction() Reduction {
 	var abnormal []Signal
 	for _, s := range r.Signals {
 		if s.State == NotRecovered {
@@ -117,21 +131,23 @@ func (r Result) Improved() bool {
 
 	switch {
 	case slices.ContainsFunc(abnormal, Signal.isSilence):
-		return false
+		return NoReduction
 	case failures.isMostlyRemoved():
-		return true
+		return FewerFailures
 	case stillFails:
-		return false
-	case delay.before > 0:
-		return delay.isMostlyRemoved()
+		return NoReduction
+	case delay.isMostlyRemoved():
+		return LessDelay
+	case delay.before > 0, len(abnormal) == 0:
+		return NoReduction
 	}
 
 	for _, s := range abnormal {
 		if !s.excess.isMostlyRemoved() {
-			return false
+			return NoReduction
 		}
 	}
-	return true
+	return LessDeviation
 }
 
 // unrelatedFall returns the time at which the harm fell if that is outside the period in which the change
@@ -216,9 +232,7 @@ func (r reference) lateFall(level float64, ps points, deadline evidence.Time) ev
 		ps = ps[1:]
 	}
 
-	for len(ps) > 0 && ps[len(ps)-1].value <= limit {
-		ps = ps[:len(ps)-1]
-	}
+	ps = r.untilFall(ps, level, limit)
 	if len(ps) == 0 {
 		return 0
 	}
@@ -229,6 +243,27 @@ func (r reference) lateFall(level float64, ps points, deadline evidence.Time) ev
 		return 0
 	}
 	return last
+}
+
+// untilFall returns the points before a signal fell from level to less than limit. It ends where the cumulative
+// excess over limit is greatest (Page 1954), so that a later spike does not extend it.
+func (r reference) untilFall(ps points, level, limit float64) points {
+	var sum, greatest float64
+
+	end := 0
+	for i, p := range ps {
+		value := p.value
+		if !r.hasBursts() {
+			value = min(value, level)
+		}
+
+		sum += (value - limit) * p.weight
+		if sum > greatest {
+			greatest = sum
+			end = i + 1
+		}
+	}
+	return ps[:end]
 }
 
 // declinesSteadily reports whether nearly every point is lower than the earlier ones (Mann 1945).

@@ -200,7 +200,7 @@ func (r reference) isNormal(ps points) bool {
 	if last := ps[len(ps)-1:]; last.mean() > (r.baseline+r.during)/2+r.strayError(last) {
 		return false
 	}
-	if spikes := len(ps) / spikeInterval; spikes > 0 && !r.intermittent && r.Class != semantics.Errors {
+	if spikes := len(ps) / spikeInterval; spikes > 0 && !r.hasBursts() {
 		// The first point is kept, because it may be the end of the fault.
 		ps = slices.Clone(ps)
 		slices.SortFunc(ps[1:], byValue)

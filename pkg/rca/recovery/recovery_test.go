@@ -272,8 +272,11 @@ func TestUnrelatedFall(t *testing.T) {
 		"silence ends at once":       {in: silent(levels(4, absent, 4), steady), lastSymptom: action},
 		"traces recover at once":     {in: traced(levels(0, 1, 0)), lastSymptom: action},
 
-		"errors continue":   {in: failing(errors.with(0.2, action, action+75)), lastSymptom: action + 75, want: at(action + 75)},
-		"errors return":     {in: failing(errors.with(0.2, action+25, action+75)), lastSymptom: action + 75, want: at(action + 75)},
+		"errors continue": {in: failing(errors.with(0.2, action, action+75)), lastSymptom: action + 75, want: at(action + 75)},
+		"errors return":   {in: failing(errors.with(0.2, action+25, action+75)), lastSymptom: action + 75, want: at(action + 75)},
+		"errors continue, and a later burst": {
+			in: failing(errors.with(0.2, action, action+50).with(0.15, action+80, action+85)), lastSymptom: action + 85, want: at(action + 50),
+		},
 		"latency continues": {in: slow(latency.with(0.6, action, action+40)), lastSymptom: action + 40, want: at(action + 40)},
 		"errors had ended":  {in: failing(errors.with(0, action-25, action)), lastSymptom: action - 25, want: at(action - 25)},
 		"silence continues": {in: silent(levels(4, absent, 4).with(absent, action, action+70), steady), lastSymptom: action + 70, want: at(action + 75)},

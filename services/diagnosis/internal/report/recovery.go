@@ -19,6 +19,12 @@ var recoveries = map[recovery.State]struct {
 	recovery.NotRecovered: {diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, "A signal is abnormal"},
 }
 
+var reductions = map[recovery.Reduction]string{
+	recovery.FewerFailures: "The failures fell",
+	recovery.LessDelay:     "The added latency fell",
+	recovery.LessDeviation: "The deviation of the signals fell",
+}
+
 // maxRecoverySignals limits the signals in a response. The decisive ones are first.
 const maxRecoverySignals = 8
 
@@ -52,6 +58,8 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 				break
 			}
 		}
+	case r.State != recovery.Recovered && r.State != recovery.NoData && r.Reduction() != recovery.NoReduction:
+		out.Reason = fmt.Sprintf("%s by at least half. %s (%s).", reductions[r.Reduction()], recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
 	case r.State != recovery.Recovered:
 		out.Reason = fmt.Sprintf("%s (%s).", recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
 	}

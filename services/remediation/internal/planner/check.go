@@ -71,7 +71,7 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 		return pl.end(p, plan.Void, reason)
 	}
 
-	current, err := pl.checkTargets(ctx, p)
+	current, err := pl.checkTargets(ctx, p, incident)
 	if action.IsPermanent(err) {
 		return pl.end(p, plan.Void, err.Error())
 	}
@@ -110,9 +110,6 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	}
 	if incident.GetMute() != nil {
 		return "the incident was muted"
-	}
-	if precedesChange(p, incident) {
-		return p.GetService() + " was changed after the plan had been created"
 	}
 
 	cause := proto.CloneOf(playbook.CauseOf(incident))
@@ -173,9 +170,13 @@ func addresses(p *remediationv1.Remediation, incident *diagnosisv1.Incident, c *
 }
 
 // checkTargets returns a copy of p with the current blast radius of each step.
-func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) (*remediationv1.Remediation, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
+	if err := pl.checkWebhookTarget(ctx, p, incident); err != nil {
+		return nil, err
+	}
 
 	current := proto.CloneOf(p)
 	for i, step := range current.GetSteps() {

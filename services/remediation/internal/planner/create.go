@@ -144,7 +144,7 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 	defer cancel()
 
 	request := pl.request(incident)
-	if err := checkWebhookEvidence(ctx, p, request); err != nil {
+	if err := pl.checkWebhookEvidence(ctx, p, request); err != nil {
 		return err
 	}
 

@@ -3,11 +3,14 @@ package planner
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/changelist"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -18,6 +21,8 @@ const (
 	onsetTolerance = 20 * time.Second
 	// drainTime is how long a replaced process may still serve requests.
 	drainTime = 30 * time.Second
+	// maxVersions is the largest page of entities.
+	maxVersions = 1000
 )
 
 // request returns the input of a dry run, without its parameters.
@@ -40,33 +45,53 @@ func (s incidentSignals) Contradict(ctx context.Context, since time.Time) bool {
 }
 
 // checkWebhookEvidence returns action.ErrAwaitingEvidence if p calls a webhook, the service at fault was changed
-// during the incident, and no harm has followed that change. Kubernetes actions read such changes from the cluster.
-func checkWebhookEvidence(ctx context.Context, p *remediationv1.Remediation, r action.Request) error {
-	first, last := latestChange(r.Incident, p.GetServiceId())
+// during the incident, and no harm has followed that change.
+func (pl *Planner) checkWebhookEvidence(ctx context.Context, p *remediationv1.Remediation, r action.Request) error {
+	first, last, err := pl.latestChange(ctx, p, r.Incident)
+	if err != nil {
+		return err
+	}
+
+	effective := last.Add(drainTime)
 	isDuringIncident := first.After(r.Incident.GetStartTime().AsTime().Add(onsetTolerance))
-	if !hasStep(p, remediationv1.ActionKind_ACTION_KIND_WEBHOOK) || !isDuringIncident {
+	if !isDuringIncident || r.HasHarmSince(ctx, effective) {
 		return nil
 	}
 
-	if effective := last.Add(drainTime); !r.HasHarmSince(ctx, effective) {
-		return fmt.Errorf("%w: %s was changed during the incident, at %s, and only symptoms after %s would show that the fault remains",
-			action.ErrAwaitingEvidence, p.GetService(), first.UTC().Format(time.RFC3339), effective.Add(action.SymptomDelay).UTC().Format(time.RFC3339))
+	return fmt.Errorf("%w: %s was changed during the incident, at %s, and only symptoms after %s would show that the fault remains",
+		action.ErrAwaitingEvidence, p.GetService(), first.UTC().Format(time.RFC3339), effective.Add(action.SymptomDelay).UTC().Format(time.RFC3339))
+}
+
+// checkWebhookTarget returns action.ErrTargetChanged if p calls a webhook, and its service was changed after the
+// latest symptom on which p can be based.
+func (pl *Planner) checkWebhookTarget(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) error {
+	first, last, err := pl.latestChange(ctx, p, incident)
+	if err != nil {
+		return err
+	}
+
+	// A change becomes known some seconds after its time.
+	isDuringIncident := first.After(incident.GetStartTime().AsTime().Add(onsetTolerance))
+	isNewer := first.After(p.GetCreateTime().AsTime()) || isDuringIncident && last.Add(drainTime).After(p.GetCreateTime().AsTime())
+	if isNewer {
+		return fmt.Errorf("%w: %s was changed at %s", action.ErrTargetChanged, p.GetService(), first.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
-// precedesChange reports whether p calls a webhook, and its service was changed after p had been created.
-func precedesChange(p *remediationv1.Remediation, incident *diagnosisv1.Incident) bool {
-	first, _ := latestChange(incident, p.GetServiceId())
-	return hasStep(p, remediationv1.ActionKind_ACTION_KIND_WEBHOOK) && first.After(p.GetCreateTime().AsTime())
-}
+// latestChange returns the times at which the latest deploy or configuration change of the service of p reached
+// its first and its last instance. Both are zero if there is none, or if p calls no webhook: Kubernetes actions read
+// changes from the cluster.
+func (pl *Planner) latestChange(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) (first, last time.Time, err error) {
+	if !hasStep(p, remediationv1.ActionKind_ACTION_KIND_WEBHOOK) {
+		return first, last, nil
+	}
 
-// latestChange returns the times at which the latest deploy or configuration change of a service reached its
-// first and its last instance. Both are zero if the incident lists none.
-func latestChange(incident *diagnosisv1.Incident, serviceID string) (first, last time.Time) {
+	changes, err := pl.changesOf(ctx, p.GetServiceId(), incident)
+
 	var previous *diagnosisv1.Change
-	for _, c := range incident.GetChanges() {
-		if c.GetServiceId() != serviceID || !isDeliberate(c.GetKind()) {
+	for _, c := range slices.Backward(changes) {
+		if !isDeliberate(c.GetKind()) || c.GetTime().AsTime().After(pl.deps.Now().Add(onsetTolerance)) {
 			continue
 		}
 
@@ -77,7 +102,24 @@ func latestChange(incident *diagnosisv1.Incident, serviceID string) (first, last
 
 		previous = c
 	}
-	return first, last
+	return first, last, err
+}
+
+// changesOf returns the changes of a service, latest first. The incident alone does not suffice, because it lists
+// none after its last symptom, and therefore no fix.
+func (pl *Planner) changesOf(ctx context.Context, serviceID string, incident *diagnosisv1.Incident) ([]*diagnosisv1.Change, error) {
+	reported, err := pl.deps.Diagnosis.ListChanges(ctx, &diagnosisv1.ListChangesRequest{Service: serviceID})
+	if err != nil {
+		return nil, fmt.Errorf("list the changes of %s: %w", serviceID, err)
+	}
+
+	versions, err := pl.deps.Graph.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{
+		Kind: assemblyv1.EntityKind_ENTITY_KIND_VERSION, Service: serviceID, PageSize: maxVersions,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the versions of %s: %w", serviceID, err)
+	}
+	return changelist.Merge(serviceID, reported.GetChanges(), []*diagnosisv1.Incident{incident}, versions.GetEntities()), nil
 }
 
 // isDeliberate excludes the changes that a fault or an autoscaler can cause.

@@ -58,12 +58,14 @@ func (c Config) Validate() error {
 // Diagnosis is the part of the diagnosis client that a Planner uses.
 type Diagnosis interface {
 	GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
+	ListChanges(context.Context, *diagnosisv1.ListChangesRequest, ...grpc.CallOption) (*diagnosisv1.ListChangesResponse, error)
 	CheckRecovery(context.Context, *diagnosisv1.CheckRecoveryRequest, ...grpc.CallOption) (*diagnosisv1.CheckRecoveryResponse, error)
 }
 
 // Graph is the part of the assembly client that a Planner uses.
 type Graph interface {
 	GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error)
+	ListEntities(context.Context, *assemblyv1.ListEntitiesRequest, ...grpc.CallOption) (*assemblyv1.ListEntitiesResponse, error)
 }
 
 // Deps holds the dependencies of a Planner.

@@ -142,7 +142,7 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 	for _, p := range plans {
 		applied := p.GetState() == plan.Recovered || p.GetState() == plan.Inconclusive
 		if applied && !last.After(p.GetUpdateTime().AsTime()) {
-			return fmt.Sprintf("there have been no symptoms since plan %s ended", p.GetId())
+			return fmt.Sprintf("the analysis has found no symptoms since plan %s ended", p.GetId())
 		}
 	}
 	if err := (guard.Input{Limits: pl.cfg.Limits, Now: pl.deps.Now(), LastSymptom: last}).CheckEvidence(); err != nil {

@@ -26,6 +26,9 @@ const (
 	stepUndoFailed = remediationv1.StepState_STEP_STATE_UNDO_FAILED
 )
 
+// improvedSuffix explains why a change remains although the incident has not recovered.
+const improvedSuffix = "; the incident has improved, so nothing was undone"
+
 func (e *execution) start(ctx context.Context) error {
 	// Waiters are served in order, so plans with a slow preflight cannot starve the others.
 	if err := e.starting.Acquire(ctx, 1); err != nil {

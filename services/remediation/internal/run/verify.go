@@ -22,9 +22,6 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
-// improvedSuffix explains why a change remains although the incident has not recovered.
-const improvedSuffix = "; the harm fell by at least half after the change, so nothing was undone"
-
 // settleTime is how long after a change the signals may still show the previous state: a few points,
 // the time to store them, and the default grace period of a terminating pod.
 const settleTime = 30 * time.Second
@@ -78,14 +75,12 @@ func (e *execution) verify(ctx context.Context) error {
 	fellAtAnotherTime := out.GetUnrelatedFallTime() != nil
 
 	switch {
-	case hasRecovered && fellAtAnotherTime:
+	case hasRecovered && fellAtAnotherTime, hasOnlyImproved && fellAtAnotherTime:
 		return e.withholdCredit(reason, out.GetUnrelatedFallTime().AsTime())
-	case hasOnlyImproved && fellAtAnotherTime:
-		return e.withholdCredit("most of the harm has ended", out.GetUnrelatedFallTime().AsTime())
 	case hasRecovered:
 		return e.conclude(ctx, plan.Recovered, reason)
 	case hasOnlyImproved:
-		return e.setState(plan.Inconclusive, reason+improvedSuffix)
+		return e.setState(plan.Inconclusive, reason+"; nothing was undone")
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
 		return e.revert(ctx, reason)
 	case overdue < v.GetStableFor().AsDuration(): // the signals may have just become normal
@@ -108,7 +103,7 @@ func (e *execution) withholdCredit(recovery string, fall time.Time) error {
 	if applied := e.plan.GetVerification().GetStartTime().AsTime(); fall.After(applied) {
 		timing = fmt.Sprintf("the harm continued for %v after the last step", fall.Sub(applied).Round(time.Second))
 	}
-	return e.setState(plan.Inconclusive, fmt.Sprintf("%s, but %s, so the plan does not count as the fix", recovery, timing))
+	return e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s, so the plan does not count as the fix", recovery, timing))
 }
 
 // concludeState ends the run for a bad state that was last seen at end.
