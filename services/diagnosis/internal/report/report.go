@@ -102,12 +102,16 @@ func change(c rank.Change) *diagnosisv1.Change {
 		return out
 	}
 
+	// Unlike those in telemetry, the URL parameters in configuration are settings, which a revert restores.
+	out.Description = truncate.Valid(redact.Message(c.Description), maxTextBytes)
 	out.Object = object(c.Edit.Object)
 	out.Manager = c.Edit.Manager
 	out.Operation = string(c.Edit.Operation)
 
 	for _, f := range c.Edit.Fields {
-		before, after := text(f.Before), text(f.After)
+		f = redact.Change(f)
+
+		before, after := truncate.Valid(f.Before, maxTextBytes), truncate.Valid(f.After, maxTextBytes)
 		isRedacted := f.Redacted || before != f.Before || after != f.After
 		out.Fields = append(out.Fields, &diagnosisv1.FieldChange{Path: text(f.Path), Before: before, After: after, Redacted: isRedacted})
 	}

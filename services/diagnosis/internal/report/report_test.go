@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
@@ -98,4 +99,17 @@ func TestRedactRemovesAttributeValues(t *testing.T) {
 
 	Redact(i)
 	require.NotContains(t, i.String(), "acme")
+}
+
+func TestEditKeepsHarmlessURLParameters(t *testing.T) {
+	const url = "http://api:8080/order?timeout=5s"
+
+	edit := new(evidence.Edit)
+	edit.Fields = []kube.FieldChange{{Path: "data.URL", Before: url}, {Path: "data.OTHER", Before: url + "&api_key=hunter2"}}
+
+	fields := change(rank.Change{Change: evidence.Change{Edit: edit}}).GetFields()
+	require.Equal(t, url, fields[0].GetBefore())
+	require.False(t, fields[0].GetRedacted())
+	require.Equal(t, url+"&api_key="+kube.Mask, fields[1].GetBefore())
+	require.True(t, fields[1].GetRedacted())
 }
