@@ -47,6 +47,7 @@ const (
 	kindSecret         = "Secret"
 	kindClaim          = "PersistentVolumeClaim"
 	kindServiceAccount = "ServiceAccount"
+	kindEvent          = "Event"
 )
 
 // ref identifies an object, or a collection if Name is empty.
@@ -73,7 +74,7 @@ func (r ref) target(owner ref) *remediationv1.Target {
 
 func (r ref) apiPath() string {
 	switch r.Kind {
-	case kindPod, kindNode, kindService, kindConfigMap, kindClaim, kindServiceAccount:
+	case kindPod, kindNode, kindService, kindConfigMap, kindClaim, kindServiceAccount, kindEvent:
 		return "/api/v1"
 	case kindAutoscaler:
 		return "/apis/autoscaling/v2"

@@ -290,6 +290,8 @@ func (s workloadState) effectTime(c change) time.Time {
 		switch {
 		case !p.createdSince(c.time):
 			effective = later(effective, c.time.Add(c.delay))
+		case !created.After(s.rolloutEnd()) && s.rolloutEnd().After(c.time):
+			// The pod was ready by the end of the rollout. Its readiness may have changed many times since.
 		case !created.After(lastCreation):
 			// A pod that became ready much later has presumably been ready before.
 			startup := min(p.readyTime().Sub(created), stuckAfter)

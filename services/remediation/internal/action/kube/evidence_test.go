@@ -156,7 +156,12 @@ func TestIntegrationChangesWithoutTimeAreFound(t *testing.T) {
 	} {
 		t.Run(tc.command, func(t *testing.T) {
 			f := newFixture(t, tc.kind)
-			f.deploy(release{version: "1", spec: "replicas: 2"}, release{version: "1", spec: "replicas: 2", env: "{name: DEBUG}"})
+
+			// Creation times have whole seconds, and they show which revision is the older one.
+			f.deploy(release{version: "1", spec: "replicas: 2"})
+			f.awaitNextSecond()
+			f.deploy(release{version: "1", spec: "replicas: 2", env: "{name: DEBUG}"})
+
 			before := f.awaitNextSecond()
 			f.command(tc.command)
 
@@ -169,6 +174,20 @@ func TestIntegrationChangesWithoutTimeAreFound(t *testing.T) {
 			require.False(t, at.Before(before), "the change is at %v", at)
 		})
 	}
+}
+
+func TestFlappingReadinessDoesNotPostponeTheEffect(t *testing.T) {
+	changed := time.Unix(1e9, 0)
+	rolledOut := changed.Add(10 * time.Second)
+
+	var p pod
+	p.Metadata.CreationTimestamp = changed
+	p.Status.Conditions = []condition{{Type: "Ready", Status: "True", LastTransitionTime: changed.Add(3 * time.Minute)}}
+
+	w := new(workload)
+	w.Status.Conditions = []condition{{Type: "Progressing", Reason: "NewReplicaSetAvailable", LastUpdateTime: rolledOut}}
+
+	require.Equal(t, rolledOut, workloadState{workload: w, pods: []pod{p}}.effectTime(change{time: changed}))
 }
 
 func TestChangesDuring(t *testing.T) {

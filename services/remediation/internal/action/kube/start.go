@@ -2,10 +2,16 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"k8s.io/client-go/rest"
 
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
@@ -31,7 +37,7 @@ func (c *cluster) checkStart(ctx context.Context, call action.Call, w *workload)
 	}
 
 	// Only Events report a missing volume, or a pod that a StatefulSet or DaemonSet cannot create.
-	isPending := slices.ContainsFunc(s.newPods(since), func(p pod) bool { return p.Status.Phase == "Pending" })
+	pending, isPending := first(s.newPods(since), func(p pod) bool { return p.Status.Phase == "Pending" })
 	if !isPending && len(s.pods) >= int(w.replicas().desired) {
 		return nil
 	}
@@ -41,8 +47,43 @@ func (c *cluster) checkStart(ctx context.Context, call action.Call, w *workload)
 	if reason := objects.missing(refs); reason != "" {
 		return fmt.Errorf("%w: %s", action.ErrCannotStart, reason)
 	}
+	if err != nil || !isPending {
+		return err
+	}
+	return c.checkMounts(ctx, pending)
+}
+
+// checkMounts returns action.ErrCannotStart if the kubelet has reported that the source of a volume of p does not
+// exist. That covers Secrets, which Triflow cannot read. It returns nil if the role does not allow listing Events.
+func (c *cluster) checkMounts(ctx context.Context, p pod) error {
+	// Later errors only repeat the first one for each volume.
+	const maxEvents = 50
+
+	// An init container that runs shows that the volumes have been mounted since.
+	if findCondition(p.Status.Conditions, "PodReadyToStartContainers").Status == "True" {
+		return nil
+	}
+
+	var events struct{ Items []struct{ Message string } }
+
+	err := c.do(ctx, http.MethodGet, ref{Kind: kindEvent, Namespace: p.Metadata.Namespace}, &events, func(req *rest.Request) {
+		req.Param("fieldSelector", "reason=FailedMount,involvedObject.uid="+string(p.Metadata.UID))
+		req.Param("limit", strconv.Itoa(maxEvents))
+	})
+	if errors.Is(err, action.ErrRefused) {
+		return nil
+	}
+
+	for _, e := range events.Items {
+		if missing := missingSource.FindString(e.Message); missing != "" {
+			return fmt.Errorf("%w: a volume of %s cannot be mounted: %s", action.ErrCannotStart, p.ref(), missing)
+		}
+	}
 	return err
 }
+
+// missingSource matches the kubelet's errors for a volume whose object or key does not exist.
+var missingSource = regexp.MustCompile(`(?:secret|configmap) "[^"]+" not found|references non-existent (?:secret|config) key: \S+`)
 
 // startError returns why the current revision definitely cannot start pods, or "". It ignores pods and
 // conditions from before a given time. A crash is not definite, because a dependency may be down, and neither

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -79,6 +80,19 @@ func TestIntegrationStepFailsIfNewPodCannotStart(t *testing.T) {
 
 	// The status of a pod does not show that a volume is missing.
 	f.patchAs("kubelet", restored.ref(), "status: {phase: Pending, containerStatuses: null}", "status")
+
+	const event = `{apiVersion: v1, kind: Event, metadata: {name: mount}, reason: FailedMount, message: %q,
+involvedObject: {kind: Pod, namespace: %s, name: %s, uid: %s}}`
+
+	for message, want := range map[string]bool{
+		`MountVolume.SetUp failed for volume "tls" : failed to sync secret cache: timed out waiting for the condition`: false,
+		`MountVolume.SetUp failed for volume "tls" : secret "tls-1" not found`:                                         true,
+		`MountVolume.SetUp failed for volume "tls" : references non-existent secret key: tls.key`:                      true,
+	} {
+		f.apply(fmt.Sprintf(event, message, restored.Metadata.Namespace, restored.Metadata.Name, restored.Metadata.UID))
+		require.Equal(t, want, errors.Is(p.progressError(), action.ErrCannotStart), message)
+	}
+
 	f.delete(kindConfigMap, "cart")
 	p.awaitFailure("ConfigMap cart does not exist")
 
