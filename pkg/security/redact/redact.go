@@ -18,8 +18,6 @@ import (
 const mask = kube.Mask
 
 var (
-	// urlPassword also matches the data source names of Oracle and of Go's MySQL driver.
-	urlPassword = regexp.MustCompile(`(://[^\s/:@]*:|jdbc:oracle:\w+:\w+/)[^\s/]+(@)|(\w:)[^\s/]+(@(?:tcp|unix)\()`)
 	// secretValue matches every parameter of a URL, and the secrets of a connection string.
 	secretValue = regexp.MustCompile(`(?i)([?&][\w.-]+=|(?:password|passwd|pwd|secret|token|(?:api|access|account)[_-]?key)=)('[^']*'|[^\s&;"']+)`)
 
@@ -37,6 +35,12 @@ var (
 		newForm("--password-stdin", `(\becho +)\S+( *\|.*--password-stdin)`),
 		newForm(".auth(", `(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
 		newForm("hooks.slack.com", `(hooks\.slack\.com/\w+/)[\w/]+()`),
+		newForm("/bot :aa", `(/bot\d{5,}:|\b\d{8,}:AA)[\w-]{30,}()`), // Telegram
+		newForm(".office.com infura.io alchemy.com", `(\.office\.com/webhook\w*/|\.infura\.io/(?:ws/)?v3/|\.alchemy\.com/v2/)[\w@/-]+()`),
+		newForm(headerKeywords, `(?i)([\[ ]`+credentialField+`:\[)[^\s\]][^\]\n]*()`), // Go's http.Header
+		newForm(headerKeywords, `(?i)([\[ ]`+credentialField+`:\\?")\w[^"\\\n]*()`),   // Spring's HttpHeaders
+		newForm(headerKeywords, `(?i)([{,]\s+`+credentialField+`: ')[^'\n]+(')`),      // an object in Node.js
+		newForm("cookie", `(?i)(cookie[:=] *)[\w.-]+=[^\s;,"'\\\]}]*(?:; *[\w.-]+=[^\s;,"'\\\]}]*)*()`),
 		newForm("mysql redis-cli curl", `(\bmysql\w* (?:.* )?-p|\bredis-cli (?:.* )?-a +|\bcurl (?:.* )?(?:-u|--user) +[^\s:]+:)\S+()`),
 		// The Kubernetes API server quotes a rejected value without its name.
 		newForm("invalid", `(\.(?:value|args|command)(?:\[\d+\])?: Invalid value: ")(?:[^"\\]|\\.)+(")`),
@@ -63,7 +67,7 @@ var (
 	flag       = newForm("-", `\B(--?[A-Za-z][\w.-]*)(?:[ \t]+|\\?["'],\s*)`)
 	directive  = newForm("passw pw community requirepass masterauth _secret _token _key", `(?mi)(?:^[ \t]*|\bidentified )(\w*(?:password|passwd|bindpw|rootpw|community|requirepass|masterauth|_secret|_token|_key))[ \t]+`)
 	element    = newForm("<", `<([\w.-]+)>`)
-	namedValue = newForm("value", `(?i)(?:name|key)\\?"?[:=] *\\?"?([\w.-]+)\\?"?(?:,\s*|\s+)\\?"?value\\?"?[:=] *`)
+	namedValue = newForm("value", `(?i)(?:name|key)\\?["']?[:=] *\\?["']?([\w.-]+)\\?["']?(?:,\s*|\s+)\\?["']?value\\?["']?[:=] *`)
 
 	word       = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|bindpw|rootpw|r[ow]community|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
@@ -115,10 +119,13 @@ func containsAny(s string, parts []string) bool {
 // the names of objects.
 func Message(s string) string { return untilStable(s, maskMessage) }
 
-func maskMessage(s string) string {
+func maskMessage(s string) string { return maskEncoded(maskProse(s), maxEncodings) }
+
+func maskProse(s string) string {
 	lower := strings.ToLower(s)
 	s = maskUnambiguous(s, lower)
 	s = maskForms(s, lower, messageForms)
+	s = maskInContext(s, lower)
 
 	if containsAny(lower, secretStems) {
 		for _, names := range []*form{namedValue, assignment, flag, element} {
@@ -164,13 +171,6 @@ func maskUnambiguous(s, lower string) string {
 	return maskXMLPairs(s)
 }
 
-func maskURLPasswords(s string) string {
-	if !strings.Contains(s, "@") {
-		return s
-	}
-	return urlPassword.ReplaceAllString(s, "${1}${3}"+mask+"${2}${4}")
-}
-
 // Value masks the value of a named setting, such as an environment variable.
 func Value(name, value string) string {
 	isDigest := digest.MatchString(value)
@@ -208,13 +208,14 @@ func maskFile(s string) string {
 	lower := strings.ToLower(s)
 	s = maskUnambiguous(s, lower)
 	s = maskForms(s, lower, fileForms)
+	s = maskInContext(s, lower)
 
 	if containsAny(lower, secretStems) {
 		for _, names := range []*form{namedValue, assignment, flag, directive, element} {
 			s = maskNamed(s, lower, names, valueRange)
 		}
 	}
-	return maskRandom(s)
+	return maskRandom(maskEncoded(s, maxEncodings))
 }
 
 // IsCredentialName reports whether the name of a setting or an attribute suggests a credential.
@@ -254,7 +255,8 @@ func maskNamed(s, lower string, names *form, findValue func(s string, name, from
 		start, end := findValue(s, m[2], m[1])
 		isNextFlag := names == flag && strings.HasPrefix(s[start:end], "--")
 		isAssignment := names == directive && strings.IndexAny(s[start:end], "=:") == 0
-		if isNextFlag || isAssignment || !isCredential(name, s[start:end]) {
+		isMasked := strings.TrimRight(s[start:end], "]})") == mask
+		if isNextFlag || isAssignment || isMasked || !isCredential(name, s[start:end]) {
 			continue
 		}
 
@@ -264,15 +266,19 @@ func maskNamed(s, lower string, names *form, findValue func(s string, name, from
 	return out.String() + s[done:]
 }
 
+// pythonBytes starts a bytes literal.
+const pythonBytes = "b'"
+
 // valueRange returns the extent of the value at index from, without quotes. Its name is at index name.
 func valueRange(s string, name, from int) (start, end int) {
 	rest := s[from:]
 	line, _, _ := strings.Cut(rest, "\n")
 	prefix := s[strings.LastIndexByte(s[:name], '\n')+1 : name]
 
-	for _, quote := range []string{`"`, `'`, `\"`} {
-		if strings.HasPrefix(rest, quote) {
-			return from + len(quote), from + len(quote) + quotedLength(rest[len(quote):], quote)
+	for _, opening := range []string{`"`, `'`, `\"`, pythonBytes} {
+		if strings.HasPrefix(rest, opening) {
+			start = from + len(opening)
+			return start, start + quotedLength(s[start:], strings.TrimPrefix(opening, "b"))
 		}
 	}
 
@@ -280,6 +286,8 @@ func valueRange(s string, name, from int) (start, end int) {
 	isList := strings.TrimSpace(line) == "" && strings.HasPrefix(strings.TrimSpace(rest), "- ")
 	startsLine := strings.Trim(prefix, " \t-") == "" && s[name] != '-'
 	switch {
+	case strings.HasPrefix(line, "[]string{") && strings.Contains(line, "}"):
+		return from, from + strings.Index(line, "}") + 1
 	case strings.HasPrefix(rest, "[") && strings.Contains(rest, "]"):
 		return from, from + strings.Index(rest, "]") + 1
 	case isList:
@@ -296,7 +304,7 @@ func valueRange(s string, name, from int) (start, end int) {
 // sentence, as in "invalid token: expired" or "Deployment shop/auth: spec.replicas changed".
 func messageValueRange(s string, name, from int) (start, end int) {
 	start, end = from, from+wordLength(s[from:])
-	if strings.IndexAny(s[from:], `"'\[`) == 0 {
+	if strings.IndexAny(s[from:], `"'\[`) == 0 || strings.HasPrefix(s[from:], pythonBytes) {
 		start, end = valueRange(s, name, from)
 	}
 

@@ -118,8 +118,45 @@ func TestCredentialsAreMaskedInFilesAndMessages(t *testing.T) {
 		`<setting name="Password" serializeAs="String"><value>%s</value></setting>`,
 		"<p><name>db.password</name><value>%s",
 		"<p><value>%s</value><na",
+		"headers map[Accept:[*/*] X-Api-Key:[%s] X-Request-Id:[a1b2c3d4]]",
+		"map[Authorization:[Token %s]]|map[Authorization:[%s]]",
+		"map[Cookie:[a=b; id=%s]]|map[Cookie:[%s]]",
+		"map[accept:json x-api-key:%s]",
+		`http.Header{"X-Api-Key":[]string{"%s"}, "A":[]string{"b"}}|http.Header{"X-Api-Key":%s, "A":[]string{"b"}}`,
+		"[('Authorization', 'Token %s')]|[('Authorization', '%s')]",
+		"[(b'host', b'a'), (b'x-api-key', b'%s')]",
+		"{b'x-api-key': b'%s', b'host': b'a'}",
+		`[Accept:"*/*", X-Api-Key:"%s"]`,
+		"{Accept=[*/*], Cookie=[id=%s]}|{Accept=[*/*], Cookie=%s}",
+		"{Accept=json, Authorization=Token %s}|{Accept=json, Authorization=%[1]s %[1]s}",
+		"sent Cookie: theme=dark; id=%s to a|sent Cookie: %s to a",
+		"{ host: 'a', authorization: 'Token %s' }|{ host: 'a', authorization: '%s' }",
+		"[ 'Host', 'a', 'X-Auth-Token', '%s' ]",
+		"{ name: 'authorization', value: '%s' }",
+		"redirect=postgres%%3A%%2F%%2Fapp%%3A%s%%40pg&page=2",
+		"to=postgres%%253a%%252f%%252fapp%%253a%s%%2540pg",
+		"next=%%2Fa%%3Ftoken%%3D%[1]s%%26page%%3D2%%26api_key%%3D%[1]s",
+		"body=%%7B%%22password%%22%%3A+%%22%s%%22%%7D 100%%",
+		"Incorrect API key provided: %s. See the documentation.",
+		"Invalid API key: %s",
+		`the access token is not valid: "%s"`,
+		"bad credentials: %s",
+		"the new password is %s",
+		"env DB_PASSWORD was set to %s",
+		"set DB_PASSWORD: old -> %s, POOL: 5 -> 20|set DB_PASSWORD: %[1]s -> %[1]s, POOL: 5 -> 20",
+		"set db.password='a b' → '%s'|set db.password=%[1]s → %[1]s",
+		"changed DB_PASSWORD from old to %s.|changed DB_PASSWORD from %[1]s to %[1]s.",
+		"the API key was rotated from %[1]s to %[1]s",
+		"postgres://app:pa@ss/%s@pg/shop|postgres://app:%s@pg/shop",
+		"redis://:p/a@s.s/%s@cache:6379/0?client=a@b|redis://:%s@cache:6379/0?client=a@b",
+		"https://app:pa@ss/%s@api.example/a|https://app:%s@api.example/a",
+		"https://app:%s@registry.example/@scope/name",
+		"amqp://a:%[1]s@one/v;amqp://b:%[1]s@two/v",
 	} {
-		in, want := fmt.Sprintf(format, "hunter2"), fmt.Sprintf(format, mask)
+		// The expected result follows a bar if more than the placeholder is masked.
+		formats := strings.Split(format, "|")
+		in, want := fmt.Sprintf(formats[0], "hunter2"), fmt.Sprintf(formats[len(formats)-1], mask)
+
 		for _, maskText := range []func(string) string{Text, Message} {
 			assert.Equal(t, want, maskText(in))
 			assert.Equal(t, want, maskText(want), "masking must be idempotent")
@@ -127,6 +164,19 @@ func TestCredentialsAreMaskedInFilesAndMessages(t *testing.T) {
 	}
 
 	assert.Equal(t, "<name>password</name><value>xxxxx</value>", Message("<name>password</name><value><![CDATA[a<b>c]]></value>"))
+}
+
+func TestMessageMasksTokensInPaths(t *testing.T) {
+	for _, format := range []string{
+		"POST https://api.telegram.org/bot123456789:%s/sendMessage",
+		"POST https://discord.example/api/webhooks/1234567890123456789/%s: 404",
+		"GET /v1/token/%s/status",
+		"POST https://mainnet.infura.io/v3/%s failed",
+	} {
+		want := fmt.Sprintf(format, mask)
+		assert.Equal(t, want, Message(fmt.Sprintf(format, strings.Repeat("aB3dE", 7))))
+		assert.Equal(t, want, Message(want), "masking must be idempotent")
+	}
 }
 
 func TestMessageMasksVendorTokens(t *testing.T) {
@@ -153,6 +203,25 @@ func TestMessageKeepsProseAndIdentifiers(t *testing.T) {
 		"Deploy of datadog-agent:" + hex + " with shop/cart@sha256:" + hex + hex,
 		"request req_aB3dE9fGh1JkLm4nOp7QrS2t failed",
 		"tss_requests_in_flight_per_instance rose",
+		"map[Accept:[*/*] X-Request-Id:[" + hex + "]]",
+		`allowed headers: ["Authorization", "X-B3-TraceId", "Cookie", "Content-Type"]`,
+		"Authorization: denied by policy shop-admin",
+		"Unexpected token: '<' at position 0",
+		"GET /api/traces/" + hex + " and /v1/tokens/ce41d2f0-1f3a-4c1a-9d2e-1a7fb0db3c55",
+		"GET /api/v1/namespaces/shop/secrets/sh-helm-release-v1-cart-v12",
+		"GET /a?next=http%3A%2F%2Fauth%3A8080%2Fa%3Fq%3Da+b took 50% of %zz%4",
+		"secret not found: db-creds-v2",
+		"token expired: 2026-01-02T03:04:05Z, token is expired: 1h23m45s",
+		"token rejected for request: " + hex,
+		"token is invalid: SignatureDoesNotMatch",
+		"duplicate key: order12345",
+		"failed to send the token from cart to auth",
+		"Deploy of auth from 3f2a9c1d to 4b3c2d1e",
+		"TOKEN_TTL: 3600 -> 60, MAX_TOKENS from 4096 to 512, AUTH from true to false",
+		"spec.containers[a].env[DB_PASSWORD].valueFrom.secretKeyRef.key from password to password2",
+		"spec.volumes[tls].secret.secretName from tls-7c9d6f5b8d to tls-5b8d7c9d6f",
+		"no FOREIGN KEY from orders to users",
+		"web -> auth -> api-token -> postgres",
 		"data.site.xml from <value>5</value> to <value>6</value>",
 	} {
 		assert.Equal(t, s, Message(s))
