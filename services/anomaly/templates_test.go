@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -69,6 +70,25 @@ func TestTemplateTextIsNotStored(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "cart logged template t1 (text unavailable) for the first time.", got.GetAnomaly().GetDescription())
 	require.Nil(t, got.GetAnomaly().GetLogTemplate())
+}
+
+func TestTemplateTextIsMasked(t *testing.T) {
+	h := newHarness(t, nil)
+	padding := strings.Repeat(".", 470) // puts the end of the password beyond the limit
+	h.templates = fakeLogs{h.tenant: {{
+		Id: "t1", Template: "dial redis://:hunter2@cache <*>", Example: padding + " redis://:" + strings.Repeat("hunter2", 5) + "@cache",
+	}}}
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: []*anomalyv1.Anomaly{newTemplate("cart", 1)}})
+
+	listed := h.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()[0]
+	got, err := h.GetAnomaly(tenant.NewContext(t.Context(), h.tenant), &anomalyv1.GetAnomalyRequest{Id: listed.GetId()})
+	require.NoError(t, err)
+
+	for _, a := range []*anomalyv1.Anomaly{listed, got.GetAnomaly()} {
+		require.Equal(t, `cart logged "dial redis://:xxxxx@cache <*>" for the first time.`, a.GetDescription())
+		require.Equal(t, "dial redis://:xxxxx@cache <*>", a.GetLogTemplate().GetText())
+		require.Equal(t, padding+" redis://:xxxxx@cache", a.GetLogTemplate().GetExample())
+	}
 }
 
 // logRecords returns records of the templates t1, t2 and so on.

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/truncate"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -19,6 +20,8 @@ const (
 	lookupTimeout = 2 * time.Second
 	// maxTextBytes keeps a full page of anomalies within the size of a gRPC message.
 	maxTextBytes = 500
+	// marginBytes is also masked, so that a credential is recognized if the limit falls within it.
+	marginBytes = 500
 )
 
 // LogsClient is the part of LogsService that provides templates.
@@ -50,7 +53,7 @@ func (s *server) addTemplates(ctx context.Context, anomalies ...*anomalyv1.Anoma
 	}
 
 	for _, t := range found.GetTemplates() {
-		text, example := truncate.Valid(t.GetTemplate(), maxTextBytes), truncate.Valid(t.GetExample(), maxTextBytes)
+		text, example := excerpt(t.GetTemplate()), excerpt(t.GetExample())
 		for _, id := range append([]string{t.GetId()}, t.GetMergedIds()...) {
 			for _, a := range byTemplate[id] {
 				a.LogTemplate = &anomalyv1.LogTemplate{Id: t.GetId(), Text: text, Example: example}
@@ -58,6 +61,11 @@ func (s *server) addTemplates(ctx context.Context, anomalies ...*anomalyv1.Anoma
 			}
 		}
 	}
+}
+
+// excerpt returns the start of a template or a log message, with its credentials masked.
+func excerpt(s string) string {
+	return truncate.Valid(redact.Message(truncate.Prefix(s, maxTextBytes+marginBytes)), maxTextBytes)
 }
 
 func describe(a *anomalyv1.Anomaly, template string) string {
