@@ -31,6 +31,7 @@ var (
 		newForm("eyj", `()eyJ[\w-]{8,}\.[\w-]{4,}\.[\w-]*()`),
 		newForm("identified password", `(?i)(\b(?:identified (?:with \w+ )?(?:by|as)|password)\s+['"])[^'"]+(['"])`),         // SQL
 		newForm("passw secret token key salt", `(?i)((?:passw(?:or)?d|secret|token|key|salt)['"],\s*['"])[^'"]+(['"]\s*\))`), // a call with a name and a value
+		newForm("loginmodule", `(\buser_[\w.-]+ *= *\\?")[^"\\]+()`),                                                         // the users of a JAAS login module
 		newForm("sshpass sqlcmd", `(\bsshpass +-p *|\bsqlcmd (?:.* )?-P *)\S+()`),
 		newForm("--password-stdin", `(\becho +)\S+( *\|.*--password-stdin)`),
 		newForm(".auth(", `(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
@@ -71,7 +72,7 @@ var (
 
 	word       = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 	secretWord = regexp.MustCompile(`passw(?:or)?d|passphrase|bindpw|rootpw|r[ow]community|secret|token|credential|requirepass|masterauth|(?:api|access|private|license)key|` +
-		`\b(?:pass|pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds|pgpass|netrc|npmrc|userlist|headers)\b`)
+		`\b(?:(?:db|root|admin|user|key|store)?pass|[a-z]*pwd?|keys?|auth|authorization|cookie|salt|sig|signature|creds|pgpass|netrc|npmrc|userlist|headers)\b`)
 	// secretStems has a part of each secretWord, and is much faster to search for.
 	secretStems = strings.Fields("pass pw community secret token cred key auth cookie salt sig netrc npmrc userlist headers")
 	// lastSecretWord ends a name that is rarely followed by a colon in a sentence.
@@ -79,7 +80,8 @@ var (
 	passwordWord   = regexp.MustCompile(`(?i)pass|pw|secret`)
 	// settingWord ends the name of a setting that only concerns a credential, such as TOKEN_URL.
 	settingWord = regexp.MustCompile(`\b(?:file|path|dir|url|uri|addr|address|host|port|endpoint|service|server|name|ref|ttl|timeout|interval|expiry|` +
-		`seconds|enabled|prefix|size|length|type|mode|method|provider|issuer|audience|algorithm|version)$`)
+		`seconds|enabled|prefix|size|length|type|mode|method|provider|issuer|audience|algorithm|version|` +
+		`(?:sort|order|group|partition|shard|cache|foreign|label|topology) keys?)$`)
 	placeholder = regexp.MustCompile(`^(?i:true|false|yes|no|on|off|none|null|\$\(\w+\)|\$\{\w+\})?$`)
 	ordinary    = regexp.MustCompile(`^(?:\d{1,5}[a-z]{0,2}|https?://\S+|[a-z][a-z0-9.-]*:\d{2,5})$`)
 	digestName  = regexp.MustCompile(`(?i)checksum|hash|digest|sha|commit|revision|version`)

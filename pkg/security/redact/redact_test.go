@@ -79,6 +79,11 @@ func TestValueIsMaskedByName(t *testing.T) {
 	hex := strings.Repeat("0a", 32)
 	for _, tc := range []struct{ name, value, want string }{
 		{name: "DB_PASSWORD", value: "1234", want: mask},
+		{name: "PGPW", value: "hunter2", want: mask},
+		{name: "STOREPASS", value: "hunter2", want: mask},
+		{name: "JAAS", value: `PlainLoginModule required user_admin="hunter2";`, want: `PlainLoginModule required user_admin="` + mask + `";`},
+		{name: "SORT_KEY", value: "price", want: "price"},
+		{name: "BYPASS", value: "cache", want: "cache"},
 		{name: "stripeKey", value: "hunter2", want: mask},
 		{name: "Authorization", value: "hunter2", want: mask},
 		{name: "OTEL_EXPORTER_OTLP_HEADERS", value: "team=hunter2", want: mask},
