@@ -127,3 +127,17 @@ func testConn(t *testing.T, conn grpc.ClientConnInterface, e *fakeService) {
 	_, err = stream.Recv()
 	require.EqualError(t, err, "EOF")
 }
+
+func TestDefaultTimeoutIsNamed(t *testing.T) {
+	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
+	require.NoError(t, err)
+
+	local := rpc.NewLocal(i, time.Millisecond)
+	gatewayv1.RegisterConfigServiceServer(local, &fakeService{})
+
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "mode", "hang")
+
+	_, err = gatewayv1.NewConfigServiceClient(local.Conn()).GetConfig(ctx, &gatewayv1.GetConfigRequest{})
+	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
+	require.ErrorContains(t, err, "time limit of 1ms")
+}

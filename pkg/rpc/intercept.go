@@ -69,15 +69,23 @@ func (i *Interceptors) finish(ctx context.Context, method string, start time.Tim
 }
 
 // unaryDefaults sends the tenant with outgoing unary calls, and applies timeout to those without a
-// deadline.
+// deadline. The error of a call that exceeds it names the limit.
 func unaryDefaults(timeout time.Duration) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if _, ok := ctx.Deadline(); !ok {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, timeout)
-			defer cancel()
+		if _, ok := ctx.Deadline(); ok {
+			return invoke(tenant.Propagate(ctx), method, req, reply, cc, opts...)
 		}
-		return invoke(tenant.Propagate(ctx), method, req, reply, cc, opts...)
+
+		deadline := time.Now().Add(timeout)
+
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+
+		err := invoke(tenant.Propagate(ctx), method, req, reply, cc, opts...)
+		if status.Code(err) == codes.DeadlineExceeded && !time.Now().Before(deadline) {
+			return status.Errorf(codes.DeadlineExceeded, "the call exceeded its time limit of %v: %s", timeout, status.Convert(err).Message())
+		}
+		return err
 	}
 }
 
