@@ -47,7 +47,7 @@ func mountCompat(mux *route.Mux, conn func(string) grpc.ClientConnInterface, mem
 	mountQueryService(mux, jaeger)
 	mountPrometheus(mux, series, memory)
 	jaegerHandler := mountPrefixed(mux, jaegerPath, jaeger.Mount)
-	mountPrefixed(mux, "/tempo", (&tempoapi.API{Assembly: assembly}).Mount)
+	mountPrefixed(mux, "/tempo", (&tempoapi.API{Assembly: assembly, Memory: memory}).Mount)
 	// Grafana 12.1 omits the data source's path prefix when searching.
 	mux.HandleFunc("GET /api/traces", func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())

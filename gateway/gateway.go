@@ -63,7 +63,7 @@ type Deps struct {
 	UI fs.FS
 	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
-	// Memory signals when responses must be given up. It may be nil.
+	// Memory holds the reservations of queries, and signals when responses must be given up. It may be nil.
 	Memory *membudget.Budget
 	// Version is the version of Triflow, for the OpenAPI description and MCP clients.
 	Version string
@@ -212,8 +212,11 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 			return
 		}
 
+		ctx, sent := deps.Memory.WithResponse(r.Context())
+		defer sent()
+
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r.URL.Path))
-		handler.ServeHTTP(w, withHeader(r, w.Header()))
+		handler.ServeHTTP(w, withHeader(r.WithContext(ctx), w.Header()))
 	}), nil
 }
 

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/fullstorydev/grpchan/inprocgrpc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/membudget"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -29,23 +31,37 @@ func metricQueryMethods() []string {
 	}
 }
 
+// recordQueryMethods lists the methods with which users search and analyze traces and logs. They have no side
+// effects. Detection and diagnosis read through the evidence services instead. Replicas call each other through
+// PeerService, so that no two of them wait for each other's slots.
+func recordQueryMethods() []string {
+	return []string{
+		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
+		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
+		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
+		assemblyv1.AssemblyService_SearchTraces_FullMethodName,
+		assemblyv1.StoreService_AggregateTraces_FullMethodName,
+
+		logsv1.LogsService_AggregateLogs_FullMethodName,
+		logsv1.LogsService_GetTraceLogs_FullMethodName,
+		logsv1.LogsService_ListParameters_FullMethodName,
+		logsv1.LogsService_ListSequences_FullMethodName,
+		logsv1.LogsService_SearchLogs_FullMethodName,
+	}
+}
+
 // queryMethods lists the methods whose memory grows with the stored telemetry. None of them writes. The methods
 // that operators need under memory pressure, such as those for incidents, plans and ledgers, are not among them.
 func queryMethods() []string {
-	return append(metricQueryMethods(),
+	return append(slices.Concat(metricQueryMethods(), recordQueryMethods()),
 		anomalyv1.SeriesService_ReadIncrements_FullMethodName,
 
-		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
-		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
 		assemblyv1.AssemblyService_GetControlFlow_FullMethodName,
-		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
 		assemblyv1.AssemblyService_GetGraph_FullMethodName,
 		assemblyv1.AssemblyService_GetService_FullMethodName,
 		assemblyv1.AssemblyService_ListCharges_FullMethodName,
 		assemblyv1.AssemblyService_ListEntities_FullMethodName,
 		assemblyv1.AssemblyService_ListServices_FullMethodName,
-		assemblyv1.AssemblyService_SearchTraces_FullMethodName,
-		assemblyv1.StoreService_AggregateTraces_FullMethodName,
 
 		diagnosisv1.DiagnosisService_CheckRecovery_FullMethodName,
 		diagnosisv1.DiagnosisService_Diagnose_FullMethodName,
@@ -54,18 +70,13 @@ func queryMethods() []string {
 		evidencev1.LogEvidenceService_ReadTraceLogs_FullMethodName,
 		evidencev1.SeriesEvidenceService_ReadSeries_FullMethodName,
 		evidencev1.TraceEvidenceService_SampleTraces_FullMethodName,
-
-		logsv1.LogsService_AggregateLogs_FullMethodName,
-		logsv1.LogsService_ListParameters_FullMethodName,
-		logsv1.LogsService_ListSequences_FullMethodName,
-		logsv1.LogsService_SearchLogs_FullMethodName,
 	)
 }
 
 // limitQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
-// including those that are running when it begins. Metric queries also reserve their memory.
+// including those that are running when it begins. The queries of users also reserve their memory.
 func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
-	methods, metricMethods := queryMethods(), metricQueryMethods()
+	methods, metricMethods, recordMethods := queryMethods(), metricQueryMethods(), recordQueryMethods()
 	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or restart with a higher limit")
 
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
@@ -73,8 +84,11 @@ func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 			return next(ctx, req)
 		}
 
-		if slices.Contains(metricMethods, info.FullMethod) {
-			next = withReservation(memory, next)
+		switch {
+		case slices.Contains(metricMethods, info.FullMethod):
+			next = withReservation(memory, next) // these handlers reserve their responses
+		case slices.Contains(recordMethods, info.FullMethod):
+			next = withReservation(memory, holdingResponse(next))
 		}
 
 		ctx, cancel := memory.WithInterrupt(ctx)
@@ -93,25 +107,38 @@ func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 	}
 }
 
-// withReservation returns a handler that runs next within the memory of metric queries.
+// withReservation returns a handler that runs next within the memory of queries.
 func withReservation(memory *membudget.Budget, next grpc.UnaryHandler) grpc.UnaryHandler {
 	return func(ctx context.Context, req any) (resp any, err error) {
+		// A call within the process belongs to the query or the request of its caller.
+		for caller := inprocgrpc.ClientContext(ctx); caller != nil; caller = inprocgrpc.ClientContext(caller) {
+			ctx = membudget.Inherit(ctx, caller)
+		}
+
 		err = memory.RunQuery(ctx, func(ctx context.Context) (err error) {
 			resp, err = next(ctx, req)
 			return err
 		})
-
-		switch {
-		case err == nil:
-			return resp, nil
-		case errors.Is(err, membudget.ErrQueryTooLarge):
-			return nil, status.Error(codes.ResourceExhausted, err.Error())
-		case errors.Is(err, membudget.ErrQueriesBusy):
-			return nil, status.Error(codes.Unavailable, err.Error())
-		case errors.Is(err, context.Canceled):
-			return nil, status.FromContextError(err).Err()
+		if err != nil {
+			return nil, membudget.QueryStatus(err)
 		}
-		return nil, err
+		return resp, nil
+	}
+}
+
+// holdingResponse returns a handler that reserves the memory for sending the response of next.
+func holdingResponse(next grpc.UnaryHandler) grpc.UnaryHandler {
+	// The copies are the message, the gateway's copy of it, and a JSON buffer that grows by doubling.
+	const copies = 5
+
+	return func(ctx context.Context, req any) (any, error) {
+		resp, err := next(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+
+		message, _ := resp.(proto.Message)
+		return resp, membudget.HoldResponse(ctx, copies*int64(proto.Size(message)))
 	}
 }
 

@@ -3,16 +3,22 @@ package main
 import (
 	"context"
 	"io"
+	"log/slog"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/rpc"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
 func TestCriticalPressureInterruptsOnlyQueries(t *testing.T) {
@@ -47,7 +53,7 @@ func TestCriticalPressureInterruptsOnlyQueries(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestOnlyMetricQueriesAreLimitedByTheirShare(t *testing.T) {
+func TestOnlyQueriesOfUsersAreLimitedByTheirShare(t *testing.T) {
 	intercept := limitQueries(membudget.New(400 << 20))
 	query := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_QueryPrometheus_FullMethodName}
 	diagnosisRead := &grpc.UnaryServerInfo{FullMethod: anomalyv1.SeriesService_ReadIncrements_FullMethodName}
@@ -73,4 +79,46 @@ func TestOnlyMetricQueriesAreLimitedByTheirShare(t *testing.T) {
 		return intercept(t.Context(), 1<<20, query, hold)
 	})
 	require.NoError(t, err)
+}
+
+// nestingLogs answers a search with page_size bytes. A search with a query first repeats itself without the first
+// character.
+type nestingLogs struct {
+	logsv1.UnimplementedLogsServiceServer
+	client logsv1.LogsServiceClient
+}
+
+func (s *nestingLogs) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
+	if in.GetQuery() != "" {
+		return s.client.SearchLogs(ctx, &logsv1.SearchLogsRequest{Query: in.GetQuery()[1:]})
+	}
+	return &logsv1.SearchLogsResponse{NextPageToken: strings.Repeat("x", int(in.GetPageSize()))}, nil
+}
+
+func TestLogSearchesReserveMemory(t *testing.T) {
+	memory := membudget.New(32 << 20) // a query may use 6 MiB
+
+	interceptors, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
+	require.NoError(t, err)
+
+	interceptors.Inner = limitQueries(memory)
+	local := rpc.NewLocal(interceptors, time.Minute)
+	client := logsv1.NewLogsServiceClient(local.Conn())
+	logsv1.RegisterLogsServiceServer(local, &nestingLogs{client: client})
+
+	_, err = client.SearchLogs(t.Context(), &logsv1.SearchLogsRequest{PageSize: 2 << 20})
+	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+	require.ErrorContains(t, err, "exceeding the limit of 6.0 MiB")
+
+	_, err = client.SearchLogs(t.Context(), &logsv1.SearchLogsRequest{Query: strings.Repeat("x", 20)})
+	require.NoError(t, err, "nested calls share one slot")
+
+	ctx, sent := memory.WithResponse(t.Context())
+
+	_, err = client.SearchLogs(ctx, &logsv1.SearchLogsRequest{PageSize: 1 << 20})
+	require.NoError(t, err)
+	require.Greater(t, memory.QueryBytes(), int64(1<<20), "the response is not yet sent")
+
+	sent()
+	require.Zero(t, memory.QueryBytes())
 }

@@ -23,10 +23,10 @@ type Holder string
 const (
 	// Evidence is the cache of the series and traces that diagnosis has read.
 	Evidence Holder = "evidence_cache"
-	// MetricQueries is the memory that the running queries of metrics have reserved. See Budget.RunQuery.
-	MetricQueries Holder = "metric_queries"
 	// PendingSpans are the spans that wait for a sampling decision.
 	PendingSpans Holder = "pending_spans"
+	// Queries is the memory that the queries of users have reserved. See Budget.RunQuery.
+	Queries Holder = "queries"
 	// Requests are the OTLP requests that ingestion has not yet written to its WAL.
 	Requests Holder = "requests"
 	// StorageCache is the Pebble block cache of the trace and metric stores, including their memtables.
@@ -59,12 +59,12 @@ func shareOf(h Holder) (s share, ok bool) {
 	const mib = 1 << 20
 
 	s, ok = map[Holder]share{
-		Evidence:      {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
-		MetricQueries: {percent: 25, minBytes: 8 * mib, maxBytes: 2048 * mib, dedicatedMaxBytes: 2048 * mib},
-		PendingSpans:  {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
-		Requests:      {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
-		StorageCache:  {percent: 4, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
-		WALCache:      {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
+		Evidence:     {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
+		PendingSpans: {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		Queries:      {percent: 25, minBytes: 8 * mib, maxBytes: 2048 * mib, dedicatedMaxBytes: 2048 * mib},
+		Requests:     {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
+		StorageCache: {percent: 4, minBytes: 8 * mib, maxBytes: 32 * mib, dedicatedMaxBytes: 64 * mib},
+		WALCache:     {percent: 5, minBytes: 3 * mib, maxBytes: 48 * mib, dedicatedMaxBytes: 96 * mib},
 	}[h]
 	return s, ok
 }

@@ -19,8 +19,11 @@ const (
 	guaranteedPercent = 25
 	// The limits on running queries bound their use of the CPU.
 	maxQueries, maxTenantQueries = 16, 8
-	// maxQueryWait is how long a query waits for others to finish. It is shorter than the timeout of the Prometheus
-	// API, so that the client learns the reason.
+	// A query is large once it exceeds smallQueryBytes or smallQueryTime. Large queries get only some of the slots,
+	// so that small ones do not wait for them.
+	maxLargeQueries, maxTenantLargeQueries = 12, 6
+	smallQueryBytes, smallQueryTime        = 1 << 20, time.Second
+	// maxQueryWait is how long a query waits for others to finish.
 	maxQueryWait = 50 * time.Second
 )
 
@@ -45,7 +48,7 @@ type queryPool struct {
 	changed chan struct{}
 }
 
-type queryUsage struct{ queries, bytes int64 }
+type queryUsage struct{ queries, largeQueries, bytes int64 }
 
 // reservation is the memory of one attempt to run a query.
 type reservation struct {
@@ -53,6 +56,10 @@ type reservation struct {
 	tenant string
 	cancel context.CancelCauseFunc
 
+	isLarge      bool // the query needs a slot for large queries
+	hasLargeSlot bool
+
+	responseBytes int64 // the sum of the calls to HoldResponse
 	reservedBytes int64 // taken from the pool; it never shrinks
 	heldBytes     int64 // the sum of the calls to Hold
 	wantedBytes   int64 // the amount that was refused, or 0
@@ -61,20 +68,37 @@ type reservation struct {
 
 type reservationKey struct{}
 
-// RunQuery calls query with a context through which Hold and Reserve take memory from the share MetricQueries. The
-// context also provides the tenant. b must not be nil.
+// RunQuery calls query with a context through which Hold and Reserve take memory from the share Queries. The
+// context also provides the tenant. A nil b sets no limit.
 //
 // A query never waits while it holds memory. If others hold what it needs, its context is canceled, and query is
 // called again when the memory is free. query must therefore have no side effects. Waiting queries delay no others.
+// A call within another query uses the slot and the reservation of that query.
 //
 // RunQuery returns an error that wraps ErrQueryTooLarge or ErrQueriesBusy, the error of ctx, or else that of query.
 func (b *Budget) RunQuery(ctx context.Context, query func(context.Context) error) error {
-	waitCtx, stop := context.WithTimeout(ctx, maxQueryWait)
+	if b == nil || ctx.Value(reservationKey{}) != nil {
+		return query(ctx)
+	}
+
+	if response, ok := ctx.Value(responseKey{}).(*response); ok {
+		response.release()
+	}
+
+	// The wait ends before the deadline, so that the client learns the reason.
+	wait := maxQueryWait
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)*9/10)
+	}
+
+	waitCtx, stop := context.WithTimeout(ctx, wait)
 	defer stop()
 
 	var neededBytes int64
+	var isLarge bool
+
 	for {
-		r := &reservation{budget: b, tenant: tenant.FromContext(ctx)}
+		r := &reservation{budget: b, tenant: tenant.FromContext(ctx), isLarge: isLarge || neededBytes > smallQueryBytes}
 		if err := r.start(waitCtx, neededBytes); err != nil {
 			return err
 		}
@@ -86,8 +110,22 @@ func (b *Budget) RunQuery(ctx context.Context, query func(context.Context) error
 
 		// The query was still growing. Doubling keeps the number of attempts small.
 		neededBytes = 2 * r.wantedBytes
+		isLarge = r.isLarge
 	}
 }
+
+// Inherit returns ctx with the query and the response of caller, for a call that does not pass context values on.
+func Inherit(ctx, caller context.Context) context.Context {
+	for _, key := range []any{reservationKey{}, responseKey{}} {
+		if value := caller.Value(key); value != nil && ctx.Value(key) == nil {
+			ctx = context.WithValue(ctx, key, value)
+		}
+	}
+	return ctx
+}
+
+// MaxQueryBytes returns the most memory that one query can reserve.
+func (b *Budget) MaxQueryBytes() int64 { return b.Share(Queries) * queryPercent / 100 }
 
 // Hold reserves memory that the query of ctx keeps until it ends. If that fails, it cancels the query and returns an
 // error, which RunQuery handles. It does nothing outside of RunQuery, and is safe for concurrent use.
@@ -124,8 +162,9 @@ func (r *reservation) start(ctx context.Context, bytes int64) error {
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%w: a tenant may run %d and all tenants %d, within %s of memory; retry later or raise --memory-limit",
-				ErrQueriesBusy, maxTenantQueries, maxQueries, formatMiB(r.budget.Share(MetricQueries)))
+			return fmt.Errorf("%w: a tenant may run %d (%d large ones) and all tenants %d (%d), within %s of memory; "+
+				"retry later or raise --memory-limit",
+				ErrQueriesBusy, maxTenantQueries, maxTenantLargeQueries, maxQueries, maxLargeQueries, formatMiB(r.budget.Share(Queries)))
 		}
 	}
 }
@@ -143,9 +182,41 @@ func (r *reservation) tryStart(bytes int64) (started bool, changed <-chan struct
 		return false, p.changed
 	}
 
+	if r.isLarge && !r.takeLargeSlot() {
+		return false, p.changed
+	}
+
 	r.reservedBytes = bytes
-	p.add(r.tenant, 1, bytes)
+	p.add(r.tenant, queryUsage{queries: 1, bytes: bytes})
 	return true, nil
+}
+
+// takeLargeSlot marks the query as large, and reports whether it may run as such. The caller must hold the mutex of
+// the pool.
+func (r *reservation) takeLargeSlot() bool {
+	p := &r.budget.queries
+	r.isLarge = true
+
+	isFree := p.total.largeQueries < maxLargeQueries && p.tenants[r.tenant].largeQueries < maxTenantLargeQueries
+	if isFree && !r.hasLargeSlot {
+		r.hasLargeSlot = true
+		p.add(r.tenant, queryUsage{largeQueries: 1})
+	}
+	return r.hasLargeSlot
+}
+
+// markSlow restarts a query that has run for smallQueryTime, unless it gets a slot for large queries.
+func (r *reservation) markSlow() {
+	p := &r.budget.queries
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if r.err == nil && !r.takeLargeSlot() {
+		r.wantedBytes = r.reservedBytes
+		r.err = errRestart
+		r.cancel(errRestart)
+	}
 }
 
 // run calls query and releases the reservation. A refusal replaces the result, which may be incomplete.
@@ -153,21 +224,32 @@ func (r *reservation) run(ctx context.Context, query func(context.Context) error
 	ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)
 
+	slow := time.AfterFunc(smallQueryTime, r.markSlow)
+	defer slow.Stop()
+
 	defer func() {
-		if refusal := r.release(); refusal != nil {
+		if refusal := r.release(ctx); refusal != nil {
 			err = refusal
 		}
 	}()
 	return query(context.WithValue(ctx, reservationKey{}, r))
 }
 
-func (r *reservation) release() (refusal error) {
+func (r *reservation) release(ctx context.Context) (refusal error) {
 	p := &r.budget.queries
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.add(r.tenant, -1, -r.reservedBytes)
+	if response, ok := ctx.Value(responseKey{}).(*response); ok && r.err == nil {
+		response.keep(r.tenant, r.responseBytes)
+	}
+
+	if r.hasLargeSlot {
+		p.add(r.tenant, queryUsage{largeQueries: -1})
+	}
+
+	p.add(r.tenant, queryUsage{queries: -1, bytes: -r.reservedBytes})
 	p.notify()
 
 	refusal = r.err
@@ -194,14 +276,14 @@ func (r *reservation) grow(heldBytes, phaseBytes int64) error {
 		return nil
 	case wanted > r.limitBytes(queryPercent):
 		r.err = fmt.Errorf("%w: it may need %s of memory or more, exceeding the limit of %s for one query; "+
-			"select fewer series, shorten the range, increase the step or raise --memory-limit",
+			"select fewer series or results, shorten the range, increase the step or raise --memory-limit",
 			ErrQueryTooLarge, formatMiB(wanted), formatMiB(r.limitBytes(queryPercent)))
-	case !r.fits(added):
+	case !r.fits(added), wanted > smallQueryBytes && !r.takeLargeSlot():
 		r.wantedBytes = wanted
 		r.err = errRestart
 	default:
 		r.reservedBytes = wanted
-		p.add(r.tenant, 0, added)
+		p.add(r.tenant, queryUsage{bytes: added})
 	}
 	return r.err
 }
@@ -214,24 +296,23 @@ func (r *reservation) fits(bytes int64) bool {
 
 // limitBytes returns a percentage of the memory that queries can use now. The caller must hold the mutex of the pool.
 func (r *reservation) limitBytes(percent int64) int64 {
-	share := r.budget.Share(MetricQueries)
+	share := r.budget.Share(Queries)
 	usable := min(max(r.budget.queries.availableBytes, share*guaranteedPercent/100), share)
 	return usable * percent / 100
 }
 
 // add changes the usage of a tenant. The caller must hold p.mu.
-func (p *queryPool) add(tenant string, queries, bytes int64) {
-	p.total.queries += queries
-	p.total.bytes += bytes
+func (p *queryPool) add(tenant string, change queryUsage) {
+	p.total = p.total.plus(change)
 
-	usage := p.tenants[tenant]
-	usage.queries += queries
-	usage.bytes += bytes
-
-	p.tenants[tenant] = usage
-	if usage.queries == 0 {
+	p.tenants[tenant] = p.tenants[tenant].plus(change)
+	if p.tenants[tenant] == (queryUsage{}) {
 		delete(p.tenants, tenant)
 	}
+}
+
+func (u queryUsage) plus(v queryUsage) queryUsage {
+	return queryUsage{queries: u.queries + v.queries, largeQueries: u.largeQueries + v.largeQueries, bytes: u.bytes + v.bytes}
 }
 
 // notify wakes the waiting queries. The caller must hold p.mu.
@@ -249,7 +330,7 @@ func (p *queryPool) observeFree(bytes int64) {
 	p.notify()
 }
 
-// QueryBytes returns the memory that the running queries have reserved.
+// QueryBytes returns the memory that queries and their responses have reserved.
 func (b *Budget) QueryBytes() int64 {
 	b.queries.mu.Lock()
 	defer b.queries.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -83,12 +84,82 @@ func TestQueryRestartsWhenMemoryIsFree(t *testing.T) {
 	})
 }
 
+func TestLargeQueriesLeaveSlotsForSmallOnes(t *testing.T) {
+	for name, bytes := range map[string]int64{"memory": 2 * mib, "time": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := New(queryTestLimit)
+
+				var all []*testQuery
+				for range maxTenantQueries {
+					all = append(all, startQuery(t, b, "a", bytes))
+				}
+
+				<-time.After(2 * smallQueryTime)
+
+				small := startQuery(t, b, "a", 1)
+				require.True(t, small.isRunning)
+
+				for _, q := range all {
+					close(q.done)
+				}
+
+				for _, q := range all {
+					require.NoError(t, <-q.result)
+				}
+
+				require.NoError(t, small.finish())
+				require.Zero(t, b.queries.total)
+			})
+		})
+	}
+}
+
+func TestResponseStaysReserved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(queryTestLimit)
+		ctx, sent := b.WithResponse(t.Context())
+
+		query := func(ctx context.Context) error {
+			require.NoError(t, Hold(ctx, 10*mib))
+			return HoldResponse(ctx, 60*mib)
+		}
+
+		for range 2 {
+			require.NoError(t, b.RunQuery(ctx, query), "a request does not wait for itself")
+			require.EqualValues(t, 60*mib, b.QueryBytes())
+		}
+
+		<-time.After(2 * maxResponseTime)
+		require.Zero(t, b.QueryBytes(), "the client does not read")
+
+		require.NoError(t, b.RunQuery(ctx, query))
+		sent()
+		require.Empty(t, b.queries.tenants)
+	})
+}
+
+func TestWaitEndsBeforeTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(queryTestLimit)
+		startQuery(t, b, "a", 75*mib)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+
+		require.ErrorIs(t, b.RunQuery(ctx, func(ctx context.Context) error { return Hold(ctx, 75*mib) }), ErrQueriesBusy)
+		require.NoError(t, ctx.Err())
+	})
+}
+
 func TestOneTenantDoesNotTakeAllSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(queryTestLimit)
 		for range maxTenantQueries {
 			require.True(t, startQuery(t, b, "a", 1).isRunning)
 		}
+
+		require.False(t, startQuery(t, b, "a", 1).isRunning)
 
 		waiting := startQuery(t, b, "a", 1)
 		require.True(t, startQuery(t, b, "b", 1).isRunning)

@@ -10,10 +10,8 @@ const bytesPerActiveSeries, bytesPerDetectedSeries = 1200, 700
 func (s *Service) trackMemory() (untrack func() error) {
 	untrackSeries := s.deps.Memory.Track(membudget.ActiveSeries, func() int64 { return s.store.NumSeries() * bytesPerActiveSeries })
 	untrackDetectors := s.deps.Memory.Track(membudget.Detectors, s.detectorBytes)
-	untrackQueries := s.deps.Memory.Track(membudget.MetricQueries, s.deps.Memory.QueryBytes)
 
 	return func() error {
-		untrackQueries()
 		untrackSeries()
 		untrackDetectors()
 		return nil

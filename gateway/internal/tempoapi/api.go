@@ -12,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 // version is the last Tempo release without gRPC streaming search, which makes Grafana use HTTP.
@@ -20,6 +21,8 @@ const version = "2.1.0"
 // API serves Tempo queries. It is safe for concurrent use.
 type API struct {
 	Assembly lookup.Assembly
+	// Memory limits the searches. It may be nil.
+	Memory *membudget.Budget
 }
 
 // Mount registers the HTTP handlers under prefix.

@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
 	"github.com/triflow/triflow/gateway/internal/traceql"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -65,7 +66,16 @@ type metrics struct {
 	Total     int `json:"totalJobs"`
 }
 
-func (a *API) search(r *http.Request) (any, error) {
+// search runs as one query, because its response collects the results of many calls.
+func (a *API) search(r *http.Request) (response any, err error) {
+	err = a.Memory.RunQuery(r.Context(), func(ctx context.Context) (err error) {
+		response, err = a.runSearch(r.WithContext(ctx))
+		return err
+	})
+	return response, membudget.QueryStatus(err)
+}
+
+func (a *API) runSearch(r *http.Request) (any, error) {
 	q := params.Values{Values: r.URL.Query()}
 	prefilter := parseTimeRange(&q)
 	prefilter.MinDuration, prefilter.MaxDuration = parseDuration(&q, "minDuration"), parseDuration(&q, "maxDuration")
@@ -90,7 +100,7 @@ func (a *API) search(r *http.Request) (any, error) {
 	if text == "" {
 		err = out.byTags(r.Context(), a.Assembly, prefilter, limit)
 	} else {
-		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: limit}), query, spans)
+		err = out.bySpans(r.Context(), lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: limit}), query, spans)
 	}
 	return out, err
 }
@@ -122,7 +132,7 @@ func parseDuration(q *params.Values, name string) *durationpb.Duration {
 const maxSets = 1000
 
 // bySpans collects the results of a TraceQL search.
-func (r *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
+func (r *searchResponse) bySpans(ctx context.Context, hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
 	for hit, err := range hits {
 		if tooMany, ok := errors.AsType[*lookup.TooManyError](err); ok && tooMany.Found > 0 {
 			r.Metrics.Total++
@@ -142,9 +152,34 @@ func (r *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *trac
 			one.SpanSets = append(one.SpanSets, set)
 		}
 
+		if err := membudget.HoldResponse(ctx, one.responseBytes()); err != nil {
+			return err
+		}
+
 		r.Traces, r.Metrics.Traces = append(r.Traces, one), hit.Read
 	}
 	return nil
+}
+
+// responseBytes estimates the memory of the spans of a row while the response is encoded.
+func (r *row) responseBytes() int64 {
+	// The copies are the row and a JSON buffer that grows by doubling.
+	const copies, spanBytes = 4, 128
+
+	var bytes int
+	for _, set := range r.SpanSets {
+		for _, attribute := range set.Attributes {
+			bytes += len(attribute)
+		}
+
+		for _, s := range set.Spans {
+			bytes += spanBytes + len(s.Name)
+			for _, attribute := range s.Attributes {
+				bytes += len(attribute)
+			}
+		}
+	}
+	return copies * int64(bytes)
 }
 
 func toSpan(s *lookup.Span, query *traceql.Query) span {

@@ -79,7 +79,11 @@ type Table struct {
 	limit  int
 	groups map[string]*Group
 	other  Group
+	bytes  int64 // estimated size of the groups
 }
+
+// groupBytes is the size of a group with its map entry and a histogram of about 100 buckets.
+const groupBytes = 1024
 
 // New returns a table of at most limit groups.
 func New(limit int) *Table { return &Table{limit: limit, groups: make(map[string]*Group)} }
@@ -101,6 +105,7 @@ func (t *Table) group(key string) *Group {
 
 	g := new(Group)
 	t.groups[key] = g
+	t.bytes += groupBytes + int64(len(key))
 	return g
 }
 

@@ -6,11 +6,14 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/membudget"
 )
 
 // Parallel aggregates parts 0 to parts-1 on all CPUs and returns the merged table, which has at
 // most limit groups. It calls newWorker once per goroutine; the returned function adds one part to
-// that worker's table. Parallel stops at the first error or when ctx is canceled.
+// that worker's table. Parallel stops at the first error or when ctx is canceled. It reports the
+// size of the tables to membudget.Hold.
 func Parallel(ctx context.Context, parts, limit int, newWorker func(*Table) func(part int) error) (*Table, error) {
 	tables := make([]*Table, max(min(runtime.GOMAXPROCS(0), parts), 1))
 	var next atomic.Int64
@@ -24,7 +27,14 @@ func Parallel(ctx context.Context, parts, limit int, newWorker func(*Table) func
 				if part >= parts || ctx.Err() != nil {
 					return ctx.Err()
 				}
+
+				previousBytes := tables[i].bytes
+
 				if err := count(part); err != nil {
+					return err
+				}
+
+				if err := membudget.Hold(ctx, tables[i].bytes-previousBytes); err != nil {
 					return err
 				}
 			}

@@ -303,7 +303,7 @@ func TestEndpointsReserveMemory(t *testing.T) {
 	r.push(1, gauge("queue_length", begin, 1))
 
 	memory := membudget.New(1)
-	limit := memory.Share(membudget.MetricQueries) * 3 / 4
+	limit := memory.Share(membudget.Queries) * 3 / 4
 
 	for _, request := range []string{
 		"query?query=queue_length", "query_range?query=1&start=0&end=1&step=1", "series?match[]=queue_length",

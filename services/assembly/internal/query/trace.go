@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
@@ -66,6 +67,16 @@ func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, e
 	}
 	if len(spans) == 0 {
 		return nil, fmt.Errorf("read trace %s: %w", t.ID, errCorrupt)
+	}
+
+	// The view of a span is about as large as its encoding. A query reads one trace at a time.
+	var usedBytes int64
+	for _, s := range spans {
+		usedBytes += 2 * int64(len(s.Request))
+	}
+
+	if err := membudget.Reserve(ctx, usedBytes); err != nil {
+		return nil, err
 	}
 
 	view, err := model.ParseViewCached(spans, entities)

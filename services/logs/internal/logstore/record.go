@@ -120,3 +120,9 @@ func qualityFlags(r *otlplogsv1.LogRecord, resolved ResolvedTime) (flags []strin
 	}
 	return flags
 }
+
+// RecordBytes estimates the memory of a decoded record.
+func RecordBytes(log *logsv1.LogRecord) int64 {
+	const recordBytes, attributeBytes = 512, 192
+	return int64(recordBytes + len(log.GetAttributes())*attributeBytes + proto.Size(log))
+}

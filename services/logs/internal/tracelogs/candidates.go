@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/correlate"
+	"github.com/triflow/triflow/pkg/membudget"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -86,9 +87,17 @@ func (f Finder) candidates(ctx context.Context, store logstore.Reader, all []log
 
 		complete = complete && page.Cursor == ""
 		for _, r := range page.Logs {
-			if !seen[r.GetId()] {
-				seen[r.GetId()], records = true, append(records, r)
+			if seen[r.GetId()] {
+				continue
 			}
+
+			// The correlation keeps the text of the record a second time.
+			if err := membudget.Hold(ctx, 2*logstore.RecordBytes(r)); err != nil {
+				return nil, false, err
+			}
+
+			seen[r.GetId()] = true
+			records = append(records, r)
 		}
 	}
 	return records, complete, nil

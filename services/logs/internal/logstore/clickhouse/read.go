@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -114,6 +115,8 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 		return page, err
 	}
 
+	var usedBytes int64
+
 	cursor := q.Cursor
 	full := false
 	visit := func(r *row) error {
@@ -131,8 +134,13 @@ func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Pag
 		}
 
 		log, err := s.toAPI(r)
+		if err != nil {
+			return err
+		}
+
 		page.Logs = append(page.Logs, log)
-		return err
+		usedBytes += logstore.RecordBytes(log)
+		return membudget.Reserve(ctx, usedBytes)
 	}
 
 	for scanned, limit := 0, q.Limit+1; ; limit = min(4*limit, maxSearchRows) {

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
 // Search implements logstore.Store.
-func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page, err error) {
+func (s *Store) Search(ctx context.Context, q logstore.Query) (page logstore.Page, err error) {
 	_, done, err := s.acquire()
 	if err != nil {
 		return logstore.Page{}, err
@@ -24,6 +25,8 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 		return logstore.Page{}, err
 	}
 
+	var usedBytes int64
+
 	found := make(map[blockstore.Location]*matchedChunk)
 	hits, next, err := s.records.SearchParts(searcher.blockQuery, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
 		data, candidate, err := searcher.open(h)
@@ -34,6 +37,11 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 		for i := range searcher.chunk.logs.Records {
 			if at := searcher.chunk.position(i); searcher.blockQuery.Contains(at) && searcher.matches(i) {
 				if found[h.Location] == nil {
+					usedBytes += matchedChunkCopies * int64(len(data))
+					if err := membudget.Reserve(ctx, usedBytes); err != nil {
+						return 0, err
+					}
+
 					found[h.Location] = &matchedChunk{chunk: h.ID, data: slices.Clone(data)} // avoid retaining the entire block
 				}
 				take(at)
@@ -51,6 +59,11 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 		}
 
+		usedBytes += logstore.RecordBytes(log)
+		if err := membudget.Reserve(ctx, usedBytes); err != nil {
+			return logstore.Page{}, err
+		}
+
 		page.Logs = append(page.Logs, log)
 	}
 	if next != nil {
@@ -61,6 +74,9 @@ func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page,
 
 // recordBytes is a typical record size, used to estimate scan cost without decoding a chunk.
 const recordBytes = 256
+
+// matchedChunkCopies allows for the data of a matchedChunk and its view.
+const matchedChunkCopies = 2
 
 // matchedChunk is a lazily decoded chunk that contains a search hit.
 type matchedChunk struct {

@@ -15,6 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/membudget"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -29,6 +31,7 @@ func Run(t *testing.T, newEngine func(t *testing.T) Engine) {
 		"letter case":   testLetterCase,
 		"round trip":    testRoundTrip,
 		"pagination":    testPagination,
+		"memory":        testSearchMemory,
 		"recovery":      testRecovery,
 		"get record":    testRecord,
 		"aggregation":   testAggregate,
@@ -217,6 +220,18 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 	rec, err = recoverAll(s)
 	require.NoError(t, err)
 	require.Len(t, rec.Templates["cart"], 3, "a template removed and recreated in one commit must remain")
+}
+
+func testSearchMemory(t *testing.T, s logstore.Store, _ func() logstore.Store) {
+	Commit(t, s, TenEntries()...)
+
+	memory := membudget.New(0)
+	err := memory.RunQuery(t.Context(), func(ctx context.Context) error {
+		page, err := s.Search(ctx, logstore.Query{Limit: 100, ScanLimit: 1000})
+		require.Greater(t, memory.QueryBytes(), int64(proto.Size(&logsv1.SearchLogsResponse{Logs: page.Logs})))
+		return err
+	})
+	require.NoError(t, err)
 }
 
 func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
