@@ -31,19 +31,16 @@ const (
 	lookback = 5 * time.Minute
 	// maxSamples limits the samples that one query holds at once.
 	maxSamples = 10_000_000
-	// limitBytesPerSample is the part of the memory limit that a query needs for each sample. A sample has 16
-	// bytes, but the engine copies growing slices, and most of the memory is in use before the query starts.
-	limitBytesPerSample = 256
+	// bytesPerSample is the size of a time and a float.
+	bytesPerSample = 16
 	// bytesPerListed is the size of a label name or value in the sets and lists of a response, without its text.
 	bytesPerListed = 128
 )
 
-// sampleLimit returns the number of samples that one query may load.
+// sampleLimit returns the number of samples that one query may load. A query that reserves its memory exceeds its
+// reservation first, unless the limit is maxSamples.
 func sampleLimit(memory *membudget.Budget) int {
-	if memory.LimitBytes() == 0 {
-		return maxSamples
-	}
-	return int(min(memory.LimitBytes()/limitBytesPerSample, maxSamples))
+	return int(min(memory.MaxQueryBytes()/bytesPerSample, maxSamples))
 }
 
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero

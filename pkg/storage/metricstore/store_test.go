@@ -277,10 +277,10 @@ func TestMemoryLimitBoundsTheSamplesOfAQuery(t *testing.T) {
 	require.NoError(t, h.Close())
 
 	options := h.opts
-	options.Memory = membudget.New(100 * limitBytesPerSample)
+	options.Memory = membudget.New(1) // a query may have 6 MiB, or 393,216 samples
 	h.open(options)
 
-	for query, isAllowed := range map[string]bool{"vector(1)[40s:1s]": true, "vector(1)[200s:1s]": false} {
+	for query, isAllowed := range map[string]bool{"vector(1)[190s:1ms]": true, "vector(1)[400s:1ms]": false} {
 		q, err := h.InstantQuery(t.Context(), query, baseTime, 0)
 		require.NoError(t, err)
 		require.Equal(t, isAllowed, q.Exec(t.Context()).Err == nil, query)

@@ -1,6 +1,7 @@
 package querylimit
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/prometheus/prometheus/promql/parser"
@@ -161,9 +162,31 @@ func (q *query) sampleBytes(n *node, histogramBytes float64) float64 {
 	// Series that exist for a short time share their slices, which are then at least half full. The sample limit of the
 	// engine is reliable only for floats.
 	if sharesSlices(n) && !q.hasHistograms {
-		points = min(points, 2*(float64(q.opts.MaxSamples)+n.steps))
+		points = min(points, 2*(q.filledPoints(n)+n.steps))
 	}
 	return points*bytesPerPoint + n.steps*histogramBytes
+}
+
+// filledPoints bounds the points of a result that have a value, given the samples that have been read so far. A series
+// has values from its first sample until its last one leaves the range.
+func (q *query) filledPoints(n *node) float64 {
+	limit := float64(q.opts.MaxSamples)
+
+	s := n.selection
+	for _, child := range n.children {
+		if child.expr.Type() == parser.ValueTypeMatrix {
+			s = child.selection
+		}
+	}
+
+	if s == nil || s.isPinned {
+		return limit
+	}
+
+	rangeMillis := float64(cmp.Or(s.rangeMillis, q.statement.LookbackDelta.Milliseconds()))
+	series := float64(len(s.series))
+
+	return min(limit, series+(s.lifetimeMillis.bound+series*rangeMillis)/n.stepMillis)
 }
 
 // sharesSlices reports whether the engine gives the unused capacity of a series to the next one.

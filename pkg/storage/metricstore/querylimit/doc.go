@@ -7,7 +7,8 @@
 //
 //  1. Before parsing, from the tokens of the query.
 //  2. Before evaluation, from the expression and the label sets that its selectors have found.
-//  3. During evaluation, whenever a series has more samples in a range, or larger histograms, than assumed so far.
+//  3. During evaluation, whenever a series has a longer life, more samples in a range or larger histograms
+//     than assumed so far.
 //
 // The counts of series, steps and label bytes are upper bounds. The bytes for each of them follow the data
 // structures of the engine, so review them when it is upgraded.

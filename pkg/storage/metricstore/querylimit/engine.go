@@ -182,7 +182,7 @@ func (r querier) Select(ctx context.Context, sorted bool, hints *storage.SelectH
 
 	delete(q.selectors, matchers[0])
 
-	s := &selection{query: q, rangeMillis: hints.Range, skipsBuckets: selector.SkipHistogramBuckets}
+	s := &selection{query: q, rangeMillis: hints.Range, skipsBuckets: selector.SkipHistogramBuckets, isPinned: selector.Timestamp != nil}
 	q.selections[selector] = s
 
 	if ctx.Err() == nil {

@@ -169,6 +169,28 @@ func TestMemoryBeyondSamplesIsLimited(t *testing.T) {
 	}
 }
 
+func TestReservationFollowsTheLifetimeOfSeries(t *testing.T) {
+	options := testOptions()
+	options.MaxSamples = 10_000_000
+
+	var longLived seriesList
+	for i := range 20 * testPods {
+		longLived = append(longLived, floatSeries(0, "__name__", "job_info", "job", strconv.Itoa(i)))
+	}
+
+	for _, text := range []string{`count(job_info)`, `count(last_over_time(job_info[5m]))`} {
+		run := func(data seriesList) error {
+			return membudget.New(testLimitBytes).RunQuery(t.Context(), func(ctx context.Context) error {
+				_, err := evaluate(ctx, NewEngine(options), data, text)
+				return err
+			})
+		}
+
+		require.NoError(t, run(testData()), text)
+		require.ErrorIs(t, run(longLived), membudget.ErrQueryTooLarge, text)
+	}
+}
+
 func TestSampleLimitIsNamed(t *testing.T) {
 	_, err := evaluateWithin(t, 0, testData(), `last_over_time(cpu_total[1h:5s])`)
 	require.ErrorAs(t, err, new(promql.ErrTooManySamples))

@@ -23,6 +23,8 @@ const (
 type node struct {
 	expr  parser.Expr
 	steps float64
+	// stepMillis is the time between two steps.
+	stepMillis float64
 	// children are all operands. The series of the result derive from those of inputs.
 	children, inputs []*node
 	// selection is set for a selector.
@@ -71,21 +73,22 @@ func (f labelFilter) or(g labelFilter) labelFilter {
 }
 
 // timeRange is the range over which an expression is evaluated.
-type timeRange struct{ millis, steps float64 }
+type timeRange struct{ millis, stepMillis, steps float64 }
 
 func newTimeRange(millis float64, step time.Duration) timeRange {
-	return timeRange{millis: millis, steps: math.Floor(millis/float64(max(step.Milliseconds(), 1))) + 1}
+	stepMillis := float64(max(step.Milliseconds(), 1))
+	return timeRange{millis: millis, stepMillis: stepMillis, steps: math.Floor(millis/stepMillis) + 1}
 }
 
 // plan returns the bounds of an expression that is evaluated over r.
 func (q *query) plan(expr parser.Expr, r timeRange) *node {
-	n := &node{expr: expr, steps: r.steps, fanout: 1, keeps: allLabels}
+	n := &node{expr: expr, steps: r.steps, stepMillis: r.stepMillis, fanout: 1, keeps: allLabels}
 
 	switch e := expr.(type) {
 	case *parser.ParenExpr:
 		return q.plan(e.Expr, r)
 	case *parser.StepInvariantExpr:
-		r = timeRange{steps: 1}
+		r = newTimeRange(0, 0)
 	case *parser.SubqueryExpr:
 		step := e.Step
 		if step == 0 {

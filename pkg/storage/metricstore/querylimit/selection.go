@@ -27,6 +27,8 @@ type selection struct {
 	rangeMillis int64
 	// skipsBuckets is true if the engine keeps only the count and the sum of histograms.
 	skipsBuckets bool
+	// isPinned is true if the selector has an @ modifier, so that one sample can serve all steps.
+	isPinned bool
 
 	series   []storage.Series
 	next     int
@@ -37,6 +39,8 @@ type selection struct {
 	histogramBytes, maxHistogramBytes gauge
 	// windowSamples is the number of samples of one series within the range. readBytes is the size of all samples.
 	windowSamples, readBytes gauge
+	// lifetimeMillis is the sum, over all series, of the time from the first to the last sample.
+	lifetimeMillis gauge
 }
 
 // gauge is a growing measurement. Its bound stays ahead of it, so that the reservation is seldom recomputed.
@@ -155,6 +159,8 @@ type meteredIterator struct {
 	selection *selection
 
 	histogramBytes float64 // of the largest histogram
+	hasSample      bool
+	lastTime       int64
 	// The samples are counted in consecutive windows as long as the range. Any range lies within two of them.
 	windowEnd                            int64
 	windowSamples, previousWindowSamples float64
@@ -180,11 +186,19 @@ func (it *meteredIterator) count(valueType chunkenc.ValueType) chunkenc.ValueTyp
 		return chunkenc.ValNone
 	}
 
+	t := it.AtT()
+	if it.hasSample && s.lifetimeMillis.raise(s.lifetimeMillis.value+float64(t)-float64(it.lastTime)) {
+		s.query.reserve()
+	}
+
+	it.hasSample = true
+	it.lastTime = t
+
 	if s.rangeMillis == 0 {
 		return valueType
 	}
 
-	if t := it.AtT(); t >= it.windowEnd {
+	if t >= it.windowEnd {
 		it.previousWindowSamples = it.windowSamples
 		it.windowSamples = 0
 		it.windowEnd = t + s.rangeMillis

@@ -552,7 +552,7 @@ export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE_
  * Prometheus HTTP API under /prometheus.
  *
  * A query may load 10 million samples, return 2 million values and run for one minute. A memory limit
- * below 2.4 GiB lowers the samples to one per 256 bytes. A query also reserves memory, and waits while
+ * below 814 MiB lowers the samples in proportion to it. A query also reserves memory, and waits while
  * others hold it or its tenant runs 8 queries. Every method can return INVALID_ARGUMENT,
  * DEADLINE_EXCEEDED, or UNAVAILABLE after shutdown or 50 s of waiting.
  *
