@@ -112,7 +112,7 @@ func withReservation(memory *membudget.Budget, next grpc.UnaryHandler) grpc.Unar
 	return func(ctx context.Context, req any) (resp any, err error) {
 		// A call within the process belongs to the query or the request of its caller.
 		for caller := inprocgrpc.ClientContext(ctx); caller != nil; caller = inprocgrpc.ClientContext(caller) {
-			ctx = membudget.Inherit(ctx, caller)
+			ctx = membudget.Inherit(ctx, caller) //nolint:fatcontext // at most two values are added
 		}
 
 		err = memory.RunQuery(ctx, func(ctx context.Context) (err error) {

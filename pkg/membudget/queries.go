@@ -118,7 +118,7 @@ func (b *Budget) RunQuery(ctx context.Context, query func(context.Context) error
 func Inherit(ctx, caller context.Context) context.Context {
 	for _, key := range []any{reservationKey{}, responseKey{}} {
 		if value := caller.Value(key); value != nil && ctx.Value(key) == nil {
-			ctx = context.WithValue(ctx, key, value)
+			ctx = context.WithValue(ctx, key, value) //nolint:fatcontext // there are two keys
 		}
 	}
 	return ctx
