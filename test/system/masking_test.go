@@ -84,6 +84,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 
 	traffic := cartTraffic{s, time.Now().Add(-6 * time.Minute), rand.New(rand.NewPCG(1, 2))}
 	traffic.sendUntil(time.Now(), good, "1", 0)
+
 	bad := releaseCart(t, cluster, "2", "5ms")
 	sendUnmaskedEdit(s)
 	s.mustRun("changes", "report", "config", "cart", "--description", "set password="+planted)
@@ -101,6 +102,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 	// The masked plan can be approved, and restores the real values.
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodPost, s.rest+"/api/v1/remediations/"+plan.ID+":approve", fmt.Sprintf(`{"planHash": %q}`, plan.PlanHash), nil))
 	s.awaitPlan(plan.Playbook, "VERIFYING")
+
 	restored, err := cluster.Resource("apps/v1", "Deployment", "shop").Get(t.Context(), "cart", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, 8, strings.Count(fmt.Sprint(restored.Object["spec"]), planted+"1"))
@@ -108,6 +110,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 	s.mustRun("incidents", "note", plan.IncidentID, "retry with --token "+planted)
 	s.mustRun("plans", "stop", "--reason", "rotate http://app:"+planted+"@api")
 	s.mustRun("settings", "audit", "verify")
+
 	backup := tempPath(t, "backup")
 	s.mustRun("tools", "backup", backup)
 	watcher.stop()
