@@ -16,6 +16,7 @@ func TestTextMasksCredentials(t *testing.T) {
 	for in, want := range map[string]string{
 		"postgres://cart:hunter2@db:5432/cart?sslmode=disable":  "postgres://cart:xxxxx@db:5432/cart?sslmode=disable",
 		"amqp://cart:hun/ter2@broker":                           "amqp://cart:xxxxx@broker",
+		"cart:hun/ter2@tcp(db:3306)/cart":                       "cart:xxxxx@tcp(db:3306)/cart",
 		"cart:hunter2@tcp(db:3306)/cart":                        "cart:xxxxx@tcp(db:3306)/cart",
 		"https://0123456789abcdef@errors.example/1":             "https://xxxxx@errors.example/1",
 		"url: http://api/v1?limit=5&api_key=hunter2&x=1":        "url: http://api/v1?limit=5&api_key=xxxxx&x=1",

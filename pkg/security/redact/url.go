@@ -8,7 +8,7 @@ import (
 
 var (
 	// urlPassword also matches the data source names of Oracle and of Go's MySQL driver.
-	urlPassword = regexp.MustCompile(`(://[^\s/:@]*:|jdbc:oracle:\w+:\w+/)[^\s/]+(@)|(\w:)[^\s/]+(@(?:tcp|unix)\()`)
+	urlPassword = regexp.MustCompile(`(://[^\s/:@]*:|jdbc:oracle:\w+:\w+/)[^\s/]+(@)|(\w:)[^\s/]\S*(@(?:tcp|unix)\()`)
 	maskedUser  = regexp.MustCompile(`(\w+)://[^\s/:@]*:` + mask + `@`)
 	endOfPath   = regexp.MustCompile(`[\s"',]|[?;&][\w.-]+=|://|$`)
 	// pathScheme is a scheme whose paths can contain "@", as in "/@scope/name" or "/cart.git@v1".
