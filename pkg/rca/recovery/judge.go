@@ -115,6 +115,11 @@ func (c *checker) judge(s Subject, r reference) Signal {
 	before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
 	signal.Current = r.original(period.mean())
 
+	// After a prompt action, the fault of the reference includes the time after it.
+	if len(before) > 0 {
+		signal.During = r.original(before.mean())
+	}
+
 	switch covered := period.extent(r.step); {
 	case r.isAbnormal(period):
 		signal.State = NotRecovered

@@ -347,6 +347,8 @@ func TestImproved(t *testing.T) {
 	untreated.Since, prompt.Since = 0, at(onset+20)
 	faster := levels(0.014, 0.2, 0.04)
 
+	require.InDelta(t, 0.9, Check(prompt).Signals[0].During, 1e-9)
+
 	for name, tt := range map[string]struct {
 		in   Input
 		want bool
