@@ -302,16 +302,20 @@ func (c *tenantClient) mutableState() (all []string) {
 }
 
 // orderedWrites returns the writes with ResolveIncident last, because others need an open incident.
+// ReportChange precedes only that, because a change voids a waiting plan.
 func (d *tenantDeployment) orderedWrites() []endpoint {
-	var first, last []endpoint
+	var first, changes, last []endpoint
 	for _, e := range d.ofKind(probeWrite) {
-		if e.name == "DiagnosisService/ResolveIncident" {
+		switch e.name {
+		case "DiagnosisService/ReportChange":
+			changes = append(changes, e)
+		case "DiagnosisService/ResolveIncident":
 			last = append(last, e)
-		} else {
+		default:
 			first = append(first, e)
 		}
 	}
-	return append(first, last...)
+	return slices.Concat(first, changes, last)
 }
 
 func (d *tenantDeployment) checkWrites() {
