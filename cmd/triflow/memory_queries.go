@@ -73,6 +73,11 @@ func queryMethods() []string {
 	)
 }
 
+// runsQueries reports whether the process of a service has queries that reserve memory.
+func runsQueries(service string) bool {
+	return !slices.Contains([]string{"ingestion", "sampling", "diagnosis", "remediation", "watcher"}, service)
+}
+
 // limitQueries returns an interceptor that fails queries with UNAVAILABLE under critical memory pressure,
 // including those that are running when it begins. The queries of users also reserve their memory.
 func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {

@@ -145,7 +145,9 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	}
 
 	p.interceptors.Inner = limitQueries(p.memory)
-	p.memory.Track(membudget.Queries, p.memory.QueryBytes)
+	if runsQueries(service) {
+		p.memory.Track(membudget.Queries, p.memory.QueryBytes)
+	}
 
 	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
 	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {
