@@ -314,6 +314,27 @@ func TestWebhookPlanNeedsHarmAfterAnotherDeploy(t *testing.T) {
 	}
 }
 
+func TestImmediateFixDelaysWebhookPlan(t *testing.T) {
+	const playbooks = `playbooks: [{name: hook, steps: [{webhook: {url: "https://hooks.example"}}]}]`
+
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.stop()
+		require.NoError(t, os.WriteFile(f.cfg.Playbooks, []byte(playbooks), 0o600))
+
+		f.cfg.Webhook.Allow = []string{"hooks.example"}
+		f.cfg.Webhook.Secret = "secret"
+		f.incident.StartTime = timestamppb.Now()
+		f.reported = []*diagnosisv1.Change{deployOf("2")}
+
+		advance(10 * time.Second)
+
+		f.reported = append(f.reported, deployOf("3"))
+		f.start()
+		f.expect(20 * time.Second)
+		require.Contains(t, f.list().GetNoPlanReason(), "cart was changed during the incident")
+	})
+}
+
 func TestRestartBecomesVoidIfFaultIsConfinedToOneCustomer(t *testing.T) {
 	withService(t, "approval", func(t *testing.T, f *fixture) {
 		f.expect(time.Second, "first planned")

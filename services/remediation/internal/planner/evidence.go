@@ -16,14 +16,8 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
-const (
-	// onsetTolerance is how long after the estimated start of an incident the change that caused it may appear.
-	onsetTolerance = 20 * time.Second
-	// drainTime is how long a replaced process may still serve requests.
-	drainTime = 30 * time.Second
-	// maxVersions is the largest page of entities.
-	maxVersions = 1000
-)
+// maxVersions is the largest page of entities.
+const maxVersions = 1000
 
 // request returns the input of a dry run, without its parameters.
 func (pl *Planner) request(incident *diagnosisv1.Incident) action.Request {
@@ -47,62 +41,78 @@ func (s incidentSignals) Contradict(ctx context.Context, since time.Time) bool {
 // checkWebhookEvidence returns action.ErrAwaitingEvidence if p calls a webhook, the service at fault was changed
 // during the incident, and no harm has followed that change.
 func (pl *Planner) checkWebhookEvidence(ctx context.Context, p *remediationv1.Remediation, r action.Request) error {
-	first, last, err := pl.latestChange(ctx, p, r.Incident)
+	c, err := pl.latestChange(ctx, p, r.Incident)
 	if err != nil {
 		return err
 	}
 
-	effective := last.Add(drainTime)
-	isDuringIncident := first.After(r.Incident.GetStartTime().AsTime().Add(onsetTolerance))
-	if !isDuringIncident || r.HasHarmSince(ctx, effective) {
+	if !c.isDuringIncident || r.HasHarmSince(ctx, c.effective) {
 		return nil
 	}
 
 	return fmt.Errorf("%w: %s was changed during the incident, at %s, and only symptoms after %s would show that the fault remains",
-		action.ErrAwaitingEvidence, p.GetService(), first.UTC().Format(time.RFC3339), effective.Add(action.SymptomDelay).UTC().Format(time.RFC3339))
+		action.ErrAwaitingEvidence, p.GetService(), c.start.UTC().Format(time.RFC3339), c.effective.Add(action.SymptomDelay).UTC().Format(time.RFC3339))
 }
 
 // checkWebhookTarget returns action.ErrTargetChanged if p calls a webhook, and its service was changed after the
 // latest symptom on which p can be based.
 func (pl *Planner) checkWebhookTarget(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) error {
-	first, last, err := pl.latestChange(ctx, p, incident)
+	c, err := pl.latestChange(ctx, p, incident)
 	if err != nil {
 		return err
 	}
 
 	// A change becomes known some seconds after its time.
-	isDuringIncident := first.After(incident.GetStartTime().AsTime().Add(onsetTolerance))
-	isNewer := first.After(p.GetCreateTime().AsTime()) || isDuringIncident && last.Add(drainTime).After(p.GetCreateTime().AsTime())
+	created := p.GetCreateTime().AsTime()
+	isNewer := c.start.After(created) || c.isDuringIncident && c.effective.After(created)
 	if isNewer {
-		return fmt.Errorf("%w: %s was changed at %s", action.ErrTargetChanged, p.GetService(), first.UTC().Format(time.RFC3339))
+		return fmt.Errorf("%w: %s was changed at %s", action.ErrTargetChanged, p.GetService(), c.start.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
-// latestChange returns the times at which the latest deploy or configuration change of the service of p reached
-// its first and its last instance. Both are zero if there is none, or if p calls no webhook: Kubernetes actions read
-// changes from the cluster.
-func (pl *Planner) latestChange(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) (first, last time.Time, err error) {
+// serviceChange is a deploy or a configuration change of a service.
+type serviceChange struct {
+	// start is when the change reached its first instance, and effective when no instance has the previous state.
+	start, effective time.Time
+	isDuringIncident bool
+}
+
+// latestChange returns the latest change of the service of p. It is the zero value if there is none, or if p calls
+// no webhook: Kubernetes actions read changes from the cluster.
+func (pl *Planner) latestChange(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) (serviceChange, error) {
 	if !hasStep(p, remediationv1.ActionKind_ACTION_KIND_WEBHOOK) {
-		return first, last, nil
+		return serviceChange{}, nil
 	}
 
 	changes, err := pl.changesOf(ctx, p.GetServiceId(), incident)
+	if err != nil {
+		return serviceChange{}, err
+	}
 
-	var previous *diagnosisv1.Change
+	var (
+		latest   serviceChange
+		starts   []time.Time
+		previous *diagnosisv1.Change
+	)
+
 	for _, c := range slices.Backward(changes) {
-		if !isDeliberate(c.GetKind()) || c.GetTime().AsTime().After(pl.deps.Now().Add(onsetTolerance)) {
+		at := c.GetTime().AsTime()
+		if !isDeliberate(c.GetKind()) || at.After(pl.deps.Now().Add(action.MaxTriggerDelay)) {
 			continue
 		}
 
-		last = c.GetTime().AsTime()
 		if continuesRollout := c.GetVersion() != "" && c.GetVersion() == previous.GetVersion(); !continuesRollout {
-			first = last
+			latest.start = at
+			starts = append(starts, at)
 		}
 
+		latest.effective = at.Add(action.SettleTime)
 		previous = c
 	}
-	return first, last, err
+
+	latest.isDuringIncident = latest.start.After(action.ChangeCutoff(incident.GetStartTime().AsTime(), starts))
+	return latest, nil
 }
 
 // changesOf returns the changes of a service, latest first. The incident alone does not suffice, because it lists

@@ -22,10 +22,6 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
-// settleTime is how long after a change the signals may still show the previous state: a few points,
-// the time to store them, and the default grace period of a terminating pod.
-const settleTime = 30 * time.Second
-
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
 	_ = e.acquire(ctx) // verification changes nothing, so it continues without the leases
@@ -93,7 +89,7 @@ func (e *execution) verify(ctx context.Context) error {
 
 // effectEnd returns the time by which the harm must have fallen if the plan was the reason.
 func (e *execution) effectEnd() time.Time {
-	return e.plan.GetVerification().GetEffectTime().AsTime().Add(settleTime)
+	return e.plan.GetVerification().GetEffectTime().AsTime().Add(action.SettleTime)
 }
 
 // withholdCredit ends a run after which the harm fell, but at a time that the plan does not
@@ -141,9 +137,9 @@ func (e *execution) endOfState(ctx context.Context) (end time.Time, ok bool) {
 // leaves no replica ready causes an outage until its rollout has finished.
 func (e *execution) hasSettled(progress error) bool {
 	if e.interruptsService() {
-		return progress == nil && e.Now().Sub(e.timeoutStart(progress)) >= settleTime
+		return progress == nil && e.Now().Sub(e.timeoutStart(progress)) >= action.SettleTime
 	}
-	return e.Now().Sub(e.plan.GetVerification().GetStartTime().AsTime()) >= settleTime
+	return e.Now().Sub(e.plan.GetVerification().GetStartTime().AsTime()) >= action.SettleTime
 }
 
 // interruptsService reports whether a step of the plan leaves no replica ready.

@@ -7,14 +7,12 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
-const (
-	// startTolerance is the assumed error in the start time of an incident.
-	startTolerance = 15 * time.Second
-	// recentRollout is the period before an incident in which a rollout may have caused it.
-	recentRollout = time.Hour
-)
+// recentRollout is the period before an incident in which a rollout may have caused it.
+const recentRollout = time.Hour
 
 // activity is the period in which a pod of a revision sent telemetry with one version.
 type activity struct {
@@ -160,7 +158,7 @@ func (t timeline) firstRun(template podTemplate) time.Time {
 // attempt to fix it.
 func (t timeline) trigger() (trigger revision, ok bool) {
 	start := t.Incident.GetStartTime().AsTime()
-	since, until := start.Add(-recentRollout), start.Add(startTolerance)
+	since, until := start.Add(-recentRollout), start.Add(action.StartTolerance)
 	if !t.firstRun(t.workload.Spec.Template).After(until) {
 		return revision{}, false
 	}
@@ -184,7 +182,7 @@ func (t timeline) trigger() (trigger revision, ok bool) {
 func (t timeline) baseline() (revision, error) {
 	w, version := t.workload, t.Cause.GetVersion()
 	current := w.Spec.Template
-	cutoff := t.Incident.GetStartTime().AsTime().Add(-startTolerance)
+	cutoff := t.Incident.GetStartTime().AsTime().Add(-action.StartTolerance)
 
 	badVersions := sets.New(version)
 	excluded := sets.New[string]()

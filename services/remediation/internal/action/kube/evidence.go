@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// onsetDelay is how long before its start an incident is searched for the change that triggered it.
-	onsetDelay = time.Minute
 	// mountDelay is the longest time that a kubelet with default settings takes to update a mounted
 	// ConfigMap: its sync period of a minute, and half as much jitter.
 	mountDelay = 90 * time.Second
@@ -184,19 +182,16 @@ func reportedChanges(incident *diagnosisv1.Incident, known []change, autoscaler 
 	return changes
 }
 
-// changesDuring returns the changes that are too late to have triggered an incident, oldest first. The first
-// change near the start may have, although its time can be slightly later than the estimated start.
+// changesDuring returns the changes that are too late to have triggered an incident, oldest first.
 func changesDuring(start time.Time, changes []change) []change {
 	changes = slices.SortedFunc(slices.Values(changes), func(a, b change) int { return a.time.Compare(b.time) })
 
-	cutoff := start
-	trigger, ok := first(changes, func(c change) bool { return c.time.After(start.Add(-onsetDelay)) })
-	if ok && !trigger.time.After(start.Add(startTolerance)) {
-		cutoff = later(start, trigger.time)
+	var times []time.Time
+	for _, c := range changes {
+		times = append(times, c.time)
 	}
 
-	// A start time is that of a point, and one release consists of several writes.
-	cutoff = cutoff.Add(eventtime.Step)
+	cutoff := action.ChangeCutoff(start, times)
 	return filter(changes, func(c change) bool { return c.time.After(cutoff) })
 }
 

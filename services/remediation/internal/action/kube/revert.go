@@ -10,7 +10,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/triflow/triflow/pkg/eventtime"
 	watched "github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -171,7 +170,7 @@ func (r revertTemplate) plan(ctx context.Context, in planInput, s *workloadSnaps
 
 	// The revisions from during the incident may be attempts to fix it. checkEvidence has shown that they failed.
 	t := timeline{history: history}
-	attemptsStart := in.Incident.GetStartTime().AsTime().Add(startTolerance + eventtime.Step)
+	attemptsStart := in.Incident.GetStartTime().AsTime().Add(action.MaxTriggerDelay)
 	skipped := 0
 	for mismatch != nil && skipped+1 < len(history) && t.created(history[skipped].template).After(attemptsStart) {
 		skipped++
@@ -219,7 +218,7 @@ func revisionBefore(e *diagnosisv1.Change, w *workload, edited podTemplate, hist
 	// Masked values would not reveal a later edit of the same fields.
 	isMasked := slices.ContainsFunc(reported, (*diagnosisv1.FieldChange).GetRedacted)
 	created := timeline{history: history}.created(edited)
-	if isMasked && created.After(e.GetTime().AsTime().Add(startTolerance)) {
+	if isMasked && created.After(e.GetTime().AsTime().Add(action.StartTolerance)) {
 		return revision{}, refused("the pod template of %s is newer than the reported edit", w.ref())
 	}
 	return previous, nil

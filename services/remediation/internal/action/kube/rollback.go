@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
 // rollback replaces the pod template with that of an earlier revision. Its values are template
@@ -138,7 +139,7 @@ func checkRecent(t timeline) error {
 	switch {
 	case created.Before(start.Add(-recentRollout)):
 		return refused("the cause has no version, and the pod template of %s is not from the hour before the incident", w.ref())
-	case created.After(start.Add(startTolerance)) && !followsTrigger:
+	case created.After(start.Add(action.StartTolerance)) && !followsTrigger:
 		return refused("the cause has no version, and the pod template of %s is newer than the incident", w.ref())
 	case !allEquivalent(newer, w.Spec.Template):
 		return refused("%s has already been rolled back", w.ref())
