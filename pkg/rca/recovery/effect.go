@@ -77,14 +77,20 @@ func (r reference) levelBefore(before points) float64 {
 // hasBursts reports whether isolated high points can be the fault, and not noise.
 func (r reference) hasBursts() bool { return r.intermittent || r.Class == semantics.Errors }
 
-// level returns the typical value of ps. It ignores spikes, unless the fault consists of them.
-func (r reference) level(ps points) float64 {
-	if r.hasBursts() {
-		return ps.mean()
+// level returns the mean of ps. It ignores spikes, unless the fault consists of them.
+func (r reference) level(ps points) float64 { return r.withoutSpikes(ps).mean() }
+
+// withoutSpikes omits the highest points of ps, unless they can be the fault.
+func (r reference) withoutSpikes(ps points) points {
+	spikes := len(ps) / spikeInterval
+	if spikes == 0 || r.hasBursts() {
+		return ps
 	}
 
-	sorted := slices.SortedFunc(slices.Values(ps), byValue)
-	return sorted[len(sorted)/2].value
+	// The first point is kept, because it may be the end of the fault.
+	ps = slices.Clone(ps)
+	slices.SortFunc(ps[1:], byValue)
+	return ps[:len(ps)-spikes]
 }
 
 // totalExcess returns the sum of the signals with the given unit.

@@ -205,11 +205,7 @@ func (r reference) isNormal(ps points) bool {
 	if last := ps[len(ps)-1:]; last.mean() > (r.baseline+r.during)/2+r.strayError(last) {
 		return false
 	}
-	if spikes := len(ps) / spikeInterval; spikes > 0 && !r.hasBursts() {
-		// The first point is kept, because it may be the end of the fault.
-		ps = slices.Clone(ps)
-		slices.SortFunc(ps[1:], byValue)
-		ps = ps[:len(ps)-spikes]
-	}
+
+	ps = r.withoutSpikes(ps)
 	return ps.mean() <= r.normal+r.strayError(ps)
 }
