@@ -25,7 +25,7 @@ import (
 func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
 	abnormal, dismissed := knownTimes(s, known)
 	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
-	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) })
+	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) || isLostTelemetry(s, prepared, f) })
 
 	for i := range faults {
 		abnormal = append(abnormal, faults[i].Range)

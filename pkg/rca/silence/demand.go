@@ -23,8 +23,10 @@ const (
 	noDemand
 	// metDemand means that calls to it succeed, so only its telemetry is lost.
 	metDemand
-	// unmetDemand means that calls to it fail or that messages for it are still sent.
-	unmetDemand
+	// failedDemand means that calls to it fail.
+	failedDemand
+	// queuedDemand means that messages for it are still sent.
+	queuedDemand
 )
 
 // demandOf returns the demand for an entity during its silence r. That of a host is the demand for
@@ -64,8 +66,10 @@ func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r
 	switch {
 	case messages >= minCalls && hasNoBacklog(s, prepared, targets, r, messages):
 		return metDemand
-	case messages >= minCalls, failed >= minCalls && 2*failed >= calls:
-		return unmetDemand
+	case failed >= minCalls && 2*failed >= calls:
+		return failedDemand
+	case messages >= minCalls:
+		return queuedDemand
 	case calls >= minCalls && result == noDemand:
 		return metDemand
 	}

@@ -154,12 +154,16 @@ func (f *finder) failsScrapes(s silence) bool {
 
 func (f *finder) explain(s silence) Reason {
 	isStopped := f.Stopped(s.entity, s.Range)
+	if !isStopped && (hostLoss{snapshot: f.Snapshot, prepared: f.Prepared, senders: f.senders}).covers(s.entity, s.Range) {
+		return Lost
+	}
+
 	if f.isStalledWorker(s) && !isStopped {
 		return Down // the demand for a worker is its own schedule
 	}
 
 	switch demand := demandOf(f.Snapshot, f.Prepared, s.entity, s.Range); {
-	case demand == unmetDemand:
+	case demand == failedDemand, demand == queuedDemand:
 		return Down
 	case demand == metDemand:
 		return Lost
