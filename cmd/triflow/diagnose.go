@@ -71,10 +71,14 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		return c.diagnoseRange.Run(ctx, out)
 	}
 
-	in, err := offline.Read(c.Paths)
+	progress := offline.NewProgress(k.Stderr)
+
+	in, err := offline.Read(ctx, c.Paths, progress)
 	if err != nil {
 		return err
 	}
+	defer in.Close()
+
 	cli.Warn(k.Stderr, in.Warnings...)
 	if in.Bundle != nil {
 		if err := c.analyzeBundle(out, in.Bundle); err != nil {
@@ -85,11 +89,15 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	// Print after the cleanup, because a write to a closed pipe terminates the process.
 	var result bytes.Buffer
 	err = runOffline(ctx, c.Diagnosis, k.Stderr, func(ctx context.Context, client *http.Client) error {
-		warnings, err := offline.Send(ctx, client, in.Requests)
+		warnings, err := offline.Send(ctx, client, in, progress)
 		if err != nil {
 			return err
 		}
 		cli.Warn(k.Stderr, warnings...)
+
+		if err := offline.AwaitAnalysis(ctx, client, progress); err != nil {
+			return err
+		}
 		return c.analyzeStored(ctx, &result, k.Stderr, client)
 	})
 	_, writeErr := result.WriteTo(out)
@@ -116,9 +124,6 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 
 func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client) error {
 	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
-	if err := offline.AwaitAnalysis(ctx, client); err != nil {
-		return err
-	}
 	if c.hasRange() {
 		resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
 		if err != nil {

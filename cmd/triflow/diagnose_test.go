@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,13 +13,16 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
+	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/internal/testenv"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis"
 )
 
 var recordingStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -112,6 +118,28 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		require.Equal(t, "No incidents.\n", out)
 		require.Empty(t, warnings)
 	})
+}
+
+func TestAnalysisShowsProgress(t *testing.T) {
+	testenv.SkipIfShort(t)
+
+	in, err := offline.Read(t.Context(), []string{sparseRecording(t)}, nil)
+	require.NoError(t, err)
+	defer in.Close()
+
+	err = runOffline(t.Context(), diagnosis.Config{}, io.Discard, func(ctx context.Context, client *http.Client) error {
+		if _, err := offline.Send(ctx, client, in, nil); err != nil {
+			return err
+		}
+
+		assert.EventuallyWithT(t, func(t *assert.CollectT) {
+			completed, err := offline.CompletedAnalyses(ctx, client)
+			require.NoError(t, err)
+			require.Positive(t, completed)
+		}, time.Minute, 100*time.Millisecond)
+		return nil
+	})
+	require.NoError(t, err)
 }
 
 func TestDiagnoseWithoutFilesAsksTheServer(t *testing.T) {

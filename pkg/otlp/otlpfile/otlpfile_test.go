@@ -29,15 +29,23 @@ func gzipped(b []byte) []byte {
 	return out.Bytes()
 }
 
+func readAll(file []byte) (requests []Request, err error) {
+	err = Read(bytes.NewReader(file), func(r Request) error {
+		requests = append(requests, r)
+		return nil
+	})
+	return requests, err
+}
+
 func TestFormatsGiveSameRequests(t *testing.T) {
-	want, err := Read([]byte(jsonLines))
+	want, err := readAll([]byte(jsonLines))
 	require.NoError(t, err)
 	require.Len(t, want, 3)
 	var framed []byte
 	for i, r := range want {
 		require.Equal(t, otlp.Signal(i), r.Signal)
 		require.EqualValues(t, 10+i, r.FirstUnixNano())
-		got, err := Read(r.Body)
+		got, err := readAll(r.Body)
 		require.NoError(t, err)
 		require.Equal(t, []Request{r}, got)
 		framed = append(binary.BigEndian.AppendUint32(framed, uint32(len(r.Body))), r.Body...)
@@ -52,7 +60,7 @@ func TestFormatsGiveSameRequests(t *testing.T) {
 		"gzip":         gzipped([]byte(jsonLines)),
 		"zstd":         encoder.EncodeAll(framed, nil),
 	} {
-		got, err := Read(file)
+		got, err := readAll(file)
 		require.NoError(t, err, name)
 		require.Equal(t, want, got, name)
 	}
@@ -60,19 +68,50 @@ func TestFormatsGiveSameRequests(t *testing.T) {
 
 func TestDamagedFileIsRejected(t *testing.T) {
 	for want, file := range map[string]string{
-		"document 4: unexpected EOF":             jsonLines[:len(jsonLines)-9],
-		"document 5: not an OTLP export request": jsonLines + `{"level":"info"}`,
-		"decompress: unexpected EOF":             string(gzipped([]byte(jsonLines))[:60]),
-		"message 1: length 9 exceeds":            "\x00\x00\x00\x09\x0a",
-		"unknown format":                         "# Notes\n",
+		"document 4: unexpected EOF":                   jsonLines[:len(jsonLines)-9],
+		"document 5: not an OTLP export request":       jsonLines + `{"level":"info"}`,
+		"decompress: unexpected EOF":                   string(gzipped([]byte(jsonLines))[:60]),
+		"message 1: length 9 exceeds":                  "\x00\x00\x00\x09\x0a",
+		"message 2: length prefix truncated":           "\x00\x00\x00\x00\x00",
+		"document 5: decompress: gzip: invalid header": string(gzipped([]byte(jsonLines))) + "other content",
+		"unknown format":                               "# Notes\n",
 	} {
-		_, err := Read([]byte(file))
+		_, err := readAll([]byte(file))
 		require.ErrorContains(t, err, want)
 	}
 }
 
+func TestSizeLimitAppliesToEachMessage(t *testing.T) {
+	accept := func([]byte) error { return nil }
+	w := walker{Visitor: Visitor{JSON: accept, Protobuf: accept}, maxBytes: 1000}
+	walk := func(file string) error { return w.read(bytes.NewReader(gzipped([]byte(file))), maxLayers) }
+
+	require.NoError(t, walk(strings.Repeat(jsonLines, 100)))
+	require.NoError(t, walk(strings.Repeat("\x00\x00\x00\x02\x0a\x00", 1000)))
+	require.ErrorIs(t, walk(jsonLines+`["`+strings.Repeat("a", 3000)+`"]`), ErrTooLarge)
+	require.ErrorIs(t, walk(strings.Repeat("\x0a\x00", 1000)), ErrTooLarge)
+	require.ErrorContains(t, walk("\x00\x00\x10\x00"), "message 1: length 4096 exceeds the limit")
+}
+
+func TestProtobufThatBeginsLikeJSON(t *testing.T) {
+	lengths := map[byte]bool{}
+
+	for size := range 100 {
+		want, err := readAll([]byte("{" + strings.Replace(spansJSON, "get", strings.Repeat("a", size), 1) + "}"))
+		require.NoError(t, err)
+
+		got, err := readAll(want[0].Body)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+
+		lengths[want[0].Body[1]] = true
+	}
+
+	require.True(t, lengths['{'] && lengths['['])
+}
+
 func TestInvalidItemIsReported(t *testing.T) {
-	requests, err := Read([]byte(strings.Replace(jsonLines, "5b8e", "", 1)))
+	requests, err := readAll([]byte(strings.Replace(jsonLines, "5b8e", "", 1)))
 	require.NoError(t, err)
 	require.Len(t, requests[0].Rejected, 1)
 }
@@ -81,7 +120,7 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(jsonLines))
 	f.Add([]byte("\x0a\x06\x12\x04\x12\x02\x0a\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		requests, _ := Read(b)
+		requests, _ := readAll(b)
 		for _, r := range requests {
 			r.FirstUnixNano()
 			require.NoError(t, new(otlp.Request).Scan(r.Signal, r.Body, nil))

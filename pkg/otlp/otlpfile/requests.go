@@ -2,6 +2,7 @@ package otlpfile
 
 import (
 	"errors"
+	"io"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -20,28 +21,24 @@ type Request struct {
 	Rejected []otlp.Rejection
 }
 
-// Read returns the requests in the contents of a file, which may mix signals. It omits requests
-// without items and rejects a corrupt file entirely. The result may refer to b.
-func Read(b []byte) ([]Request, error) {
-	var r reader
-	err := Walk(b, Visitor{JSON: r.addJSON, Protobuf: func(b []byte) error { return r.add(protobufSignal(b), b, nil) }})
-	if err != nil {
-		return nil, err
-	}
-	return r.requests, nil
+// Read passes the requests of a file to visit, which may retain them. The file may mix signals. Read omits
+// requests without items. It stops at the first error, so visit may have received a part of a corrupt file.
+func Read(file io.Reader, visit func(Request) error) error {
+	r := reader{visit: visit}
+	return Walk(file, Visitor{JSON: r.addJSON, Protobuf: func(b []byte) error { return r.add(protobufSignal(b), b, nil) }})
 }
 
-type reader struct{ requests []Request }
+type reader struct{ visit func(Request) error }
 
 func (r *reader) add(signal otlp.Signal, b []byte, itemErrs []otlp.ItemError) error {
 	var in otlp.Request
 	if err := in.Scan(signal, b, itemErrs); err != nil {
 		return err
 	}
-	if in.Items > 0 {
-		r.requests = append(r.requests, Request{Signal: signal, Body: in.Sanitized(), Rejected: in.Rejections()})
+	if in.Items == 0 {
+		return nil
 	}
-	return nil
+	return r.visit(Request{Signal: signal, Body: in.Sanitized(), Rejected: in.Rejections()})
 }
 
 func (r *reader) addJSON(text []byte) error {

@@ -10,6 +10,7 @@
 package recording
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"google.golang.org/protobuf/proto"
@@ -30,11 +31,11 @@ type Recording struct {
 	remaining int // protobuf bytes left of otlpfile.MaxBytes
 }
 
-// Add parses the contents of a file. On error, r is unchanged. r may retain b.
+// Add parses the contents of a file. On error, r is unchanged.
 func (r *Recording) Add(b []byte) error {
 	next := Recording{remaining: otlpfile.MaxBytes}
 	visitor := otlpfile.Visitor{JSON: next.document, Protobuf: func(b []byte) error { return next.request(b, nil) }}
-	if err := otlpfile.Walk(b, visitor); err != nil {
+	if err := otlpfile.Walk(bytes.NewReader(b), visitor); err != nil {
 		return err
 	}
 

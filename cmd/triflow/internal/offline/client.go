@@ -14,7 +14,7 @@ import (
 	spb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -28,40 +28,111 @@ const (
 	GatewayURL     = "http://" + GatewayAddress
 )
 
-const (
-	pollInterval = 200 * time.Millisecond
-	// waitTimeout limits each request and each wait. It allows for a backlog of several GiB.
-	waitTimeout = 10 * time.Minute
-)
+// checkpointInterval is the event time after which Send waits for the requests before the previous checkpoint.
+// No signal is then more than two intervals ahead of another, so none counts as late.
+const checkpointInterval = eventtime.MaxLateness / 2
 
-// Send exports the requests and waits until they are stored. It returns warnings about items that
-// the services did not keep.
-func Send(ctx context.Context, client *http.Client, requests []otlpfile.Request) (warnings []string, err error) {
-	for _, r := range requests {
-		if err := poll(ctx, func(ctx context.Context) (bool, error) { return export(ctx, client, r) }); err != nil {
-			return nil, fmt.Errorf("ingest %s: %w", r.Signal, err)
+// Send exports the requests of in, sorted by time, and waits until they are stored. It returns warnings about
+// items that the services did not keep.
+func Send(ctx context.Context, client *http.Client, in *Input, progress *Progress) (warnings []string, err error) {
+	defer progress.clear()
+
+	s := sender{client: client, ingestion: ingestionv1connect.NewIngestionServiceClient(client, GatewayURL)}
+	sent := 0
+
+	err = in.requests.merge(func(r otlpfile.Request) error {
+		at := time.Unix(0, int64(r.FirstUnixNano()))
+		if err := s.send(ctx, r, at); err != nil {
+			return fmt.Errorf("ingest %s: %w", r.Signal, err)
 		}
+
+		sent++
+		progress.ingesting(at, sent, in.requests.count)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 
-	ingestion := ingestionv1connect.NewIngestionServiceClient(client, GatewayURL)
-	err = poll(ctx, func(ctx context.Context) (bool, error) {
-		ledger, err := ingestion.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
+	ledger, err := s.awaitLedger(ctx, func(_ int, signal *ingestionv1.SignalLedger) bool { return !inProgress(signal) })
+	if err != nil {
+		return nil, fmt.Errorf("store telemetry: %w", err)
+	}
+	return losses(ledger), nil
+}
+
+// sender holds the state of one call to Send.
+type sender struct {
+	client    *http.Client
+	ingestion ingestionv1connect.IngestionServiceClient
+	// checkpointTime is the event time of the last checkpoint, and accepted has the items of each signal until then.
+	checkpointTime time.Time
+	accepted       [otlp.SignalMetrics + 1]uint64
+}
+
+// send exports a request with the event time at.
+func (s *sender) send(ctx context.Context, r otlpfile.Request, at time.Time) error {
+	if at.Sub(s.checkpointTime) >= checkpointInterval {
+		if err := s.checkpoint(ctx, at); err != nil {
+			return err
+		}
+	}
+	return s.wait(ctx, func() (bool, error) { return export(ctx, s.client, r) })
+}
+
+// checkpoint waits until the services have received the items before the previous checkpoint. The later ones
+// keep the services busy meanwhile.
+func (s *sender) checkpoint(ctx context.Context, at time.Time) error {
+	ledger, err := s.awaitLedger(ctx, func(i int, signal *ingestionv1.SignalLedger) bool {
+		return signal.GetOutcomes().GetReceived() >= s.accepted[i]
+	})
+	if err != nil {
+		return err
+	}
+
+	for i, signal := range ledger.GetSignals() {
+		s.accepted[i] = signal.GetAccepted()
+	}
+
+	s.checkpointTime = at
+	return nil
+}
+
+// awaitLedger returns the first ledger in which all signals satisfy a condition.
+func (s *sender) awaitLedger(ctx context.Context, isDone func(int, *ingestionv1.SignalLedger) bool) (ledger *ingestionv1.GetLedgerResponse, err error) {
+	err = s.wait(ctx, func() (bool, error) {
+		ledger, err = s.ledger(ctx)
 		if err != nil {
 			return false, err
 		}
 
-		warnings = losses(ledger.Msg)
-		for _, signal := range ledger.Msg.GetSignals() {
-			if inProgress(signal) {
+		for i, signal := range ledger.GetSignals() {
+			if !isDone(i, signal) {
 				return false, nil
 			}
 		}
 		return true, nil
 	})
+	return ledger, err
+}
+
+// wait waits for isDone as long as the services process items.
+func (s *sender) wait(ctx context.Context, isDone func() (bool, error)) error {
+	return wait(ctx, isDone, func() (processed int64, err error) {
+		ledger, err := s.ledger(ctx)
+		for _, signal := range ledger.GetSignals() {
+			processed += int64(signal.GetOutcomes().GetReceived()) - int64(signal.GetOutcomes().GetPending())
+		}
+		return processed, err
+	})
+}
+
+func (s *sender) ledger(ctx context.Context) (*ingestionv1.GetLedgerResponse, error) {
+	resp, err := s.ingestion.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
 	if err != nil {
-		return nil, fmt.Errorf("store telemetry: %w", err)
+		return nil, err
 	}
-	return warnings, nil
+	return resp.Msg, nil
 }
 
 // export sends one request. It returns false without an error if ingestion asks for a retry.
@@ -113,16 +184,4 @@ func losses(ledger *ingestionv1.GetLedgerResponse) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-func poll(ctx context.Context, done func(context.Context) (bool, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-
-	for range ctxtime.TicksFromNow(ctx, pollInterval) {
-		if ok, err := done(ctx); ok || err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }

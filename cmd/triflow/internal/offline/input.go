@@ -2,89 +2,202 @@
 package offline
 
 import (
-	"cmp"
-	"encoding/json"
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// maxRequestBytes is the size at which requests are split, well below the limit of ingestion.
-const maxRequestBytes = 4 << 20
+const (
+	// maxRequestBytes is the size at which requests are split, well below the limit of ingestion.
+	maxRequestBytes = 4 << 20
+	// readBufferBytes is the size of a read from a file.
+	readBufferBytes = 64 << 10
+)
 
 // Input holds either one bundle or OTLP requests.
 type Input struct {
 	BundlePath string
 	Bundle     []byte
-	// Requests is sorted by time, so the order of the files does not matter.
-	Requests []otlpfile.Request
 	// Warnings describes skipped files and items.
 	Warnings []string
+
+	requests *sorter
 }
 
 // Read reads files, and directories recursively. In a directory it skips files that are clearly not
-// telemetry. Any other unreadable or damaged file is an error.
-func Read(paths []string) (*Input, error) {
-	in := new(Input)
-	for _, path := range paths {
-		if err := in.addPath(path); err != nil {
-			return nil, err
-		}
+// telemetry. Any other unreadable or damaged file is an error. The caller must close the result.
+//
+// The requests are sorted by time in a temporary file, so neither their order nor that of the files matters.
+func Read(ctx context.Context, paths []string, progress *Progress) (*Input, error) {
+	defer progress.clear()
+
+	files, err := listFiles(paths)
+	if err != nil {
+		return nil, err
+	}
+
+	in := &Input{requests: &sorter{maxBufferBytes: sortBufferBytes}}
+	if err := in.addFiles(ctx, files, progress); err != nil {
+		return nil, errors.Join(err, in.Close())
 	}
 
 	switch {
-	case in.Bundle != nil && len(in.Requests) > 0:
-		return nil, fmt.Errorf("%s: a bundle cannot be combined with OTLP files", in.BundlePath)
-	case in.Bundle == nil && len(in.Requests) == 0:
-		return nil, fmt.Errorf("no spans, log records or metric points in %s", strings.Join(paths, ", "))
+	case in.Bundle != nil && in.requests.count > 0:
+		err = fmt.Errorf("%s: a bundle cannot be combined with OTLP files", in.BundlePath)
+	case in.Bundle == nil && in.requests.count == 0:
+		err = fmt.Errorf("no spans, log records or metric points in %s", strings.Join(paths, ", "))
+	default:
+		return in, nil
 	}
-	slices.SortStableFunc(in.Requests, func(a, b otlpfile.Request) int { return cmp.Compare(a.FirstUnixNano(), b.FirstUnixNano()) })
-	return in, nil
+	return nil, errors.Join(err, in.Close())
 }
 
-func (in *Input) addPath(path string) error {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
+// Close removes the temporary file.
+func (in *Input) Close() error { return in.requests.close() }
+
+// inputFile is a file to read.
+type inputFile struct {
+	path string
+	// sizeBytes is 0 for a pipe.
+	sizeBytes int64
+	// inDirectory is true if the user named only a directory that contains the file.
+	inDirectory bool
+}
+
+func listFiles(paths []string) ([]inputFile, error) {
+	var files []inputFile
+
+	addEntry := func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+
+		info, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+
+		files = append(files, inputFile{path: path, sizeBytes: info.Size(), inDirectory: true})
+		return nil
+	}
+
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, err
+		}
+
+		if !info.IsDir() {
+			files = append(files, inputFile{path: path, sizeBytes: info.Size()})
+			continue
+		}
+
 		// The separator makes WalkDir follow a symbolic link.
-		return filepath.WalkDir(path+string(filepath.Separator), in.addEntry)
+		if err := filepath.WalkDir(path+string(filepath.Separator), addEntry); err != nil {
+			return nil, err
+		}
 	}
-
-	content, err := readFile(path)
-	if err != nil {
-		return err
-	}
-	return in.add(path, content)
+	return files, nil
 }
 
-func (in *Input) addEntry(path string, entry fs.DirEntry, err error) error {
-	if err != nil || entry.IsDir() {
-		return err
+func (in *Input) addFiles(ctx context.Context, files []inputFile, progress *Progress) error {
+	var readBytes, totalBytes int64
+	for _, f := range files {
+		totalBytes += f.sizeBytes
 	}
 
-	content, err := readFile(path)
+	onRead := func(n int) error {
+		readBytes += int64(n)
+		progress.reading(readBytes, totalBytes)
+		return ctx.Err()
+	}
+
+	for _, f := range files {
+		if err := in.addFile(f, onRead); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// observedReader calls onRead after each read, and fails if that does.
+type observedReader struct {
+	r      io.Reader
+	onRead func(n int) error
+}
+
+func (o observedReader) Read(p []byte) (int, error) {
+	n, err := o.r.Read(p)
+	if err := o.onRead(n); err != nil {
+		return n, err
+	}
+	return n, err
+}
+
+func (in *Input) addFile(f inputFile, onRead func(n int) error) error {
+	file, err := os.Open(f.path)
 	if err != nil {
 		return err
 	}
+	defer file.Close()
 
-	err = in.add(path, content)
-	if err == nil {
-		return nil
+	content := bufio.NewReaderSize(observedReader{r: file, onRead: onRead}, readBufferBytes)
+
+	head, err := content.Peek(readBufferBytes)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if evidence.IsBundle(head) {
+		return in.addBundle(f.path, content)
 	}
 
-	isOtherJSON := errors.Is(err, otlpfile.ErrNotOTLP) && json.Valid(content)
-	isOtherFile := !hasTelemetryExtension(path) && !evidence.IsBundle(content)
-	if isOtherJSON || isOtherFile {
-		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not OTLP", path))
+	// A file with any request is telemetry, so an error in it is damage.
+	earlier := in.requests.count
+	err = in.addRequests(f.path, content)
+
+	switch {
+	case err == nil:
+		return nil
+	case f.inDirectory && in.requests.count == earlier && isOtherFile(f.path, err):
+		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not OTLP", f.path))
 		return nil
 	}
-	return err
+	return fmt.Errorf("%s: %w", f.path, err)
+}
+
+// isOtherFile reports whether a file whose first message failed with err is clearly not telemetry.
+func isOtherFile(path string, err error) bool {
+	return !hasTelemetryExtension(path) || errors.Is(err, otlpfile.ErrNotOTLP) && isOneDocument(path)
+}
+
+// isOneDocument reports whether a file consists of one uncompressed JSON document.
+func isOneDocument(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+
+	in := jsontext.NewDecoder(file, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if err := in.SkipValue(); err != nil {
+		return false
+	}
+
+	_, err = in.ReadToken()
+	return errors.Is(err, io.EOF)
 }
 
 func hasTelemetryExtension(path string) bool {
@@ -92,49 +205,57 @@ func hasTelemetryExtension(path string) bool {
 	return slices.Contains(extensions, strings.ToLower(filepath.Ext(path)))
 }
 
-func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && info.Size() > otlpfile.MaxBytes {
-		return nil, fmt.Errorf("%s: size must be at most %d bytes, got %d", path, otlpfile.MaxBytes, info.Size())
+func (in *Input) addBundle(path string, content io.Reader) error {
+	if in.Bundle != nil {
+		return fmt.Errorf("%s: a bundle cannot be combined with another (%s)", path, in.BundlePath)
 	}
-	return os.ReadFile(path)
+
+	bundle, err := io.ReadAll(io.LimitReader(content, otlpfile.MaxBytes+1))
+	if err != nil {
+		return err
+	}
+	if len(bundle) > otlpfile.MaxBytes {
+		return fmt.Errorf("%s: a bundle must be at most %d bytes", path, otlpfile.MaxBytes)
+	}
+
+	in.BundlePath = path
+	in.Bundle = bundle
+	return nil
 }
 
-func (in *Input) add(path string, content []byte) error {
-	if evidence.IsBundle(content) {
-		if in.Bundle != nil {
-			return fmt.Errorf("%s: a bundle cannot be combined with another (%s)", path, in.BundlePath)
-		}
-
-		in.BundlePath, in.Bundle = path, content
-		return nil
-	}
-
-	requests, err := otlpfile.Read(content)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-
+func (in *Input) addRequests(path string, content io.Reader) error {
 	invalid := 0
 	example := ""
-	for _, r := range requests {
+
+	err := otlpfile.Read(content, func(r otlpfile.Request) error {
 		for _, rejection := range r.Rejected {
 			invalid += rejection.Items
 			if example == "" {
 				example = rejection.Path + ": " + rejection.Text
 			}
 		}
-
-		parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
-		if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-
-		for _, part := range parts {
-			in.Requests = append(in.Requests, otlpfile.Request{Signal: r.Signal, Body: part.Bytes})
-		}
+		return in.addRequest(r)
+	})
+	if err != nil {
+		return err
 	}
+
 	if invalid > 0 {
 		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: skipped %d invalid items, such as %s", path, invalid, example))
+	}
+	return nil
+}
+
+func (in *Input) addRequest(r otlpfile.Request) error {
+	parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
+	if err != nil {
+		return err
+	}
+
+	for _, part := range parts {
+		if err := in.requests.add(otlpfile.Request{Signal: r.Signal, Body: part.Bytes}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

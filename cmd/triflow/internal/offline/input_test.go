@@ -20,19 +20,26 @@ func readDir(t *testing.T, files map[string]string) (*Input, error) {
 		contents[name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	require.NoError(t, os.CopyFS(dir, contents))
-	return Read([]string{dir})
+
+	in, err := Read(t.Context(), []string{dir}, nil)
+	if err == nil {
+		t.Cleanup(func() { require.NoError(t, in.Close()) })
+	}
+	return in, err
 }
 
 func TestReadSortsRequestsAndSkipsOtherFiles(t *testing.T) {
 	in, err := readDir(t, map[string]string{
-		"a.jsonl": logsAt(1) + logsAt(3), "rotated/b": logsAt(2), "README.md": "# Case", "truth.json": `{"faults":[]}`,
+		"a.jsonl": logsAt(3) + logsAt(1), "rotated/b": logsAt(2), "README.md": "# Case", "truth.json": `{"faults":[]}`,
 	})
 	require.NoError(t, err)
-	require.Len(t, in.Requests, 3)
 
-	for i, r := range in.Requests {
-		require.EqualValues(t, i+1, r.FirstUnixNano())
+	var times []uint64
+	for _, r := range merged(t, in.requests) {
+		times = append(times, r.FirstUnixNano())
 	}
+
+	require.Equal(t, []uint64{1, 2, 3}, times)
 	require.Regexp(t, "skipped .*README.md.*skipped .*truth.json", strings.Join(in.Warnings, " "))
 }
 
@@ -40,6 +47,8 @@ func TestReadErrors(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"b.jsonl: document 2: unexpected EOF":    {"a.jsonl": logsAt(1), "b.jsonl": logsAt(2) + logsAt(3)[:30]},
 		"b.jsonl: document 2: not an OTLP":       {"b.jsonl": logsAt(2) + `{"a":1}`},
+		"b.1: document 2: unexpected EOF":        {"b.1": logsAt(2) + logsAt(3)[:30]},
+		"b.jsonl: document 1: not an OTLP":       {"b.jsonl": `{"a":1}` + logsAt(2)},
 		"b.zst: unknown format":                  {"a.jsonl": logsAt(1), "b.zst": "overwritten"},
 		"no spans, log records or metric points": {"empty.json": ""},
 		"cannot be combined with OTLP files":     {"a.jsonl": logsAt(1), "b": "TRIFLOWB"},

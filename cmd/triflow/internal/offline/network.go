@@ -24,7 +24,7 @@ func (n *Network) Listen(address string) (net.Listener, error) {
 
 // Client returns an HTTP client for the listeners of n.
 func (n *Network) Client() *http.Client {
-	return &http.Client{Timeout: waitTimeout, Transport: &http.Transport{DialContext: n.dial}}
+	return &http.Client{Timeout: stallTimeout, Transport: &http.Transport{DialContext: n.dial}}
 }
 
 // dial uses net.Pipe because net/http needs deadlines that take effect immediately, which those of
