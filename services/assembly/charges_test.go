@@ -40,6 +40,20 @@ func httpServer(s *tracev1.Span, status string) *tracev1.Span {
 	return tagged(s, "http.request.method", "GET", "http.response.status_code", status)
 }
 
+// connect returns a span that opens a connection.
+func connect(span, parent uint64, address string, start int) *tracev1.Span {
+	return tagged(NewSpan(1, span, parent, "tcp.connect", tracev1.Span_SPAN_KIND_INTERNAL, start, start+10), "server.address", address)
+}
+
+// abandonedRequest returns a request through a proxy to the service front, whose client gives up, and further spans.
+func abandonedRequest(millis int, further ...*tracev1.ResourceSpans) []*tracev1.ResourceSpans {
+	return append(further,
+		ServiceSpans("proxy",
+			httpServer(NewSpan(1, 1, 0, "GET", KindServer, 0, millis), "499"),
+			WithError(httpCall(NewSpan(1, 2, 1, "forward", KindClient, 0, millis), "front", "499"), "")),
+		ServiceSpans("front", httpServer(NewSpan(1, 3, 2, "get", KindServer, 0, millis), "200")))
+}
+
 type chargeCase struct {
 	name              string
 	spans             []*tracev1.ResourceSpans
@@ -124,6 +138,42 @@ func chargeCases() []chargeCase {
 		},
 		seconds:  []string{"mail mail queue 0.5", "mail mail self 0.02", "shop kafka@orders dependency 0.02"},
 		outcomes: []string{"shop unfinished mail queue 1"},
+	}, {
+		name:    "user leaves after a short wait",
+		spans:   abandonedRequest(3000),
+		seconds: []string{"proxy front self 3"},
+	}, {
+		name:     "client gives up after a long wait",
+		spans:    abandonedRequest(30_000, ServiceSpans("front", dbCall(NewSpan(1, 4, 3, "SELECT", KindClient, 1000, 50_000), "db"))),
+		seconds:  []string{"proxy front self 1", "proxy postgresql@db dependency 29"},
+		outcomes: []string{"proxy failed postgresql@db dependency 1"},
+	}, {
+		name:    "client leaves a long poll",
+		spans:   abandonedRequest(30_000, ServiceSpans("front", dbCall(NewSpan(1, 4, 3, "LISTEN", KindClient, 0, 30_000), "db"))),
+		seconds: []string{"proxy postgresql@db dependency 30"},
+	}, {
+		name: "client closes a gRPC stream",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("chat",
+			WithError(tagged(NewSpan(1, 1, 0, "Chat/Join", KindServer, 0, 60_000), "rpc.grpc.status_code", "1"), ""))},
+		seconds: []string{"chat chat self 60"},
+	}, {
+		name: "connections lead to the target of a call that does not end",
+		spans: abandonedRequest(30_000,
+			ServiceSpans("front", connect(5, 4, "hooks", 10)), ServiceSpans("hooks", connect(8, 7, "api.example", 30))),
+		seconds:  []string{"proxy api.example dependency 29.99", "proxy hooks pool 0.01"},
+		outcomes: []string{"proxy failed api.example dependency 1"},
+	}, {
+		name: "span without its parent shows how far a request came",
+		spans: abandonedRequest(30_000,
+			ServiceSpans("hooks", NewSpan(1, 7, 6, "middleware", tracev1.Span_SPAN_KIND_INTERNAL, 20, 21))),
+		seconds:  []string{"proxy hooks self 30"},
+		outcomes: []string{"proxy failed hooks self 1"},
+	}, {
+		name: "request continued after it had connected",
+		spans: abandonedRequest(30_000,
+			ServiceSpans("front", connect(5, 4, "cache", 10), dbCall(NewSpan(1, 6, 3, "SELECT", KindClient, 1000, 2000), "db"))),
+		seconds:  []string{"proxy cache pool 0.01", "proxy front self 28.99", "proxy postgresql@db dependency 1"},
+		outcomes: []string{"proxy failed front self 1"},
 	}, {
 		name:    "caller sends a trace context but no spans",
 		spans:   []*tracev1.ResourceSpans{ServiceSpans("front", NewSpan(1, 2, 1, "GET", KindServer, 0, 10))},

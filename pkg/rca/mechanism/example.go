@@ -155,7 +155,8 @@ func (a *analysis) chargedSpan(t *evidence.Trace, entry int) *evidence.Span {
 	var found *evidence.Span
 	for i := entry; i < len(t.Spans); i++ {
 		s := &t.Spans[i]
-		isBelow[i] = isBelow[i] || s.Parent >= 0 && isBelow[s.Parent]
+		isOfUnfinishedCall := s.Orphan && s.Connect
+		isBelow[i] = isBelow[i] || isOfUnfinishedCall || s.Parent >= 0 && isBelow[s.Parent]
 		if !isBelow[i] {
 			continue
 		}

@@ -22,6 +22,9 @@ const (
 	// InResult means that a framework puts the error into the result and continues, as GraphQL does.
 	// The request then fails although it reports success.
 	InResult
+	// Overdue means that the client of an HTTP request gave up after maxWait or more without a response.
+	// The request fails unless it is a long poll or a stream.
+	Overdue
 )
 
 // maxCleanup bounds the time between the exception that ends a job and the end of its span. It allows

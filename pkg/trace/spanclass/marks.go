@@ -83,12 +83,14 @@ func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Ab
 func (n *Node) Repaired() bool { return n.repaired }
 
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
-// A request fails if a framework put the error of an internal span into its result. A job without an
-// error status succeeds if a later attempt does.
+// A request fails if it is overdue, or if a framework put the error of an internal span into its result.
+// A job without an error status succeeds if a later attempt does.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 	const maxDistance = 64 // in topDown, between the attempts of an operation
+	intendedWait := longestIntendedWait(t, nodes)
+
 	for at, i := range topDown {
 		n := &nodes[i]
 		n.request = i
@@ -113,6 +115,8 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 			n.Marks = Excluded
 		case n.Outcome == CallerError, request.Outcome == CallerError && t.Spans[i].Kind <= tree.Internal:
 			n.Marks = Excluded // but a call that fails may be the reason for a rejection
+		case n.Handling == Overdue && 2*intendedWait < t.Duration(i):
+			n.Outcome = NoResponse
 		case n.Canceled && isAbandoned(t, nodes, i):
 			n.Marks = Abandoned
 		case t.Spans[i].Kind == tree.Server && t.Parent[i] != tree.None:
@@ -128,6 +132,17 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		findLongPoll(t, nodes, i, history)
 		markLongRunning(t, nodes, i)
 	}
+}
+
+// longestIntendedWait returns the duration of the longest span that waits by design. The span of a proxy
+// does not show that its backend serves a long poll.
+func longestIntendedWait(t *tree.Tree, nodes []Node) (nanos uint64) {
+	for i := range nodes {
+		if nodes[i].Purpose.waits() {
+			nanos = max(nanos, t.Duration(int32(i)))
+		}
+	}
+	return nanos
 }
 
 // isOwnExport reports whether span i belongs to a call with which a process sends its own telemetry.

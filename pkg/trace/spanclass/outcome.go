@@ -2,6 +2,7 @@ package spanclass
 
 import (
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
@@ -89,6 +90,16 @@ func (a *attributes) isCanceled(t *otlp.Traces, s *otlp.Span, outcome Outcome) b
 
 	hasCanceledStatus := a.grpcStatus == grpcCanceled || a.httpStatus == 499
 	return hasCanceledStatus || containsAny(message, known.CancelPhrases...) || containsAny(a.errorType, known.CancelPhrases...)
+}
+
+// maxWait is a wait for a response that no interactive user accepts. It is below the common client timeout
+// of 30 s, which a server measures as slightly less, and covers most of the wait of a usual long poll.
+const maxWait = uint64(25 * time.Second)
+
+// lacksHTTPResponse reports whether a canceled server span ended before its response began. Other canceled
+// spans may be streams, whose normal end is a cancellation.
+func (a *attributes) lacksHTTPResponse() bool {
+	return a.httpStatus == 499 || a.httpStatus == 0 && a.httpMethod != nil && !a.rpc
 }
 
 func httpOutcome(code int, status Outcome) Outcome {

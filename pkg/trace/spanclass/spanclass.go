@@ -52,7 +52,8 @@ const (
 	CallerError
 	// Error is an error status or a response that reports a server error.
 	Error
-	// NoResponse is an HTTP call that ended without a response, with or without an error status.
+	// NoResponse is an HTTP call that ended without a response, with or without an error status. Mark
+	// also gives it to a request that fails because it is Overdue.
 	NoResponse
 )
 
@@ -139,6 +140,9 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	expired := c.Purpose == Stream && a.grpcStatus == grpcDeadlineExceeded && duration >= minStreamLifetime
 	c.Canceled = expired || a.isCanceled(t, s, c.Outcome)
+	if s.Kind == otlp.KindServer && c.Canceled && duration >= maxWait && a.lacksHTTPResponse() {
+		c.Handling = Overdue
+	}
 	return c
 }
 

@@ -143,7 +143,11 @@ func (g *graphBuilder) postEntry(entry int32) {
 	delay, isQueued := g.queueingTime(entry)
 	l.add(l.accounts.get(l.entry, marks, subject{}, result), delay+l.entry.duration(), 1)
 
+	blocker, isBlocked := g.blockerOf(entry)
+
 	switch {
+	case isBlocked:
+		l.addOnce(blocker, causedFailure)
 	case result == failed:
 		l.addOnce(g.originOf(share.Origin), causedFailure)
 	case share.Outcome == charge.Rejected:
@@ -161,8 +165,14 @@ func (g *graphBuilder) postEntry(entry int32) {
 	}
 
 	for i := entry; i != tree.None; i = l.next[i] {
+		nanos := l.shares[i].Nanos
+		if isBlocked && i == share.Origin {
+			l.add(l.accounts.get(l.entry, 0, blocker, result), nanos, 1)
+			nanos = 0
+		}
+
 		owner := g.subjectOf(i)
-		l.add(l.accounts.get(l.entry, 0, owner, result), l.shares[i].Nanos, g.callsOf(i))
+		l.add(l.accounts.get(l.entry, 0, owner, result), nanos, g.callsOf(i))
 		g.postUnfinished(i, owner)
 	}
 }
