@@ -175,6 +175,22 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"proxy cache pool 0.01", "proxy front self 28.99", "proxy postgresql@db dependency 1"},
 		outcomes: []string{"proxy failed front self 1"},
 	}, {
+		name: "failed call is reported as a rejection",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("proxy",
+				httpServer(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), "400"), httpCall(NewSpan(1, 2, 1, "forward", KindClient, 0, 10), "cart", "400")),
+			ServiceSpans("cart",
+				httpServer(NewSpan(1, 3, 2, "get", KindServer, 0, 10), "400"), httpCall(NewSpan(1, 4, 3, "GET", KindClient, 0, 10), "tax.example", "500")),
+		},
+		seconds:  []string{"proxy tax.example dependency 0.01"},
+		outcomes: []string{"proxy failed tax.example dependency 1"},
+	}, {
+		name: "expected miss remains a rejection",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
+			httpServer(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), "404"),
+			WithError(dbCall(NewSpan(1, 2, 1, "SELECT", KindClient, 0, 10), "db"), "no rows in result set"))},
+		outcomes: []string{"cart rejected cart self 1"},
+	}, {
 		name:    "caller sends a trace context but no spans",
 		spans:   []*tracev1.ResourceSpans{ServiceSpans("front", NewSpan(1, 2, 1, "GET", KindServer, 0, 10))},
 		seconds: []string{"front front self 0.01"},

@@ -84,6 +84,73 @@ func propagateError(t *tree.Tree, nodes []Node, i int32) {
 	}
 }
 
+// reviseRejection fails request i if it was rejected after its last call had failed, and call i if its
+// server failed in that way. The descendants of i must have been visited.
+func reviseRejection(t *tree.Tree, nodes []Node, i int32) {
+	n := &nodes[i]
+	if n.Outcome != CallerError || n.excludesSubtree || n.OwnExport {
+		return
+	}
+
+	cause := n.lastWait
+	if t.Spans[i].Kind == tree.Client {
+		cause = t.Callee(i)
+	}
+	if cause == tree.None || !isFault(t, nodes, cause) {
+		return
+	}
+
+	n.Outcome = Error
+	n.Marks &^= Excluded
+	if parent := t.Parent[i]; parent != tree.None {
+		n.Marks |= nodes[parent].Marks & Abandoned
+	}
+}
+
+// isFault reports whether span i failed, and neither it nor a call that it wraps has an expected error.
+func isFault(t *tree.Tree, nodes []Node, i int32) bool {
+	n := &nodes[i]
+	if !n.Failed() || n.repaired || n.Handling == Expected {
+		return false
+	}
+	if t.Spans[i].Kind == tree.Server {
+		return true
+	}
+
+	for _, c := range t.Children(i) {
+		if nodes[c].Outcome == CallerError || nodes[c].Handling == Expected {
+			return false
+		}
+	}
+	return true
+}
+
+// recordWait updates the last wait of the request that waited for span i, if that request was rejected. Of
+// nested spans with the same end, the outermost is visited last.
+func recordWait(t *tree.Tree, nodes []Node, i int32) {
+	s, parent := &t.Spans[i], t.Parent[i]
+	if parent == tree.None {
+		return
+	}
+
+	waiter := nodes[parent].request
+	request := &nodes[waiter]
+	if request.Outcome != CallerError {
+		return
+	}
+
+	isCall := nodes[i].request == waiter && (s.Kind.Sends() || s.Connect)
+	isBackend := s.Kind == tree.Server && parent == waiter // of a proxy without client spans
+	isSuperseded := nodes[i].Canceled && !nodes[i].Failed()
+	if !isCall && !isBackend || isSuperseded || !t.EndsWithin(i, waiter) {
+		return
+	}
+
+	if request.lastWait == tree.None || s.End+t.RoundingError(i) >= t.Spans[request.lastWait].End {
+		request.lastWait = i
+	}
+}
+
 // matchRetry finds the next attempt of job i, if that failed. The candidates are the spans after it
 // in breadth-first order, which must have been visited. A failure that has no error status is
 // retracted if a later attempt succeeds.

@@ -25,13 +25,16 @@ const (
 	// Overdue means that the client of an HTTP request gave up after maxWait or more without a response.
 	// The request fails unless it is a long poll or a stream.
 	Overdue
+	// Expected means that the error of a call describes missing data or a mistake of the caller, although
+	// it has no such status code. It does not fail a request that is rejected for that reason.
+	Expected
 )
 
 // maxCleanup bounds the time between the exception that ends a job and the end of its span. It allows
 // for one call to the broker.
 const maxCleanup = uint64(50 * time.Millisecond)
 
-// errorHandling returns the handling of an internal span with an error.
+// errorHandling returns the handling of an internal span or a call with an error.
 func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	name := t.BytesOf(s.Name)
 	if hasPrefix(name, "graphql.parse") || hasPrefix(name, "graphql.validate") {
@@ -39,7 +42,8 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 	}
 
 	// texts has the types and messages of the error.
-	texts := [][]byte{t.StatusMessageBytes(s)}
+	texts := make([][]byte, 0, 8)
+	texts = append(texts, t.StatusMessageBytes(s))
 	isDeliberate := false
 
 	for event := range t.Events(s) {

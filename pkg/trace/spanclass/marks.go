@@ -58,6 +58,8 @@ type Node struct {
 	waitsForCall bool
 	// lastCall is the call or message of a request that starts last, or tree.None.
 	lastCall int32
+	// lastWait is the call, connection wait or backend of a request that ends last within it, or tree.None.
+	lastWait int32
 }
 
 // History answers questions about a client span that its trace cannot answer.
@@ -83,8 +85,8 @@ func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Ab
 func (n *Node) Repaired() bool { return n.repaired }
 
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
-// A request fails if it is overdue, or if a framework put the error of an internal span into its result.
-// A job without an error status succeeds if a later attempt does.
+// A request fails if it is overdue, if it is rejected because a call failed, or if a framework put the
+// error of an internal span into its result. A job without an error status succeeds if a later attempt does.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
@@ -96,6 +98,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n.request = i
 		n.Cause = tree.None
 		n.lastCall = tree.None
+		n.lastWait = tree.None
 		if parent := t.Parent[i]; parent != tree.None {
 			n.excludesSubtree = nodes[parent].excludesSubtree
 			if !t.LocalRoot(i) {
@@ -128,6 +131,8 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 
 	for at, i := range slices.Backward(topDown) {
 		matchRetry(t, nodes, i, topDown[at+1:min(len(topDown), at+maxDistance)])
+		reviseRejection(t, nodes, i)
+		recordWait(t, nodes, i)
 		propagateError(t, nodes, i)
 		findLongPoll(t, nodes, i, history)
 		markLongRunning(t, nodes, i)

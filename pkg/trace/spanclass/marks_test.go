@@ -24,7 +24,17 @@ func TestMark(t *testing.T) {
 	for name, spans := range map[string][]span{
 		"probe": {{0, server, 0, 9, Node{Purpose: Probe}, Excluded}, {1, client, 1, 8, failed, Excluded}},
 		"rejection after a failed call": {
-			{0, server, 0, 9, Node{Outcome: CallerError}, Excluded}, {1, internal, 0, 9, failed, Excluded}, {2, client, 1, 8, failed, 0},
+			{0, server, 0, 9, Node{Outcome: CallerError}, 0}, {1, internal, 0, 9, failed, Excluded}, {2, client, 1, 8, failed, 0},
+		},
+		"rejection with an internal error": {
+			{0, server, 0, 9, Node{Outcome: CallerError}, Excluded}, {1, internal, 0, 9, failed, Excluded}, {2, client, 1, 8, ok, 0},
+		},
+		"rejection after a handled failure": {
+			{0, server, 0, 19, Node{Outcome: CallerError}, Excluded}, {1, client, 1, 8, failed, 0}, {1, client, 9, 18, ok, 0},
+		},
+		"rejection before a background failure": {{0, server, 0, 9, Node{Outcome: CallerError}, Excluded}, {1, client, 1, 900, failed, 0}},
+		"rejection in a wrapped call": {
+			{0, server, 0, 9, Node{Outcome: CallerError}, Excluded}, {1, client, 1, 8, failed, 0}, {2, client, 2, 7, Node{Outcome: CallerError}, Excluded},
 		},
 		"hedge": {
 			{0, server, 0, 30, ok, 0}, {1, client, 2, 24, ok, 0}, {1, client, 17, 25, canceled, Excluded}, {3, server, 18, 26, failed, Excluded},

@@ -132,6 +132,10 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Outcome = Error
 	}
 
+	if s.Kind == otlp.KindClient && c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s) == Handled {
+		c.Handling = Expected
+	}
+
 	duration := s.End - min(s.Start, s.End)
 	c.Purpose = a.purpose(&c, name, duration)
 	if c.Peer.Kind == Database && c.Outcome == Error && a.isRefusedHandshake(name, t.StatusMessageBytes(s)) {

@@ -138,6 +138,9 @@ func (g *graphBuilder) measureRequests() {
 		if g.failedWithoutStatus(int32(i)) {
 			g.tree.Spans[i].Error = true // for Request.OwnError
 		}
+		if g.spans[i].op.Outcome == spanclass.CallerError && g.nodes[i].Failed() {
+			g.tree.Spans[i].Failed = true
+		}
 	}
 
 	g.workload.Measure(g.tree)
