@@ -83,6 +83,20 @@ func TestDependencyThatRejectsItsChangedCallerIsNotTheCause(t *testing.T) {
 	assert.Equal(t, []string{"orders " + string(knowledge.BadDeploy)}, causesOf(rca.Analyze(s, rca.Model{})))
 }
 
+func TestDependencyThatDeniesCallsIsNotUnavailable(t *testing.T) {
+	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1})
+	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(130), Spans: []evidence.Span{
+		{Parent: -1, Entity: "web", Name: "POST /checkout"},
+		{Parent: 0, Entity: "orders", Name: "create"},
+		{Parent: 1, Entity: "orders", Name: "POST", Peer: database, Error: "HTTP 401"},
+		{Parent: 1, Entity: "orders", Name: "GET", Peer: database, Error: "HTTP 404"},
+	}}}
+
+	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
+	assert.Equal(t, database+" access_denied", causeOf(found))
+	assert.Equal(t, "HTTP 401", found.Diagnosis.Causes[0].ErrorText)
+}
+
 func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 	checkout := func(id, failure string, window int) evidence.Trace {
 		return evidence.Trace{ID: id, Start: windowTime(window), Spans: []evidence.Span{

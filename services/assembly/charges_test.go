@@ -191,6 +191,20 @@ func chargeCases() []chargeCase {
 			WithError(dbCall(NewSpan(1, 2, 1, "SELECT", KindClient, 0, 10), "db"), "no rows in result set"))},
 		outcomes: []string{"cart rejected cart self 1"},
 	}, {
+		name: "denied call in a successful request",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("web",
+			httpServer(NewSpan(1, 1, 0, "POST", KindServer, 0, 10), "202"), httpCall(NewSpan(1, 2, 1, "POST", KindClient, 0, 10), "mail.example", "401"))},
+		seconds:  []string{"web mail.example dependency 0.01"},
+		outcomes: []string{"web degraded mail.example dependency 1"},
+	}, {
+		name: "denied call that succeeds with a new token, and a miss",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("web",
+			httpServer(NewSpan(1, 1, 0, "POST", KindServer, 0, 30), "202"),
+			httpCall(NewSpan(1, 2, 1, "POST", KindClient, 0, 10), "mail.example", "401"),
+			httpCall(NewSpan(1, 3, 1, "POST", KindClient, 10, 20), "mail.example", "202"),
+			httpCall(NewSpan(1, 4, 1, "GET", KindClient, 20, 30), "mail.example", "404"))},
+		seconds: []string{"web mail.example dependency 0.03"},
+	}, {
 		name:    "caller sends a trace context but no spans",
 		spans:   []*tracev1.ResourceSpans{ServiceSpans("front", NewSpan(1, 2, 1, "GET", KindServer, 0, 10))},
 		seconds: []string{"front front self 0.01"},

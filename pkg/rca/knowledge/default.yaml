@@ -83,6 +83,9 @@ symptoms:
   - name: rate_limit_errors
     description: requests that are rejected by a rate limit
     text: '(?i)^(HTTP )?429$|(status|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'
+  - name: access_errors
+    description: refused credentials
+    text: '(?i)^HTTP 40[13]$|^gRPC status (7|16|permission_?denied|unauthenticated)$'
 
   # Bad states. The table of metrics defines their conditions, and text those of Kubernetes events.
   - {name: crash_loop, description: repeated crashes, weight: 3, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
@@ -349,6 +352,14 @@ faults:
     next_steps:
       - signals: Check whether the callers send more than before or the limit was lowered.
       - Make the callers back off, or raise the limit.
+
+  - kind: access_denied
+    title: '{entity} denies access to its callers'
+    entities: [database, queue, external]
+    required: [[access_errors]]
+    why: '{entity} responds, but refuses the credentials or the permissions of the calls.'
+    next_steps:
+      - traces: Check whether the key, token or account of the caller has expired, was revoked or has lost a permission.
 
   # A state that explains another contradicts it, so that the most specific one is reported.
   - kind: crash_loop

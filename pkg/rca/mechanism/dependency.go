@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -19,6 +20,11 @@ var resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 func (a *analysis) isLookupError(text string) bool {
 	pattern := a.Knowledge.Symptom(dnsErrors).Text
 	return pattern != nil && pattern.MatchString(text)
+}
+
+// isDenied reports whether an error is a response code that refuses the credentials of the caller.
+func isDenied(text string) bool {
+	return knowledge.Default().Symptom(accessErrors).Text.MatchString(text)
 }
 
 // resolver returns the DNS resolver as the cause of failed calls to several names.

@@ -136,8 +136,10 @@ func (a *analysis) harmedEntry(t *evidence.Trace) int {
 // showsHarm reports whether a span has the outcome of the main harm.
 func (a *analysis) showsHarm(s *evidence.Span) bool {
 	switch a.main.Kind {
-	case harm.Failed, harm.Degraded:
+	case harm.Failed:
 		return s.Failed
+	case harm.Degraded:
+		return s.Failed || isDenied(s.Error)
 	case harm.Rejected:
 		return isRejected(s)
 	}

@@ -17,6 +17,7 @@ const (
 	heldConnections symptom.Kind = "held_connections"
 	amplification   symptom.Kind = "amplification"
 	dnsErrors       symptom.Kind = "dns_errors"
+	accessErrors    symptom.Kind = "access_errors"
 	oneNode         symptom.Kind = "one_node"
 	failedCalls     symptom.Kind = "failed_calls"
 )
@@ -88,6 +89,8 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.OtherSuspect = a.Fault.FaultyDependency
 	case charged.Kind == symptom.Lag && a.main.Kind == harm.Unfinished:
 		cause.Doubt = "Check whether {entity} has stopped consuming, or only its spans are missing."
+	case a.main.Kind == harm.Degraded && isDenied(charged.ErrorText):
+		cause.Doubt = "The requests report success. Check which work is lost when {entity} denies their calls."
 	case a.main.Kind == harm.Degraded:
 		cause.Doubt = "The requests report success. Check whether users see the errors of {entity}, or a fallback hides them."
 	case a.main.Kind == harm.Rejected:

@@ -42,8 +42,8 @@ const (
 	Rejected
 	// Failed is any other error.
 	Failed
-	// Degraded is the outcome of an entry that reports success although one of its calls failed. Many
-	// applications send an error page with the status 200, and others have a fallback.
+	// Degraded is the outcome of an entry that reports success although one of its calls failed or was
+	// denied. Many applications send an error page with the status 200, and others have a fallback.
 	Degraded
 )
 
@@ -57,6 +57,8 @@ type Span struct {
 	Canceled bool
 	// Hidden marks a failed request whose response reports success, so that its callers pass it on.
 	Hidden bool
+	// Denied marks a rejected call whose credentials were refused.
+	Denied bool
 }
 
 // Share is the part that one span has in its entry.
@@ -177,7 +179,7 @@ func (d *Divider) divideEntry(entry int32) {
 	l.start = d.tree.Spans[entry].Start
 	l.end = d.tree.Spans[entry].End
 
-	hidden, ignored := tree.None, tree.None
+	hidden, ignored, denied := tree.None, tree.None, tree.None
 	d.stack = append(d.stack[:0], entry)
 	for len(d.stack) > 0 {
 		i := d.pop()
@@ -187,8 +189,11 @@ func (d *Divider) divideEntry(entry int32) {
 		if hidden == tree.None && d.spans[i].Hidden && d.links[i].awaited {
 			hidden = i
 		}
-		if ignored == tree.None && d.isIgnoredFailure(i) {
+		if ignored == tree.None && d.spans[i].Outcome == Failed && d.isIgnored(i) {
 			ignored = i
+		}
+		if denied == tree.None && d.spans[i].Denied && d.isIgnored(i) {
+			denied = i
 		}
 	}
 
@@ -203,13 +208,16 @@ func (d *Divider) divideEntry(entry int32) {
 	case ignored != tree.None:
 		share.Outcome = Degraded
 		share.Origin = d.origin(ignored)
+	case denied != tree.None:
+		share.Outcome = Degraded
+		share.Origin = d.origin(denied)
 	}
 }
 
-// isIgnoredFailure reports whether span i is an awaited call that failed, in a request that succeeded.
-func (d *Divider) isIgnoredFailure(i int32) bool {
+// isIgnored reports whether span i is an awaited call of a request that succeeded.
+func (d *Divider) isIgnored(i int32) bool {
 	l := &d.links[i]
-	if !l.awaited || l.waiter == tree.None || d.spans[i].Outcome != Failed {
+	if !l.awaited || l.waiter == tree.None {
 		return false
 	}
 	return d.spans[l.waiter].Role == Request && d.spans[l.waiter].Outcome == OK

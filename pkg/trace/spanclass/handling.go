@@ -28,6 +28,8 @@ const (
 	// Expected means that the error of a call describes missing data or a mistake of the caller, although
 	// it has no such status code. It does not fail a request that is rejected for that reason.
 	Expected
+	// Denied means that the callee refused the credentials of a call. Unlike a miss, the work is not done.
+	Denied
 )
 
 // maxCleanup bounds the time between the exception that ends a job and the end of its span. It allows

@@ -1,6 +1,7 @@
 package spanclass
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -112,7 +113,13 @@ func httpOutcome(code int, status Outcome) Outcome {
 	return CallerError
 }
 
-const grpcCanceled, grpcDeadlineExceeded = 1, 4
+// isDenied reports whether a response refuses the credentials or the permissions of the caller.
+func (a *attributes) isDenied() bool {
+	code := cmp.Or(a.httpStatus, a.errorCode)
+	return code == 401 || code == 403 || a.grpcStatus == grpcPermissionDenied || a.grpcStatus == grpcUnauthenticated
+}
+
+const grpcCanceled, grpcDeadlineExceeded, grpcPermissionDenied, grpcUnauthenticated = 1, 4, 7, 16
 
 // GRPCOutcome returns the outcome of a gRPC status code, or status if the code does not decide it.
 func GRPCOutcome(code int, status Outcome) Outcome {

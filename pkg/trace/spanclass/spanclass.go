@@ -132,8 +132,12 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Outcome = Error
 	}
 
-	if s.Kind == otlp.KindClient && c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s) == Handled {
+	switch {
+	case s.Kind != otlp.KindClient:
+	case c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s) == Handled:
 		c.Handling = Expected
+	case c.Outcome == CallerError && a.isDenied():
+		c.Handling = Denied
 	}
 
 	duration := s.End - min(s.Start, s.End)

@@ -48,6 +48,7 @@ export const causeLabels: Record<CauseKind, string> = {
   [CauseKind.DNS_FAILURE]: "DNS failure",
   [CauseKind.TLS_FAILURE]: "TLS failure",
   [CauseKind.RATE_LIMITED]: "rate limiting",
+  [CauseKind.ACCESS_DENIED]: "denied access",
   [CauseKind.FAILED_JOB]: "failed job",
   [CauseKind.REPLICATION_LAG]: "replication lag",
   [CauseKind.CUSTOM]: "user-defined type",

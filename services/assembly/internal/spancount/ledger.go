@@ -88,6 +88,7 @@ func (g *graphBuilder) describeForLedger(i int32) charge.Span {
 		out.Hidden = g.hidesError(i)
 	case n.Outcome == spanclass.CallerError && n.Purpose != spanclass.Probe:
 		out.Outcome = charge.Rejected
+		out.Denied = n.Handling == spanclass.Denied && !n.OwnExport
 	}
 	return out
 }

@@ -148,6 +148,8 @@ const (
 	CauseKind_CAUSE_KIND_FAILED_JOB CauseKind = 34
 	// A replica of a database has fallen behind its primary.
 	CauseKind_CAUSE_KIND_REPLICATION_LAG CauseKind = 35
+	// A dependency refuses the credentials or the permissions of its callers.
+	CauseKind_CAUSE_KIND_ACCESS_DENIED CauseKind = 36
 )
 
 // Enum value maps for CauseKind.
@@ -187,6 +189,7 @@ var (
 		33: "CAUSE_KIND_RATE_LIMITED",
 		34: "CAUSE_KIND_FAILED_JOB",
 		35: "CAUSE_KIND_REPLICATION_LAG",
+		36: "CAUSE_KIND_ACCESS_DENIED",
 	}
 	CauseKind_value = map[string]int32{
 		"CAUSE_KIND_UNSPECIFIED":            0,
@@ -223,6 +226,7 @@ var (
 		"CAUSE_KIND_RATE_LIMITED":           33,
 		"CAUSE_KIND_FAILED_JOB":             34,
 		"CAUSE_KIND_REPLICATION_LAG":        35,
+		"CAUSE_KIND_ACCESS_DENIED":          36,
 	}
 )
 
@@ -6291,7 +6295,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\rIncidentState\x12\x1e\n" +
 	"\x1aINCIDENT_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13INCIDENT_STATE_OPEN\x10\x01\x12\x1b\n" +
-	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\xc1\a\n" +
+	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\xdf\a\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCAUSE_KIND_SLOW\x10\x01\x12\x16\n" +
@@ -6327,7 +6331,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x16CAUSE_KIND_TLS_FAILURE\x10 \x12\x1b\n" +
 	"\x17CAUSE_KIND_RATE_LIMITED\x10!\x12\x19\n" +
 	"\x15CAUSE_KIND_FAILED_JOB\x10\"\x12\x1e\n" +
-	"\x1aCAUSE_KIND_REPLICATION_LAG\x10#\"\x04\b\x03\x10\x03\"\x04\b\x06\x10\x06*g\n" +
+	"\x1aCAUSE_KIND_REPLICATION_LAG\x10#\x12\x1c\n" +
+	"\x18CAUSE_KIND_ACCESS_DENIED\x10$\"\x04\b\x03\x10\x03\"\x04\b\x06\x10\x06*g\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14VERDICT_INCONCLUSIVE\x10\x01\x12\x12\n" +
