@@ -93,17 +93,22 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 	const maxDistance = 64 // in topDown, between the attempts of an operation
 	intendedWait := longestIntendedWait(t, nodes)
 
-	for at, i := range topDown {
+	// The next step also reads the requests of later spans.
+	for _, i := range topDown {
 		n := &nodes[i]
 		n.request = i
 		n.Cause = tree.None
 		n.lastCall = tree.None
 		n.lastWait = tree.None
+		if parent := t.Parent[i]; parent != tree.None && !t.LocalRoot(i) {
+			n.request = nodes[parent].request
+		}
+	}
+
+	for at, i := range topDown {
+		n := &nodes[i]
 		if parent := t.Parent[i]; parent != tree.None {
 			n.excludesSubtree = nodes[parent].excludesSubtree
-			if !t.LocalRoot(i) {
-				n.request = nodes[parent].request
-			}
 		}
 
 		nearby := topDown[max(0, at-maxDistance):min(len(topDown), at+maxDistance)]

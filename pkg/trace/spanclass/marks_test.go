@@ -57,6 +57,9 @@ func TestMark(t *testing.T) {
 			{1, client, 2, 44, Node{Outcome: CallerError}, Excluded},
 			{1, client, 2, 45, canceled, Excluded},
 		},
+		"timeout while the callee waits for its own call": {
+			{0, server, 0, 300, failed, 0}, {1, client, 0, 299, canceled, 0}, {2, server, 1, 299, ok, 0}, {3, client, 10, 500, ok, 0},
+		},
 		"timeout with a fallback": {{0, server, 0, 510, ok, 0}, {1, client, 0, 10, ok, 0}, {1, client, 0, 500, canceled, 0}},
 		"timeout with a retry":    {{0, server, 0, 510, ok, 0}, {1, client, 0, 501, canceled, 0}, {1, client, 500, 505, ok, 0}},
 		"timeout of the caller":   {{0, client, 0, 500, failed, 0}, {1, server, 1, 501, canceled, 0}},
