@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -154,6 +155,8 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 	switch {
 	case fault(old).End > r.Snapshot.Range.End, r.Truncated && report.IsOpen(after) && !report.IsOpen(before):
 		// The snapshot ends before the incident does.
+	case reopensWithoutHarm(old, next):
+		r.showRecovery(old, after)
 	case r.isFinal(old) && !outlasts(next, old) && !addsChange(after, before):
 		r.showRecovery(old, after) // there is no new evidence
 	case !r.isRevisable(old):
@@ -169,6 +172,14 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 		}
 		r.put(Update{Old: old, New: next, Diagnosed: true})
 	}
+}
+
+// reopensWithoutHarm reports whether next would reopen a live incident without any harm after its end. Whether
+// the same harm counts as ongoing depends on the rest of a snapshot, and each reopening notifies. Two analyses may
+// place the end one window apart.
+func reopensWithoutHarm(old, next *diagnosisv1.IncidentRecord) bool {
+	reopens := !report.IsOpen(old.GetIncident()) && report.IsOpen(next.GetIncident())
+	return reopens && old.GetIncident().GetLive() && fault(next).End.Sub(fault(old).End) <= eventtime.Step
 }
 
 // reviseUnmarked removes the disposition of an incident and revises it in one update, so that it reopens with

@@ -165,3 +165,17 @@ func apply(passes []Pass) string {
 	}
 	return strings.Join(words, " ")
 }
+
+func TestOnlyNewHarmReopensAnIncident(t *testing.T) {
+	for end, want := range map[int]string{190: "125 a", 195: "125 a", 300: "125 a open"} {
+		passes := []Pass{
+			livePass(125, ongoing("a", 100, 120)),
+			livePass(210, resolved("a", 100, 190)),
+			livePass(305, ongoing("a", 100, end)),
+		}
+
+		// Later points in the time of the incident allow a new diagnosis.
+		passes[2].Snapshot.Series[0].Times = []evidence.Time{150_000, 305_000}
+		require.Equal(t, want, apply(passes), "harm until %d s", end)
+	}
+}
