@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
 // stream sends each minute of a range when it ends, on a clock that is ahead by lag.
@@ -67,6 +68,26 @@ func TestStreamIsLiveWhileAnalysisFallsBehind(t *testing.T) {
 		h.stream(float64(minute), float64(minute+1), lag)
 	}
 	require.True(t, h.latest().GetLive())
+}
+
+func TestOngoingHarmIsLiveHoweverLateItIsAnalyzed(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(3, 99)})
+	h.stream(0, 3, 0)
+
+	h.collectErr = status.Error(codes.DeadlineExceeded, "overloaded")
+	h.stream(3, 5, 0)
+	h.run(10 * time.Minute)
+
+	h.collectErr = nil
+	h.run(time.Minute)
+
+	// The telemetry has stopped meanwhile, which is a later incident.
+	all := h.list().GetIncidents()
+	require.NotEmpty(t, all)
+
+	first := all[len(all)-1]
+	require.Equal(t, "cart", report.FirstCause(first).GetService())
+	require.True(t, first.GetLive())
 }
 
 func TestBacklogBecomesLiveWhenItReachesThePresent(t *testing.T) {

@@ -216,7 +216,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope)
 
 	updates, deferred := reconcile.Reconcile(reconcile.Pass{
 		Snapshot: s, Found: f.incidents, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(f.Examples)+len(f.Outcomes) > 0,
-		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: t.deps.Now(),
+		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), WriteTime: task.WriteTime, Now: t.deps.Now(),
 	})
 	if err := t.commit(ctx, t.view, f.Input, updates); err != nil {
 		return outcome, err

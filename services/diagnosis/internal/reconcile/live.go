@@ -25,8 +25,11 @@ func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
 		return false
 	}
 
+	// A symptom that was current when it arrived stays so, however late it is analyzed.
 	lag := r.Now.Sub(last)
-	if lag.Abs() <= maxLiveLag {
+	wasCurrent := !r.WriteTime.IsZero() && r.WriteTime.Sub(last).Abs() <= maxLiveLag
+
+	if lag.Abs() <= maxLiveLag || wasCurrent {
 		return true
 	}
 

@@ -50,6 +50,8 @@ type Pass struct {
 	Provisional bool
 	// Truncated is true if the data continues after the snapshot.
 	Truncated bool
+	// WriteTime is the wall-clock time of the last write to Range, if it is known.
+	WriteTime time.Time
 	Now       time.Time
 }
 
