@@ -202,8 +202,11 @@ func TestStoryDescribesTheHarmOfItsTime(t *testing.T) {
 	assert.Equal(t, knowledge.Errors, d.Causes[0].Kind)
 }
 
-func TestErrorBehindASuccessfulResponseIsAWarningOnlyIfWorkIsSkipped(t *testing.T) {
-	fault := ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1}
+func TestErrorBehindASuccessfulResponseIsAWarningOnlyIfWorkIsSkippedOrAlwaysFails(t *testing.T) {
+	always := ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1}
+	assert.Equal(t, incident.Warning, incidentIn(t, rca.Analyze(simulate(1, always), rca.Model{}), database).Severity)
+
+	fault := ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 0.8}
 	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(simulate(1, fault), rca.Model{}), database).Severity)
 
 	skipped := ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, calls: 0.01}

@@ -168,7 +168,9 @@ func (h Harm) Severity() Severity {
 		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= CriticalShare)
 	case Degraded:
 		// A fallback hides the error from users. A request that stops early shows them an error page.
-		return delaySeverity(duration, h.SkipsWork && share >= warningShare, false)
+		// Work that always succeeded and now always fails is lost, whatever the response says.
+		hasStoppedWorking := h.Metric == nil && share >= nearlyAll && duration >= lasting
+		return delaySeverity(duration, h.SkipsWork && share >= warningShare || hasStoppedWorking, false)
 	case Unfinished, Missing:
 		// Users may have left, unless a service has stopped.
 		if h.Stopped == "" {
