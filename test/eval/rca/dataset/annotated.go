@@ -28,6 +28,7 @@ type annotation struct {
 	Faults          int
 	Labelled        map[string]json.RawMessage
 	Description     json.RawMessage
+	Object, Field   json.RawMessage
 	InjectedIn      json.RawMessage `json:"injected_in"`
 }
 

@@ -18,7 +18,7 @@
 //	also                  further accepted [entity, type] pairs
 //	faults                the number of simultaneous faults; if above 1, entities has one name for each
 //	labelled              anomalous ranges without a known cause; such a case is skipped
-//	description           a comment, as is injected_in
+//	description           a comment, as are injected_in, object and field
 package dataset
 
 import (
