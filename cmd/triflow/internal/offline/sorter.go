@@ -131,6 +131,7 @@ func (s *sorter) merge(visit func(otlpfile.Request) error) error {
 		}
 
 		heap.Push(&runs, r)
+
 		start = end
 	}
 
