@@ -32,8 +32,23 @@ type Entry struct {
 	// by design.
 	Requests []float64 `json:"requests"`
 	Timed    []float64 `json:"timed"`
+	// Durations divides Timed into buckets, which may repeat an index. Older bundles do not have it.
+	Durations [][]Bucket `json:"durations,omitempty"`
 	// Charges is sorted by owner, part and client.
 	Charges []Charge `json:"charges,omitempty"`
+}
+
+// The buckets of durations range from 0.1 ms to about an hour. The first and the last have no outer bound.
+const (
+	BucketsPerOctave     = 4
+	MinBucket, MaxBucket = -13 * BucketsPerOctave, 12 * BucketsPerOctave
+)
+
+// Bucket counts the requests whose duration is above that of the previous index, and at most
+// 2^(Index/BucketsPerOctave) seconds.
+type Bucket struct {
+	Index int32   `json:"index"`
+	Count float64 `json:"count"`
 }
 
 // Charge is the part of an entry that one owner is responsible for.
@@ -108,6 +123,10 @@ func (e *Entry) Reached(owner string) []string {
 func (e *Entry) validate() error {
 	if err := (&Series{Times: e.Times, Values: e.Requests}).validate(); err != nil {
 		return err
+	}
+
+	if len(e.Durations) != 0 && len(e.Durations) != len(e.Times) {
+		return fmt.Errorf("durations: must have 0 or %d elements, got %d", len(e.Times), len(e.Durations))
 	}
 
 	columns := []*[]float64{&e.Timed}

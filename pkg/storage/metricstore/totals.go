@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/spanseries"
@@ -75,5 +77,17 @@ func (s DerivedSeries) AddTo(windows *spanseries.Windows, start, end int64) {
 	class := spanseries.Classify(s.Labels.Get)
 	for _, sum := range sums {
 		windows.Ensure(sum.Time).AddSum(class, sum.Count, sum.Total)
+	}
+}
+
+// Histograms yields the time and the increment of each window in the range, if the series is a histogram with
+// spanseries.Schema. A histogram is valid until the next iteration. Loops must not be nested.
+func (s DerivedSeries) Histograms(start, end int64) iter.Seq2[int64, *histogram.FloatHistogram] {
+	return func(yield func(int64, *histogram.FloatHistogram) bool) {
+		for p := range s.reader.Points(s.Series, start, end, 1) {
+			if p.H != nil && !yield(p.Time, p.H) {
+				return
+			}
+		}
 	}
 }

@@ -3,9 +3,11 @@ package evidenceapi
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -64,9 +66,6 @@ func (r *reader) ledgerSelector(name string) selector {
 }
 
 func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidencev1.Series {
-	var windows spanseries.Windows
-	s.AddTo(&windows, start, r.end)
-
 	out := &evidencev1.Series{
 		Id:         s.Labels.Hash(),
 		Signal:     string(evidence.Ledger),
@@ -75,11 +74,62 @@ func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidenc
 	}
 	delete(out.Attributes, model.MetricNameLabel)
 
+	class := spanseries.Classify(s.Labels.Get)
+	if isTimed := !class.Failed && !class.Excluded && !class.LongRunning; isTimed && out.GetName() == spanseries.Entries {
+		for t, h := range s.Histograms(start, r.end) {
+			if h.Count > 0 {
+				out.Times = append(out.Times, t)
+				out.Values = append(out.Values, h.Count)
+				out.Durations = append(out.Durations, coarseDurations(h))
+			}
+		}
+		return out
+	}
+
+	var windows spanseries.Windows
+	s.AddTo(&windows, start, r.end)
+
 	for _, w := range windows {
 		if w.Count > 0 {
 			out.Times = append(out.Times, w.Time)
 			out.Values = append(out.Values, w.Count)
 		}
+	}
+	return out
+}
+
+// coarseDurations returns h with the buckets of evidence.Bucket.
+func coarseDurations(h *histogram.FloatHistogram) *evidencev1.Durations {
+	const merged = 1 << spanseries.Schema / evidence.BucketsPerOctave
+
+	out := &evidencev1.Durations{}
+	add := func(index int32, count float64) {
+		index = min(max(index, evidence.MinBucket), evidence.MaxBucket)
+
+		switch last := len(out.GetIndexes()) - 1; {
+		case count <= 0:
+		case last >= 0 && out.GetIndexes()[last] == index:
+			out.Counts[last] += count
+		default:
+			out.Indexes = append(out.Indexes, index)
+			out.Counts = append(out.Counts, count)
+		}
+	}
+
+	add(evidence.MinBucket, h.ZeroCount)
+
+	var index int32
+	counts := h.PositiveBuckets
+
+	for _, span := range h.PositiveSpans {
+		index += span.Offset
+		for _, count := range counts[:span.Length] {
+			add(int32(math.Ceil(float64(index)/merged)), count)
+
+			index++
+		}
+
+		counts = counts[span.Length:]
 	}
 	return out
 }

@@ -10,7 +10,10 @@ import (
 // ShareColumns makes the equal columns of some series refer to the same memory, and returns an estimate of
 // the bytes that the series then use. The series of one subject usually have the same times and counts.
 func ShareColumns(all []*Series) (sizeBytes int) {
-	const seriesBytes = 1200 // without the columns
+	const (
+		seriesBytes             = 1200 // without the columns
+		sliceBytes, bucketBytes = 24, 16
+	)
 
 	times := newColumnPool[evidence.Time]()
 	values := newColumnPool[float64]()
@@ -21,8 +24,12 @@ func ShareColumns(all []*Series) (sizeBytes int) {
 		for _, column := range []*[]float64{&s.Values, &s.Counts, &s.P50, &s.P90} {
 			*column = values.share(*column)
 		}
+
+		for _, buckets := range s.durations {
+			sizeBytes += sliceBytes + bucketBytes*len(buckets)
+		}
 	}
-	return seriesBytes*len(all) + 8*(times.elements+values.elements)
+	return sizeBytes + seriesBytes*len(all) + 8*(times.elements+values.elements)
 }
 
 // columnPool holds distinct columns.

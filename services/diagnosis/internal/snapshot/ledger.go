@@ -23,11 +23,11 @@ type entryKey struct {
 
 // buildEntries returns the entries of the ledger, sorted by entity, operation and kind.
 func buildEntries(ledger []*Series, entities *directory) []evidence.Entry {
-	byEntry := map[entryKey][]*evidence.Series{}
+	byEntry := map[entryKey][]*Series{}
 	for i := range ledger {
 		labels := ledger[i].Attributes
 		key := entryKey{entities.id(labels[spanseries.Service], ""), labels[spanseries.SpanName], spanKinds[labels[spanseries.SpanKind]]}
-		byEntry[key] = append(byEntry[key], &ledger[i].Series)
+		byEntry[key] = append(byEntry[key], ledger[i])
 	}
 
 	var entries []evidence.Entry
@@ -40,7 +40,8 @@ func buildEntries(ledger []*Series, entities *directory) []evidence.Entry {
 		e.Requests = make([]float64, len(e.Times))
 		e.Timed = make([]float64, len(e.Times))
 		for _, s := range byEntry[key] {
-			addToEntry(&e, s, entities)
+			addToEntry(&e, &s.Series, entities)
+			addDurations(&e, s)
 		}
 		fillColumns(&e)
 
@@ -89,6 +90,29 @@ func addToEntry(e *evidence.Entry, s *evidence.Series, entities *directory) {
 	addColumn(e.Requests, e.Times, s)
 	if !class.Failed && !class.LongRunning {
 		addColumn(e.Timed, e.Times, s)
+	}
+}
+
+// addDurations adds the durations of s, if it has any, to those of e.
+func addDurations(e *evidence.Entry, s *Series) {
+	if len(s.durations) != len(s.Times) {
+		return
+	}
+	if e.Durations == nil {
+		e.Durations = make([][]evidence.Bucket, len(e.Times))
+	}
+
+	at := 0
+	for i, t := range s.Times {
+		for e.Times[at] < t {
+			at++
+		}
+
+		if len(e.Durations[at]) == 0 {
+			e.Durations[at] = s.durations[i]
+		} else {
+			e.Durations[at] = slices.Concat(e.Durations[at], s.durations[i])
+		}
 	}
 }
 

@@ -21,6 +21,8 @@ type Series struct {
 	async    bool
 	// initialTotal is the value of a counter before the first of its rates, or nil if it is unknown.
 	initialTotal *float64
+	// durations is empty or parallel to the times. Only the successful entries of the ledger have it.
+	durations [][]evidence.Bucket
 }
 
 // NewSeries converts a series. The result aliases it. The caller sets the Meaning of a metric.
@@ -48,6 +50,18 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Times: times, Values: in.GetValues(), Counts: in.GetCounts(), P50: in.GetP50(), P90: in.GetP90(),
 	}}
 	out.initialTotal = in.InitialTotal // nil differs from 0
+	out.durations = newDurations(in.GetDurations())
+	return out
+}
+
+func newDurations(in []*evidencev1.Durations) [][]evidence.Bucket {
+	out := make([][]evidence.Bucket, len(in))
+	for i, d := range in {
+		out[i] = make([]evidence.Bucket, len(d.GetIndexes()))
+		for j, index := range d.GetIndexes() {
+			out[i][j] = evidence.Bucket{Index: index, Count: d.GetCounts()[j]}
+		}
+	}
 	return out
 }
 
@@ -60,6 +74,7 @@ func (s Series) Until(t evidence.Time) Series {
 	s.Counts = head(s.Counts)
 	s.P50 = head(s.P50)
 	s.P90 = head(s.P90)
+	s.durations = s.durations[:min(n, len(s.durations))]
 	return s
 }
 
@@ -74,6 +89,7 @@ func (s Series) Overlay(base Series) Series {
 	s.Counts = splice(base.Counts, from, to, s.Counts)
 	s.P50 = splice(base.P50, from, to, s.P50)
 	s.P90 = splice(base.P90, from, to, s.P90)
+	s.durations = splice(base.durations, from, to, s.durations)
 	return s
 }
 

@@ -165,6 +165,7 @@ func sampleEntry(in evidence.Entry) evidence.Entry {
 	out := in
 	out.Requests = thin(in.Requests)
 	out.Timed = scale(in.Timed)
+	out.Durations = nil
 	out.Charges = slices.Clone(in.Charges)
 
 	for i := range out.Charges {

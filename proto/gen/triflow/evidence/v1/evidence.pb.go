@@ -596,7 +596,9 @@ type Series struct {
 	P90        []float64         `protobuf:"fixed64,15,rep,packed,name=p90,proto3" json:"p90,omitempty"`
 	// For a rate of an OTLP metric, the value of the counter at the start of its first interval. It is 0
 	// for delta temporality, and unset if earlier points were omitted from the history.
-	InitialTotal  *float64 `protobuf:"fixed64,16,opt,name=initial_total,json=initialTotal,proto3,oneof" json:"initial_total,omitempty"`
+	InitialTotal *float64 `protobuf:"fixed64,16,opt,name=initial_total,json=initialTotal,proto3,oneof" json:"initial_total,omitempty"`
+	// For the successful entries of the request ledger, the durations at each time. Otherwise empty.
+	Durations     []*Durations `protobuf:"bytes,17,rep,name=durations,proto3" json:"durations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -743,6 +745,68 @@ func (x *Series) GetInitialTotal() float64 {
 	return 0
 }
 
+func (x *Series) GetDurations() []*Durations {
+	if x != nil {
+		return x.Durations
+	}
+	return nil
+}
+
+// Durations is a sparse histogram. The bucket with index i has the upper bound 2^(i/4) seconds.
+type Durations struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In increasing order.
+	Indexes []int32 `protobuf:"zigzag32,1,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
+	// One count for each index.
+	Counts        []float64 `protobuf:"fixed64,2,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Durations) Reset() {
+	*x = Durations{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Durations) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Durations) ProtoMessage() {}
+
+func (x *Durations) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Durations.ProtoReflect.Descriptor instead.
+func (*Durations) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Durations) GetIndexes() []int32 {
+	if x != nil {
+		return x.Indexes
+	}
+	return nil
+}
+
+func (x *Durations) GetCounts() []float64 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 // ListMetricsRequest is empty.
 type ListMetricsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -752,7 +816,7 @@ type ListMetricsRequest struct {
 
 func (x *ListMetricsRequest) Reset() {
 	*x = ListMetricsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +828,7 @@ func (x *ListMetricsRequest) String() string {
 func (*ListMetricsRequest) ProtoMessage() {}
 
 func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +841,7 @@ func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{5}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
 }
 
 // ListMetricsResponse lists metrics in any order.
@@ -790,7 +854,7 @@ type ListMetricsResponse struct {
 
 func (x *ListMetricsResponse) Reset() {
 	*x = ListMetricsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +866,7 @@ func (x *ListMetricsResponse) String() string {
 func (*ListMetricsResponse) ProtoMessage() {}
 
 func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +879,7 @@ func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListMetricsResponse) GetMetrics() []*Metric {
@@ -838,7 +902,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +914,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +927,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Metric) GetName() string {
@@ -899,7 +963,7 @@ type ListUpdatesRequest struct {
 
 func (x *ListUpdatesRequest) Reset() {
 	*x = ListUpdatesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +975,7 @@ func (x *ListUpdatesRequest) String() string {
 func (*ListUpdatesRequest) ProtoMessage() {}
 
 func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +988,7 @@ func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ListUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListUpdatesRequest) GetAfterRevision() uint64 {
@@ -955,7 +1019,7 @@ type ListUpdatesResponse struct {
 
 func (x *ListUpdatesResponse) Reset() {
 	*x = ListUpdatesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1031,7 @@ func (x *ListUpdatesResponse) String() string {
 func (*ListUpdatesResponse) ProtoMessage() {}
 
 func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1044,7 @@ func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ListUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListUpdatesResponse) GetUpdates() []*Update {
@@ -1018,7 +1082,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1094,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1107,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Update) GetTenant() string {
@@ -1084,7 +1148,7 @@ type ReportStoredTracesRequest struct {
 
 func (x *ReportStoredTracesRequest) Reset() {
 	*x = ReportStoredTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1160,7 @@ func (x *ReportStoredTracesRequest) String() string {
 func (*ReportStoredTracesRequest) ProtoMessage() {}
 
 func (x *ReportStoredTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1173,7 @@ func (x *ReportStoredTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStoredTracesRequest.ProtoReflect.Descriptor instead.
 func (*ReportStoredTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportStoredTracesRequest) GetRanges() []*Range {
@@ -1128,7 +1192,7 @@ type ReportStoredTracesResponse struct {
 
 func (x *ReportStoredTracesResponse) Reset() {
 	*x = ReportStoredTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1204,7 @@ func (x *ReportStoredTracesResponse) String() string {
 func (*ReportStoredTracesResponse) ProtoMessage() {}
 
 func (x *ReportStoredTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1217,7 @@ func (x *ReportStoredTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStoredTracesResponse.ProtoReflect.Descriptor instead.
 func (*ReportStoredTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
 }
 
 // SampleTracesRequest selects the traces that start in a range.
@@ -1173,7 +1237,7 @@ type SampleTracesRequest struct {
 
 func (x *SampleTracesRequest) Reset() {
 	*x = SampleTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1249,7 @@ func (x *SampleTracesRequest) String() string {
 func (*SampleTracesRequest) ProtoMessage() {}
 
 func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1262,7 @@ func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesRequest.ProtoReflect.Descriptor instead.
 func (*SampleTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SampleTracesRequest) GetRange() *Range {
@@ -1241,7 +1305,7 @@ type SampleTracesResponse struct {
 
 func (x *SampleTracesResponse) Reset() {
 	*x = SampleTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1317,7 @@ func (x *SampleTracesResponse) String() string {
 func (*SampleTracesResponse) ProtoMessage() {}
 
 func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1330,7 @@ func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesResponse.ProtoReflect.Descriptor instead.
 func (*SampleTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SampleTracesResponse) GetTraces() []*Trace {
@@ -1296,7 +1360,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1372,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1385,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Trace) GetId() []byte {
@@ -1384,7 +1448,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1460,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1473,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Span) GetId() uint64 {
@@ -1559,7 +1623,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1635,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1648,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Attribute) GetKey() string {
@@ -1623,7 +1687,7 @@ type ReadTraceLogsRequest struct {
 
 func (x *ReadTraceLogsRequest) Reset() {
 	*x = ReadTraceLogsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1699,7 @@ func (x *ReadTraceLogsRequest) String() string {
 func (*ReadTraceLogsRequest) ProtoMessage() {}
 
 func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1712,7 @@ func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadTraceLogsRequest) GetRange() *Range {
@@ -1691,7 +1755,7 @@ type ReadTraceLogsResponse struct {
 
 func (x *ReadTraceLogsResponse) Reset() {
 	*x = ReadTraceLogsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1767,7 @@ func (x *ReadTraceLogsResponse) String() string {
 func (*ReadTraceLogsResponse) ProtoMessage() {}
 
 func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1780,7 @@ func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadTraceLogsResponse) GetTraces() []*TraceLogs {
@@ -1744,7 +1808,7 @@ type TraceLogs struct {
 
 func (x *TraceLogs) Reset() {
 	*x = TraceLogs{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1820,7 @@ func (x *TraceLogs) String() string {
 func (*TraceLogs) ProtoMessage() {}
 
 func (x *TraceLogs) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1833,7 @@ func (x *TraceLogs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceLogs.ProtoReflect.Descriptor instead.
 func (*TraceLogs) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TraceLogs) GetTraceId() []byte {
@@ -1799,7 +1863,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1875,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1888,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Log) GetTemplateId() string {
@@ -1858,7 +1922,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +1934,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +1947,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -1908,7 +1972,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +1984,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +1997,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -1984,7 +2048,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2060,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2073,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -2046,7 +2110,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2122,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2135,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2177,7 +2241,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
 	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
 	"\x06commit\x18\x10 \x01(\tR\x06commit\x12#\n" +
-	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\"\xc0\x04\n" +
+	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\"\xfe\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +
@@ -2197,11 +2261,15 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06counts\x18\r \x03(\x01R\x06counts\x12\x10\n" +
 	"\x03p50\x18\x0e \x03(\x01R\x03p50\x12\x10\n" +
 	"\x03p90\x18\x0f \x03(\x01R\x03p90\x12(\n" +
-	"\rinitial_total\x18\x10 \x01(\x01H\x00R\finitialTotal\x88\x01\x01\x1a=\n" +
+	"\rinitial_total\x18\x10 \x01(\x01H\x00R\finitialTotal\x88\x01\x01\x12<\n" +
+	"\tdurations\x18\x11 \x03(\v2\x1e.triflow.evidence.v1.DurationsR\tdurations\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
-	"\x0e_initial_total\"\x14\n" +
+	"\x0e_initial_total\"=\n" +
+	"\tDurations\x12\x18\n" +
+	"\aindexes\x18\x01 \x03(\x11R\aindexes\x12\x16\n" +
+	"\x06counts\x18\x02 \x03(\x01R\x06counts\"\x14\n" +
 	"\x12ListMetricsRequest\"L\n" +
 	"\x13ListMetricsResponse\x125\n" +
 	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"T\n" +
@@ -2339,7 +2407,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
@@ -2348,28 +2416,29 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*ReadSeriesResponse)(nil),           // 4: triflow.evidence.v1.ReadSeriesResponse
 	(*Resource)(nil),                     // 5: triflow.evidence.v1.Resource
 	(*Series)(nil),                       // 6: triflow.evidence.v1.Series
-	(*ListMetricsRequest)(nil),           // 7: triflow.evidence.v1.ListMetricsRequest
-	(*ListMetricsResponse)(nil),          // 8: triflow.evidence.v1.ListMetricsResponse
-	(*Metric)(nil),                       // 9: triflow.evidence.v1.Metric
-	(*ListUpdatesRequest)(nil),           // 10: triflow.evidence.v1.ListUpdatesRequest
-	(*ListUpdatesResponse)(nil),          // 11: triflow.evidence.v1.ListUpdatesResponse
-	(*Update)(nil),                       // 12: triflow.evidence.v1.Update
-	(*ReportStoredTracesRequest)(nil),    // 13: triflow.evidence.v1.ReportStoredTracesRequest
-	(*ReportStoredTracesResponse)(nil),   // 14: triflow.evidence.v1.ReportStoredTracesResponse
-	(*SampleTracesRequest)(nil),          // 15: triflow.evidence.v1.SampleTracesRequest
-	(*SampleTracesResponse)(nil),         // 16: triflow.evidence.v1.SampleTracesResponse
-	(*Trace)(nil),                        // 17: triflow.evidence.v1.Trace
-	(*Span)(nil),                         // 18: triflow.evidence.v1.Span
-	(*Attribute)(nil),                    // 19: triflow.evidence.v1.Attribute
-	(*ReadTraceLogsRequest)(nil),         // 20: triflow.evidence.v1.ReadTraceLogsRequest
-	(*ReadTraceLogsResponse)(nil),        // 21: triflow.evidence.v1.ReadTraceLogsResponse
-	(*TraceLogs)(nil),                    // 22: triflow.evidence.v1.TraceLogs
-	(*Log)(nil),                          // 23: triflow.evidence.v1.Log
-	(*ListKubernetesEventsRequest)(nil),  // 24: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 25: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 26: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 27: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 28: triflow.evidence.v1.Series.AttributesEntry
+	(*Durations)(nil),                    // 7: triflow.evidence.v1.Durations
+	(*ListMetricsRequest)(nil),           // 8: triflow.evidence.v1.ListMetricsRequest
+	(*ListMetricsResponse)(nil),          // 9: triflow.evidence.v1.ListMetricsResponse
+	(*Metric)(nil),                       // 10: triflow.evidence.v1.Metric
+	(*ListUpdatesRequest)(nil),           // 11: triflow.evidence.v1.ListUpdatesRequest
+	(*ListUpdatesResponse)(nil),          // 12: triflow.evidence.v1.ListUpdatesResponse
+	(*Update)(nil),                       // 13: triflow.evidence.v1.Update
+	(*ReportStoredTracesRequest)(nil),    // 14: triflow.evidence.v1.ReportStoredTracesRequest
+	(*ReportStoredTracesResponse)(nil),   // 15: triflow.evidence.v1.ReportStoredTracesResponse
+	(*SampleTracesRequest)(nil),          // 16: triflow.evidence.v1.SampleTracesRequest
+	(*SampleTracesResponse)(nil),         // 17: triflow.evidence.v1.SampleTracesResponse
+	(*Trace)(nil),                        // 18: triflow.evidence.v1.Trace
+	(*Span)(nil),                         // 19: triflow.evidence.v1.Span
+	(*Attribute)(nil),                    // 20: triflow.evidence.v1.Attribute
+	(*ReadTraceLogsRequest)(nil),         // 21: triflow.evidence.v1.ReadTraceLogsRequest
+	(*ReadTraceLogsResponse)(nil),        // 22: triflow.evidence.v1.ReadTraceLogsResponse
+	(*TraceLogs)(nil),                    // 23: triflow.evidence.v1.TraceLogs
+	(*Log)(nil),                          // 24: triflow.evidence.v1.Log
+	(*ListKubernetesEventsRequest)(nil),  // 25: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 26: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 27: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 28: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 29: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2378,43 +2447,44 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	28, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
-	9,  // 7: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	12, // 8: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 9: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	2,  // 10: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	2,  // 11: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
-	2,  // 12: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	17, // 13: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	18, // 14: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	19, // 15: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	2,  // 16: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
-	2,  // 17: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
-	22, // 18: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
-	23, // 19: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
-	2,  // 20: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	27, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	26, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	26, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	3,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	7,  // 25: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	10, // 26: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	13, // 27: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	15, // 28: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	20, // 29: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	24, // 30: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	4,  // 31: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	8,  // 32: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	11, // 33: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	14, // 34: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	16, // 35: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	21, // 36: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	25, // 37: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	31, // [31:38] is the sub-list for method output_type
-	24, // [24:31] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	29, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	7,  // 7: triflow.evidence.v1.Series.durations:type_name -> triflow.evidence.v1.Durations
+	10, // 8: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	13, // 9: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 10: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	2,  // 11: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	2,  // 12: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
+	2,  // 13: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	18, // 14: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	19, // 15: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	20, // 16: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	2,  // 17: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
+	2,  // 18: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
+	23, // 19: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
+	24, // 20: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
+	2,  // 21: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	28, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	27, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	27, // 24: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	3,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	8,  // 26: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	11, // 27: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	14, // 28: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	16, // 29: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	21, // 30: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
+	25, // 31: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	4,  // 32: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	9,  // 33: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	12, // 34: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	15, // 35: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	17, // 36: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	22, // 37: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
+	26, // 38: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	32, // [32:39] is the sub-list for method output_type
+	25, // [25:32] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2429,7 +2499,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

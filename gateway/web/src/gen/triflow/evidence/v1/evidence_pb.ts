@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/evidence/v1/evidence.proto.
  */
 export const file_triflow_evidence_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLWAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSDQoFYWZ0ZXIYBSABKAMSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSGAoQb21pdHRlZF9zZXJ2aWNlcxgJIAMoCRIRCglzdW1tYXJpemUYCiABKAgSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSGwoTcGVyaXBoZXJhbF9zZXJ2aWNlcxgMIAMoCSJmChJSZWFkU2VyaWVzUmVzcG9uc2USKwoGc2VyaWVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5TZXJpZXMSEAoId2FybmluZ3MYAiADKAkSEQoJc2VsZWN0aW9uGAMgASgEIrECCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkiuQMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiFAoSTGlzdE1ldHJpY3NSZXF1ZXN0IkMKE0xpc3RNZXRyaWNzUmVzcG9uc2USLAoHbWV0cmljcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuTWV0cmljIjoKBk1ldHJpYxIMCgRuYW1lGAEgASgJEgwKBHVuaXQYAiABKAkSFAoMZGlzdHJpYnV0aW9uGAMgASgIIkEKEkxpc3RVcGRhdGVzUmVxdWVzdBIWCg5hZnRlcl9yZXZpc2lvbhgBIAEoBBITCgthbGxfdGVuYW50cxgCIAEoCCJoChNMaXN0VXBkYXRlc1Jlc3BvbnNlEiwKB3VwZGF0ZXMYASADKAsyGy50cmlmbG93LmV2aWRlbmNlLnYxLlVwZGF0ZRIQCghyZXZpc2lvbhgCIAEoBBIRCgl3YXRlcm1hcmsYAyABKAMiggEKBlVwZGF0ZRIOCgZ0ZW5hbnQYASABKAkSKwoGc291cmNlGAIgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAyABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHJldmlzaW9uGAQgASgEIkcKGVJlcG9ydFN0b3JlZFRyYWNlc1JlcXVlc3QSKgoGcmFuZ2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSIcChpSZXBvcnRTdG9yZWRUcmFjZXNSZXNwb25zZSJ7ChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSEQoJdHJhY2VfaWRzGAQgAygMIlAKFFNhbXBsZVRyYWNlc1Jlc3BvbnNlEioKBnRyYWNlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuVHJhY2USDAoEbW9yZRgCIAEoCCJcCgVUcmFjZRIKCgJpZBgBIAEoDBINCgVzdGFydBgCIAEoAxIOCgZ3ZWlnaHQYAyABKAESKAoFc3BhbnMYBCADKAsyGS50cmlmbG93LmV2aWRlbmNlLnYxLlNwYW4i3QIKBFNwYW4SCgoCaWQYASABKAYSDgoGcGFyZW50GAIgASgREg4KBmVudGl0eRgDIAEoCRIQCghpbnN0YW5jZRgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBGtpbmQYBiABKAUSDwoHYWRkcmVzcxgHIAEoCRIOCgZjYWxsZWUYCCABKAkSDgoGb2Zmc2V0GAkgASgDEhAKCGR1cmF0aW9uGAogASgDEhAKCGNyaXRpY2FsGAsgASgDEg8KB2Nvbm5lY3QYDCABKAgSDgoGZmFpbGVkGA0gASgIEg0KBWVycm9yGA4gASgJEg0KBXF1ZXJ5GA8gASgJEg0KBW1hcmtzGBAgASgNEhQKDHVuaWRlbnRpZmllZBgRIAEoCBIOCgZvcnBoYW4YEiABKAgSMgoKYXR0cmlidXRlcxgTIAMoCzIeLnRyaWZsb3cuZXZpZGVuY2UudjEuQXR0cmlidXRlIjkKCUF0dHJpYnV0ZRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAkSEAoIcmVzb3VyY2UYAyABKAgimgEKFFJlYWRUcmFjZUxvZ3NSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRIRCgl0cmFjZV9pZHMYAiADKAwSEgoKbWF4X290aGVycxgDIAEoBRIwCgxvdGhlcnNfcmFuZ2UYBCABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIl4KFVJlYWRUcmFjZUxvZ3NSZXNwb25zZRIuCgZ0cmFjZXMYASADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlTG9ncxIVCg1vdGhlcnNfd2VpZ2h0GAIgASgBIkUKCVRyYWNlTG9ncxIQCgh0cmFjZV9pZBgBIAEoDBImCgRsb2dzGAIgAygLMhgudHJpZmxvdy5ldmlkZW5jZS52MS5Mb2ciQwoDTG9nEhMKC3RlbXBsYXRlX2lkGAEgASgJEg8KB3NwYW5faWQYAiABKAYSFgoOdGltZV91bml4X25hbm8YAyABKAMiSAobTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSLuAQocTGlzdEt1YmVybmV0ZXNFdmVudHNSZXNwb25zZRI0CgZldmVudHMYASADKAsyJC50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNFdmVudBIRCgl0cnVuY2F0ZWQYAiABKAgSNAoFZWRpdHMYAyADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSNwoIcHJvYmxlbXMYBCADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSFgoOaW52YWxpZF9yZXBvcnQYBSABKAkiMQoQS3ViZXJuZXRlc1JlcG9ydBIMCgRkYXRhGAEgASgMEg8KB2NsdXN0ZXIYAiABKAkijwEKD0t1YmVybmV0ZXNFdmVudBIMCgR0aW1lGAEgASgDEgwKBGtpbmQYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEgwKBG5hbWUYBCABKAkSDgoGcmVhc29uGAUgASgJEg8KB21lc3NhZ2UYBiABKAkSDwoHd2FybmluZxgHIAEoCBINCgVjb3VudBgIIAEoAypxCgZTb3VyY2USFgoSU09VUkNFX1VOU1BFQ0lGSUVEEAASEAoMU09VUkNFX1NQQU5TEAESEgoOU09VUkNFX01FVFJJQ1MQAhIPCgtTT1VSQ0VfTE9HUxADEhgKFFNPVVJDRV9TVE9SRURfVFJBQ0VTEAQqagoIU3BhblZpZXcSGQoVU1BBTl9WSUVXX1VOU1BFQ0lGSUVEEAASFQoRU1BBTl9WSUVXX0VOVFJJRVMQARIUChBTUEFOX1ZJRVdfTEVER0VSEAISFgoSU1BBTl9WSUVXX1NFUlZJQ0VTEAMysQMKFVNlcmllc0V2aWRlbmNlU2VydmljZRJdCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlEmAKC0xpc3RNZXRyaWNzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RNZXRyaWNzUmVzcG9uc2USYAoLTGlzdFVwZGF0ZXMSJy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFVwZGF0ZXNSZXNwb25zZRJ1ChJSZXBvcnRTdG9yZWRUcmFjZXMSLi50cmlmbG93LmV2aWRlbmNlLnYxLlJlcG9ydFN0b3JlZFRyYWNlc1JlcXVlc3QaLy50cmlmbG93LmV2aWRlbmNlLnYxLlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlMnsKFFRyYWNlRXZpZGVuY2VTZXJ2aWNlEmMKDFNhbXBsZVRyYWNlcxIoLnRyaWZsb3cuZXZpZGVuY2UudjEuU2FtcGxlVHJhY2VzUmVxdWVzdBopLnRyaWZsb3cuZXZpZGVuY2UudjEuU2FtcGxlVHJhY2VzUmVzcG9uc2Uy+QEKEkxvZ0V2aWRlbmNlU2VydmljZRJmCg1SZWFkVHJhY2VMb2dzEikudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkVHJhY2VMb2dzUmVxdWVzdBoqLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFRyYWNlTG9nc1Jlc3BvbnNlEnsKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2VC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw");
+  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLWAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSDQoFYWZ0ZXIYBSABKAMSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSGAoQb21pdHRlZF9zZXJ2aWNlcxgJIAMoCRIRCglzdW1tYXJpemUYCiABKAgSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSGwoTcGVyaXBoZXJhbF9zZXJ2aWNlcxgMIAMoCSJmChJSZWFkU2VyaWVzUmVzcG9uc2USKwoGc2VyaWVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5TZXJpZXMSEAoId2FybmluZ3MYAiADKAkSEQoJc2VsZWN0aW9uGAMgASgEIrECCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIhQKEkxpc3RNZXRyaWNzUmVxdWVzdCJDChNMaXN0TWV0cmljc1Jlc3BvbnNlEiwKB21ldHJpY3MYASADKAsyGy50cmlmbG93LmV2aWRlbmNlLnYxLk1ldHJpYyI6CgZNZXRyaWMSDAoEbmFtZRgBIAEoCRIMCgR1bml0GAIgASgJEhQKDGRpc3RyaWJ1dGlvbhgDIAEoCCJBChJMaXN0VXBkYXRlc1JlcXVlc3QSFgoOYWZ0ZXJfcmV2aXNpb24YASABKAQSEwoLYWxsX3RlbmFudHMYAiABKAgiaAoTTGlzdFVwZGF0ZXNSZXNwb25zZRIsCgd1cGRhdGVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5VcGRhdGUSEAoIcmV2aXNpb24YAiABKAQSEQoJd2F0ZXJtYXJrGAMgASgDIoIBCgZVcGRhdGUSDgoGdGVuYW50GAEgASgJEisKBnNvdXJjZRgCIAEoDjIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU291cmNlEikKBXJhbmdlGAMgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRIQCghyZXZpc2lvbhgEIAEoBCJHChlSZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiHAoaUmVwb3J0U3RvcmVkVHJhY2VzUmVzcG9uc2UiewoTU2FtcGxlVHJhY2VzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USDQoFbGltaXQYAiABKAUSFwoPd2l0aF9hdHRyaWJ1dGVzGAMgASgIEhEKCXRyYWNlX2lkcxgEIAMoDCJQChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlEgwKBG1vcmUYAiABKAgiXAoFVHJhY2USCgoCaWQYASABKAwSDQoFc3RhcnQYAiABKAMSDgoGd2VpZ2h0GAMgASgBEigKBXNwYW5zGAQgAygLMhkudHJpZmxvdy5ldmlkZW5jZS52MS5TcGFuIt0CCgRTcGFuEgoKAmlkGAEgASgGEg4KBnBhcmVudBgCIAEoERIOCgZlbnRpdHkYAyABKAkSEAoIaW5zdGFuY2UYBCABKAkSDAoEbmFtZRgFIAEoCRIMCgRraW5kGAYgASgFEg8KB2FkZHJlc3MYByABKAkSDgoGY2FsbGVlGAggASgJEg4KBm9mZnNldBgJIAEoAxIQCghkdXJhdGlvbhgKIAEoAxIQCghjcml0aWNhbBgLIAEoAxIPCgdjb25uZWN0GAwgASgIEg4KBmZhaWxlZBgNIAEoCBINCgVlcnJvchgOIAEoCRINCgVxdWVyeRgPIAEoCRINCgVtYXJrcxgQIAEoDRIUCgx1bmlkZW50aWZpZWQYESABKAgSDgoGb3JwaGFuGBIgASgIEjIKCmF0dHJpYnV0ZXMYEyADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLkF0dHJpYnV0ZSI5CglBdHRyaWJ1dGUSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJEhAKCHJlc291cmNlGAMgASgIIpoBChRSZWFkVHJhY2VMb2dzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEQoJdHJhY2VfaWRzGAIgAygMEhIKCm1heF9vdGhlcnMYAyABKAUSMAoMb3RoZXJzX3JhbmdlGAQgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSJeChVSZWFkVHJhY2VMb2dzUmVzcG9uc2USLgoGdHJhY2VzGAEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5UcmFjZUxvZ3MSFQoNb3RoZXJzX3dlaWdodBgCIAEoASJFCglUcmFjZUxvZ3MSEAoIdHJhY2VfaWQYASABKAwSJgoEbG9ncxgCIAMoCzIYLnRyaWZsb3cuZXZpZGVuY2UudjEuTG9nIkMKA0xvZxITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIPCgdzcGFuX2lkGAIgASgGEhYKDnRpbWVfdW5peF9uYW5vGAMgASgDIkgKG0xpc3RLdWJlcm5ldGVzRXZlbnRzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2Ui7gEKHExpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2USNAoGZXZlbnRzGAEgAygLMiQudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzRXZlbnQSEQoJdHJ1bmNhdGVkGAIgASgIEjQKBWVkaXRzGAMgAygLMiUudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzUmVwb3J0EjcKCHByb2JsZW1zGAQgAygLMiUudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzUmVwb3J0EhYKDmludmFsaWRfcmVwb3J0GAUgASgJIjEKEEt1YmVybmV0ZXNSZXBvcnQSDAoEZGF0YRgBIAEoDBIPCgdjbHVzdGVyGAIgASgJIo8BCg9LdWJlcm5ldGVzRXZlbnQSDAoEdGltZRgBIAEoAxIMCgRraW5kGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRIMCgRuYW1lGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIPCgdtZXNzYWdlGAYgASgJEg8KB3dhcm5pbmcYByABKAgSDQoFY291bnQYCCABKAMqcQoGU291cmNlEhYKElNPVVJDRV9VTlNQRUNJRklFRBAAEhAKDFNPVVJDRV9TUEFOUxABEhIKDlNPVVJDRV9NRVRSSUNTEAISDwoLU09VUkNFX0xPR1MQAxIYChRTT1VSQ0VfU1RPUkVEX1RSQUNFUxAEKmoKCFNwYW5WaWV3EhkKFVNQQU5fVklFV19VTlNQRUNJRklFRBAAEhUKEVNQQU5fVklFV19FTlRSSUVTEAESFAoQU1BBTl9WSUVXX0xFREdFUhACEhYKElNQQU5fVklFV19TRVJWSUNFUxADMrEDChVTZXJpZXNFdmlkZW5jZVNlcnZpY2USXQoKUmVhZFNlcmllcxImLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1JlcXVlc3QaJy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTZXJpZXNSZXNwb25zZRJgCgtMaXN0TWV0cmljcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1Jlc3BvbnNlEmAKC0xpc3RVcGRhdGVzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVzcG9uc2USdQoSUmVwb3J0U3RvcmVkVHJhY2VzEi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0Gi8udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXNwb25zZTJ7ChRUcmFjZUV2aWRlbmNlU2VydmljZRJjCgxTYW1wbGVUcmFjZXMSKC50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1JlcXVlc3QaKS50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1Jlc3BvbnNlMvkBChJMb2dFdmlkZW5jZVNlcnZpY2USZgoNUmVhZFRyYWNlTG9ncxIpLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFRyYWNlTG9nc1JlcXVlc3QaKi50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRUcmFjZUxvZ3NSZXNwb25zZRJ7ChRMaXN0S3ViZXJuZXRlc0V2ZW50cxIwLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0GjEudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlQtsBChdjb20udHJpZmxvdy5ldmlkZW5jZS52MUINRXZpZGVuY2VQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9ldmlkZW5jZS92MTtldmlkZW5jZXYxogIDVEVYqgITVHJpZmxvdy5FdmlkZW5jZS5WMcoCE1RyaWZsb3dcRXZpZGVuY2VcVjHiAh9UcmlmbG93XEV2aWRlbmNlXFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6RXZpZGVuY2U6OlYxYgZwcm90bzM");
 
 /**
  * Range is the event-time range (start, end] in Unix milliseconds.
@@ -362,6 +362,13 @@ export type Series = Message<"triflow.evidence.v1.Series"> & {
    * @generated from field: optional double initial_total = 16;
    */
   initialTotal?: number | undefined;
+
+  /**
+   * For the successful entries of the request ledger, the durations at each time. Otherwise empty.
+   *
+   * @generated from field: repeated triflow.evidence.v1.Durations durations = 17;
+   */
+  durations: Durations[];
 };
 
 /**
@@ -370,6 +377,34 @@ export type Series = Message<"triflow.evidence.v1.Series"> & {
  */
 export const SeriesSchema: GenMessage<Series> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 4);
+
+/**
+ * Durations is a sparse histogram. The bucket with index i has the upper bound 2^(i/4) seconds.
+ *
+ * @generated from message triflow.evidence.v1.Durations
+ */
+export type Durations = Message<"triflow.evidence.v1.Durations"> & {
+  /**
+   * In increasing order.
+   *
+   * @generated from field: repeated sint32 indexes = 1;
+   */
+  indexes: number[];
+
+  /**
+   * One count for each index.
+   *
+   * @generated from field: repeated double counts = 2;
+   */
+  counts: number[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.Durations.
+ * Use `create(DurationsSchema)` to create a new message.
+ */
+export const DurationsSchema: GenMessage<Durations> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 5);
 
 /**
  * ListMetricsRequest is empty.
@@ -384,7 +419,7 @@ export type ListMetricsRequest = Message<"triflow.evidence.v1.ListMetricsRequest
  * Use `create(ListMetricsRequestSchema)` to create a new message.
  */
 export const ListMetricsRequestSchema: GenMessage<ListMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 5);
+  messageDesc(file_triflow_evidence_v1_evidence, 6);
 
 /**
  * ListMetricsResponse lists metrics in any order.
@@ -403,7 +438,7 @@ export type ListMetricsResponse = Message<"triflow.evidence.v1.ListMetricsRespon
  * Use `create(ListMetricsResponseSchema)` to create a new message.
  */
 export const ListMetricsResponseSchema: GenMessage<ListMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 6);
+  messageDesc(file_triflow_evidence_v1_evidence, 7);
 
 /**
  * Metric describes an OTLP metric.
@@ -434,7 +469,7 @@ export type Metric = Message<"triflow.evidence.v1.Metric"> & {
  * Use `create(MetricSchema)` to create a new message.
  */
 export const MetricSchema: GenMessage<Metric> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 7);
+  messageDesc(file_triflow_evidence_v1_evidence, 8);
 
 /**
  * ListUpdatesRequest selects updates.
@@ -460,7 +495,7 @@ export type ListUpdatesRequest = Message<"triflow.evidence.v1.ListUpdatesRequest
  * Use `create(ListUpdatesRequestSchema)` to create a new message.
  */
 export const ListUpdatesRequestSchema: GenMessage<ListUpdatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 8);
+  messageDesc(file_triflow_evidence_v1_evidence, 9);
 
 /**
  * ListUpdatesResponse covers every matching write. Ranges may overlap and include unchanged time.
@@ -493,7 +528,7 @@ export type ListUpdatesResponse = Message<"triflow.evidence.v1.ListUpdatesRespon
  * Use `create(ListUpdatesResponseSchema)` to create a new message.
  */
 export const ListUpdatesResponseSchema: GenMessage<ListUpdatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 9);
+  messageDesc(file_triflow_evidence_v1_evidence, 10);
 
 /**
  * Update is a range that received data.
@@ -529,7 +564,7 @@ export type Update = Message<"triflow.evidence.v1.Update"> & {
  * Use `create(UpdateSchema)` to create a new message.
  */
 export const UpdateSchema: GenMessage<Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 10);
+  messageDesc(file_triflow_evidence_v1_evidence, 11);
 
 /**
  * ReportStoredTracesRequest covers the start times of newly stored traces.
@@ -548,7 +583,7 @@ export type ReportStoredTracesRequest = Message<"triflow.evidence.v1.ReportStore
  * Use `create(ReportStoredTracesRequestSchema)` to create a new message.
  */
 export const ReportStoredTracesRequestSchema: GenMessage<ReportStoredTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 11);
+  messageDesc(file_triflow_evidence_v1_evidence, 12);
 
 /**
  * ReportStoredTracesResponse is empty.
@@ -563,7 +598,7 @@ export type ReportStoredTracesResponse = Message<"triflow.evidence.v1.ReportStor
  * Use `create(ReportStoredTracesResponseSchema)` to create a new message.
  */
 export const ReportStoredTracesResponseSchema: GenMessage<ReportStoredTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 12);
+  messageDesc(file_triflow_evidence_v1_evidence, 13);
 
 /**
  * SampleTracesRequest selects the traces that start in a range.
@@ -604,7 +639,7 @@ export type SampleTracesRequest = Message<"triflow.evidence.v1.SampleTracesReque
  * Use `create(SampleTracesRequestSchema)` to create a new message.
  */
 export const SampleTracesRequestSchema: GenMessage<SampleTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 13);
+  messageDesc(file_triflow_evidence_v1_evidence, 14);
 
 /**
  * SampleTracesResponse contains the sample.
@@ -630,7 +665,7 @@ export type SampleTracesResponse = Message<"triflow.evidence.v1.SampleTracesResp
  * Use `create(SampleTracesResponseSchema)` to create a new message.
  */
 export const SampleTracesResponseSchema: GenMessage<SampleTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 14);
+  messageDesc(file_triflow_evidence_v1_evidence, 15);
 
 /**
  * Trace is a stored trace.
@@ -664,7 +699,7 @@ export type Trace = Message<"triflow.evidence.v1.Trace"> & {
  * Use `create(TraceSchema)` to create a new message.
  */
 export const TraceSchema: GenMessage<Trace> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 15);
+  messageDesc(file_triflow_evidence_v1_evidence, 16);
 
 /**
  * Span is a span with times in nanoseconds.
@@ -781,7 +816,7 @@ export type Span = Message<"triflow.evidence.v1.Span"> & {
  * Use `create(SpanSchema)` to create a new message.
  */
 export const SpanSchema: GenMessage<Span> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 16);
+  messageDesc(file_triflow_evidence_v1_evidence, 17);
 
 /**
  * Attribute is an attribute of a span, of its events or of its resource.
@@ -814,7 +849,7 @@ export type Attribute = Message<"triflow.evidence.v1.Attribute"> & {
  * Use `create(AttributeSchema)` to create a new message.
  */
 export const AttributeSchema: GenMessage<Attribute> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 17);
+  messageDesc(file_triflow_evidence_v1_evidence, 18);
 
 /**
  * ReadTraceLogsRequest selects records with a trace ID.
@@ -851,7 +886,7 @@ export type ReadTraceLogsRequest = Message<"triflow.evidence.v1.ReadTraceLogsReq
  * Use `create(ReadTraceLogsRequestSchema)` to create a new message.
  */
 export const ReadTraceLogsRequestSchema: GenMessage<ReadTraceLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 18);
+  messageDesc(file_triflow_evidence_v1_evidence, 19);
 
 /**
  * ReadTraceLogsResponse lists the traces that have records.
@@ -877,7 +912,7 @@ export type ReadTraceLogsResponse = Message<"triflow.evidence.v1.ReadTraceLogsRe
  * Use `create(ReadTraceLogsResponseSchema)` to create a new message.
  */
 export const ReadTraceLogsResponseSchema: GenMessage<ReadTraceLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 19);
+  messageDesc(file_triflow_evidence_v1_evidence, 20);
 
 /**
  * TraceLogs holds the first 1000 records of a trace, oldest first.
@@ -901,7 +936,7 @@ export type TraceLogs = Message<"triflow.evidence.v1.TraceLogs"> & {
  * Use `create(TraceLogsSchema)` to create a new message.
  */
 export const TraceLogsSchema: GenMessage<TraceLogs> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 20);
+  messageDesc(file_triflow_evidence_v1_evidence, 21);
 
 /**
  * Log is a log record.
@@ -932,7 +967,7 @@ export type Log = Message<"triflow.evidence.v1.Log"> & {
  * Use `create(LogSchema)` to create a new message.
  */
 export const LogSchema: GenMessage<Log> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 21);
+  messageDesc(file_triflow_evidence_v1_evidence, 22);
 
 /**
  * ListKubernetesEventsRequest selects events by the time of their log record.
@@ -951,7 +986,7 @@ export type ListKubernetesEventsRequest = Message<"triflow.evidence.v1.ListKuber
  * Use `create(ListKubernetesEventsRequestSchema)` to create a new message.
  */
 export const ListKubernetesEventsRequestSchema: GenMessage<ListKubernetesEventsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 22);
+  messageDesc(file_triflow_evidence_v1_evidence, 23);
 
 /**
  * ListKubernetesEventsResponse lists events in any order.
@@ -992,7 +1027,7 @@ export type ListKubernetesEventsResponse = Message<"triflow.evidence.v1.ListKube
  * Use `create(ListKubernetesEventsResponseSchema)` to create a new message.
  */
 export const ListKubernetesEventsResponseSchema: GenMessage<ListKubernetesEventsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 23);
+  messageDesc(file_triflow_evidence_v1_evidence, 24);
 
 /**
  * KubernetesReport is a report of the watcher.
@@ -1020,7 +1055,7 @@ export type KubernetesReport = Message<"triflow.evidence.v1.KubernetesReport"> &
  * Use `create(KubernetesReportSchema)` to create a new message.
  */
 export const KubernetesReportSchema: GenMessage<KubernetesReport> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 24);
+  messageDesc(file_triflow_evidence_v1_evidence, 25);
 
 /**
  * KubernetesEvent is an event about a pod, node or workload.
@@ -1080,7 +1115,7 @@ export type KubernetesEvent = Message<"triflow.evidence.v1.KubernetesEvent"> & {
  * Use `create(KubernetesEventSchema)` to create a new message.
  */
 export const KubernetesEventSchema: GenMessage<KubernetesEvent> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 25);
+  messageDesc(file_triflow_evidence_v1_evidence, 26);
 
 /**
  * Source is a type of stored telemetry.
