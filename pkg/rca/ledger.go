@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/cohort"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -23,19 +24,18 @@ import (
 // findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
 // ignores the harms of a fault that lie outside that range.
 func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
-	abnormal, dismissed := knownTimes(s, known)
-	faults := mechanism.JoinQuoted(s, owner.Find(s, harm.NewFinder(s, series.ErrorRatios(prepared), abnormal), dismissed))
+	faults := mechanism.JoinQuoted(s, findFaults(s, series.ErrorRatios(prepared), known))
 	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) || isLostTelemetry(s, prepared, f) })
 
+	whole := slices.Clone(faults)
 	for i := range faults {
-		abnormal = append(abnormal, faults[i].Range)
 		if only.Duration() > 0 {
 			faults[i] = faults[i].During(only)
 		}
 	}
 
 	answer := func(f *owner.Fault) answered {
-		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), abnormal)}
+		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), timesOfRelated(f, whole))}
 		return answered{f, w, mechanism.Find(mechanism.Input{
 			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
 			Observations: slices.Concat(observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(), series.LastMemoryUsage(prepared, f.Owner, w.Fault)),
@@ -63,6 +63,35 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 	return incidents
 }
 
+// findFaults continues detection from the checkpoint of s to its end, and returns the faults of its alerts.
+func findFaults(s *evidence.Snapshot, ratios []*evidence.Series, known []incident.Known) []owner.Fault {
+	state := detect.Resume(s)
+	state.Advance(s, s.Range.End, incident.Dismissals(known))
+
+	return owner.Find(s, harm.NewFinder(s, ratios, knownTimes(s, known)), state)
+}
+
+// timesOfRelated returns the times of the faults that have an owner or a harmed service in common with f. Other
+// faults do not shorten its baseline.
+func timesOfRelated(f *owner.Fault, faults []owner.Fault) (times []evidence.Range) {
+	own := map[string]bool{}
+	for _, share := range f.Shares {
+		own[share.Owner] = true
+		own[share.Entry.Entity] = true
+	}
+
+	for i := range faults {
+		other := &faults[i]
+		isRelated := slices.ContainsFunc(other.Shares, func(s owner.Share) bool { return own[s.Owner] || own[s.Entry.Entity] })
+		isLastingBackground := other.IsBackgroundOf(f) && other.Range.Overlaps(f.Range)
+
+		if isRelated && !isLastingBackground {
+			times = append(times, other.Range)
+		}
+	}
+	return times
+}
+
 // isShutdown reports whether f is the end of the requests to a service that was stopped on purpose.
 func isShutdown(s *evidence.Snapshot, all states, f owner.Fault) bool {
 	worst := f.Shares[0]
@@ -83,7 +112,7 @@ func (a answered) absorb(later answered) bool {
 	}
 
 	// The latest harm of a fault is charged to a service in front of its owner while the spans of that are late.
-	return later.MayBelongTo(a.fault.Owner) && a.fault.Extend(later.fault)
+	return later.MayBelongTo(a.fault.Owner) && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
 }
 
 // joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls
@@ -128,6 +157,8 @@ func firstTime(s *evidence.Snapshot) evidence.Time {
 func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incident {
 	out := incident.Of(f.Harms())
 	out.Window = w
+	out.Severity = incident.Severity(f.Severity().String())
+	out.Adopted = f.Adopted && !f.Ongoing
 	out.Ongoing = f.Ongoing
 
 	for _, share := range f.Shares {
@@ -148,14 +179,14 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 			e.Range.Start = min(e.Range.Start, s.Window.Fault.Start)
 			e.Range.End = max(e.Range.End, s.Window.Fault.End)
 			e.Ongoing = e.Ongoing || s.Ongoing
-			e.Minor = e.Minor && s.Severity() == harm.Info
+			e.Minor = e.Minor && min(s.Grade, s.Severity()) == harm.Info
 			return episodes
 		}
 	}
 
 	return append(episodes, symptom.Episode{
 		Kind: s.Kind.Symptom(), Entity: s.Entry.Entity, Peer: s.Owner, Harm: string(s.Kind), Operation: s.Entry.Operation,
-		Range: s.Window.Fault, Ongoing: s.Ongoing, Significance: s.Significance, Minor: s.Severity() == harm.Info,
+		Range: s.Window.Fault, Ongoing: s.Ongoing, Minor: min(s.Grade, s.Severity()) == harm.Info,
 	})
 }
 
@@ -179,7 +210,7 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	}
 
 	worst := f.Harms()[0]
-	harmed := symptom.Observation{Kind: worst.Kind.Symptom(), Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(worst.Charges())}
+	harmed := symptom.Observation{Kind: worst.Kind.Symptom(), Entity: worst.Entry.Entity, Statement: worst.String(), Series: worst.Series(harm.AllCharges(worst.Entry))}
 
 	share := answer.Charged
 	share.Statement = answer.Share

@@ -13,7 +13,7 @@ import (
 // only the error ratio and the mean duration of each entry, as s.Series. It is more sensitive than Analyze, and
 // costs far less.
 func Suspects(s *evidence.Snapshot, known ...incident.Known) (services []string) {
-	abnormal, _ := knownTimes(s, withBaseline(known))
+	abnormal := knownTimes(s, withBaseline(known))
 
 	for i := range s.Series {
 		entry := &s.Series[i]
@@ -29,9 +29,7 @@ func Suspects(s *evidence.Snapshot, known ...incident.Known) (services []string)
 // Locate returns the faults that are ongoing or overlap s.Range, sorted by start. It needs only the request
 // ledger, and so tells which other telemetry is worth reading. Analyze decides which faults are incidents.
 func Locate(s *evidence.Snapshot, known ...incident.Known) (faults []owner.Fault) {
-	abnormal, dismissed := knownTimes(s, withBaseline(known))
-
-	for _, f := range owner.Find(s, harm.NewFinder(s, nil, abnormal), dismissed) {
+	for _, f := range findFaults(s, nil, withBaseline(known)) {
 		if f.Ongoing || f.Range.Overlaps(s.Range) {
 			faults = append(faults, f)
 		}
@@ -39,11 +37,10 @@ func Locate(s *evidence.Snapshot, known ...incident.Known) (faults []owner.Fault
 	return faults
 }
 
-// knownTimes returns the times of known incidents, and those at which users resolved them.
-func knownTimes(s *evidence.Snapshot, known []incident.Known) (abnormal []evidence.Range, dismissed []evidence.Time) {
+// knownTimes returns the times of known incidents.
+func knownTimes(s *evidence.Snapshot, known []incident.Known) (abnormal []evidence.Range) {
 	for _, k := range known {
 		abnormal = append(abnormal, k.Until(s.Range.Start))
-		dismissed = append(dismissed, k.Dismissed)
 	}
-	return abnormal, dismissed
+	return abnormal
 }

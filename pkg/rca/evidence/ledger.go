@@ -76,6 +76,11 @@ func (c *Charge) Columns() []*[]float64 {
 	return []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished}
 }
 
+// IsUsed reports whether any request of a window reached the owner of c or was charged to it.
+func (c *Charge) IsUsed(window int) bool {
+	return c.Calls[window]+c.FailedCalls[window]+c.Failed[window]+c.Rejected[window]+c.Unfinished[window] > 0
+}
+
 // Name returns the service and the operation of e for display.
 func (e *Entry) Name() string {
 	if e.Operation == "" {

@@ -63,6 +63,9 @@ type Snapshot struct {
 	Series []Series `json:"series,omitempty"`
 	// Entries is the request ledger, sorted by entity and operation. It is empty without spans.
 	Entries []Entry `json:"entries,omitempty"`
+	// Checkpoint is the encoded state of detection from before Range. Without it, the profiles of the operations
+	// are learned from Entries alone.
+	Checkpoint []byte `json:"checkpoint,omitempty"`
 	// Traces is a sample of the stored traces, spread over time and sorted by start.
 	Traces    []Trace    `json:"traces,omitempty"`
 	Templates []Template `json:"templates,omitempty"`
@@ -111,7 +114,6 @@ type Earlier struct {
 	Range     Range         `json:"range"`
 	Entities  []Entity      `json:"entities"`
 	Series    []Series      `json:"series"`
-	Entries   []Entry       `json:"entries,omitempty"`
 	Templates []Template    `json:"templates,omitempty"`
 }
 
@@ -252,6 +254,9 @@ const (
 	// Event is any other Kubernetes event, such as an eviction.
 	Event ChangeKind = "event"
 )
+
+// IsEdit reports whether a change of kind k alters code or configuration.
+func (k ChangeKind) IsEdit() bool { return k == Deploy || k == Config || k == Flag }
 
 // Change is an event that may explain an incident.
 type Change struct {

@@ -25,7 +25,7 @@ func (s *Snapshot) Validate() error {
 	}
 
 	for i, e := range s.Earlier {
-		if err := (&Snapshot{Range: e.Range, Series: e.Series, Entries: e.Entries}).Validate(); err != nil {
+		if err := (&Snapshot{Range: e.Range, Series: e.Series}).Validate(); err != nil {
 			return fmt.Errorf("earlier[%d].%w", i, err)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -40,6 +39,17 @@ const (
 	BadState Kind = "bad_state"
 )
 
+// CountedKinds are the kinds for which the ledger counts the requests of each owner.
+var CountedKinds = [...]Kind{Failed, Degraded, Unanswered, Rejected, Unfinished}
+
+// Normal describes the usual requests of an entry. It is implemented by profile.Profile.
+type Normal interface {
+	// Amount returns the usual amount of a kind of harm that a charge has per request, in the unit of Harm.Size.
+	Amount(Kind, *evidence.Charge) float64
+	// Spread returns the standard deviation of the natural logarithm of the durations.
+	Spread() float64
+}
+
 // Symptom returns the symptom of an entry that has harm of kind k.
 func (k Kind) Symptom() symptom.Kind {
 	switch k {
@@ -55,8 +65,8 @@ func (k Kind) Symptom() symptom.Kind {
 type Harm struct {
 	Entry *evidence.Entry
 	Kind  Kind
-	// Via, if set, has the charges of one owner. The harm then concerns only the requests that reach it.
-	Via []*evidence.Charge
+	// Normal is set if the entry has a profile. Otherwise the baseline of Window defines what is normal.
+	Normal Normal
 	// Stopped is the service with which Missing requests stopped. It is empty if all services are running.
 	Stopped string
 	// Metric is set if the entry is read from a request metric instead of the ledger.
@@ -65,8 +75,6 @@ type Harm struct {
 	Window symptom.Window
 	// Ongoing is true if no later data shows a recovery.
 	Ongoing bool
-	// Significance is -log10 of the probability of such a period in healthy data.
-	Significance float64
 
 	// Requests is the number of requests in the period, or for Missing the expected number. Harmed is
 	// the part that was harmed beyond the baseline.
@@ -76,8 +84,8 @@ type Harm struct {
 	UsualSeconds, AddedSeconds float64
 	// Background is true for the calls that a server makes outside its requests. No user waits for them.
 	Background bool
-	// SkipsWork is true if the requests also omit calls that they usually make. It is set for Degraded.
-	SkipsWork bool
+	// IsScaled is true if a metric has corrected the counts of spans that were sampled upstream.
+	IsScaled bool
 }
 
 // Size returns the amount of h in the unit in which harms of its kind add up: seconds for Slow, and
@@ -140,12 +148,13 @@ const (
 	// warningShare of failed requests is a warning.
 	warningShare = 0.02
 	// After lasting, lastingShare of failed requests is critical. So is CriticalShare of requests that
-	// are unfinished, missing, or delayed by noticeableDelay.
+	// are unfinished, missing, or delayed by NoticeableDelay.
 	lasting, lastingShare = 5 * time.Minute, 0.05
-	noticeableDelay       = time.Second
-	// maxStall is the longest delay that needs nobody's attention, such as that of a rebalance.
-	maxStall = time.Minute
-	// warningSlowdown is the factor of the mean duration that is a warning if it outlasts maxStall.
+	// NoticeableDelay is the added time that interrupts a user.
+	NoticeableDelay = time.Second
+	// MaxStall is the longest delay that needs nobody's attention, such as that of a rebalance.
+	MaxStall = time.Minute
+	// warningSlowdown is the factor of the mean duration that is a warning if it outlasts MaxStall.
 	warningSlowdown = 2
 )
 
@@ -164,18 +173,26 @@ func (h Harm) Severity() Severity {
 	case Slow:
 		doubled := h.AddedSeconds >= (warningSlowdown-1)*h.UsualSeconds*h.Requests
 		hasUnit := h.Metric == nil || h.Metric.Unit == "s"
-		isNoticeable := hasUnit && h.AddedSeconds/h.Harmed >= noticeableDelay.Seconds()
+		isNoticeable := hasUnit && h.AddedSeconds/h.Harmed >= NoticeableDelay.Seconds()
 		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= CriticalShare)
 	case Degraded:
-		// A fallback hides the error from users. A request that stops early shows them an error page.
-		// Work that always succeeded and now always fails is lost, whatever the response says.
-		hasStoppedWorking := h.Metric == nil && share >= nearlyAll && duration >= lasting
-		return delaySeverity(duration, h.SkipsWork && share >= warningShare || hasStoppedWorking, false)
+		return Info // a fallback may hide the error from users
+	}
+
+	if h.Stopped != "" {
+		return CountSeverity(Failed, share, duration)
+	}
+	return CountSeverity(h.Kind, share, duration)
+}
+
+// CountSeverity grades a kind of harm other than Slow by the share of harmed requests and the length of its period.
+func CountSeverity(kind Kind, share float64, duration time.Duration) Severity {
+	switch kind {
+	case Degraded:
+		return delaySeverity(duration, share >= warningShare, false)
 	case Unfinished, Missing:
-		// Users may have left, unless a service has stopped.
-		if h.Stopped == "" {
-			return delaySeverity(duration, share >= warningShare, share >= CriticalShare)
-		}
+		// The work may still be done, and users may have left.
+		return delaySeverity(duration, share >= warningShare, share >= CriticalShare)
 	}
 
 	switch {
@@ -192,7 +209,7 @@ func delaySeverity(duration time.Duration, isRelevant, isSevere bool) Severity {
 	switch {
 	case isSevere && duration >= lasting:
 		return Critical
-	case isRelevant && duration >= maxStall:
+	case isRelevant && duration >= MaxStall:
 		return Warning
 	}
 	return Info
@@ -205,6 +222,8 @@ func (h Harm) String() string {
 		return h.describeMetric()
 	case h.Stopped != "":
 		return fmt.Sprintf("No request to %s was answered, although about %.0f were expected.", h.Entry.Name(), h.Requests)
+	case h.Kind == Missing && h.Harmed < h.Requests:
+		return fmt.Sprintf("%s received %.0f requests, although at least %.0f were expected.", h.Entry.Name(), h.Requests-h.Harmed, h.Requests)
 	case h.Kind == Missing:
 		return fmt.Sprintf("%s received no requests, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case h.Kind != Slow:
@@ -212,10 +231,6 @@ func (h Harm) String() string {
 	}
 
 	added := h.AddedSeconds / h.Requests
-	if len(h.Via) > 0 {
-		return fmt.Sprintf("%.0f %s that reach %s took %s longer on average.",
-			h.Requests, h.subject(), entity.ServiceName(h.Via[0].Owner), FormatSeconds(added))
-	}
 	return fmt.Sprintf("%.0f %s took %s on average instead of %s.",
 		h.Requests, h.subject(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
 }

@@ -24,13 +24,14 @@ func Column(e *evidence.Entry, kind Kind, charges []*evidence.Charge) []float64 
 	column := make([]float64, len(e.Times))
 	for _, c := range charges {
 		for i := range column {
-			column[i] += amount(e, kind, c, i)
+			column[i] += Amount(e, kind, c, i)
 		}
 	}
 	return column
 }
 
-func amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float64 {
+// Amount is like Column for one charge and window.
+func Amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float64 {
 	switch {
 	case kind == Failed:
 		return c.Failed[window]
@@ -76,28 +77,28 @@ func ByOwner(e *evidence.Entry) (groups [][]*evidence.Charge) {
 	return groups
 }
 
-// counts returns the number of requests in each window of the entry of h that can have its harm.
-func (h Harm) counts() []float64 {
-	e := h.Entry
-	switch {
-	case len(h.Via) > 0:
-		reaching := make([]float64, len(e.Times))
-		for i := range reaching {
-			for _, c := range h.Via {
-				reaching[i] = min(max(reaching[i], c.Calls[i]), e.Timed[i])
-			}
-		}
-		return reaching
-	case h.Kind == Slow, h.Kind == Unfinished:
-		return e.Timed
-	case h.Kind == Rejected:
-		all := Column(e, Rejected, AllCharges(e))
-		for i, requests := range e.Requests {
-			all[i] += requests
-		}
-		return all
+// Exposed returns the number of requests in a window of e that can have a kind of harm.
+func Exposed(e *evidence.Entry, kind Kind, window int) float64 {
+	if kind == Slow || kind == Unfinished {
+		return e.Timed[window]
 	}
-	return e.Requests
+
+	requests := e.Requests[window]
+	if kind == Rejected {
+		for i := range e.Charges {
+			requests += e.Charges[i].Rejected[window]
+		}
+	}
+	return requests
+}
+
+// counts returns Exposed for each window of the entry of h.
+func (h Harm) counts() []float64 {
+	counts := make([]float64, len(h.Entry.Times))
+	for i := range counts {
+		counts[i] = Exposed(h.Entry, h.Kind, i)
+	}
+	return counts
 }
 
 // WindowOf returns a period with its baseline: the earlier time of the entry of h outside the abnormal ranges.
@@ -113,13 +114,25 @@ func (h Harm) WindowOf(period evidence.Range, abnormal []evidence.Range) symptom
 // Excess returns the part of h that some charges of its entry have, in the unit of Size. It is negative
 // if they are lower than in the baseline.
 func (h Harm) Excess(charges ...*evidence.Charge) float64 {
-	column, counts := Column(h.Entry, h.Kind, charges), h.counts()
-	return h.Entry.Sum(column, h.Window.Fault) - h.usual(column, counts)*h.Entry.Sum(counts, h.Window.Fault)
+	e := h.Entry
+	return e.Sum(Column(e, h.Kind, charges), h.Window.Fault) - h.Usual(charges...)*e.Sum(h.counts(), h.Window.Fault)
 }
 
-// usual returns the amount per request in the baseline. For seconds it is the median of the windows,
+// Usual returns the amount per request that some charges normally have, in the unit of Size.
+func (h Harm) Usual(charges ...*evidence.Charge) (amount float64) {
+	if h.Normal == nil {
+		return h.inBaseline(Column(h.Entry, h.Kind, charges), h.counts())
+	}
+
+	for _, c := range charges {
+		amount += h.Normal.Amount(h.Kind, c)
+	}
+	return amount
+}
+
+// inBaseline returns the amount per request in the baseline. For seconds it is the median of the windows,
 // because a few timeouts dominate the mean.
-func (h Harm) usual(column, counts []float64) float64 {
+func (h Harm) inBaseline(column, counts []float64) float64 {
 	e := h.Entry
 	if h.Kind != Slow {
 		return ratio(e.Sum(column, h.Window.Baseline...), e.Sum(counts, h.Window.Baseline...))
@@ -138,26 +151,21 @@ func (h Harm) usual(column, counts []float64) float64 {
 }
 
 // measure returns h with the size that some charges of its entry have in its window.
-func (f *Finder) measure(h Harm, charges []*evidence.Charge) Harm {
-	return f.withUnsampledCounts(h.measure(charges))
-}
-
 func (h Harm) measure(charges []*evidence.Charge) Harm {
 	e, counts := h.Entry, h.counts()
-	whole := Harm{Entry: e, Kind: Slow, Window: h.Window}
+	whole := Harm{Entry: e, Kind: Slow, Normal: h.Normal, Window: h.Window}
 	excess := max(0, h.Excess(charges...))
 
 	h.Requests = e.Sum(counts, h.Window.Fault)
-	h.UsualSeconds = whole.usual(Column(e, Slow, AllCharges(e)), e.Timed)
+	h.UsualSeconds = whole.Usual(AllCharges(e)...)
 	if h.Kind != Slow {
 		h.Harmed = min(excess, h.Requests)
-		h.SkipsWork = h.Kind == Degraded && h.lacksCalls(h.Harmed/2)
 		return h
 	}
 
 	// The ledger has sums, so all requests of a window count if it has half of the mean delay.
 	column := Column(e, Slow, charges)
-	limit := h.usual(column, counts) + ratio(excess, h.Requests)/2
+	limit := h.Usual(charges...) + ratio(excess, h.Requests)/2
 
 	h.AddedSeconds = excess
 	h.Harmed = 0
@@ -212,6 +220,7 @@ func (f *Finder) withUnsampledCounts(h Harm) Harm {
 		return h
 	}
 
+	h.IsScaled = true
 	h.Requests *= measured.requests / spans.requests
 	h.Harmed = min(h.Requests, h.Harmed*max(1, measured.failures/spans.failures))
 	return h
@@ -251,7 +260,7 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 
 	column := Column(e, h.Kind, charges)
 	for i, count := range h.counts() {
-		if count > 0 && !isMasked(e, charges, i) {
+		if count > 0 && !IsMasked(e, charges, i) {
 			out.Times = append(out.Times, e.Times[i])
 			out.Values = append(out.Values, min(column[i]/count, limit))
 			out.Counts = append(out.Counts, count)
@@ -260,17 +269,17 @@ func (h Harm) Series(charges []*evidence.Charge) *evidence.Series {
 	return out
 }
 
-// SeriesByOwner divides h.Series(h.Charges()) among the IDs of the owners. All results have its times, and
+// SeriesByOwner divides h.Series(AllCharges(h.Entry)) among the IDs of the owners. All results have its times, and
 // add up to its values. It returns nil unless h is read from the request ledger.
 func (h Harm) SeriesByOwner() map[string]*evidence.Series {
-	total := h.Series(h.Charges())
+	total := h.Series(AllCharges(h.Entry))
 	if total == nil || h.Metric != nil {
 		return nil
 	}
 
-	all := Column(h.Entry, h.Kind, h.Charges())
+	all := Column(h.Entry, h.Kind, AllCharges(h.Entry))
 	byOwner := map[string]*evidence.Series{}
-	for _, c := range h.Charges() {
+	for _, c := range AllCharges(h.Entry) {
 		if byOwner[c.Owner] == nil {
 			part := *total
 			part.Values = make([]float64, len(total.Times))
@@ -279,17 +288,17 @@ func (h Harm) SeriesByOwner() map[string]*evidence.Series {
 
 		for i, t := range total.Times {
 			window, _ := slices.BinarySearch(h.Entry.Times, t)
-			byOwner[c.Owner].Values[i] += total.Values[i] * ratio(amount(h.Entry, h.Kind, c, window), all[window])
+			byOwner[c.Owner].Values[i] += total.Values[i] * ratio(Amount(h.Entry, h.Kind, c, window), all[window])
 		}
 	}
 	return byOwner
 }
 
-// isMasked reports whether the requests of a window cannot be followed to some charges, because they all failed
+// IsMasked reports whether the requests of a window cannot be followed to some charges, because they all failed
 // earlier or their traces end in front of them. Such a window shows neither harm nor recovery in them.
-func isMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {
+func IsMasked(e *evidence.Entry, charges []*evidence.Charge, window int) bool {
 	for _, c := range charges {
-		if c.Calls[window]+c.FailedCalls[window]+c.Failed[window]+c.Rejected[window]+c.Unfinished[window] > 0 {
+		if c.IsUsed(window) {
 			return false
 		}
 	}
@@ -314,12 +323,4 @@ func endsTraces(e *evidence.Entry, c *evidence.Charge, window int) bool {
 
 	own := e.OwnWork(c.Owner)
 	return own != nil && own.Calls[window]+own.FailedCalls[window] == 0
-}
-
-// Charges returns the charges that h concerns.
-func (h Harm) Charges() []*evidence.Charge {
-	if len(h.Via) > 0 {
-		return h.Via
-	}
-	return AllCharges(h.Entry)
 }

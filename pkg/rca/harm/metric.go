@@ -109,7 +109,7 @@ func (h Harm) In(w symptom.Window) Harm {
 		return h
 	}
 
-	h = h.measure(h.Charges())
+	h = h.measure(AllCharges(h.Entry))
 	if h.Metric != nil && h.Metric.Quantile > 0.5 {
 		h.Harmed *= 1 - h.Metric.Quantile
 		h.Harmed = max(h.Harmed, h.Requests*minTail)

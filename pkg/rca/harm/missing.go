@@ -18,8 +18,8 @@ const (
 	steadyTime = 5 * time.Minute
 )
 
-// missing returns the periods in which the requests of users were absent.
-func (f *Finder) missing() (harms []Harm) {
+// Missing returns the periods in which the requests of users were absent.
+func (f *Finder) Missing() (harms []Harm) {
 	isCalledDirectly := map[string]bool{}
 	for i := range f.snapshot.Entries {
 		if e := &f.snapshot.Entries[i]; e.Kind == otlp.KindServer && e.Sum(e.Requests, evidence.Range{End: f.end}) > 0 {
@@ -58,6 +58,17 @@ func (f *Finder) Requests(service, operation string) *baseline.Activity {
 	return requestsOf(&evidence.Entry{}, clock, s.Complete)
 }
 
+// Shortfall returns the harm of a service that received only a part of the expected requests in w. ok is false
+// if the snapshot lacks the service.
+func (f *Finder) Shortfall(service string, w symptom.Window, expected, missing float64) (h Harm, ok bool) {
+	for i := range f.snapshot.Series {
+		if all := &f.snapshot.Series[i]; all.Entity == service && countsAllRequests(all) {
+			return Harm{Entry: entryOf(all), Kind: Missing, Window: w, Requests: expected, Harmed: missing}, true
+		}
+	}
+	return Harm{}, false
+}
+
 // entryOf returns an entry without charges that has all requests of a service.
 func entryOf(requests *evidence.Series) *evidence.Entry {
 	return &evidence.Entry{Entity: requests.Entity, Kind: otlp.KindServer, Times: requests.Times, Requests: requests.Counts}
@@ -77,14 +88,6 @@ func requestsOf(e *evidence.Entry, clock []evidence.Time, complete evidence.Time
 	return a
 }
 
-// hasStopped reports whether the steady requests to e have ended while its service still sends spans. They
-// may hang, which is no recovery.
-func (f *Finder) hasStopped(e *evidence.Entry) bool {
-	spans := f.senders.Windows(baseline.Sender{Entity: e.Entity}, evidence.Spans)
-	gaps := requestsOf(e, spans, f.snapshot.Complete).Scan(f.known, func(baseline.Gap) bool { return false })
-	return len(gaps) > 0 && gaps[len(gaps)-1].Ongoing && f.end.Sub(gaps[len(gaps)-1].End) <= baseline.Staleness
-}
-
 // absent returns the harm of a gap in the requests to e.
 func absent(e *evidence.Entry, g baseline.Gap) Harm {
 	steady := evidence.Range{Start: max(g.Start.Add(-steadyTime), e.Times[0].Add(-baseline.Resolution)), End: g.Start}
@@ -92,9 +95,13 @@ func absent(e *evidence.Entry, g baseline.Gap) Harm {
 
 	return Harm{
 		Entry: e, Kind: Missing, Window: symptom.Window{Fault: g.Range, Baseline: []evidence.Range{steady}}, Ongoing: g.Ongoing,
-		Significance: expected / math.Ln10, // of a Poisson count of zero
-		Requests:     expected, Harmed: expected,
+		Requests: expected, Harmed: expected,
 	}
+}
+
+// isSignificant reports whether a Poisson count of zero, and a further significance, rule out that h is chance.
+func (f *Finder) isSignificant(h Harm, further float64) bool {
+	return h.Requests/math.Ln10+further >= baseline.Threshold(len(f.snapshot.Entries))
 }
 
 // absences returns the gaps in all requests of a service during which it was running, unless an outage
@@ -116,8 +123,8 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 			isExplained = isExplained || h.Entry.Entity == e.Entity && h.Window.Fault.Overlaps(g.Range)
 		}
 
-		if !isExplained {
-			harms = append(harms, absent(e, g))
+		if h := absent(e, g); !isExplained && f.isSignificant(h, 0) {
+			harms = append(harms, h)
 		}
 	}
 	return harms
@@ -136,9 +143,8 @@ func (f *Finder) outages(e *evidence.Entry) (harms []Harm) {
 
 		h := absent(e, g)
 		h.Stopped = stopped
-		h.Significance += outage.Significance()
 
-		if h.Matters(f.known) && !f.isDailyAbsence(e.Entity, g.Range) {
+		if h.Matters(f.known) && f.isSignificant(h, outage.Significance()) && !f.isDailyAbsence(e.Entity, g.Range) {
 			harms = append(harms, h)
 		}
 	}

@@ -62,7 +62,7 @@ func Of(harms []harm.Harm) Incident {
 
 	if len(measured) > 0 {
 		impact.Summary = summarize(measured)
-		impact.Series = measured[0].Series(measured[0].Charges())
+		impact.Series = measured[0].Series(harm.AllCharges(measured[0].Entry))
 		impact.Worst = &measured[0]
 	}
 	return Incident{Severity: SeverityOf(harms), Impact: impact}

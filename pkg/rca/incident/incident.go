@@ -16,6 +16,8 @@ type Incident struct {
 	Impact   Impact   `json:"impact"`
 	// Episodes has the harms and their symptoms, most significant first. It is not empty.
 	Episodes []symptom.Episode `json:"episodes"`
+	// Adopted is true if the incident did not recover, but ended because its level became the usual one.
+	Adopted bool `json:"adopted,omitempty"`
 	// TelemetryLost is true if the entities send no telemetry and nothing shows a fault. Such an
 	// incident has no cause.
 	TelemetryLost bool `json:"telemetry_lost,omitempty"`
@@ -38,6 +40,16 @@ func (k Known) Until(t evidence.Time) evidence.Range {
 		r.End = max(r.End, t)
 	}
 	return r
+}
+
+// Dismissals returns the time from the start of each incident that a user resolved until then.
+func Dismissals(known []Known) (dismissed []evidence.Range) {
+	for _, k := range known {
+		if k.Dismissed != 0 {
+			dismissed = append(dismissed, evidence.Range{Start: k.Window.Fault.Start, End: k.Dismissed})
+		}
+	}
+	return dismissed
 }
 
 // Severity classifies an incident by its harm.

@@ -14,6 +14,11 @@ func (a *analysis) missingTraffic() Result {
 	// The service is only the place where the absence shows.
 	const share = 0.4
 
+	title := "{entity} receives no requests"
+	if a.main.Harmed < a.main.Requests {
+		title = "{entity} receives far fewer requests than usual"
+	}
+
 	o := a.observation(symptom.TrafficDown, a.main.Owner, a.main.String())
 	return Result{
 		Where:   "In front of " + entity.ServiceName(a.main.Owner) + ".",
@@ -21,7 +26,7 @@ func (a *analysis) missingTraffic() Result {
 		Charged: o,
 		Path:    []string{a.main.Owner},
 		Cause: rank.Located{
-			Entity: a.main.Owner, Kind: evidence.Service, Share: share, Title: "{entity} receives no requests",
+			Entity: a.main.Owner, Kind: evidence.Service, Share: share, Title: title,
 			Observations: append(a.evidenceOf(a.main.Owner), o),
 			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
 		},

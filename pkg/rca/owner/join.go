@@ -83,7 +83,7 @@ func join(s *evidence.Snapshot, faults []Fault) []Fault {
 		for _, other := range joined {
 			// A fault that begins as the other ends overlaps it by a window.
 			beganDuring := other.Range.Contains(joined[i].Range.Start) && other.Range.End.Sub(joined[i].Range.Start) > baseline.Resolution
-			if beganDuring && graph.dependsOn(joined[i].Owner, other.Owner) {
+			if beganDuring && !other.IsBackgroundOf(&joined[i]) && graph.dependsOn(joined[i].Owner, other.Owner) {
 				joined[i].FaultyDependency = other.Owner
 			}
 		}
@@ -110,7 +110,7 @@ func groupByOnset(faults []Fault) (groups [][]Fault) {
 }
 
 func beganTogether(a, b *Fault) bool {
-	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= baseline.Propagation
+	return a.Chronic == b.Chronic && a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= baseline.Propagation
 }
 
 // hasOnly reports whether all shares of f have one of the given kinds.
@@ -303,7 +303,7 @@ func (f *Fault) editedEntity(s *evidence.Snapshot) string {
 }
 
 func merge(owner string, faults []Fault) Fault {
-	merged := Fault{Owner: owner, Range: faults[0].Range}
+	merged := Fault{Owner: owner, Range: faults[0].Range, Chronic: faults[0].Chronic}
 	for _, f := range faults {
 		merged.add(f.Shares...)
 	}
@@ -313,7 +313,7 @@ func merge(owner string, faults []Fault) Fault {
 // explains reports whether the effect follows from the cause.
 func (g callGraph) explains(cause, effect *Fault) bool {
 	switch {
-	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range), cause.significance() == 0:
+	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range), cause.IsBackgroundOf(effect), effect.Chronic:
 		return false
 	case cause.stalls(effect):
 		return true

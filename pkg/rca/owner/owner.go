@@ -1,27 +1,25 @@
 // Package owner answers the second question of a diagnosis: where does the harm arise?
 //
-// It divides each harm among the owners that the request ledger charges for it. The shares of one owner
+// It measures the share of each operation in the alerts of package detect. The alerts of one owner
 // form a fault. Faults are joined only where one of them explains the other, so an unrelated fault changes
 // neither the owner nor the size of another. All functions are deterministic and safe for concurrent use.
 package owner
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-const (
-	// minShare is the part of a harm below which an owner is ignored, unless its own charges stand out.
-	minShare = 0.1
-	// corroboration is the weight of a second harm, which is not independent of the first.
-	corroboration = 0.5
-)
+// maxSpread is the time in which a fault fills the queues and pools of its callers.
+const maxSpread = 3 * time.Minute
 
 // Share is the part of a harm that one owner is charged for.
 type Share struct {
@@ -29,8 +27,8 @@ type Share struct {
 	Owner string
 	// Charges has the charges of the entry to Owner.
 	Charges []*evidence.Charge
-	// whole is the harm that the share is a part of.
-	whole *harm.Harm
+	// Grade is the severity of its alert.
+	Grade harm.Severity
 }
 
 // Fault is the harm that arises in one place during one period.
@@ -46,76 +44,91 @@ type Fault struct {
 	FaultyDependency string
 	// Stalled is the number of services whose own work became much slower together, if that joined the fault.
 	Stalled int
-
-	// longestPause is the longest time after which the harm has returned, or 0.
-	longestPause time.Duration
+	// Chronic and Adopted are as in detect.Alert.
+	Chronic, Adopted bool
 }
 
-// Find returns the faults in the ledger of a snapshot, sorted by start. dismissed has the times at which
-// users resolved an incident. A recurrence after one of them is a new fault.
-func Find(s *evidence.Snapshot, f *harm.Finder, dismissed []evidence.Time) []Fault {
-	byOwner := map[string][]Share{}
-	for _, h := range f.Find() {
-		for _, share := range divide(f, h) {
-			byOwner[share.Owner] = append(byOwner[share.Owner], share)
-		}
-	}
-
+// Find returns the faults that the alerts of a state and the absent requests of a snapshot show, sorted by start.
+func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
 	var faults []Fault
-	for _, id := range slices.Sorted(maps.Keys(byOwner)) {
-		faults = append(faults, faultsOf(id, byOwner[id])...)
-	}
-
-	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
-	interrupts := func(owner string, pause evidence.Range) bool {
-		onset := evidence.Range{Start: max(pause.Start, pause.End.Add(-baseline.Propagation)), End: pause.End.Add(baseline.Propagation)}
-		sinceLast := evidence.Range{Start: pause.Start.Add(-baseline.Recurrence), End: pause.End}
-		return isEdited(s, owner, onset) || slices.ContainsFunc(dismissed, sinceLast.Contains)
-	}
-
-	var significant []Fault
-	for _, fault := range join(s, faults) {
-		threshold := f.Threshold()
-		if fault.failsSinceEdit(s) {
-			threshold = baseline.EditThreshold
-		}
-
-		if fault.significance() >= threshold {
-			significant = appendOrContinue(significant, fault, interrupts)
+	for _, a := range state.Alerts {
+		if shares := sharesOf(s, f, state, a); len(shares) > 0 {
+			faults = append(faults, Fault{Owner: a.Owner, Range: a.Range, Chronic: a.Chronic, Adopted: a.Adopted})
+			faults[len(faults)-1].add(shares...)
 		}
 	}
 
-	for i := range significant {
-		fault := &significant[i]
-		fault.sortShares()
-
-		// An edit since the last return may be the fix.
-		sinceLast := evidence.Range{Start: fault.Range.End.Add(-time.Minute), End: s.Range.End}
-		if baseline.MayRecur(fault.longestPause, s.Range.End.Sub(fault.Range.End)) && !isEdited(s, fault.Owner, sinceLast) {
-			fault.Ongoing = true
-		}
+	for _, h := range f.Missing() {
+		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity()}
+		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}
-	return significant
+
+	faults = join(s, joinKinds(faults))
+	for i := range faults {
+		faults[i].sortShares()
+	}
+	return faults
 }
 
-// appendOrContinue adds a fault to the earlier ones, or to the one that it is a recurrence of.
-func appendOrContinue(earlier []Fault, f Fault, interrupts func(owner string, pause evidence.Range) bool) []Fault {
-	for i := range earlier {
-		e := &earlier[i]
-		pause := evidence.Range{Start: e.Range.End, End: f.Range.Start}
-		if e.Owner == f.Owner && pause.Duration() <= baseline.Recurrence && e.resembles(&f) && !interrupts(f.Owner, pause) {
-			e.add(f.Shares...)
-			e.longestPause = max(e.longestPause, pause.Duration())
-			return earlier
+// sharesOf measures the harm of an alert in each of its operations that the snapshot has.
+func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *detect.Alert) (shares []Share) {
+	isOpen := a.Status != detect.Resolved
+
+	if a.Kind == harm.Missing {
+		h, ok := f.Shortfall(a.Owner, symptom.Window{Fault: a.Range}, a.Requests, a.Harmed)
+		if !ok {
+			return nil
+		}
+
+		h.Window = h.WindowOf(a.Range, nil)
+		h.Ongoing = isOpen
+		return []Share{{Harm: h, Owner: a.Owner, Grade: a.Severity}}
+	}
+
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		op := profile.OperationOf(e)
+
+		if len(e.Times) == 0 || !a.Covers(op) {
+			continue
+		}
+
+		// Only the operation's own alerts are left out of its baseline.
+		var abnormal []evidence.Range
+		for _, other := range state.Alerts {
+			if other.Severity > harm.Info && other.Covers(op) {
+				abnormal = append(abnormal, other.Range)
+			}
+		}
+
+		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.Normal(a, e), Ongoing: isOpen}
+		h.Window = h.WindowOf(a.Range, abnormal)
+
+		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
+		if h, ok := f.Measure(h, charges); ok {
+			shares = append(shares, Share{Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity})
 		}
 	}
-	return append(earlier, f)
+	return shares
 }
 
-// resembles reports whether the worst harms of two faults have the same kind and arise in the same part.
-func (f *Fault) resembles(other *Fault) bool {
-	a, b := slices.MinFunc(f.Shares, bySeverity), slices.MinFunc(other.Shares, bySeverity)
-	return a.Kind == b.Kind && a.LargestCharge().Part == b.LargestCharge().Part
+// Severity returns the highest severity of the alerts of f.
+func (f *Fault) Severity() (severity harm.Severity) {
+	for _, s := range f.Shares {
+		grade := s.Grade
+		if s.IsScaled {
+			grade = min(grade, s.Severity())
+		}
+
+		severity = max(severity, grade)
+	}
+	return severity
+}
+
+// IsBackgroundOf reports whether f is minor harm that began long before another fault. It then neither explains that
+// fault nor hides it.
+func (f *Fault) IsBackgroundOf(later *Fault) bool {
+	return f.Chronic || f.Severity() == harm.Info && later.Range.Start.Sub(f.Range.Start) > maxSpread
 }
 
 // LargestCharge returns the charge with the largest part of s. For missing requests, it has only an owner.
@@ -126,61 +139,47 @@ func (s Share) LargestCharge() *evidence.Charge {
 	return slices.MaxFunc(s.Charges, func(a, b *evidence.Charge) int { return cmp.Compare(s.Excess(a), s.Excess(b)) })
 }
 
-// failsSinceEdit reports whether f consists of failures that began with an edit of its owner. Delays do not
-// count, because a new process is slow at first.
-func (f *Fault) failsSinceEdit(s *evidence.Snapshot) bool {
-	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Resolution)}
-	return f.hasOnly(harm.Failed, harm.Degraded) && isEdited(s, f.Owner, onset)
-}
-
 // isEdited reports whether the code or the configuration of an entity was changed in r.
 func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 	for _, c := range s.Changes {
-		isEdit := c.Kind == evidence.Deploy || c.Kind == evidence.Config || c.Kind == evidence.Flag
-		if isEdit && c.Entity == id && r.Contains(c.Time) {
+		if c.Kind.IsEdit() && c.Entity == id && r.Contains(c.Time) {
 			return true
 		}
 	}
 	return false
 }
 
-// divide returns the shares of h that matter.
-func divide(f *harm.Finder, h harm.Harm) []Share {
-	if h.Kind == harm.Missing {
-		return []Share{{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), whole: &h}}
-	}
+// joinKinds joins the faults of an owner that overlap or follow each other closely. Detection has kept two alerts of
+// one kind apart on purpose.
+func joinKinds(faults []Fault) (joined []Fault) {
+	slices.SortStableFunc(faults, byStart)
 
-	if len(h.Via) > 0 {
-		return []Share{{Harm: h, Owner: h.Via[0].Owner, Charges: h.Via, whole: &h}}
-	}
-
-	var shares []Share
-	for _, charges := range harm.ByOwner(h.Entry) {
-		for _, part := range f.Part(h, charges) {
-			standsOut := part.Significance > 0 && part.Size() > 0
-			if standsOut || part.Size() >= minShare*h.Size() {
-				shares = append(shares, Share{Harm: part, Owner: charges[0].Owner, Charges: charges, whole: &h})
-			}
+	for _, f := range faults {
+		earlier := lastContinuedBy(joined, &f)
+		if earlier == nil {
+			joined = append(joined, f)
+			continue
 		}
+
+		earlier.add(f.Shares...)
 	}
-	return shares
+	return joined
 }
 
-// faultsOf joins the shares of an owner that overlap or follow each other closely.
-func faultsOf(owner string, shares []Share) []Fault {
-	slices.SortStableFunc(shares, func(a, b Share) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
+// lastContinuedBy returns the last of some faults that a later alert of the same owner belongs to, or nil.
+func lastContinuedBy(faults []Fault, later *Fault) *Fault {
+	kind := later.Shares[0].Kind
 
-	var faults []Fault
-	for _, s := range shares {
-		last := len(faults) - 1
-		if last < 0 || s.Window.Fault.Start.Sub(faults[last].Range.End) > baseline.Propagation {
-			faults = append(faults, Fault{Owner: owner, Range: s.Window.Fault})
-			last++
+	for i := range slices.Backward(faults) {
+		f := &faults[i]
+		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
+		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
+
+		if isAdjacent && !isNews && !later.Chronic && !f.IsBackgroundOf(later) {
+			return f
 		}
-
-		faults[last].add(s)
 	}
-	return faults
+	return nil
 }
 
 // Absorb adds the shares of another fault, which follows from f, if the two began together. It reports
@@ -208,7 +207,7 @@ func (f *Fault) Extend(later *Fault) bool {
 
 // During returns the part of f whose shares overlap r, or f if there is none.
 func (f *Fault) During(r evidence.Range) Fault {
-	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled}
+	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled, Chronic: f.Chronic}
 	for _, s := range f.Shares {
 		if !s.Window.Fault.Overlaps(r) {
 			continue
@@ -234,38 +233,6 @@ func (f *Fault) add(shares ...Share) {
 	}
 }
 
-// significance combines the two most significant harms of f. A share counts with its whole harm if f has
-// most of that harm, although no single owner stands out.
-func (f *Fault) significance() float64 {
-	type harmKey struct {
-		entry *evidence.Entry
-		kind  harm.Kind
-	}
-
-	sizes := map[*harm.Harm]float64{}
-	for _, s := range f.Shares {
-		sizes[s.whole] += s.Size()
-	}
-
-	byHarm := map[harmKey]float64{}
-	for _, s := range f.Shares {
-		key := harmKey{s.Entry, s.Kind}
-		significance := s.Significance
-
-		if hasMost := sizes[s.whole] >= s.whole.Size()/2; f.Owner == "" && hasMost {
-			significance = s.whole.Significance
-		}
-
-		byHarm[key] = max(byHarm[key], significance)
-	}
-
-	all := slices.Sorted(maps.Values(byHarm))
-	if len(all) == 1 {
-		return all[0]
-	}
-	return all[len(all)-1] + corroboration*all[len(all)-2]
-}
-
 // sortShares puts first the share that the fault is described by.
 func (f *Fault) sortShares() {
 	isCurrent := map[harm.Kind]bool{}
@@ -286,7 +253,9 @@ func (f *Fault) sortShares() {
 	})
 }
 
-func bySeverity(a, b Share) int { return harm.WorstFirst(a.Harm, b.Harm) }
+func bySeverity(a, b Share) int {
+	return cmp.Or(cmp.Compare(b.Grade, a.Grade), harm.WorstFirst(a.Harm, b.Harm))
+}
 
 // Harms returns one harm per entry and kind, which adds up the shares of all owners and periods of f.
 func (f *Fault) Harms() []harm.Harm {
@@ -303,12 +272,8 @@ func (f *Fault) Harms() []harm.Harm {
 		h.Window.Fault.Start = min(h.Window.Fault.Start, s.Window.Fault.Start)
 		h.Window.Fault.End = max(h.Window.Fault.End, s.Window.Fault.End)
 		h.AddedSeconds += s.AddedSeconds
-		h.SkipsWork = h.SkipsWork || s.SkipsWork
 		h.Ongoing = h.Ongoing || s.Ongoing
 
-		if len(s.Via) == 0 {
-			h.Via = nil
-		}
 		if isSameTime {
 			h.Requests = max(h.Requests, s.Requests)
 		} else {

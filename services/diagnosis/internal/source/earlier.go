@@ -58,7 +58,7 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 		}
 
 		days = append(days, evidence.Earlier{
-			Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Entries: e.Entries, Templates: e.Templates,
+			Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Templates: e.Templates,
 		})
 	}
 	return days, nil

@@ -87,7 +87,6 @@ func rename(s *evidence.Snapshot) *evidence.Snapshot {
 		e := &out.Earlier[i]
 		e.Entities = r.entities(e.Entities)
 		e.Templates = mapSlice(e.Templates, r.template)
-		e.Entries = r.entries(e.Entries)
 		sortSeries(e.Series)
 	}
 	return out

@@ -1,0 +1,390 @@
+package detect
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+// Status is the state of an alert. This file has all transitions:
+//
+//	(pending) → Firing    a test fires, and its harm is more than ordinary
+//	Firing    → Holding   its last test ends on evidence of health
+//	Holding   → Resolved  at once or, if the harm has returned before, after twice its longest pause
+//	Holding   → Firing    the harm returns
+//	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
+//	Firing    → Resolved  a lasting level that pages nobody is adopted as usual
+type Status int
+
+// The states. An alert is open unless it is Resolved.
+const (
+	Firing Status = iota
+	Holding
+	Resolved
+)
+
+const (
+	// Harm that lasted at most maxBurst continues its alert after a pause of up to maxPause. Other harm does so
+	// after baseline.Recurrence.
+	maxBurst, maxPause = time.Minute, 15 * time.Minute
+	// minHold is the shortest time for which harm that has returned before keeps its alert open.
+	minHold = time.Minute
+	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
+	maxIdle = 30 * time.Minute
+	// A level is adopted after it has lasted as long as the earlier history, within these limits.
+	minAdoption, maxAdoption = time.Hour, 24 * time.Hour
+	// resolvedLifetime is how long a resolved alert is kept, so that its incident can still be explained.
+	resolvedLifetime = 5 * time.Hour
+	// maxResolved is the number of alerts beyond which resolved ones are forgotten sooner.
+	maxResolved = 500
+)
+
+// Alert is one kind of harm for which one owner is responsible, from its onset to its end.
+type Alert struct {
+	ID     int64
+	Owner  string
+	Kind   harm.Kind
+	Status Status
+	// Range ends with the last harm.
+	Range evidence.Range
+	// Severity is the highest so far.
+	Severity harm.Severity
+	// Members has the harmed operations. It is empty for harm.Missing.
+	Members []Member
+	// Requests and Harmed are the expected and the missing requests of harm.Missing.
+	Requests, Harmed float64
+
+	// Chronic is true if the operations have failed for as long as they are known.
+	Chronic bool
+	// Adopted is true if the alert ended because its level became the usual one.
+	Adopted bool
+
+	// Pause is the longest time after which the harm has returned, and Burst the start of its latest period.
+	Pause time.Duration
+	Burst evidence.Time
+	Shape Shape
+	// Recovered is the last harm before the requests of the whole owner were healthy again, or 0.
+	Recovered evidence.Time
+}
+
+// Member is an operation that an alert covers.
+type Member struct {
+	profile.Operation
+	Since evidence.Time
+}
+
+// Shape tells different faults of one owner apart.
+type Shape struct {
+	Part evidence.Part
+	// TimesOut is true if failed requests wait for the owner far longer than requests usually take.
+	TimesOut bool
+}
+
+func shapeOf(s Subject, t *Test) Shape {
+	return Shape{Part: t.Part, TimesOut: s.Kind == harm.Failed && t.Total.AddedSeconds > baseline.GrossFactor*t.Total.UsualSeconds+t.Total.Harmed}
+}
+
+// updateAlerts applies the transitions that follow from the firing tests.
+func (st *step) updateAlerts(firing []Subject) {
+	for _, s := range firing {
+		if t := st.Tests[s]; t.Range.End == st.End {
+			st.addHarm(s, t)
+		}
+	}
+
+	isFiring := map[int64]bool{}
+
+	// The pooled tests decide about rare operations, so all tests are examined before any ends.
+	var ended []Subject
+	for _, s := range firing {
+		if t := st.Tests[s]; st.hasEnded(s, t) {
+			ended = append(ended, s)
+		} else {
+			isFiring[t.Alert] = true
+		}
+	}
+
+	for _, s := range ended {
+		st.endTest(s)
+	}
+
+	for _, a := range st.Alerts {
+		if a.Status == Firing && !isFiring[a.ID] {
+			a.Status = Holding
+		}
+
+		switch {
+		case a.Status == Holding && !st.mayReturn(a):
+			a.Status = Resolved
+		case a.Status == Firing && st.isNewLevel(a):
+			st.adopt(a)
+		case a.Status == Firing:
+			st.addMembers(a)
+		}
+	}
+
+	st.expireAlerts()
+}
+
+// addHarm passes the harm of the current window from a firing test to its alert.
+func (st *step) addHarm(s Subject, t *Test) {
+	severity, ok := st.grade(s, t)
+
+	a := st.alert(t.Alert)
+	if a == nil {
+		if !ok {
+			return
+		}
+
+		a = st.alertFor(s, t)
+		a.Status = Firing
+		t.Alert = a.ID
+	}
+
+	// A test stays firing between bursts that are too brief to show health.
+	if pause := st.End.Sub(a.Range.End); pause > minHold && a.Range.End > t.Range.Start {
+		a.Pause = max(a.Pause, min(pause, maxPause))
+	}
+
+	t.Severity = max(t.Severity, severity)
+	a.Severity = max(a.Severity, severity)
+	a.Range.End = st.End
+
+	if s.Kind == harm.Missing {
+		a.Requests = requestsPerVisit * t.Total.Requests
+		a.Harmed = requestsPerVisit * t.Total.Harmed
+	}
+
+	if !s.isPooled() {
+		a.addMember(s.Operation, t.Range.Start)
+	}
+}
+
+// alertFor returns the alert that a test joins, reopens or raises.
+func (st *step) alertFor(s Subject, t *Test) *Alert {
+	isChronic := st.isChronic(s)
+
+	for _, a := range slices.Backward(st.Alerts) {
+		if a.Owner != s.Owner || a.Kind != s.Kind || a.Chronic != isChronic || a.Adopted {
+			continue
+		}
+
+		if a.Status == Firing && st.isNews(s, t, a) {
+			a.Members = slices.DeleteFunc(a.Members, func(m Member) bool { return m.Operation == s.Operation })
+			break
+		}
+
+		if a.Status == Firing {
+			return a
+		}
+
+		if st.recurs(s, t, a) {
+			a.Pause = max(a.Pause, t.Range.Start.Sub(a.Range.End))
+			a.Burst = t.Range.Start
+			return a
+		}
+	}
+
+	st.LastAlertID++
+	a := &Alert{ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Range: t.Range, Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t)}
+	a.Range.Start = st.onset(s, t)
+
+	st.Alerts = append(st.Alerts, a)
+	return a
+}
+
+// onset returns the start of the alert that a test raises. A gross test knows it best. It includes the harm to
+// other operations that has not fired yet.
+func (st *step) onset(s Subject, t *Test) evidence.Time {
+	if st.isChronic(s) {
+		return st.Profiles[s.Operation].Since.Add(-baseline.Resolution)
+	}
+
+	start := t.Range.Start
+	if pooled := st.Tests[Subject{Owner: s.Owner, Kind: s.Kind}]; pooled != nil && pooled.Alert == 0 && pooled.Evidence >= harmEvidence/2 {
+		start = pooled.Range.Start
+	}
+
+	// Harm that an earlier alert has covered does not count again.
+	for _, a := range st.Alerts {
+		if a.Owner == s.Owner && a.Kind == s.Kind && a.Status != Firing {
+			start = max(start, min(a.Range.End, st.End.Add(-baseline.Resolution)))
+		}
+	}
+	return start
+}
+
+// isNews reports whether an operation has begun to fail that was still working after an alert had begun.
+func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
+	p := st.Profiles[s.Operation]
+	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Range.Start.Add(baseline.Propagation)) {
+		return false
+	}
+
+	for _, m := range a.Members {
+		if m.Operation == s.Operation && m.Since < t.Range.Start.Add(-baseline.Propagation) {
+			return false
+		}
+	}
+	return true
+}
+
+// recurs reports whether the harm of a test is that of an alert which is no longer firing.
+func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
+	pause := t.Range.Start.Sub(a.Range.End)
+	if pause <= 0 {
+		return true
+	}
+
+	wasBurst := a.Range.End.Sub(a.Burst) <= maxBurst
+	isSoon := a.Status == Holding || pause <= baseline.Recurrence || wasBurst && pause <= maxPause
+
+	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
+	followsEdit := st.isEdited(s.Owner, around(t.Range.Start, min(pause, baseline.Propagation), baseline.Propagation))
+	isSameOperation := s.isPooled() || a.Covers(s.Operation)
+
+	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
+}
+
+// hasEnded reports whether there is evidence that the harm of a firing test is over. A lack of requests is none,
+// unless the owner works for others or the requests have stopped for good.
+func (st *step) hasEnded(s Subject, t *Test) bool {
+	if t.Health >= healthEvidence || t.Alert == 0 && t.Range.Duration() > 2*maxOrdinary {
+		return true
+	}
+
+	hasStopped := t.hasStopped(st.End)
+	if hasStopped && t.Idle >= maxIdle {
+		return true
+	}
+
+	// A rare operation would keep the alert of a whole owner open long after the others have recovered.
+	a := st.alert(t.Alert)
+	return a != nil && a.Recovered >= t.Range.End && (t.Health > 0 || hasStopped)
+}
+
+func (st *step) endTest(s Subject) {
+	t := st.Tests[s]
+	delete(st.Tests, s)
+
+	if a := st.alert(t.Alert); a != nil && s.isPooled() && s.Level == Gross {
+		a.Recovered = t.Range.End
+	}
+
+	if st.isChronic(s) && t.Health >= healthEvidence {
+		*st.Profiles[s.Operation] = profile.Profile{Seen: st.End}
+		return
+	}
+
+	st.addExcursion(s, t)
+}
+
+// mayReturn reports whether harm that has returned before may do so again. Its alert then stays open, so that it
+// does not notify anyone each time. An edit since the last return may be the fix.
+func (st *step) mayReturn(a *Alert) bool {
+	sinceLast := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
+	return a.Pause > 0 && st.End.Sub(a.Range.End) <= max(2*a.Pause, minHold) && !st.isEdited(a.Owner, sinceLast)
+}
+
+// isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and
+// neither is harm that has paged, until a user resolves it.
+func (st *step) isNewLevel(a *Alert) bool {
+	history := time.Duration(st.Windows)*baseline.Resolution - a.Range.Duration()
+	if a.Kind == harm.Failed || a.Range.Duration() < min(max(history, minAdoption), maxAdoption) {
+		return false
+	}
+	return a.Severity == harm.Info || a.Kind == harm.Rejected || st.isDismissed(a)
+}
+
+// adopt resolves an alert, and lets its operations learn their profiles again.
+func (st *step) adopt(a *Alert) {
+	a.Status = Resolved
+	a.Adopted = true
+
+	for s, t := range st.Tests {
+		if t.Alert == a.ID {
+			delete(st.Tests, s)
+		}
+	}
+
+	for _, m := range a.Members {
+		if p := st.Profiles[m.Operation]; p != nil {
+			*p = profile.Profile{Seen: st.End}
+		}
+	}
+}
+
+// addMembers adds the operations that contribute to a pooled test of an alert, but have not fired themselves.
+func (st *step) addMembers(a *Alert) {
+	if a.Range.End != st.End || a.Chronic {
+		return
+	}
+
+	for _, level := range []Level{Gross, Mild} {
+		pooled := st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Level: level}]
+		if pooled == nil || pooled.Alert != a.ID {
+			continue
+		}
+
+		// One failure among the ordinary ones of an operation does not make it a part of a lasting alert.
+		minEvidence := windowEvidence + returnEvidence
+		if st.End.Sub(a.Burst) <= maxBurst || len(a.Members) == 0 {
+			minEvidence = 0
+		}
+
+		for s, t := range st.Tests {
+			isOwn := s.Owner == a.Owner && s.Kind == a.Kind && s.Level == level && !s.isPooled() && t.Alert == 0
+			if isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start && !st.isChronic(s) {
+				a.addMember(s.Operation, t.Range.Start)
+			}
+		}
+	}
+}
+
+func (a *Alert) addMember(op profile.Operation, since evidence.Time) {
+	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
+	if !found {
+		a.Members = slices.Insert(a.Members, i, Member{Operation: op, Since: since})
+	}
+}
+
+// Covers reports whether an operation is a member of a.
+func (a *Alert) Covers(op profile.Operation) bool {
+	return slices.ContainsFunc(a.Members, func(m Member) bool { return m.Operation == op })
+}
+
+func (st *step) isDismissed(a *Alert) bool {
+	for _, r := range st.Dismissed {
+		if r.End <= st.End && r.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation {
+			return true
+		}
+	}
+	return false
+}
+
+// alert returns the alert with an ID, or nil.
+func (s *State) alert(id int64) *Alert {
+	for _, a := range slices.Backward(s.Alerts) {
+		if a.ID == id {
+			return a
+		}
+	}
+	return nil
+}
+
+func (st *step) expireAlerts() {
+	excess := len(st.Alerts) - maxResolved
+
+	st.Alerts = slices.DeleteFunc(st.Alerts, func(a *Alert) bool {
+		if a.Status != Resolved {
+			return false
+		}
+
+		excess--
+		return excess >= 0 || st.End.Sub(a.Range.End) > resolvedLifetime
+	})
+}

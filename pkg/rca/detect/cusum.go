@@ -1,0 +1,295 @@
+package detect
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+// Evidence is a natural logarithm of a likelihood ratio.
+const (
+	// harmEvidence, about a million to one, makes a test fire. A mild test of a counted kind needs twice as much,
+	// so that a brief burst and a few ordinary errors do not add up to it.
+	harmEvidence = 14
+	// windowEvidence is the most that one window adds or removes. The requests of a window are not independent: a
+	// pause of 10 s harms all requests in three windows.
+	windowEvidence = harmEvidence / 4.0
+	// healthEvidence ends a test that is firing. It takes at least three windows.
+	healthEvidence = 10
+	// returnEvidence is the harm in one window that cancels the evidence of health.
+	returnEvidence = 2
+	// changeEvidence is needed for a difference between a run and the profile, which is itself only a sample.
+	changeEvidence = 7
+)
+
+const (
+	// recentHarmed is the number of harmed requests that Test.Recent remembers. It keeps at least minKept per window.
+	recentHarmed, minKept = 50, 0.8
+	// maxHealthShare limits the share of harmed requests against which health is tested, so that a fault that has
+	// only become milder does not end.
+	maxHealthShare = 0.6
+)
+
+// Level is the size of the fault that a test looks for.
+type Level int
+
+// The levels. A gross test reacts within seconds, and a mild one sees what takes an hour to show.
+const (
+	Gross Level = iota
+	Mild
+)
+
+// Subject identifies a test: one kind of harm for which one owner is responsible.
+type Subject struct {
+	Owner string
+	Kind  harm.Kind
+	// Operation is zero for the pooled test, which covers all operations that reach the owner.
+	Operation profile.Operation
+	Level     Level
+}
+
+func (s Subject) isPooled() bool { return s.Operation == profile.Operation{} }
+
+// compareSubjects puts gross before mild tests, and those of operations before the pooled one.
+func compareSubjects(a, b Subject) int {
+	return cmp.Or(
+		cmp.Compare(a.Level, b.Level), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Kind, b.Kind),
+		-compareOperations(a.Operation, b.Operation),
+	)
+}
+
+func compareService(o *observation, id string) int { return cmp.Compare(o.Entity, id) }
+
+// Test is a run of windows whose evidence of harm has stayed above zero. It is pending until it fires.
+type Test struct {
+	// Range ends with the last harm, and Seen is the last window with any request.
+	Range evidence.Range
+	Seen  evidence.Time
+	// Idle is the part of the time since Seen in which other requests were observed.
+	Idle time.Duration
+	// Evidence is that of harm. Health is that of its end, once the test fires.
+	Evidence, Health float64
+	Firing           bool
+
+	// Total covers the run, and Recent its last part.
+	Total, Recent Tally
+	// History has the requests with which the run is compared.
+	History Tally
+	// Background is the part of Total.Harmed for which no user waits.
+	Background float64
+	// Share is that of the harmed requests in Recent at the end of Range.
+	Share float64
+	Part  evidence.Part
+
+	// Peak is the largest size of the run, in the unit of Excursion.Size.
+	Peak     float64
+	Severity harm.Severity
+	// Alert is the ID of the alert that the test belongs to, or 0.
+	Alert int64
+}
+
+// logRatio returns the evidence of a window for a share of harmed requests against the usual share.
+func logRatio(t Tally, share float64) float64 {
+	usual := t.Expected / t.Requests
+	ratio := t.Harmed*math.Log(share/usual) + (t.Requests-t.Harmed)*math.Log((1-share)/(1-usual))
+
+	return min(max(ratio, -windowEvidence), windowEvidence)
+}
+
+func (v *verdict) evidence() float64 {
+	if v.Requests <= 0 {
+		return 0
+	}
+	return logRatio(v.Tally, v.Alternative/v.Requests)
+}
+
+// startTests adds a test for each subject for which the window has evidence of harm.
+func (st *step) startTests() {
+	for _, o := range st.observed {
+		for _, charges := range o.Owners {
+			for _, kind := range o.possibleKinds(charges) {
+				for _, level := range []Level{Gross, Mild} {
+					st.start(Subject{Owner: charges[0].Owner, Kind: kind, Operation: o.operation, Level: level})
+				}
+			}
+		}
+	}
+
+	for id, service := range st.Services {
+		if service.IsCalled {
+			st.start(Subject{Owner: id, Kind: harm.Missing, Level: Mild})
+		}
+	}
+}
+
+// possibleKinds returns the kinds of harm that some charges of one owner have in the window.
+func (o *observation) possibleKinds(charges []*evidence.Charge) (kinds []harm.Kind) {
+	for _, kind := range harm.CountedKinds {
+		for _, c := range charges {
+			if harm.Amount(o.Entry.Entry, kind, c, o.Index) > 0 {
+				kinds = append(kinds, kind)
+				break
+			}
+		}
+	}
+
+	if o.slow[Mild].count > 0 && o.isSlowIn(charges[0].Owner, o.addedSeconds(charges)) {
+		kinds = append(kinds, harm.Slow)
+	}
+	return kinds
+}
+
+// start adds the test of a subject and its pooled test, unless they exist or the window has no evidence for them.
+func (st *step) start(s Subject) {
+	pooled := Subject{Owner: s.Owner, Kind: s.Kind, Level: s.Level}
+	if st.Tests[s] != nil && st.Tests[pooled] != nil {
+		return
+	}
+
+	if v := st.judge(s); v.evidence() <= 0 {
+		return
+	}
+
+	for _, subject := range []Subject{s, pooled} {
+		if st.Tests[subject] == nil {
+			st.Tests[subject] = &Test{Range: evidence.Range{Start: st.End.Add(-baseline.Resolution), End: st.End}, Seen: st.End}
+		}
+	}
+}
+
+// updateTests adds the window to all tests. It returns the sorted subjects of those that are firing.
+func (st *step) updateTests() (firing []Subject) {
+	// maxPending is how long the evidence of a rare operation is kept without requests.
+	const maxPending = 6 * time.Hour
+
+	for s, t := range st.Tests {
+		t.Idle += st.period
+		if v := st.judge(s); v.Requests > 0 {
+			t.add(s, v, st.End)
+		}
+
+		threshold := st.threshold(s)
+		t.Evidence = min(t.Evidence, threshold)
+
+		if t.Evidence == threshold && t.differsFromHistory(s) {
+			t.Firing = true
+		}
+
+		// A profile with few requests may have missed harm that is usual.
+		isUsual := t.Evidence == threshold && t.Total.Requests >= 3*(t.History.Requests+minTimed)
+
+		switch {
+		case t.Firing:
+			firing = append(firing, s)
+		case t.Evidence <= 0, isUsual, st.End.Sub(t.Seen) > maxPending:
+			delete(st.Tests, s)
+		}
+	}
+
+	slices.SortFunc(firing, compareSubjects)
+	return firing
+}
+
+// threshold returns the evidence at which a test fires. Harm that is expected to return needs less.
+func (st *step) threshold(s Subject) float64 {
+	if s.Level == Mild && s.Kind != harm.Slow {
+		return 2 * harmEvidence
+	}
+
+	for _, a := range st.Alerts {
+		if a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind && s.Level == Gross {
+			return harmEvidence / 2
+		}
+	}
+	return harmEvidence
+}
+
+// add adds the verdict of a window.
+func (t *Test) add(s Subject, v verdict, end evidence.Time) {
+	recent := v.Tally
+	recent.add(t.Recent, max(minKept, math.Exp(-max(0, v.Harmed)/recentHarmed)))
+
+	t.Recent = recent
+	t.Total.add(v.Tally, 1)
+	t.Background += v.background
+	t.Seen = end
+	t.Idle = 0
+
+	if v.history.Requests > t.History.Requests {
+		t.History = v.history
+	}
+
+	isHarmed := v.evidence() > 0
+	if t.Firing {
+		isHarmed = t.addHealth(s, v)
+	} else {
+		t.Evidence += v.evidence()
+	}
+
+	if isHarmed {
+		t.Range.End = end
+		t.Share = t.Recent.Harmed / t.Recent.Requests
+		t.Part = cmp.Or(v.part, t.Part)
+	}
+}
+
+// addHealth updates the evidence that the harm has ended, and reports whether the window continues it. The rarer
+// the harmed requests were, the more healthy ones that takes.
+func (t *Test) addHealth(s Subject, v verdict) (isHarmed bool) {
+	mildest := mildAlternative(v.Expected / v.Requests)
+	if s.Level == Mild {
+		mildest = v.Alternative / v.Requests
+	}
+
+	support := logRatio(v.Tally, max(mildest, min(t.Share, maxHealthShare)))
+	t.Health = max(0, t.Health-support)
+
+	if logRatio(v.Tally, mildest) >= returnEvidence {
+		t.Health = 0
+		return true
+	}
+	return support > 0 && t.Health == 0
+}
+
+// differsFromHistory applies the G-test to the shares of harmed requests in the run and in the profiles.
+func (t *Test) differsFromHistory(s Subject) bool {
+	// siblingRequests stands for the other operations of the service. A request that fails before it is routed has
+	// a name that no successful request ever had.
+	const siblingRequests = 20
+
+	run, history := t.Total, t.History
+	if s.Kind == harm.Missing {
+		return true
+	}
+	if s.Kind != harm.Slow && run.Harmed >= chronicShare*run.Requests {
+		history.Requests += siblingRequests
+	}
+
+	both := run
+	both.add(history, 1)
+
+	isHigher := run.Harmed*history.Requests > history.Harmed*run.Requests
+	return isHigher && logLikelihood(run)+logLikelihood(history)-logLikelihood(both) >= changeEvidence
+}
+
+// logLikelihood returns that of the requests of t at their own share of harm.
+func logLikelihood(t Tally) (sum float64) {
+	for _, n := range []float64{t.Harmed, t.Requests - t.Harmed} {
+		if n > 0 {
+			sum += n * math.Log(n/t.Requests)
+		}
+	}
+	return sum
+}
+
+// hasStopped reports whether the requests of a test have been absent for much longer than their usual distance.
+func (t *Test) hasStopped(now evidence.Time) bool {
+	distance := t.Seen.Sub(t.Range.Start).Seconds() / max(1, t.Total.Requests)
+	return now.Sub(t.Seen).Seconds() >= max(harmEvidence*distance, harm.ExportDelay.Seconds())
+}

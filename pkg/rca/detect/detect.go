@@ -1,0 +1,240 @@
+// Package detect finds harm in the request ledger. It is a fold: State.Step sees each window once, in order, and
+// never a later one. A replay therefore gives the alerts that live data would have given.
+//
+// Each request is judged against the profile of its operation. Sequential tests (CUSUM; Page, "Continuous
+// inspection schemes", Biometrika 1954) add up the verdicts for each owner, by operation and over all of its
+// operations. A test that exceeds the ordinary excursions of its subject raises an alert. See
+// docs/decisions/0105-sequential-detection.md.
+package detect
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+const (
+	// coldStart is the first time of a service, from which nothing is learned. Its dependencies may not be ready.
+	coldStart = 2 * baseline.Resolution
+	// maxProfiles limits the profiles of a tenant. At the limit, the tenth that was seen least recently is removed.
+	maxProfiles = 10_000
+	// profileLifetime is how long an operation without requests keeps its profile. It covers monthly jobs.
+	profileLifetime = 35 * 24 * time.Hour
+	// changeLifetime and maxChanges limit State.Changes.
+	changeLifetime, maxChanges = 3 * baseline.MaxRollout, 1000
+)
+
+// State is all that detection remembers of one tenant. Its fields are exported so that it can be stored. It is not
+// safe for concurrent use.
+type State struct {
+	// Time is the end of the last window, and Windows the number of windows with requests.
+	Time    evidence.Time
+	Windows int64
+	// Pauses has the longest recent times without any request.
+	Pauses []Excursion
+
+	Profiles map[profile.Operation]*profile.Profile
+	// Services has those with entry operations.
+	Services map[string]*Service
+	// Tests has those that are pending or firing, and Excursions the recent runs of each subject.
+	Tests      map[Subject]*Test
+	Excursions map[Subject][]Excursion
+	// Alerts has those that are open or were recently resolved, sorted by ID.
+	Alerts      []*Alert
+	LastAlertID int64
+	// Changes has the recent changes, with only their time, kind and entity.
+	Changes []evidence.Change
+}
+
+// Service describes a service that has entry operations.
+type Service struct {
+	Since, Seen evidence.Time
+	// Serves is true if it handles requests or messages, and IsCalled if callers without spans send it requests.
+	Serves, IsCalled bool
+	// Seconds is the usual duration of its slowest entry.
+	Seconds float64
+	Traffic profile.Traffic
+}
+
+// Window is the input of one step.
+type Window struct {
+	End evidence.Time
+	// Entries has those with requests in the window, in a fixed order.
+	Entries []Entry
+	// Changes has those since the previous window.
+	Changes []evidence.Change
+	// Age is the time since End up to which the ledger is complete. Until the window is old enough, work may seem
+	// unfinished or missing because its spans are on their way.
+	Age time.Duration
+	// IsPartial is true if the entries of some services were not read.
+	IsPartial bool
+	// Dismissed has the times from the start of an incident until a user resolved it.
+	Dismissed []evidence.Range
+}
+
+// Entry is one window of an entry of the ledger.
+type Entry struct {
+	*evidence.Entry
+	// Index is that of the window in the columns.
+	Index int
+	// Owners is harm.ByOwner of the entry.
+	Owners [][]*evidence.Charge
+}
+
+// NewState returns the state before the first window.
+func NewState() *State {
+	return &State{
+		Profiles: map[profile.Operation]*profile.Profile{}, Services: map[string]*Service{},
+		Tests: map[Subject]*Test{}, Excursions: map[Subject][]Excursion{},
+	}
+}
+
+// step holds the state of one call to Step.
+type step struct {
+	*State
+	Window
+	// period is the time that the window stands for, which includes a short pause before it.
+	period time.Duration
+
+	observed    []*observation
+	byOperation map[profile.Operation]*observation
+	// byOwner has the observations of the operations that reach an owner, now or usually.
+	byOwner map[string][]*observation
+}
+
+// Step advances s by one window. It is deterministic, and ignores a window that does not follow s.Time.
+func (s *State) Step(w Window) {
+	if w.End <= s.Time {
+		return
+	}
+
+	st := step{State: s, Window: w, period: baseline.Resolution}
+	st.advanceClock()
+	st.observe()
+	st.startTests()
+	st.updateAlerts(st.updateTests())
+	st.learn()
+}
+
+func (st *step) advanceClock() {
+	const maxShortPause = 2 * time.Minute
+
+	s := st.State
+	if pause := st.End.Sub(s.Time); pause <= maxShortPause {
+		st.period = pause
+	}
+
+	if s.Time != 0 {
+		s.addPause(evidence.Range{Start: s.Time, End: st.End})
+	}
+
+	if isNewHour := st.End.UTC().Truncate(time.Hour).After(s.Time.UTC()); isNewHour {
+		s.expire(st.End)
+	}
+
+	s.Time = st.End
+	s.Windows++
+
+	for _, c := range st.Window.Changes {
+		s.Changes = append(s.Changes, evidence.Change{Time: c.Time, Kind: c.Kind, Entity: c.Entity})
+	}
+
+	for len(s.Changes) > maxChanges || len(s.Changes) > 0 && s.Time.Sub(s.Changes[0].Time) > changeLifetime {
+		s.Changes = s.Changes[1:]
+	}
+}
+
+func (s *State) expire(now evidence.Time) {
+	maps.DeleteFunc(s.Profiles, func(_ profile.Operation, p *profile.Profile) bool { return now.Sub(p.Seen) > profileLifetime })
+
+	used := map[string]bool{}
+	for op := range s.Profiles {
+		used[op.Service] = true
+	}
+
+	maps.DeleteFunc(s.Services, func(id string, _ *Service) bool { return !used[id] })
+	s.expireExcursions(now)
+}
+
+// profileOf returns the profile of an operation, which it adds if necessary.
+func (s *State) profileOf(op profile.Operation) *profile.Profile {
+	if p := s.Profiles[op]; p != nil {
+		return p
+	}
+
+	if len(s.Profiles) >= maxProfiles {
+		oldestFirst := slices.SortedFunc(maps.Keys(s.Profiles), func(a, b profile.Operation) int {
+			return cmp.Or(cmp.Compare(s.Profiles[a].Seen, s.Profiles[b].Seen), compareOperations(a, b))
+		})
+
+		for _, old := range oldestFirst[:maxProfiles/10] {
+			delete(s.Profiles, old)
+		}
+	}
+
+	p := &profile.Profile{Seen: s.Time}
+	s.Profiles[op] = p
+	return p
+}
+
+// learn adds the window to the profiles. Only an operation's own tests keep its requests out of its profile.
+func (st *step) learn() {
+	// holdEvidence is less than that of one unexpected failure.
+	const holdEvidence = 2
+
+	for subject, t := range st.Tests {
+		if o := st.byOperation[subject.Operation]; o != nil {
+			o.isHarmed = o.isHarmed || t.Alert != 0
+			o.isSuspect = o.isSuspect || t.Evidence >= holdEvidence
+		}
+	}
+
+	for _, o := range st.observed {
+		if st.End.Sub(o.service.Since) < coldStart {
+			continue
+		}
+
+		o.profile.Hold(o.Entry.Entry, o.Index)
+
+		switch {
+		case o.isHarmed:
+			o.profile.Discard()
+		case !o.isSuspect:
+			o.profile.Learn()
+			o.service.Seconds = max(o.service.Seconds, o.profile.Latency.Median)
+		}
+	}
+
+	if st.IsPartial {
+		return
+	}
+
+	for id, service := range st.Services {
+		if service.IsCalled {
+			service.Traffic.Add(st.End, st.period, st.requestsTo(id))
+		}
+	}
+}
+
+// Normal returns the definition of normal for the harm of an alert to an entry, or nil if there is none.
+func (s *State) Normal(a *Alert, e *evidence.Entry) harm.Normal {
+	p := s.Profiles[profile.OperationOf(e)]
+
+	switch {
+	case a.Chronic:
+		return new(profile.Profile) // no failure is normal
+	case p == nil, a.Adopted:
+		return nil
+	}
+	return p
+}
+
+func compareOperations(a, b profile.Operation) int {
+	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
+}

@@ -1,0 +1,438 @@
+package detect
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+const (
+	// The tests expect that a fault harms these shares of the requests that are usually unharmed.
+	grossShare, mildShare, tailShare = 0.25, 0.01, 0.15
+	// A mild fault also multiplies the usual share of harmed requests by mildFactor, or their duration by mildSlowdown.
+	mildFactor, mildSlowdown = 3, 2
+	// priorRequests is the number of unharmed requests that are assumed for an operation that has had no harm.
+	priorRequests = 100
+	// minTimed is the number of requests from which a profile describes durations.
+	minTimed = 10
+	// chronicShare is the share of usual failures from which an operation does not work. It is then compared with
+	// workingShare instead.
+	chronicShare, workingShare = 0.5, 0.05
+
+	// Traffic is usually at most usualShortfall below its low estimate, and a fault removes faultShortfall of it.
+	usualShortfall, faultShortfall = 0.3, 0.75
+	// requestsPerVisit is the number of requests that count as one independent arrival. The variance of the
+	// requests per minute in a web log is about five times their mean.
+	requestsPerVisit = 10
+	// minExpectedRate, in requests per second, is the lowest traffic whose absence is tested.
+	minExpectedRate = 0.1
+)
+
+// observation is one window of an operation with its profile.
+type observation struct {
+	Entry
+	operation profile.Operation
+	profile   *profile.Profile
+	service   *Service
+	// isJudged is false while the service is too new.
+	isJudged bool
+
+	// slow is indexed by Level. It is zero if no request is timed, or the profile has too few.
+	slow [2]slowRequests
+	// shift is the sum of the logarithms of the durations, relative to the usual one.
+	shift float64
+	// slowestOwner has added the most time.
+	slowestOwner string
+
+	// isHarmed is true if a test of the operation has an alert, and isSuspect if one has some evidence.
+	isHarmed, isSuspect bool
+}
+
+// slowRequests counts the requests above one threshold.
+type slowRequests struct {
+	count float64
+	// usual is their number in the profile, and alternative their share during a fault.
+	usual, alternative float64
+}
+
+// Tally adds up verdicts. It counts traces, which are fewer than requests after upstream sampling.
+type Tally struct {
+	Requests, Harmed float64
+	// Expected is the number of harmed requests in normal operation, and Alternative that during a fault.
+	Expected, Alternative float64
+
+	// Shift is the sum of the logarithms of the durations relative to the usual ones, and Variance its variance.
+	Shift, Variance float64
+	// UsualSeconds is the time that the requests usually take. AddedSeconds is the further time in the owner,
+	// which for failures is that of the failed requests.
+	UsualSeconds, AddedSeconds float64
+	// Skipped counts the harmed requests that also omit a usual call.
+	Skipped float64
+}
+
+func (t *Tally) add(o Tally, factor float64) {
+	t.Requests += factor * o.Requests
+	t.Harmed += factor * o.Harmed
+	t.Expected += factor * o.Expected
+	t.Alternative += factor * o.Alternative
+	t.Shift += factor * o.Shift
+	t.Variance += factor * o.Variance
+	t.UsualSeconds += factor * o.UsualSeconds
+	t.AddedSeconds += factor * o.AddedSeconds
+	t.Skipped += factor * o.Skipped
+}
+
+func (t *Tally) excess() float64 { return t.Harmed - t.Expected }
+
+// verdict is what one window says about a subject.
+type verdict struct {
+	Tally
+	// history has the requests in the profiles, and the harmed ones among them.
+	history Tally
+	// part is that of the charge with the most harm.
+	part evidence.Part
+	// background is the number of harmed requests for which no user waits.
+	background float64
+}
+
+func (st *step) observe() {
+	st.byOperation = make(map[profile.Operation]*observation, len(st.Entries))
+	st.byOwner = map[string][]*observation{}
+
+	for _, e := range st.Entries {
+		o := &observation{Entry: e, operation: profile.OperationOf(e.Entry), service: st.serviceOf(e)}
+		o.profile = st.profileOf(o.operation)
+		o.isJudged = st.End.Sub(o.service.Since) >= baseline.MinHistory
+
+		if o.profile.Usual.Timed >= minTimed && e.Timed[e.Index] > 0 {
+			o.judgeDurations()
+		}
+
+		st.observed = append(st.observed, o)
+		st.byOperation[o.operation] = o
+		st.indexOwners(o)
+	}
+}
+
+func (st *step) serviceOf(e Entry) *Service {
+	service := st.Services[e.Entity]
+	if service == nil {
+		service = &Service{Since: st.End}
+		st.Services[e.Entity] = service
+	}
+
+	service.Seen = st.End
+	service.IsCalled = service.IsCalled || e.Kind == otlp.KindServer
+	service.Serves = service.Serves || e.Kind == otlp.KindServer || e.Kind == otlp.KindConsumer
+	return service
+}
+
+func (st *step) indexOwners(o *observation) {
+	add := func(owner string) {
+		if known := st.byOwner[owner]; len(known) == 0 || known[len(known)-1] != o {
+			st.byOwner[owner] = append(known, o)
+		}
+	}
+
+	for i := range o.profile.Usual.Charges {
+		add(o.profile.Usual.Charges[i].Owner)
+	}
+
+	for i := range o.Charges {
+		c := &o.Charges[i]
+		if !c.IsUsed(o.Index) {
+			continue
+		}
+
+		add(c.Owner)
+
+		if service := st.Services[c.Owner]; service != nil && c.Part == evidence.PartSelf && c.Owner != o.Entity {
+			service.Serves = true
+		}
+	}
+}
+
+// judgeDurations counts the slow requests of o. A mildly slow one is among the slower quarter, and takes half as
+// long again as the median. A grossly slow one lies far out in the tail.
+func (o *observation) judgeDurations() {
+	usual, latency := &o.profile.Usual, o.profile.Latency
+	floor := latency.Median + o.minDelay()
+
+	mild := profile.Position(max(floor, baseline.LatencyFactor*latency.Median, latency.P75))
+	gross := profile.Position(max(floor, baseline.GrossFactor*latency.Median, 2*latency.P90))
+
+	for _, b := range profile.Durations(o.Entry.Entry, o.Index) {
+		o.slow[Mild].count += b.Count * profile.Above(b.Index, mild)
+		o.slow[Gross].count += b.Count * profile.Above(b.Index, gross)
+		o.shift += b.Count * (profile.Log(b.Index) - latency.Center)
+	}
+
+	o.slow[Mild].usual = usual.Durations.CountAbove(mild)
+	o.slow[Mild].alternative = usual.Durations.CountAbove(mild-evidence.BucketsPerOctave*math.Log2(mildSlowdown)) / usual.Timed
+	o.slow[Gross].usual = usual.Durations.CountAbove(gross)
+
+	most := math.Inf(-1)
+	for _, charges := range o.Owners {
+		if added := o.addedSeconds(charges); added > most && charges[0].Owner != "" {
+			most = added
+			o.slowestOwner = charges[0].Owner
+		}
+	}
+}
+
+// minDelay returns the shortest added time in seconds that is harm. Nobody waits for the result of a message as
+// for a response.
+func (o *observation) minDelay() float64 {
+	if o.Kind == otlp.KindConsumer {
+		return harm.NoticeableDelay.Seconds()
+	}
+	return baseline.LatencyIncrease
+}
+
+// addedSeconds returns the time that the timed requests spent in the charges of one owner beyond the usual time.
+func (o *observation) addedSeconds(charges []*evidence.Charge) (seconds float64) {
+	if len(charges) == 0 {
+		return 0
+	}
+
+	for _, c := range charges {
+		seconds += c.Seconds[o.Index]
+	}
+	return seconds - o.Timed[o.Index]*o.profile.Seconds(charges[0].Owner)
+}
+
+// isSlowIn reports whether an owner is responsible for the slow requests of o. Besides the one that added the most,
+// that is any whose own time has doubled and has added a relevant part of the usual duration.
+func (o *observation) isSlowIn(owner string, addedSeconds float64) bool {
+	const minShare = (baseline.LatencyFactor - 1) / 2
+
+	perRequest := addedSeconds / o.Timed[o.Index]
+	return owner == o.slowestOwner || perRequest >= max(o.minDelay(), minShare*o.profile.Seconds(""), o.profile.Seconds(owner))
+}
+
+func (o *observation) chargesOf(owner string) []*evidence.Charge {
+	for _, charges := range o.Owners {
+		if charges[0].Owner == owner {
+			return charges
+		}
+	}
+	return nil
+}
+
+// isChronic reports whether the operation has failed for as long as it is known.
+func isChronic(p *profile.Profile) bool {
+	return p.Usual.Requests >= minTimed && p.Harmed(harm.Failed, "") >= chronicShare*p.Usual.Requests
+}
+
+// judge returns the verdict of the window on a subject. It has no requests if the window says nothing.
+func (st *step) judge(s Subject) (v verdict) {
+	if s.Kind == harm.Missing {
+		return st.judgeTraffic(s.Owner)
+	}
+
+	if !s.isPooled() {
+		if o := st.byOperation[s.Operation]; o != nil {
+			v = st.judgeOperation(s, o)
+		}
+		return v
+	}
+
+	var most float64
+	for _, o := range st.byOwner[s.Owner] {
+		if s.Kind == harm.Failed && isChronic(o.profile) {
+			continue
+		}
+
+		own := st.judgeOperation(s, o)
+		v.add(own.Tally, 1)
+		v.history.add(own.history, 1)
+		v.background += own.background
+
+		if own.Harmed > most {
+			most = own.Harmed
+			v.part = own.part
+		}
+	}
+	return v
+}
+
+func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {
+	charges := o.chargesOf(s.Owner)
+	if !o.isJudged || !st.isSettled(s) || harm.IsMasked(o.Entry.Entry, charges, o.Index) {
+		return v
+	}
+
+	raw := o.countHarmed(s, charges)
+	if s.Kind == harm.Slow {
+		raw = o.countSlow(s, charges)
+	}
+
+	perRequest := 1 / max(1, o.profile.Weight)
+	v.add(raw.Tally, perRequest)
+	v.history.add(raw.history, perRequest)
+
+	var most float64
+	for _, c := range charges {
+		if amount := harm.Amount(o.Entry.Entry, s.Kind, c, o.Index); amount > most {
+			most = amount
+			v.part = c.Part
+		}
+	}
+
+	if o.Kind == otlp.KindClient && o.service.Serves {
+		v.background = v.Harmed
+	}
+	return v
+}
+
+// isSettled reports whether later spans are unlikely to change what the window says about a subject.
+func (st *step) isSettled(s Subject) bool {
+	const durations = 4 // most requests take less than this multiple of their median
+
+	if s.Kind != harm.Unfinished && s.Kind != harm.Unanswered && s.Kind != harm.Missing {
+		return true
+	}
+
+	wait := harm.ExportDelay
+	if consumer := st.Services[s.Owner]; consumer != nil && s.Kind == harm.Unfinished {
+		wait += time.Duration(durations * consumer.Seconds * float64(time.Second))
+	}
+	return st.Age >= wait
+}
+
+func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verdict) {
+	if s.Kind == harm.Slow {
+		return v
+	}
+
+	v.Requests = harm.Exposed(o.Entry.Entry, s.Kind, o.Index)
+	for _, c := range charges {
+		v.Harmed += harm.Amount(o.Entry.Entry, s.Kind, c, o.Index)
+		v.AddedSeconds += c.FailedSeconds[o.Index]
+	}
+
+	v.Harmed = min(v.Harmed, v.Requests)
+	v.UsualSeconds = v.Harmed * o.profile.Latency.Median
+	v.history = Tally{Requests: o.profile.Requests(s.Kind), Harmed: o.profile.Harmed(s.Kind, s.Owner)}
+
+	if s.Kind == harm.Degraded && v.Harmed > 0 && o.lacksCalls(v.Harmed/2) {
+		v.Skipped = v.Harmed
+	}
+
+	usual := usualShare(v.history, o.profile.Weight)
+	if s.Kind == harm.Failed && isChronic(o.profile) {
+		usual = workingShare
+		v.history = Tally{Requests: priorRequests}
+	}
+
+	alternative := usual + grossShare*(1-usual)
+	if s.Level == Mild {
+		alternative = mildAlternative(usual)
+	}
+
+	v.Expected = usual * v.Requests
+	v.Alternative = alternative * v.Requests
+	return v
+}
+
+func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdict) {
+	const maxAlternative = 0.9
+
+	if o.slowestOwner == "" {
+		return v
+	}
+
+	slow, deviation := o.slow[s.Level], o.profile.Latency.Deviation
+
+	v.Requests = o.Timed[o.Index]
+	v.Shift = o.shift
+	v.Variance = v.Requests * deviation * deviation
+	v.UsualSeconds = v.Requests * o.profile.Seconds("")
+	v.AddedSeconds = o.addedSeconds(charges)
+	v.history = Tally{Requests: o.profile.Usual.Timed, Harmed: slow.usual}
+
+	if o.isSlowIn(s.Owner, v.AddedSeconds) {
+		v.Harmed = min(slow.count, v.Requests)
+	}
+
+	usual := usualShare(v.history, o.profile.Weight)
+
+	alternative := usual + tailShare*(1-usual)
+	if s.Level == Mild {
+		alternative = max(min(slow.alternative, maxAlternative), usual+2*grossShare*(1-usual))
+	}
+
+	v.Expected = usual * v.Requests
+	v.Alternative = alternative * v.Requests
+	return v
+}
+
+// lacksCalls reports whether an owner handled at least n fewer calls than usual.
+func (o *observation) lacksCalls(n float64) bool {
+	for i := range o.Charges {
+		if c := &o.Charges[i]; o.profile.Calls(c)*o.Timed[o.Index]-c.Calls[o.Index] >= n {
+			return true
+		}
+	}
+	return false
+}
+
+// usualShare returns an upper estimate of the share of harmed requests in normal operation.
+func usualShare(history Tally, weight float64) float64 {
+	// minShare keeps one failure from being overwhelming evidence. It is a tenth of mildShare.
+	const minShare, maxShare = 0.001, 0.9
+
+	harmed, requests := history.Harmed/max(1, weight), history.Requests/max(1, weight)
+	share := max(0.5/(requests+priorRequests), (harmed+math.Sqrt(harmed))/(requests+1))
+
+	return min(max(share, minShare), maxShare)
+}
+
+func mildAlternative(usual float64) float64 {
+	return min(max(mildFactor*usual, usual+mildShare), usual+grossShare*(1-usual))
+}
+
+// judgeTraffic counts the requests that a service lacks, compared with the same time on earlier days.
+func (st *step) judgeTraffic(id string) (v verdict) {
+	service := st.Services[id]
+	if service == nil || st.IsPartial || !st.isSettled(Subject{Kind: harm.Missing}) {
+		return v
+	}
+
+	rate := service.Traffic.Expected(st.End)
+	if rate < minExpectedRate {
+		return v
+	}
+
+	v.Requests = rate * st.period.Seconds() / requestsPerVisit
+	v.Harmed = v.Requests - st.requestsTo(id)/requestsPerVisit
+	v.Expected = usualShortfall * v.Requests
+	v.Alternative = faultShortfall * v.Requests
+	return v
+}
+
+// requestsTo returns the number of requests that a service handled, whether or not they were entries.
+func (st *step) requestsTo(id string) (requests float64) {
+	for _, o := range st.byOwner[id] {
+		if own := o.OwnWork(id); own != nil && o.Entity != id {
+			requests += own.Calls[o.Index] + own.FailedCalls[o.Index]
+		}
+	}
+
+	first, _ := slices.BinarySearchFunc(st.observed, id, compareService)
+	for _, o := range st.observed[first:] {
+		if o.Entity != id {
+			break
+		}
+		if o.Kind == otlp.KindServer {
+			requests += harm.Exposed(o.Entry.Entry, harm.Rejected, o.Index)
+		}
+	}
+	return requests
+}

@@ -1,0 +1,91 @@
+package detect
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+// Resume returns the state from which the ledger of a snapshot is judged: its checkpoint, or else a new state.
+func Resume(snapshot *evidence.Snapshot) *State {
+	s, err := Decode(snapshot.Checkpoint)
+	if err != nil {
+		return NewState() // the service validates a checkpoint when it loads it
+	}
+	return s
+}
+
+// Advance steps through the windows of a snapshot that follow s.Time and end by a time. dismissed is as in Window.
+func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []evidence.Range) {
+	entries := make([]Entry, len(snapshot.Entries))
+
+	var times []evidence.Time
+	var complete evidence.Time
+
+	for i := range snapshot.Entries {
+		e := &snapshot.Entries[i]
+		from, to := (&evidence.Series{Times: e.Times}).Bounds(evidence.Range{Start: s.Time, End: until})
+
+		entries[i] = Entry{Entry: e, Index: from, Owners: harm.ByOwner(e)}
+		times = evidence.Union(times, e.Times[from:to])
+
+		if len(e.Times) > 0 {
+			complete = max(complete, e.Times[len(e.Times)-1])
+		}
+	}
+
+	complete = min(complete, cmp.Or(snapshot.Complete, complete))
+	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Entity, b.Entity) })
+
+	changes := snapshot.Changes
+	w := Window{IsPartial: snapshot.OmittedAccounts > 0, Dismissed: dismissed}
+
+	for _, end := range times {
+		w.End = end
+		w.Age = complete.Sub(end)
+		w.Entries = w.Entries[:0]
+		w.Changes = w.Changes[:0]
+
+		for i := range entries {
+			if e := &entries[i]; e.Index < len(e.Times) && e.Times[e.Index] == end {
+				w.Entries = append(w.Entries, *e)
+				e.Index++
+			}
+		}
+
+		for ; len(changes) > 0 && changes[0].Time <= end; changes = changes[1:] {
+			if changes[0].Time > s.Time {
+				w.Changes = append(w.Changes, changes[0])
+			}
+		}
+
+		s.Step(w)
+	}
+}
+
+// Encode returns s as a checkpoint.
+func (s *State) Encode() ([]byte, error) {
+	var checkpoint bytes.Buffer
+	if err := gob.NewEncoder(&checkpoint).Encode(s); err != nil {
+		return nil, fmt.Errorf("encode the state of detection: %w", err)
+	}
+	return checkpoint.Bytes(), nil
+}
+
+// Decode is the inverse of Encode. An empty checkpoint gives a new state.
+func Decode(checkpoint []byte) (*State, error) {
+	s := NewState()
+	if len(checkpoint) == 0 {
+		return s, nil
+	}
+
+	if err := gob.NewDecoder(bytes.NewReader(checkpoint)).Decode(s); err != nil {
+		return nil, fmt.Errorf("decode the state of detection: %w", err)
+	}
+	return s, nil
+}

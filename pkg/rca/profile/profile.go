@@ -1,0 +1,308 @@
+// Package profile learns what is normal for an entry operation: its durations, its errors and its calls.
+//
+// A profile is small, and is kept for weeks. It is usable after half a minute. Its memory grows with its age, up
+// to a few days. Its fields are exported so that it can be stored, and it is not safe for concurrent use.
+package profile
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+const (
+	// The weight of a request falls by the factor e in half of the age of its profile, within these limits.
+	minMemory, maxMemory = time.Minute, 72 * time.Hour
+	// minRetained is the number of requests below which a profile forgets nothing.
+	minRetained = 500
+	// refreshGrowth is the share of new requests after which Profile.Latency is computed again.
+	refreshGrowth = 0.02
+	// maxCharges limits the charges of a profile. It is the limit of the ledger.
+	maxCharges = 200
+	// outlierFactor times the 90th percentile is the longest mean duration that a window contributes.
+	outlierFactor = 3
+	// markRequests is the number of requests between the times in Profile.Marks.
+	markRequests = 10
+)
+
+// Operation identifies an entry of the request ledger.
+type Operation struct {
+	Service, Name string
+	Kind          uint8
+}
+
+// OperationOf returns the operation of e.
+func OperationOf(e *evidence.Entry) Operation {
+	return Operation{Service: e.Entity, Name: e.Operation, Kind: e.Kind}
+}
+
+// Profile describes the normal requests of one operation. The zero value is empty.
+type Profile struct {
+	// Since and Seen are the ends of the first and the last window with requests.
+	Since, Seen evidence.Time
+	// Usual has the normal requests. Held has those that may be the beginning of a fault.
+	Usual, Held Sums
+	// Latency summarizes Usual.Durations.
+	Latency Latency
+	// Weight is the number of requests that one trace stands for after upstream sampling. It is at least 1.
+	Weight float64
+
+	// Refreshed is the time of Latency, and Unsummarized the number of later requests.
+	Refreshed    evidence.Time
+	Unsummarized float64
+	// Marks has two times at which requests were learned, with at least markRequests between them. Unmarked
+	// counts the later ones.
+	Marks    [2]evidence.Time
+	Unmarked float64
+}
+
+// Sums adds up requests. Older ones have less weight.
+type Sums struct {
+	// Requests and Timed are as in evidence.Entry.
+	Requests, Timed float64
+	Durations       Histogram
+	Charges         []Charge
+}
+
+// Charge adds up one charge of the ledger.
+type Charge struct {
+	Owner, Client string
+	Part          evidence.Part
+	// Calls and Seconds are those of the timed requests.
+	Calls, Seconds float64
+	// Harmed is parallel to harm.CountedKinds.
+	Harmed [len(harm.CountedKinds)]float64
+}
+
+// Hold adds a window of an entry to the held requests.
+func (p *Profile) Hold(e *evidence.Entry, window int) {
+	p.Seen = e.Times[window]
+	if p.Since == 0 {
+		p.Since = p.Seen
+	}
+
+	held := &p.Held
+	held.Requests += e.Requests[window]
+	held.Timed += e.Timed[window]
+
+	for _, b := range Durations(e, window) {
+		held.Durations.add(b.Index, b.Count)
+	}
+
+	p.updateWeight(e, window)
+
+	// A few timeouts would otherwise dominate the mean.
+	scale := 1.0
+	if limit := outlierFactor * p.Latency.P90 * e.Timed[window]; limit > 0 {
+		scale = min(1, limit/totalSeconds(e, window))
+	}
+
+	for i := range e.Charges {
+		c := &e.Charges[i]
+		add := Charge{Owner: c.Owner, Client: c.Client, Part: c.Part, Calls: c.Calls[window], Seconds: scale * c.Seconds[window]}
+
+		for k, kind := range harm.CountedKinds {
+			add.Harmed[k] = harm.Amount(e, kind, c, window)
+		}
+
+		if add.Calls > 0 || add.Harmed != (Charge{}).Harmed {
+			held.addCharge(add, i)
+		}
+	}
+}
+
+// updateWeight follows the smallest count of a bucket, which is that of a single trace.
+func (p *Profile) updateWeight(e *evidence.Entry, window int) {
+	const growth = 1.05 // per window, in case the sampling ratio was lowered
+
+	if len(e.Durations) == 0 || len(e.Durations[window]) == 0 {
+		return
+	}
+
+	smallest := math.Inf(1)
+	for _, b := range e.Durations[window] {
+		smallest = min(smallest, b.Count)
+	}
+
+	if p.Weight > 0 {
+		smallest = min(smallest, growth*p.Weight)
+	}
+
+	p.Weight = max(1, smallest)
+}
+
+// Discard forgets the held requests.
+func (p *Profile) Discard() {
+	p.Held = Sums{Durations: Histogram{Counts: p.Held.Durations.Counts[:0]}, Charges: p.Held.Charges[:0]}
+}
+
+// Learn makes the held requests usual.
+func (p *Profile) Learn() {
+	usual, held := &p.Usual, &p.Held
+	usual.Requests += held.Requests
+	usual.Timed += held.Timed
+
+	for i, count := range held.Durations.Counts {
+		usual.Durations.add(held.Durations.First+int32(i), count)
+	}
+
+	for i, c := range held.Charges {
+		usual.addCharge(c, i)
+	}
+
+	p.Unmarked += held.Requests
+	if p.Unmarked >= markRequests {
+		p.Marks = [2]evidence.Time{p.Marks[1], p.Seen}
+		p.Unmarked = 0
+	}
+
+	p.Unsummarized += held.Requests
+	if p.Unsummarized >= refreshGrowth*usual.Requests {
+		p.refresh()
+	}
+
+	p.Discard()
+}
+
+func (p *Profile) refresh() {
+	if p.Refreshed != 0 && p.Usual.Requests > minRetained {
+		memory := min(max(p.Seen.Sub(p.Since)/2, minMemory), maxMemory)
+		kept := math.Exp(-p.Seen.Sub(p.Refreshed).Seconds() / memory.Seconds())
+		p.Usual.scale(max(kept, minRetained/p.Usual.Requests))
+	}
+
+	p.Latency = p.Usual.Durations.summary()
+	p.Refreshed = p.Seen
+	p.Unsummarized = 0
+}
+
+// WasNormalAfter reports whether several requests that ended after t were normal.
+func (p *Profile) WasNormalAfter(t evidence.Time) bool { return p.Marks[0] > t }
+
+// Harmed returns the number of usual requests with a counted kind of harm that an owner is responsible for. An
+// empty owner stands for all.
+func (p *Profile) Harmed(kind harm.Kind, owner string) (harmed float64) {
+	k := slices.Index(harm.CountedKinds[:], kind)
+
+	for i := range p.Usual.Charges {
+		if c := &p.Usual.Charges[i]; owner == "" || c.Owner == owner {
+			harmed += c.Harmed[k]
+		}
+	}
+	return harmed
+}
+
+// Requests returns the number of usual requests that could have had a kind of harm.
+func (p *Profile) Requests(kind harm.Kind) float64 {
+	switch kind {
+	case harm.Slow, harm.Unfinished:
+		return p.Usual.Timed
+	case harm.Rejected:
+		return p.Usual.Requests + p.Harmed(harm.Rejected, "")
+	}
+	return p.Usual.Requests
+}
+
+// Seconds returns the usual time that a timed request spends in an owner. An empty owner stands for all.
+func (p *Profile) Seconds(owner string) (seconds float64) {
+	for i := range p.Usual.Charges {
+		if c := &p.Usual.Charges[i]; owner == "" || c.Owner == owner {
+			seconds += c.Seconds
+		}
+	}
+	return seconds / max(p.Usual.Timed, 1)
+}
+
+// Calls returns the usual number of calls in a charge per timed request.
+func (p *Profile) Calls(c *evidence.Charge) float64 {
+	if i := p.Usual.find(c.Owner, c.Client, c.Part, 0); i >= 0 {
+		return p.Usual.Charges[i].Calls / max(p.Usual.Timed, 1)
+	}
+	return 0
+}
+
+// Amount implements harm.Normal.
+func (p *Profile) Amount(kind harm.Kind, c *evidence.Charge) float64 {
+	i := p.Usual.find(c.Owner, c.Client, c.Part, 0)
+	if i < 0 {
+		return 0
+	}
+
+	amount := p.Usual.Charges[i].Seconds
+	if kind != harm.Slow {
+		amount = p.Usual.Charges[i].Harmed[slices.Index(harm.CountedKinds[:], kind)]
+	}
+	return amount / max(p.Requests(kind), 1)
+}
+
+// Spread implements harm.Normal.
+func (p *Profile) Spread() float64 { return p.Latency.Deviation }
+
+// find returns the index of a charge, or -1. It begins at hint, because the order of charges rarely changes.
+func (s *Sums) find(owner, client string, part evidence.Part, hint int) int {
+	for n := range s.Charges {
+		i := (hint + n) % len(s.Charges)
+		if c := &s.Charges[i]; c.Owner == owner && c.Part == part && c.Client == client {
+			return i
+		}
+	}
+	return -1
+}
+
+func (s *Sums) addCharge(add Charge, hint int) {
+	i := s.find(add.Owner, add.Client, add.Part, hint)
+	if i < 0 {
+		if len(s.Charges) < maxCharges {
+			s.Charges = append(s.Charges, add)
+		}
+		return
+	}
+
+	c := &s.Charges[i]
+	c.Calls += add.Calls
+	c.Seconds += add.Seconds
+
+	for k := range c.Harmed {
+		c.Harmed[k] += add.Harmed[k]
+	}
+}
+
+// scale multiplies all sums, and removes the charges that no longer occur.
+func (s *Sums) scale(factor float64) {
+	const minWeight = 0.01
+
+	s.Requests *= factor
+	s.Timed *= factor
+
+	for i := range s.Durations.Counts {
+		s.Durations.Counts[i] *= factor
+	}
+
+	kept := s.Charges[:0]
+	for _, c := range s.Charges {
+		c.Calls *= factor
+		c.Seconds *= factor
+		weight := c.Calls
+
+		for k := range c.Harmed {
+			c.Harmed[k] *= factor
+			weight += c.Harmed[k]
+		}
+
+		if weight >= minWeight {
+			kept = append(kept, c)
+		}
+	}
+
+	s.Charges = kept
+}
+
+func totalSeconds(e *evidence.Entry, window int) (seconds float64) {
+	for i := range e.Charges {
+		seconds += e.Charges[i].Seconds[window]
+	}
+	return seconds
+}
