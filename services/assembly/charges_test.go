@@ -205,6 +205,14 @@ func chargeCases() []chargeCase {
 			httpCall(NewSpan(1, 4, 1, "GET", KindClient, 20, 30), "mail.example", "404"))},
 		seconds: []string{"web mail.example dependency 0.03"},
 	}, {
+		name: "two proxies in front of a route",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("edge", NewSpan(1, 1, 0, "ingress", KindServer, 0, 10)),
+			ServiceSpans("proxy", NewSpan(1, 2, 1, "GET", KindServer, 0, 10)),
+			ServiceSpans("cart", NewSpan(1, 3, 2, "GET /cart", KindServer, 0, 10)),
+		},
+		seconds: []string{"edge cart self 0.01"},
+	}, {
 		name:    "caller sends a trace context but no spans",
 		spans:   []*tracev1.ResourceSpans{ServiceSpans("front", NewSpan(1, 2, 1, "GET", KindServer, 0, 10))},
 		seconds: []string{"front front self 0.01"},
@@ -241,6 +249,57 @@ func nilIfEmpty(lines []string) []string {
 		return nil
 	}
 	return lines
+}
+
+func TestEntryOfAProxyHasTheRouteOfItsBackend(t *testing.T) {
+	for _, c := range []struct {
+		proxy    string
+		backends []string
+		want     string
+	}{
+		{proxy: "GET", backends: []string{"GET /cart"}, want: "GET /cart"},
+		{proxy: "HTTP GET", backends: []string{"/cart"}, want: "/cart"},
+		{proxy: "ingress", backends: []string{"POST /cart"}, want: "POST /cart"},
+		{proxy: "GET", backends: []string{"GET /cart", "GET /cart"}, want: "GET /cart"},
+		{proxy: "GET", backends: []string{"GET /cart", "GET /price"}, want: "GET"},
+		{proxy: "GET", backends: []string{"POST /cart"}, want: "GET"},
+		{proxy: "GET", backends: []string{"shop.Cart/Get"}, want: "GET"},
+		{proxy: "GET", backends: []string{"GET"}, want: "GET"},
+		{proxy: "GET", want: "GET"},
+		{proxy: "GET /", backends: []string{"GET /cart"}, want: "GET /"},
+	} {
+		h := newHarness(t)
+		h.push(1, ServiceSpans("proxy", NewSpan(1, 1, 0, c.proxy, KindServer, 0, 10)))
+		h.publish()
+
+		for i, name := range c.backends {
+			call := uint64(2*i + 2)
+			h.push(call,
+				ServiceSpans("proxy", NewSpan(1, call, 1, "forward", KindClient, 0, 10)),
+				ServiceSpans("cart", NewSpan(1, call+1, call, name, KindServer, 0, 10)))
+		}
+
+		charged := slices.DeleteFunc(h.totals(spanseries.ChargedSeconds, spanseries.Service, spanseries.SpanName), isResidue)
+		assert.Equal(t, []string{"proxy " + c.want + " 0.01"}, charged, "%+v", c)
+		h.close()
+	}
+}
+
+func TestRoutesBeyondTheLimitKeepTheNameOfTheProxy(t *testing.T) {
+	h := newHarness(t, func(c *Config) {
+		c.tuning.spanMetrics = spancount.Limits{Services: 10, Operations: 1, Series: 100, Edges: 100, Accounts: 100}
+	})
+	defer h.close()
+
+	for i, backend := range []string{"cart", "search"} {
+		trace := uint64(i + 1)
+		h.push(trace,
+			ServiceSpans("proxy", NewSpan(trace, 1, 0, "GET", KindServer, 0, 10)),
+			ServiceSpans(backend, NewSpan(trace, 2, 1, "GET /"+backend, KindServer, 0, 10)))
+		h.publish()
+	}
+
+	require.ElementsMatch(t, []string{"GET /cart 0.01", "GET 0.01"}, h.totals(spanseries.ChargedSeconds, spanseries.SpanName))
 }
 
 func TestChargedCallsShowRepeatedQueries(t *testing.T) {

@@ -80,7 +80,7 @@ test("links each step to a prepared view", async () => {
   const steps = page.getByRole("region", { name: "Next steps" });
 
   const flame = new URL((await steps.getByRole("link", { name: "Flame graph" }).getAttribute("href"))!, mock.url);
-  expect(flame.searchParams.get("q")).toBe('service=frontend operation="GET /cart" span.duration>=110ms');
+  expect(flame.searchParams.get("q")).toBe('service=frontend { name = "GET /cart" } span.duration>=110ms');
   expect(flame.searchParams.get("view")).toBe("flame");
 
   await steps.getByRole("link", { name: "Signals and changes" }).click();

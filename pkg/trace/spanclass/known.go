@@ -21,6 +21,7 @@ type tables struct {
 	HandshakeCommands                                 nameSet
 	UnsupportedPhrases                                []string
 	ExportPaths, ExportServices                       []string
+	HTTPMethods, ProxySpanNames                       []string
 	ExportPorts                                       []int
 	ResultPrefixes                                    []string
 	BrowserLikeProbes, ConstraintPhrases              []string

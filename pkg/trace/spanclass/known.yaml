@@ -1,4 +1,4 @@
-# The names and phrases that classification recognizes. All except exportServices are in lower case.
+# The names and phrases that classification recognizes. All except exportServices and span names are in lower case.
 # A text block is a set of names that are separated by whitespace. Phrases are in lists.
 
 # The first product of User-Agent headers.
@@ -21,6 +21,10 @@ probePathEndings: >
 exportPaths: [/v1/traces, /v1/metrics, /v1/logs, /v1development/profiles, /api/v2/spans, /api/v1/spans, /api/traces]
 exportServices: [opentelemetry.proto.collector., jaeger.api_v2.CollectorService]
 exportPorts: [4317, 4318, 9411, 14250, 14268]
+
+# The names of server spans without a route: a method, or the constant name of Envoy, Kong and early Traefik 3.
+httpMethods: [GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS, QUERY]
+proxySpanNames: [ingress, kong, EntryPoint]
 
 # Commands with which Redis clients negotiate optional features, and the answers of servers that lack them.
 handshakeCommands: >

@@ -60,6 +60,8 @@ type Node struct {
 	lastCall int32
 	// lastWait is the call, connection wait or backend of a request that ends last within it, or tree.None.
 	lastWait int32
+	// backend is the first server span that a request calls, tree.None or severalBackends.
+	backend int32
 }
 
 // History answers questions about a client span that its trace cannot answer.
@@ -100,6 +102,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n.Cause = tree.None
 		n.lastCall = tree.None
 		n.lastWait = tree.None
+		n.backend = tree.None
 		if parent := t.Parent[i]; parent != tree.None && !t.LocalRoot(i) {
 			n.request = nodes[parent].request
 		}
@@ -132,6 +135,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		}
 
 		recordCall(t, nodes, i)
+		recordBackend(t, nodes, i)
 	}
 
 	for at, i := range slices.Backward(topDown) {

@@ -40,7 +40,7 @@ test("selects the harmed requests of the worst operation", () => {
   const query = (harm: string, operation: string) =>
     harmedQuery(incident({ impact: { serviceId: "web", operation, harm } }));
 
-  expect(query("failed", "POST /pay")).toBe('service=web operation="POST /pay" status=error');
+  expect(query("failed", "POST /pay")).toBe('service=web { name = "POST /pay" } status=error');
   expect(query("degraded", "web")).toBe("service=web { status = error }");
 });
 

@@ -2,7 +2,7 @@
 
 import type { Cohort, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { attribute } from "./attributes";
-import { attributeCondition, condition } from "./search";
+import { anySpan, attributeCondition, condition } from "./search";
 import { parseServiceId } from "./service";
 import { durationMillis } from "./time";
 import type { Trace } from "./trace";
@@ -36,7 +36,8 @@ export function operationQuery(incident: Incident): string {
   const operation = incident.impact?.operation ?? "";
   const isNamed = operation !== "" && operation !== parseServiceId(service).name;
 
-  return [service && condition("service", service), isNamed && condition("operation", operation)]
+  // Behind a proxy, the operation is the name of a span of the backend.
+  return [service && condition("service", service), isNamed && anySpan(["name", JSON.stringify(operation)])]
     .filter(Boolean)
     .join(" ");
 }

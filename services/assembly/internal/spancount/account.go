@@ -138,11 +138,33 @@ type accountTable struct {
 	byFields cache[accountFields, account]
 }
 
+// namedEntry is an entry with the name and the key of its operation.
+type namedEntry struct {
+	*span
+	name string
+	key  uint64
+}
+
+// name gives an entry the name of an operation, which is its own or that of its backend. A proxy keeps its own
+// name if it has too many others.
+func (t *accountTable) name(entry *span, op *operation) namedEntry {
+	own := namedEntry{span: entry, name: entry.op.Name, key: entry.op.childFact}
+	if op == entry.op {
+		return own
+	}
+
+	key := childFact(entry.op.ServiceKey, op.Name, entry.op.Kind)
+	if !t.limiter.admit(hash(entry.op.ServiceKey, "routes"), key, entry.end, t.limits.Operations) {
+		return own
+	}
+	return namedEntry{span: entry, name: op.Name, key: key}
+}
+
 // get returns the account of an entry for a subject, which is empty for the entry itself.
-func (t *accountTable) get(entry *span, marks spanclass.Marks, s subject, o outcome) *account {
+func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, o outcome) *account {
 	op := entry.op
 	key := accountKey{
-		entry:  op.childFact,
+		entry:  entry.key,
 		traits: entry.end>>periodBits<<24 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
 	}
 	if s.owner != nil {
@@ -155,10 +177,10 @@ func (t *accountTable) get(entry *span, marks spanclass.Marks, s subject, o outc
 		return a
 	}
 
-	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: op.Name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o}
+	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: entry.name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o}
 	switch {
 	case s.owner == nil:
-	case !t.admit(entry, key, s.part):
+	case !t.admit(entry.span, key, s.part):
 		f.Owner = spanseries.Overflow
 	default:
 		f.Owner = s.owner.id

@@ -19,7 +19,7 @@ type ledgerBuilder struct {
 	postings []posting
 
 	// entry is the entry that is being posted, and first the index of its first posting.
-	entry *span
+	entry namedEntry
 	first int
 }
 
@@ -132,7 +132,7 @@ func (g *graphBuilder) isEntry(i int32) bool {
 
 func (g *graphBuilder) postEntry(entry int32) {
 	l := &g.ledger
-	l.entry = &g.spans[entry]
+	l.entry = l.accounts.name(&g.spans[entry], g.spans[spanclass.NamingSpan(g.tree, g.nodes, entry)].op)
 	l.first = len(l.postings)
 
 	share, marks := &l.shares[entry], g.nodes[entry].Marks
@@ -142,7 +142,7 @@ func (g *graphBuilder) postEntry(entry int32) {
 	}
 
 	delay, isQueued := g.queueingTime(entry)
-	l.add(l.accounts.get(l.entry, marks, subject{}, result), delay+l.entry.duration(), 1)
+	l.add(l.accounts.get(&l.entry, marks, subject{}, result), delay+l.entry.duration(), 1)
 
 	blocker, isBlocked := g.blockerOf(entry)
 
@@ -162,18 +162,18 @@ func (g *graphBuilder) postEntry(entry int32) {
 
 	if isQueued {
 		queue := subject{owner: &l.entry.op.service, client: &g.results[entry].edge.client, part: partQueue}
-		l.add(l.accounts.get(l.entry, 0, queue, result), delay, 1)
+		l.add(l.accounts.get(&l.entry, 0, queue, result), delay, 1)
 	}
 
 	for i := entry; i != tree.None; i = l.next[i] {
 		nanos := l.shares[i].Nanos
 		if isBlocked && i == share.Origin {
-			l.add(l.accounts.get(l.entry, 0, blocker, result), nanos, 1)
+			l.add(l.accounts.get(&l.entry, 0, blocker, result), nanos, 1)
 			nanos = 0
 		}
 
 		owner := g.subjectOf(i)
-		l.add(l.accounts.get(l.entry, 0, owner, result), nanos, g.callsOf(i))
+		l.add(l.accounts.get(&l.entry, 0, owner, result), nanos, g.callsOf(i))
 		g.postUnfinished(i, owner)
 	}
 }
@@ -333,5 +333,5 @@ func (l *ledgerBuilder) add(a *account, nanos, count uint64) *posting {
 
 // addOnce makes a subject responsible for an outcome of the current entry.
 func (l *ledgerBuilder) addOnce(s subject, o outcome) {
-	l.add(l.accounts.get(l.entry, 0, s, o), 0, 0).count = 1
+	l.add(l.accounts.get(&l.entry, 0, s, o), 0, 0).count = 1
 }

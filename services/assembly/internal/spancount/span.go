@@ -173,9 +173,13 @@ func newOperation(f operationFields) *operation {
 		peer:            newNode(f.PeerID, f.PeerKind),
 		peerFact:        hash(f.ServiceKey, subject),
 		hostFact:        hash(f.ServiceKey, host, "port"),
-		childFact:       hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "children"),
+		childFact:       childFact(f.ServiceKey, f.Name, f.Kind),
 		parentFact:      hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "parent"),
 	}
+}
+
+func childFact(service uint64, name string, kind uint8) uint64 {
+	return hash(service, name, spanKinds[kind], "children")
 }
 
 func (o *operation) failed() bool    { return o.Outcome >= spanclass.Error }

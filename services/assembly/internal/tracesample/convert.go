@@ -40,7 +40,8 @@ func (h *history) PollTimeout(i int32) spanclass.PollTimeout {
 	return h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
 }
 
-// Convert returns the evidence of a trace, with its spans in breadth-first order.
+// Convert returns the evidence of a trace, with its spans in breadth-first order. An entry has the name of its
+// operation in the request ledger.
 func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *evidencev1.Trace {
 	t := tv.Tree
 	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
@@ -56,6 +57,8 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 
 	for _, i := range topDown {
 		span := convertSpan(tv, i, &classes[i], &nodes[i])
+		span.Name = truncate.Valid(nodes[spanclass.NamingSpan(t, nodes, i)].Name, maxTextBytes)
+
 		if t.Timed(i) {
 			span.Offset = int64(t.Spans[i].Start) - out.GetStart()*int64(time.Millisecond)
 		}
@@ -90,7 +93,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 	isClientCall := s.Kind == tree.Client && class.Role == spanclass.Call
 	out := &evidencev1.Span{
 		Id: binary.BigEndian.Uint64(s.ID[:]), Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
-		Instance: truncate.Valid(resource.Instance, maxTextBytes), Name: truncate.Valid(node.Name, maxTextBytes),
+		Instance: truncate.Valid(resource.Instance, maxTextBytes),
 		Duration: int64(tv.Tree.Duration(i)), Connect: class.Role == spanclass.Connect, Failed: node.Failed(), Marks: uint32(node.Marks),
 		Unidentified: isClientCall && class.Peer.Kind == spanclass.NoPeer && len(tv.Tree.Children(i)) == 0,
 	}

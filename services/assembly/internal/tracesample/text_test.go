@@ -100,3 +100,13 @@ func TestQueryHasNoLiterals(t *testing.T) {
 		}
 	}
 }
+
+func TestEntryHasItsNameInTheLedger(t *testing.T) {
+	_, spans := evidenceOf(t,
+		NewSpan(1, 1, 0, "GET", KindServer, 0, 10),
+		NewSpan(1, 2, 1, "GET", KindClient, 1, 9),
+		NewSpan(1, 3, 2, "GET /cart", KindServer, 2, 8))
+
+	require.Equal(t, "GET /cart", spans[0].GetName())
+	require.Equal(t, "GET", spans[1].GetName())
+}
