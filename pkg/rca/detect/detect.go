@@ -33,9 +33,9 @@ const (
 // State is all that detection remembers of one tenant. Its fields are exported so that it can be stored. It is not
 // safe for concurrent use.
 type State struct {
-	// Time is the end of the last window, and Windows the number of windows with requests.
-	Time    evidence.Time
-	Windows int64
+	// Since and Time are the ends of the first and the last window, and Windows the number of windows with requests.
+	Since, Time evidence.Time
+	Windows     int64
 	// Pauses has the longest recent times without any request.
 	Pauses []Excursion
 
@@ -108,11 +108,14 @@ type step struct {
 	byOwner map[string][]*observation
 }
 
-// Step advances s by one window. It is deterministic, and ignores a window that does not follow s.Time.
-func (s *State) Step(w Window) {
+// Step advances s by one window, and returns the resulting events. It is deterministic, and ignores a window that
+// does not follow s.Time.
+func (s *State) Step(w Window) []Event {
 	if w.End <= s.Time {
-		return
+		return nil
 	}
+
+	before := s.OpenAlerts()
 
 	st := step{State: s, Window: w, period: baseline.Resolution}
 	st.advanceClock()
@@ -120,6 +123,40 @@ func (s *State) Step(w Window) {
 	st.startTests()
 	st.updateAlerts(st.updateTests())
 	st.learn()
+
+	return s.eventsSince(before)
+}
+
+// Event is an alert that has opened, reopened, become more severe or resolved.
+type Event struct {
+	// Time is the end of the window that caused the event.
+	Time  evidence.Time
+	Alert Alert
+}
+
+// OpenAlerts returns the severities of the open alerts by ID.
+func (s *State) OpenAlerts() map[int64]harm.Severity {
+	open := map[int64]harm.Severity{}
+	for _, a := range s.Alerts {
+		if a.Status != Resolved {
+			open[a.ID] = a.Severity
+		}
+	}
+
+	return open
+}
+
+func (s *State) eventsSince(before map[int64]harm.Severity) (events []Event) {
+	for _, a := range s.Alerts {
+		severity, wasOpen := before[a.ID]
+		if isOpen := a.Status != Resolved; isOpen != wasOpen || isOpen && a.Severity > severity {
+			e := Event{Time: s.Time, Alert: *a}
+			e.Alert.Members = slices.Clone(a.Members)
+			events = append(events, e)
+		}
+	}
+
+	return events
 }
 
 func (st *step) advanceClock() {
@@ -138,6 +175,7 @@ func (st *step) advanceClock() {
 		s.expire(st.End)
 	}
 
+	s.Since = cmp.Or(s.Since, st.End)
 	s.Time = st.End
 	s.Windows++
 

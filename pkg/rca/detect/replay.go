@@ -20,8 +20,9 @@ func Resume(snapshot *evidence.Snapshot) *State {
 	return s
 }
 
-// Advance steps through the windows of a snapshot that follow s.Time and end by a time. dismissed is as in Window.
-func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []evidence.Range) {
+// Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns their events.
+// dismissed is as in Window.
+func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []evidence.Range) (events []Event) {
 	entries := make([]Entry, len(snapshot.Entries))
 
 	var times []evidence.Time
@@ -64,8 +65,10 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 			}
 		}
 
-		s.Step(w)
+		events = append(events, s.Step(w)...)
 	}
+
+	return events
 }
 
 // Encode returns s as a checkpoint.
