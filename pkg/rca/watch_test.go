@@ -8,23 +8,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
-// entriesOf returns only the error ratio and the mean duration of the entries of s.
-func entriesOf(s *evidence.Snapshot) *evidence.Snapshot {
-	out := &evidence.Snapshot{Range: s.Range}
-
-	for i := range s.Entries {
-		for _, kind := range []harm.Kind{harm.Failed, harm.Slow} {
-			h := harm.Harm{Entry: &s.Entries[i], Kind: kind}
-			out.Series = append(out.Series, *h.Series(h.Charges()))
-		}
-	}
-	return out
-}
-
-func TestEntriesAndLedgerSufficeToFindTheOwner(t *testing.T) {
+func TestLedgerSufficesToFindTheOwner(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		service := rapid.SampledFrom([]string{"ads", "orders", "pay"}).Draw(t, "service")
 		fault := ledgerFault{account: selfOf(service), from: ledgerWindows - rapid.IntRange(4, 20).Draw(t, "windows"), to: ledgerWindows}
@@ -36,18 +22,10 @@ func TestEntriesAndLedgerSufficeToFindTheOwner(t *testing.T) {
 		}
 
 		s := simulate(rapid.Uint64().Draw(t, "seed"), fault)
-		require.NotEmpty(t, rca.Suspects(entriesOf(s)))
 
 		faults := rca.Locate(&evidence.Snapshot{Range: s.Range, Complete: s.Complete, Entries: s.Entries})
 		require.Len(t, faults, 1)
 		require.Equal(t, service, faults[0].Owner)
 		require.True(t, faults[0].Ongoing)
 	})
-}
-
-func TestHealthyOrRecoveredEntriesAreNotHarmed(t *testing.T) {
-	require.Empty(t, rca.Suspects(entriesOf(simulate(1))))
-
-	ended := ledgerFault{account: selfOf("pay"), from: ledgerWindows - 40, to: ledgerWindows - 20, failed: 0.5}
-	require.Empty(t, rca.Suspects(entriesOf(simulate(1, ended))))
 }

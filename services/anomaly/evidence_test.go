@@ -249,7 +249,6 @@ func TestViewsDivideSpanEvidence(t *testing.T) {
 		return h.readNames(&evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: view})
 	}
 
-	require.Equal(t, []string{"web GET / errors", "web GET / latency"}, names(evidencev1.SpanView_SPAN_VIEW_ENTRIES))
 	require.Equal(t, []string{"ledger " + spanseries.Entries}, names(evidencev1.SpanView_SPAN_VIEW_LEDGER))
 	require.Equal(t, []string{"legacy errors", "legacy latency", "legacy requests"}, names(evidencev1.SpanView_SPAN_VIEW_SERVICES))
 }

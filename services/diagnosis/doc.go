@@ -1,13 +1,14 @@
 // Package diagnosis implements the diagnosis service, which finds the incidents of each tenant and
 // ranks their root causes.
 //
-// Incidents are a function of the stored telemetry; see package rca. The service analyzes each
-// event-time range that receives data and reconciles the result with the stored incidents, so it
-// handles live data and replays of any age or order alike. While series are unavailable, incidents do
-// not change and no service is reported as healthy.
+// The service passes each event-time range that receives data through the detection of package rca, which
+// resumes from a checkpoint, and explains the harm that it finds. A replay stops wherever live data would have
+// changed an incident. While series are unavailable, incidents do not change and no service is reported as healthy.
 //
 // This package wires together the following internal packages:
-//   - monitor: runs the analyses that schedule selects and stores the result of reconcile
+//   - monitor: runs the analyses that schedule selects and stores the result of lifecycle
+//   - checkpoint: the state of detection at several times
+//   - lifecycle: the state machine of incidents
 //   - source: builds the input of an analysis from collect and store
 //   - analysis: runs package rca on an input and encodes inputs as bundles
 //   - report: converts results to API messages

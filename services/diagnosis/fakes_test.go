@@ -95,7 +95,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 	}
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
-	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
+	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End, Checkpoint: req.Checkpoint}
 	for n, service := range []string{"cart", "mail"} {
 		s.Entities = append(s.Entities, evidence.Entity{ID: service, Kind: evidence.Service})
 		series := evidence.Series{Entity: service, Source: evidence.Spans}
@@ -141,7 +141,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 	}
 
 	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
-	if req.Scope != collect.Entries && req.Scope != collect.Ledger {
+	if req.Scope != collect.Ledger {
 		f.collected++
 	}
 	return s, cmp.Or(f.err, f.collectErr)

@@ -90,8 +90,8 @@ func TestWorkFollowsHarm(t *testing.T) {
 
 	calls := h.countScopes(0, 3)
 	require.Equal(t, 4, calls[collect.Overview], "one every 45 s")
-	require.NotZero(t, calls[collect.Entries])
-	require.Zero(t, calls[collect.Ledger]+calls[collect.Neighborhood])
+	require.NotZero(t, calls[collect.Ledger])
+	require.Zero(t, calls[collect.Neighborhood])
 	h.expectStates("HEALTHY", "HEALTHY")
 
 	h.countScopes(3, 3.25)
@@ -101,7 +101,7 @@ func TestWorkFollowsHarm(t *testing.T) {
 	h.scopes = nil
 	h.written = append(h.written, minutes(3.25, 3.25+1.0/12))
 	h.run(time.Second)
-	require.Equal(t, []collect.Scope{collect.Entries, collect.Ledger, collect.Neighborhood}, h.scopes[:3])
+	require.Equal(t, []collect.Scope{collect.Ledger, collect.Neighborhood}, h.scopes[:2])
 	require.NotContains(t, h.scopes, collect.Overview)
 	h.expect("cart 3-3 OPEN")
 

@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/alerts"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
@@ -60,11 +61,12 @@ func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
-	store     *store.Store
-	monitor   *monitor.Monitor
-	server    api.Server
-	diagnoser *alerts.Diagnoser
-	untrack   func() // removes the cache from the memory budget
+	store       *store.Store
+	checkpoints *checkpoint.Store
+	monitor     *monitor.Monitor
+	server      api.Server
+	diagnoser   *alerts.Diagnoser
+	untrack     func() // removes the cache from the memory budget
 }
 
 // New opens the store. Call Run to start the analysis.
@@ -78,7 +80,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 
-	s.untrack = deps.Memory.Track(membudget.Evidence, collector.CacheBytes)
+	s.untrack = deps.Memory.Track(membudget.Evidence, func() int64 { return collector.CacheBytes() + s.checkpoints.Bytes() })
 	return s, nil
 }
 
@@ -98,9 +100,11 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, err
 	}
 
-	inputs := source.New(newCollector(base), db, files, base.Aliases)
+	checkpoints := checkpoint.New(deps.Log, db)
+	inputs := source.New(newCollector(base), db, checkpoints, files, base.Aliases)
 	m, err := monitor.New(monitor.Deps{
-		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory,
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Checkpoints: checkpoints,
+		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory,
 	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -108,7 +112,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
 	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
-	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser, untrack: func() {}}, nil
+	return &Service{store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, untrack: func() {}}, nil
 }
 
 // APIs returns the gRPC services that Register registers.

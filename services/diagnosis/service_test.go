@@ -23,7 +23,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -251,6 +251,7 @@ func TestBundleReproducesIncident(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, got, 1)
 	got[0].UpdateTime, got[0].Anomalies = want.GetUpdateTime(), want.GetAnomalies()
+	got[0].Messages = want.GetMessages()
 	anomalies.Link(got[0])
 	require.Equal(t, want.String(), got[0].String())
 
@@ -337,10 +338,10 @@ func TestVerifiedRemediationConfirmsTheCauseOfAResolvedIncident(t *testing.T) {
 
 func TestListIncidentsPagesAndEvicts(t *testing.T) {
 	h := newHarness(t, nil)
-	var updates []reconcile.Update
+	var updates []lifecycle.Update
 
 	for _, name := range "abcdefghijkl" {
-		updates = append(updates, reconcile.Update{New: &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Id: string(name), ServiceIds: []string{"cart"}}}})
+		updates = append(updates, lifecycle.Update{New: &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Id: string(name), ServiceIds: []string{"cart"}}}})
 	}
 	require.NoError(t, h.store.Commit(tenant.Default, store.View{}, updates))
 

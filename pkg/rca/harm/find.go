@@ -88,24 +88,6 @@ func (f *Finder) Series(h Harm, charges []*evidence.Charge) *evidence.Series {
 	return s
 }
 
-// IsElevated reports whether the error ratio or the mean duration of an entry operation is abnormal at a
-// time, whether or not that is significant enough for an incident. known is as in NewFinder.
-func IsElevated(s *evidence.Series, known []evidence.Range, now evidence.Time) bool {
-	if len(s.Times) == 0 || now.Sub(s.Times[len(s.Times)-1]) > baseline.Staleness {
-		return false
-	}
-
-	track := baseline.NewTrack(s.Times, s.Values, s.Counts, baseline.ErrorEffect())
-	track.Events = true
-
-	if s.Signal == evidence.Latency {
-		track = baseline.NewTrack(s.Times, s.Values, s.Counts, baseline.LatencyEffect())
-	}
-
-	runs := track.Scan(known, func(baseline.Run) bool { return false })
-	return len(runs) > 0 && runs[len(runs)-1].Open
-}
-
 // settled returns the latest window that later spans will not revise in normal operation. Until then,
 // work appears to be unfinished because it is in progress or its spans are on their way.
 func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -38,7 +39,7 @@ func (r *reader) readLogs(ctx context.Context) error {
 func (r *reader) readSpans(ctx context.Context) error {
 	switch r.in.GetView() {
 	case evidencev1.SpanView_SPAN_VIEW_ENTRIES:
-		return r.readEntries(ctx)
+		return rpc.InvalidArgument("view", "SPAN_VIEW_ENTRIES is no longer supported")
 	case evidencev1.SpanView_SPAN_VIEW_LEDGER:
 		return r.readLedger(ctx)
 	case evidencev1.SpanView_SPAN_VIEW_SERVICES:

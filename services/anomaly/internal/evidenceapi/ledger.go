@@ -133,13 +133,3 @@ func coarseDurations(h *histogram.FloatHistogram) *evidencev1.Durations {
 	}
 	return out
 }
-
-// readEntries adds the error ratio and the mean duration of each entry operation to the response.
-func (r *reader) readEntries(ctx context.Context) error {
-	return r.readFamilies(ctx, entity.Traces, family{
-		matchers: metricstore.Selector(spanseries.Entries, spanseries.Excluded, ""),
-		subject:  byOperation,
-		ratio:    evidence.Errors,
-		mean:     evidence.Latency,
-	})
-}

@@ -17,7 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -53,7 +53,7 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 
 	shared := sharedEntities(record.GetIncident(), srv.Store.View(name))
 	check := recovery.Input{
-		Window: reconcile.Known(record).Window, Subjects: ownSubjects(record, shared), Shared: shared,
+		Window: lifecycle.Known(record).Window, Subjects: ownSubjects(record, shared), Shared: shared,
 		Cause: report.FirstCause(record.GetIncident()).GetServiceId(),
 		Since: evidence.TimeOf(in.GetStartTime().AsTime()), StableFor: stableFor, Idle: srv.Monitor.IdleTime(name),
 	}

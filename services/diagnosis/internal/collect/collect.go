@@ -67,6 +67,8 @@ type Request struct {
 	// adds those that the ledger shows, given the Known incidents.
 	Causes, Services []string
 	Known            []incident.Known
+	// Checkpoint becomes Snapshot.Checkpoint.
+	Checkpoint []byte
 	// Omitted lists the services whose metrics are not needed in the scope OnlySeries.
 	Omitted []string
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
@@ -124,10 +126,6 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
 
-	if req.Scope == Entries {
-		return run.readEntries(ctx)
-	}
-
 	run.index = c.recentIndex(run.tenant, req)
 	run.strata = run.cache.getAll(run.tenant, strataKind)
 
@@ -163,6 +161,7 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	s := snapshot.Build(&run.input)
+	s.Checkpoint = req.Checkpoint
 	s.Omitted = run.Omitted
 	s.OmittedAccounts = run.omittedAccounts()
 	s.AttributesSince = req.AttributesSince

@@ -126,7 +126,7 @@ func (c *collection) readLedger(ctx context.Context) ([]*snapshot.Series, error)
 		return c.read(ctx, ledgerRequest(c.Services))
 	}
 
-	if c.index == nil || c.Scope == Overview || c.Scope == NeighborhoodAndOverview {
+	if c.index == nil || c.Scope != Neighborhood {
 		return c.readWholeLedger(ctx)
 	}
 
@@ -136,7 +136,7 @@ func (c *collection) readLedger(ctx context.Context) ([]*snapshot.Series, error)
 	}
 
 	ledger, err := c.readEntryLedgers(ctx, entries)
-	if err != nil || c.Scope == Ledger {
+	if err != nil {
 		return ledger, err
 	}
 
@@ -204,6 +204,7 @@ func (c *collection) isLarge() bool { return len(c.index.services) > c.limit(nei
 // buildLedger returns the snapshot of the scope Ledger.
 func (c *collection) buildLedger(ledger []*snapshot.Series) *evidence.Snapshot {
 	s := snapshot.Build(&snapshot.Input{Range: c.Range, Complete: c.input.Complete, Aliases: c.input.Aliases, Ledger: ledger})
+	s.Checkpoint = c.Checkpoint
 	s.OmittedAccounts = c.omittedAccounts()
 	return s
 }

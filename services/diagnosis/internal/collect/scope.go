@@ -24,10 +24,8 @@ const (
 	Overview
 	// NeighborhoodAndOverview has both.
 	NeighborhoodAndOverview
-	// Ledger has only Snapshot.Entries, which are limited as in Neighborhood.
+	// Ledger has only Snapshot.Entries. With a checkpoint, it omits history.
 	Ledger
-	// Entries has only the error ratio and the mean duration of each entry operation, as Snapshot.Series.
-	Entries
 	// OnlySeries omits history, traces and events. The ledger and the series that are derived from spans
 	// and logs are limited to Request.Services.
 	OnlySeries

@@ -40,20 +40,6 @@ func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
 	return req.GetServices()
 }
 
-// readEntries returns the snapshot of the scope Entries.
-func (c *collection) readEntries(ctx context.Context) (*evidence.Snapshot, error) {
-	entries, err := c.read(ctx, &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_ENTRIES})
-	if err != nil {
-		return nil, err
-	}
-
-	s := &evidence.Snapshot{Range: c.Range, Complete: c.input.Complete, Series: make([]evidence.Series, len(entries))}
-	for i, e := range entries {
-		s.Series[i] = e.Series
-	}
-	return s, nil
-}
-
 // readSeries sets the series of the input.
 func (c *collection) readSeries(ctx context.Context, ledger []*snapshot.Series) error {
 	stateMetrics, healthMetrics, err := c.listMetrics(ctx)
@@ -120,7 +106,7 @@ func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest
 
 	for i, r := range append([]evidence.Range{aligned}, union(slices.Clone(c.Baselines))...) {
 		req.Range = toProto(r)
-		req.History = i == 0 && c.Scope != OnlySeries
+		req.History = i == 0 && c.needsHistory()
 		req.After = 0
 
 		set, err := c.cachedSeries(ctx, req)
@@ -132,6 +118,12 @@ func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest
 		c.input.Warnings = append(c.input.Warnings, set.warnings...)
 	}
 	return all, nil
+}
+
+func (c *collection) needsHistory() bool {
+	isResumed := c.Scope == Ledger && len(c.Checkpoint) > 0
+
+	return c.Scope != OnlySeries && !isResumed
 }
 
 // overlay merges two lists that are sorted by ID. Where both have points, it uses those of top.
@@ -172,8 +164,6 @@ func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest) cacheKey {
 	switch {
 	case c.Scope == OnlySeries:
 		parts = append(parts, req.GetServices()...)
-	case req.GetExclusive() && c.Scope == Ledger:
-		parts = append(parts, "of suspects")
 	case req.GetExclusive():
 		parts = append(parts, "of a neighborhood")
 	}
@@ -187,7 +177,7 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 	entry := c.cache.get(key)
 
 	set, isCached := entry.value.(seriesSet)
-	if !isCached && req.GetHistory() {
+	if !isCached && (req.GetHistory() || c.Scope == Ledger) {
 		// A sliding range does not return to its previous start.
 		c.cache.discard(cacheKey{key.tenant, key.kind, key.start.Add(-startAlignment)})
 	}

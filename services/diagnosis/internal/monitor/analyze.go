@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -15,13 +14,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
-	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
-	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -33,8 +31,6 @@ const (
 	sparsePoints, densePoints = 120, 360
 	// healthInterval is how often service states are assessed while no incident changes.
 	healthInterval = 15 * time.Second
-	// maxStored limits the stored incidents that one analysis can change.
-	maxStored = 1000
 	// The time between overviews of live data is proportional to their size. Service states expire soon
 	// after maxIdle.
 	idlePerSeries, maxIdle = 5 * time.Millisecond, 45 * time.Second
@@ -61,14 +57,18 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		defer func() { state.liveState = live }()
 	}
 
-	run := &taskRun{Monitor: m, task: task, state: state, view: view, started: m.deps.Now()}
-	run.snapshotRange = state.coverage.Expand(task.Range, view.Known())
+	run := &taskRun{Monitor: m, task: task, state: state, started: m.deps.Now()}
+	run.draft = &draft{view: view, changes: map[string]*change{}}
+	run.snapshotRange = schedule.Expand(task.Range, view.Known())
 
-	outcome, err = run.analyze(ctx)
-	if err == nil {
-		state.isHastened = false
+	if outcome, err = run.analyze(ctx); err != nil {
+		return outcome, err
 	}
-	return outcome, err
+
+	state.isHastened = false
+	outcome.Skipped = task.Range.End.Sub(run.task.Range.End)
+
+	return outcome, nil
 }
 
 // recoverAsError turns a panic into an error, because the same stored telemetry would otherwise crash the process
@@ -82,11 +82,12 @@ func recoverAsError(err *error) {
 // taskRun holds the state of one call to Monitor.analyze.
 type taskRun struct {
 	*Monitor
+	*draft
 	task          schedule.Task
 	state         *tenantState
-	view          store.View
 	started       time.Time
 	snapshotRange evidence.Range
+	resumed       checkpoint.Checkpoint
 }
 
 // findings is the result of analyzing one snapshot.
@@ -101,19 +102,23 @@ type findings struct {
 // analyze looks for faults in an overview if that is due. It diagnoses them, and those in the request ledger,
 // in their neighborhood. An overview that omits no service is that neighborhood too.
 func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
-	state := t.state
-	needsOverview := t.needsOverview()
+	if err := t.resume(); err != nil {
+		return schedule.Outcome{}, err
+	}
 
+	state := t.state
+
+	needsOverview := t.needsOverview()
 	if needsOverview {
-		overview, err := t.find(ctx, collect.Overview)
-		if err != nil && isInterrupted(ctx) {
-			return schedule.Outcome{}, errOverviewInterrupted
-		}
+		overview, isUnfinished, err := t.overview(ctx)
 		if err != nil {
 			return schedule.Outcome{}, err
 		}
 
-		state.setOverview(overview, t.started, t.deps.Now())
+		if isUnfinished {
+			_, err := t.commit(ctx)
+			return schedule.Outcome{Unsettled: t.task.Range.End.Sub(overview.Snapshot.Complete), Partial: overview.Snapshot.Partial}, err
+		}
 
 		if len(overview.Snapshot.Omitted) == 0 {
 			return t.conclude(ctx, overview, collect.Overview)
@@ -124,7 +129,8 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 		if len(overview.incidents) == 0 && !t.hasStoredIncidents() {
 			state.isActive = false
 			state.attributesSince = 0
-			return t.outcome(overview), nil
+			_, err := t.commit(ctx) // a replay may have removed incidents
+			return t.outcome(overview), err
 		}
 	}
 
@@ -144,6 +150,31 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 	return outcome, err
 }
 
+// overview analyzes all services, advances detection, and replays the range unless it is live. isUnfinished is true if
+// the replay has shortened the task.
+func (t *taskRun) overview(ctx context.Context) (overview findings, isUnfinished bool, err error) {
+	if err = t.catchUp(ctx); err == nil {
+		overview, err = t.find(ctx, collect.Overview)
+	}
+
+	if err != nil && isInterrupted(ctx) {
+		return overview, false, errOverviewInterrupted
+	}
+
+	if err != nil {
+		return overview, false, err
+	}
+
+	t.state.setOverview(overview, t.started, t.deps.Now())
+
+	events, err := t.fold(overview)
+	if err == nil && t.isReplay() {
+		isUnfinished, err = t.replay(ctx, overview, events)
+	}
+
+	return overview, isUnfinished, err
+}
+
 // needsOverview reports whether the task must look at all services. A new harm does not wait for that.
 func (t *taskRun) needsOverview() bool {
 	if !t.state.omitsServices || !t.task.Provisional {
@@ -158,7 +189,7 @@ func (t *taskRun) hasStoredIncidents() bool {
 
 // find reads and analyzes a snapshot.
 func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, err error) {
-	req := collect.Request{Range: t.snapshotRange, Scope: scope}
+	req := collect.Request{Range: t.snapshotRange, Scope: scope, Checkpoint: t.resumed.State}
 	if scope == collect.Neighborhood {
 		req.Causes = slices.Clone(t.state.causes)
 		req.Services = slices.Clone(t.state.suspects)
@@ -189,8 +220,9 @@ func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, er
 	return f, err
 }
 
-// conclude stores the changes to incidents and service states that follow from f.
-func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope) (outcome schedule.Outcome, err error) {
+// step adds the changes to incidents that follow from f to the draft. It returns the findings that it has used, and
+// whether it deferred a decision.
+func (t *taskRun) step(ctx context.Context, f findings, scope collect.Scope) (_ findings, deferred bool, err error) {
 	task, state := t.task, t.state
 
 	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
@@ -198,7 +230,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope)
 		state.attributesSince = collect.AllTraces
 
 		if f, err = t.find(ctx, scope); err != nil {
-			return outcome, err
+			return f, false, err
 		}
 	}
 
@@ -207,22 +239,40 @@ func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope)
 		state.attributesSince = collect.AllTraces
 	}
 
-	s := f.Snapshot
+	near := f.Snapshot.Range
+	for _, i := range f.incidents {
+		near.Start = min(near.Start, i.Window.Fault.Start)
+	}
 
-	stored, err := t.storedNear(task.Tenant, s.Range, f.incidents)
+	stored, err := t.storedNear(near)
+	if err != nil {
+		return f, false, err
+	}
+
+	updates, deferred := lifecycle.Step(lifecycle.Pass{
+		Snapshot: f.Snapshot, Found: f.incidents, Stored: stored, Replayed: t.replayed, Written: task.Written,
+		Provisional: task.Provisional, Truncated: state.coverage.Continues(near.End), WriteTime: task.WriteTime, Now: t.deps.Now(),
+	})
+	t.addUpdates(updates, f)
+
+	return f, deferred, nil
+}
+
+// conclude stores the changes to incidents and service states that follow from f.
+func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope) (outcome schedule.Outcome, err error) {
+	task, state := t.task, t.state
+
+	f, deferred, err := t.step(ctx, f, scope)
 	if err != nil {
 		return outcome, err
 	}
 
-	updates, deferred := reconcile.Reconcile(reconcile.Pass{
-		Snapshot: s, Found: f.incidents, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(f.Examples)+len(f.Outcomes) > 0,
-		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), WriteTime: task.WriteTime, Now: t.deps.Now(),
-	})
-	if err := t.commit(ctx, t.view, f.Input, updates); err != nil {
+	hasChanged, err := t.commit(ctx)
+	if err != nil {
 		return outcome, err
 	}
 
-	healthDue := len(updates) > 0 || !task.Provisional || t.deps.Now().Sub(state.assessed) >= healthInterval
+	healthDue := hasChanged || !task.Provisional || t.deps.Now().Sub(state.assessed) >= healthInterval
 	if healthDue {
 		t.assess(task.Tenant, state, f, scope)
 	}
@@ -299,14 +349,6 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 	return most
 }
 
-// storedNear returns the incidents that are open or that overlap r or a found incident.
-func (m *Monitor) storedNear(name string, r evidence.Range, found []rca.Incident) ([]*diagnosisv1.IncidentRecord, error) {
-	for _, f := range found {
-		r.Start = min(r.Start, f.Window.Fault.Start)
-	}
-	return m.deps.Store.Select(name, maxStored, func(e store.Entry) bool { return e.Ongoing || e.Window.Fault.Overlaps(r) })
-}
-
 // assess updates the service states if f has the latest telemetry, not counting future timestamps.
 func (m *Monitor) assess(name string, state *tenantState, f findings, scope collect.Scope) {
 	s, now := f.Snapshot, m.deps.Now()
@@ -333,39 +375,8 @@ func (m *Monitor) assess(name string, state *tenantState, f findings, scope coll
 	}
 }
 
-// commit stores updates with their bundles. Missing anomalies or bundles do not prevent it.
-func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input, updates []reconcile.Update) error {
-	if len(updates) == 0 {
-		return nil
-	}
-
-	name, encode := tenant.FromContext(ctx), sync.OnceValues(in.Encode)
-	for _, u := range updates {
-		i := u.New.GetIncident()
-		var err error
-		if i.GetEndTime() != nil {
-			err = anomalies.Refresh(ctx, m.deps.Anomaly, m.deps.Knowledge, i) // the incident may outlive them
-		}
-		if u.Diagnosed {
-			bundle, errEncode := encode()
-			if errEncode != nil {
-				return errEncode
-			}
-
-			err = errors.Join(err, m.deps.Store.PutBundle(name, view, u.ID(), bundle))
-		}
-		if errors.Is(err, table.ErrUnavailable) { // the analysis is repeated, so that the bundle matches
-			return err
-		}
-		if err != nil && ctx.Err() == nil {
-			m.deps.Log.Warn("failed to store some evidence", "tenant", name, "incident", u.ID(), "error", err)
-		}
-	}
-	return m.store(ctx, view, updates)
-}
-
 // store stores and announces updates.
-func (m *Monitor) store(ctx context.Context, view store.View, updates []reconcile.Update) error {
+func (m *Monitor) store(ctx context.Context, view store.View, updates []lifecycle.Update) error {
 	if err := m.deps.Store.Commit(tenant.FromContext(ctx), view, updates); err != nil {
 		return err
 	}

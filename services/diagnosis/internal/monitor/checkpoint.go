@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/rank"
 )
 
-// checkpoint is the state that survives a restart. Its maps are keyed by tenant.
-type checkpoint struct {
+// progress is the state that survives a restart. Its maps are keyed by tenant.
+type progress struct {
 	Cursor uint64
 	// Pending has the ranges before Cursor that await analysis.
 	Pending map[string][]evidence.Range
@@ -19,10 +19,10 @@ type checkpoint struct {
 	Services map[string][]string
 }
 
-// save stores a checkpoint if the state has changed. A failure only causes repeated work.
+// save stores the progress and the state of detection if they have changed. A failure only causes repeated work.
 func (m *Monitor) save() {
 	m.mu.Lock()
-	c := checkpoint{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}}
+	c := progress{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}}
 	for name, state := range m.tenants {
 		for _, h := range state.health.Services {
 			c.Services[name] = append(c.Services[name], h.Entity)
@@ -30,6 +30,10 @@ func (m *Monitor) save() {
 	}
 	m.mu.Unlock()
 	m.savedAt = m.deps.Now()
+	if err := m.deps.Checkpoints.Save(); err != nil {
+		m.deps.Log.Warn("failed to store the state of detection", "error", err)
+	}
+
 	value, err := json.Marshal(c)
 	if err == nil && !bytes.Equal(value, m.saved) {
 		err = m.deps.Store.SetCheckpoint(value)
@@ -47,7 +51,7 @@ func (m *Monitor) restore() error {
 	if err != nil || value == nil {
 		return err
 	}
-	var c checkpoint
+	var c progress
 	if err := json.Unmarshal(value, &c); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
 	}

@@ -1,6 +1,6 @@
 // Package monitor keeps the incidents and service states of all tenants up to date.
 //
-// Its work follows harm. While no entry operation is harmed, it watches the entries and now and then looks at an
+// Its work follows harm. While no entry operation is harmed, it watches the request ledger and now and then looks at an
 // overview of all services. It diagnoses a harm in the neighborhood of its owner.
 //
 // An overview that lacks memory is postponed. The watch continues, and a harm is diagnosed with less evidence.
@@ -30,6 +30,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
@@ -52,14 +53,15 @@ const (
 
 // Deps holds the Monitor's dependencies.
 type Deps struct {
-	Log       *slog.Logger
-	Meter     metric.Meter
-	Now       func() time.Time
-	Source    *source.Source
-	Store     *store.Store
-	Anomaly   anomalies.Client
-	Knowledge *knowledge.Base
-	Memory    *membudget.Budget // may be nil
+	Log         *slog.Logger
+	Meter       metric.Meter
+	Now         func() time.Time
+	Source      *source.Source
+	Store       *store.Store
+	Checkpoints *checkpoint.Store
+	Anomaly     anomalies.Client
+	Knowledge   *knowledge.Base
+	Memory      *membudget.Budget // may be nil
 }
 
 // Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
@@ -91,6 +93,8 @@ type tenantState struct {
 	// steadySince is when telemetry began to arrive without pauses, and outageReported when its
 	// absence was last reported.
 	steadySince, outageReported time.Time
+	// ordinaryPause is how long the tenant often sends nothing. It is 0 if it sends metrics, which never pause.
+	ordinaryPause time.Duration
 	// redactions is the value of store.View.Redactions to which health and the cache correspond.
 	redactions  int
 	invalidated []evidence.Time
@@ -225,13 +229,13 @@ func (m *Monitor) poll(ctx context.Context) error {
 
 			state.written = now
 			add(name, r, m.polled, now)
-			if next, ok := state.following(r.End, now); ok {
+			if next, ok := state.coverage.Affected(r, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				add(name, next, m.polled, now)
 			}
 		}
 
 		for _, t := range state.invalidated {
-			if r, ok := state.following(t, now); ok {
+			if r, ok := state.coverage.Affected(evidence.Range{Start: t, End: t}, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
 

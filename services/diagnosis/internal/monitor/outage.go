@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -20,6 +20,8 @@ const (
 	// minSteady is how long a stream must have lasted for its end to be an outage, unlike that of an
 	// upload or an experiment.
 	minSteady = 3 * time.Minute
+	// pauseFactor times its ordinary pause is the longest pause of a tenant whose requests are rare at times.
+	pauseFactor = 10
 	// outageInterval is how often the incident of an outage is extended.
 	outageInterval = 30 * time.Second
 )
@@ -29,7 +31,7 @@ const (
 func (m *Monitor) reportOutages(ctx context.Context) {
 	now := m.deps.Now()
 	for name, state := range m.tenants {
-		if now.Sub(state.written) <= maxPause || now.Sub(state.outageReported) < outageInterval ||
+		if now.Sub(state.written) <= state.longestPause() || now.Sub(state.outageReported) < outageInterval ||
 			state.written.Sub(state.steadySince) < minSteady || len(state.health.Services) == 0 || len(state.coverage) == 0 {
 			continue
 		}
@@ -62,6 +64,9 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 	}
 
 	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: rank.Inconclusive}}
-	updates, _ := reconcile.Reconcile(reconcile.Pass{Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, Now: now})
+	updates, _ := lifecycle.Step(lifecycle.Pass{Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, Now: now})
 	return m.store(ctx, view, updates)
 }
+
+// longestPause returns the time without telemetry from which a tenant has an outage.
+func (s *tenantState) longestPause() time.Duration { return max(maxPause, pauseFactor*s.ordinaryPause) }

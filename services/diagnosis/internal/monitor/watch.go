@@ -5,16 +5,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
 
 const (
-	// The entries of a tenant are watched for at most one part in watchCostFactor of the time.
+	// The request ledger of a tenant is watched for at most one part in watchCostFactor of the time.
 	watchCostFactor = 4
 	// An anomaly divides the time between overviews by anomalySpeedup.
 	anomalySpeedup = 3
@@ -53,7 +54,7 @@ func (s *overviewState) setOverview(f findings, started, now time.Time) {
 }
 
 // postponeOverview records that an analysis lacked memory. Until an overview completes, the tenant is treated as a
-// large one: its entries are watched, and a harm is diagnosed in a reduced neighborhood.
+// large one: its request ledger is watched, and a harm is diagnosed in a reduced neighborhood.
 func (s *overviewState) postponeOverview(now time.Time) {
 	s.omitsServices = true
 	s.pause = min(max(2*s.pause, minOverviewPause), maxOverviewInterval)
@@ -92,28 +93,27 @@ func (s *overviewState) addSuspects(f findings) (hasNewCause bool) {
 	return hasNewCause
 }
 
-// addFault adds the owner and the harmed entries of a fault in the request ledger.
-func (s *overviewState) addFault(f owner.Fault) {
-	if f.Owner != "" && !slices.Contains(s.causes, f.Owner) {
-		s.causes = append(s.causes, f.Owner)
+// addAlert adds the owner and the harmed entries of an alert.
+func (s *overviewState) addAlert(a *detect.Alert) {
+	if a.Owner != "" && !slices.Contains(s.causes, a.Owner) {
+		s.causes = append(s.causes, a.Owner)
 	}
 
-	for _, share := range f.Shares {
-		s.suspects = append(s.suspects, share.Entry.Entity)
+	for _, m := range a.Members {
+		s.suspects = append(s.suspects, m.Service)
 	}
 
 	slices.Sort(s.suspects)
 	s.suspects = slices.Compact(s.suspects)
 }
 
-// watchState is the result of watching the entries of a tenant.
+// watchState is the result of watching the request ledger of a tenant.
 type watchState struct {
 	// watched is the value of tenantState.written at the last look, and nextWatch the earliest time of the next.
 	watched, nextWatch time.Time
-	// lastNormal describes the last look that found no abnormal entry.
-	lastNormal requestCount
-	// owners has those of the ongoing faults at the last look.
-	owners []string
+	// seen describes the ledger at the last look, and alerts has its open alerts.
+	seen   requestCount
+	alerts []*detect.Alert
 	// isHastened is true if a new fault awaits its first analysis.
 	isHastened bool
 }
@@ -135,7 +135,7 @@ func (m *Monitor) watch(ctx context.Context) {
 			continue
 		}
 
-		m.watchEntries(ctx, state, r)
+		m.watchLedger(ctx, state, r)
 
 		if _, isIdle := idle[name]; isIdle && !state.isHastened {
 			m.watchAnomalies(ctx, state, r.End)
@@ -143,14 +143,16 @@ func (m *Monitor) watch(ctx context.Context) {
 	}
 }
 
-// watchEntries hastens the analysis of a tenant if the request ledger has a fault with a new owner.
-func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written evidence.Range) {
+// watchLedger hastens the analysis of a tenant if the request ledger has a new alert, or one is more severe.
+func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written evidence.Range) {
 	started := m.deps.Now()
 	if state.written.Equal(state.watched) || started.Before(state.nextWatch) {
 		return
 	}
 
-	faults, err := m.findFaults(ctx, state, written)
+	earlier := state.alerts
+	err := m.updateAlerts(ctx, state, written)
+
 	now := m.deps.Now()
 	state.watched = state.written
 	state.nextWatch = started.Add(watchCostFactor * now.Sub(started))
@@ -160,27 +162,26 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 		return
 	}
 
-	earlier := state.owners
-	state.owners = nil
-	isNew, onset := false, written.End
+	var news *detect.Alert
 
-	for _, f := range faults {
-		state.addFault(f)
-		state.owners = append(state.owners, f.Owner)
-		isNew = isNew || !slices.Contains(earlier, f.Owner)
-		onset = min(onset, f.Range.Start)
+	for _, a := range state.alerts {
+		state.addAlert(a)
+
+		if !hasAlert(earlier, a) {
+			news = a
+		}
 	}
 
-	if !isNew {
+	if news == nil {
 		return
 	}
 
-	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owners", state.owners,
-		"start", onset.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
+	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owner", news.Owner,
+		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
 
 	state.isHastened = true
 	if state.attributesSince == 0 {
-		state.attributesSince = onset.Add(-firstCohortBaseline)
+		state.attributesSince = news.Range.Start.Add(-firstCohortBaseline)
 	}
 
 	m.mu.Lock()
@@ -189,55 +190,68 @@ func (m *Monitor) watchEntries(ctx context.Context, state *tenantState, written 
 	m.schedule.Hasten(tenant.FromContext(ctx), now)
 }
 
-// findFaults returns the ongoing faults in the request ledger. It reads the ledger only of the services with an
-// abnormal entry.
-func (m *Monitor) findFaults(ctx context.Context, state *tenantState, written evidence.Range) (_ []owner.Fault, err error) {
+// hasAlert reports whether one of the alerts has the owner and the kind of a, and at least its severity.
+func hasAlert(alerts []*detect.Alert, a *detect.Alert) bool {
+	for _, other := range alerts {
+		if other.Owner == a.Owner && other.Kind == a.Kind && other.Severity >= a.Severity {
+			return true
+		}
+	}
+
+	return false
+}
+
+// updateAlerts runs detection from the latest checkpoint to the end of a range. It keeps no checkpoint, because the
+// ledger alone does not tell which service an address belongs to.
+func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written evidence.Range) (err error) {
 	defer recoverAsError(&err)
 
-	known := m.deps.Store.View(tenant.FromContext(ctx)).Known()
-	req := collect.Request{Range: state.coverage.Expand(written, known), Scope: collect.Entries}
+	name := tenant.FromContext(ctx)
 
-	entries, err := m.deps.Source.Collect(ctx, req)
+	resumed, err := m.deps.Checkpoints.For(name, written)
 	if err != nil {
-		return nil, err
+		return err
+	}
+
+	r := evidence.Range{Start: max(resumed.Time, written.Start.Add(-checkpoint.History)), End: written.End}
+	r.Start = min(r.Start, written.Start)
+
+	ledger, err := m.deps.Source.Collect(ctx, collect.Request{Range: r, Scope: collect.Ledger, Checkpoint: resumed.State})
+	if err != nil {
+		return err
 	}
 
 	// Most writes are logs and metrics, which change no entry.
-	seen := countRequests(entries)
-	if seen == state.lastNormal {
-		return nil, nil
+	seen := countRequests(ledger)
+	if seen == state.seen {
+		return nil
 	}
 
-	req.Scope = collect.Ledger
-	req.Services = rca.Suspects(entries, known...)
+	detection := detect.Resume(ledger)
+	detection.Advance(ledger, r.End, incident.Dismissals(m.deps.Store.View(name).Known()))
 
-	if len(req.Services) == 0 {
-		state.lastNormal = seen
-		return nil, nil
-	}
+	state.seen = seen
+	state.alerts = slices.DeleteFunc(detection.Alerts, func(a *detect.Alert) bool { return a.Status == detect.Resolved })
 
-	ledger, err := m.deps.Source.Collect(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(rca.Locate(ledger, known...), func(f owner.Fault) bool { return !f.Ongoing }), nil
+	return nil
 }
 
-// requestCount tells whether two snapshots of the scope collect.Entries differ.
+// requestCount tells whether two snapshots of the scope collect.Ledger differ.
 type requestCount struct {
 	lastWindow evidence.Time
 	requests   float64
 }
 
-func countRequests(entries *evidence.Snapshot) (c requestCount) {
-	for i := range entries.Series {
-		s := &entries.Series[i]
+func countRequests(ledger *evidence.Snapshot) (c requestCount) {
+	for i := range ledger.Entries {
+		e := &ledger.Entries[i]
 
-		for j, requests := range s.Counts {
-			c.lastWindow = max(c.lastWindow, s.Times[j])
+		for j, requests := range e.Requests {
+			c.lastWindow = max(c.lastWindow, e.Times[j])
 			c.requests += requests
 		}
 	}
+
 	return c
 }
 

@@ -160,3 +160,31 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 	}
 	setEvents(i, alerted, events...)
 }
+
+// CopyEndEvent gives i the event with which found ends, if it does. That event tells how the incident ended.
+func CopyEndEvent(i, found *diagnosisv1.Incident) {
+	if events := eventsOf(found, resolved); len(events) > 0 {
+		setEvents(i, resolved, event(Fault(i).End, resolved, events[0].GetDescription()))
+	}
+}
+
+// SetSuccessor resolves i because the incident with another ID now has its harm.
+func SetSuccessor(i *diagnosisv1.Incident, id string) {
+	end := Fault(i).End
+
+	SetEnd(i, end, false)
+	setEvents(i, resolved, event(end, resolved, "Continued as a part of incident "+id))
+	Warn(i, "This incident did not end with a recovery. Its harm is a part of incident "+id+".")
+}
+
+// AddConcurrent adds the time and the services of another fault to i, and names its cause in a warning.
+func AddConcurrent(i, other *diagnosisv1.Incident) {
+	i.StartTime = timestamp(min(Fault(i).Start, Fault(other).Start))
+	i.Severity = max(i.GetSeverity(), other.GetSeverity())
+	setServices(i, slices.Concat(i.GetServiceIds(), other.GetServiceIds()))
+	Warn(i, "A part of the harm has another explanation: "+other.GetTitle())
+
+	if Fault(other).End > Fault(i).End {
+		SetEnd(i, Fault(other).End, IsOpen(i))
+	}
+}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// margin is analyzed on both sides of a task, because an incident is recognized after its start.
+	// margin is analyzed before a task, because an incident is recognized after its start.
 	margin = 5 * time.Minute
 	// influence is the length of later data for which a write may be the baseline.
 	influence = 15 * time.Minute
@@ -45,24 +45,40 @@ func (c Coverage) lastUntil(t evidence.Time) evidence.Time {
 	return 0
 }
 
-// Expand returns the range of the snapshot for a task. It includes the incidents that the task may
-// change, and does not extend past the data.
-func (c Coverage) Expand(task evidence.Range, known []incident.Known) evidence.Range {
-	near := evidence.Range{Start: task.Start.Add(-margin), End: task.End.Add(margin)}
+// Expand returns the range of the snapshot for a task. It includes the starts of the incidents that the task may
+// change. It ends with the task, so that an analysis never sees later data.
+func Expand(task evidence.Range, known []incident.Known) evidence.Range {
+	near := evidence.Range{Start: task.Start.Add(-margin), End: task.End}
 	r := near
+
 	for _, k := range known {
 		fault := k.Window.Fault
-		if !fault.Overlaps(near) && (!k.Ongoing || fault.Start >= near.End) {
-			continue
-		}
-		if task.Start.Sub(fault.Start) <= maxExtension {
+
+		isNear := fault.Overlaps(near) || k.Ongoing && fault.Start < near.End
+		if isNear && task.Start.Sub(fault.Start) <= maxExtension {
 			r.Start = min(r.Start, fault.Start)
-		}
-		if fault.End.Sub(task.End) <= maxExtension {
-			r.End = max(r.End, fault.End.Add(margin))
 		}
 	}
 
-	r.End = max(task.End, c.lastUntil(r.End))
 	return r
+}
+
+// Affected returns the range whose incidents a write to r may change. It includes the data for which r is the
+// baseline, and the rest of each incident that began in that time.
+func (c Coverage) Affected(r evidence.Range, known []incident.Known, now evidence.Time) (later evidence.Range, ok bool) {
+	later, ok = c.Following(r.End)
+	if !ok || later.Start >= now {
+		return later, false
+	}
+
+	for _, k := range known {
+		fault := k.Window.Fault
+
+		mayBeReplayed := fault.Start >= r.Start
+		if fault.Start < later.End && (mayBeReplayed || fault.End.Sub(later.End) <= maxExtension) {
+			later.End = max(later.End, c.lastUntil(fault.End.Add(margin)))
+		}
+	}
+
+	return later, true
 }

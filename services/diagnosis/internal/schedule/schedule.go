@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// maxLive is the longest range that counts as live, and the longest gap within one job.
-	maxLive = 5 * time.Minute
+	// MaxLive is the longest range that counts as live, and the longest gap within one job.
+	MaxLive = 5 * time.Minute
 	// The interval between live analyses is liveCostFactor times their duration, within limits.
 	minInterval, maxInterval = 5 * time.Second, 15 * time.Second
 	liveCostFactor           = 4
@@ -96,7 +96,7 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 	q.absorbNear(j)
 
 	j.chunk = retryChunk(max(0, j.failures-1))
-	j.replay = j.Duration() > maxLive
+	j.replay = j.Duration() > MaxLive
 	if j.replay {
 		j.due = earlier(now.Add(quietTime), j.deadline)
 	} else {
@@ -111,7 +111,7 @@ func (q *queue) absorbNear(j *job) {
 
 	var distant []*job
 	for _, other := range q.jobs {
-		if other.isPostponed() == j.isPostponed() && gap(other.Range, r) <= maxLive {
+		if other.isPostponed() == j.isPostponed() && gap(other.Range, r) <= MaxLive {
 			j.absorb(other)
 		} else {
 			distant = append(distant, other)
@@ -265,6 +265,8 @@ type Outcome struct {
 	Sparse bool
 	// Urgent is true if a decision about an incident awaits the next analysis.
 	Urgent bool
+	// Skipped is the length of the last part of the range that was left for the next task.
+	Skipped time.Duration
 	// Idle is the time from the start of a provisional task for which the next one can wait.
 	Idle time.Duration
 }
@@ -272,6 +274,7 @@ type Outcome struct {
 // Done records that a task has completed.
 func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	q, j := s.charge(t, now), t.job
+	t.Range.End = t.Range.End.Add(-o.Skipped)
 	j.Start, j.failures = t.Range.End, 0
 	j.postponement = min(j.postponement, minPostponement)
 
@@ -340,12 +343,12 @@ func (s *Schedule) Postpone(t Task, idle time.Duration, now time.Time) {
 	q.absorbNear(j)
 
 	j.replay = true
-	j.chunk = maxLive
+	j.chunk = MaxLive
 	j.due = now.Add(j.postponement)
 	q.insert(j)
 }
 
-func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, maxLive) }
+func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, MaxLive) }
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
 func (s *Schedule) charge(t Task, now time.Time) *queue {

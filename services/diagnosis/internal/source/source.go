@@ -11,14 +11,16 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -45,15 +47,16 @@ type Collector interface {
 // Source is safe for concurrent use. Its methods are scoped to the tenant of their context.
 type Source struct {
 	Collector
-	store     *store.Store
-	knowledge []knowledge.File
-	aliases   map[string]string
-	slots     chan struct{}
+	store       *store.Store
+	checkpoints *checkpoint.Store
+	knowledge   []knowledge.File
+	aliases     map[string]string
+	slots       chan struct{}
 }
 
 // New returns a Source.
-func New(c Collector, db *store.Store, files []knowledge.File, aliases map[string]string) *Source {
-	return &Source{Collector: c, store: db, knowledge: files, aliases: aliases, slots: make(chan struct{}, maxAdHoc)}
+func New(c Collector, db *store.Store, checkpoints *checkpoint.Store, files []knowledge.File, aliases map[string]string) *Source {
+	return &Source{Collector: c, store: db, checkpoints: checkpoints, knowledge: files, aliases: aliases, slots: make(chan struct{}, maxAdHoc)}
 }
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
@@ -73,7 +76,7 @@ func (s *Source) Latest(ctx context.Context, record *diagnosisv1.IncidentRecord,
 		return status.Convert(err).Err()
 	}
 
-	w := reconcile.Known(record).Window
+	w := lifecycle.Known(record).Window
 	end := max(w.Fault.End, min(extent.End, evidence.TimeOf(now)))
 	req := collect.Request{Range: evidence.Range{Start: w.Fault.Start, End: end}, Services: slices.Clone(record.GetIncident().GetServiceIds())}
 	if start := end.Add(-period - faultSample); start > w.Fault.Start {
@@ -90,6 +93,13 @@ func (s *Source) withInput(ctx context.Context, req collect.Request, use func(an
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
 	}
+
+	resumed, err := s.checkpoints.For(tenant.FromContext(ctx), req.Range)
+	if err != nil {
+		return status.Convert(err).Err()
+	}
+
+	req.Checkpoint = resumed.State
 
 	in, err := s.Input(ctx, req, s.store.View(tenant.FromContext(ctx)))
 	if err != nil {
@@ -135,6 +145,13 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
 		return in, err
+	}
+
+	// The profiles of a large system would dominate the cost and the bundle of a neighborhood.
+	if in.Snapshot.OmittedAccounts > 0 {
+		if in.Snapshot.Checkpoint, err = detect.Restrict(in.Snapshot); err != nil {
+			return in, err
+		}
 	}
 
 	reported, err := s.store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)

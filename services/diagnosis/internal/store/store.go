@@ -17,7 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
-	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -125,7 +125,7 @@ func (s *Store) loadViews() error {
 func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	i := r.GetIncident()
 	e := Entry{
-		Known: reconcile.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
+		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 	}
 
@@ -187,6 +187,29 @@ func (v View) Precedents() []*history.Precedent {
 	return precedents
 }
 
+// With returns v with some records, keyed by ID. A nil record removes its incident.
+func (v View) With(rows map[string]*diagnosisv1.IncidentRecord) View {
+	// Readers share the entries of a view, so they are copied.
+	entries := make([]Entry, 0, len(v.Entries)+len(rows))
+
+	for _, e := range v.Entries {
+		if _, replaced := rows[e.ID]; !replaced {
+			entries = append(entries, e)
+		}
+	}
+
+	for _, r := range rows {
+		if r != nil {
+			entries = append(entries, newEntry(r))
+		}
+	}
+
+	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
+	v.Entries = entries
+
+	return v
+}
+
 func (v View) conflicts(base View) bool {
 	return v.Edits != base.Edits || v.Redactions != base.Redactions
 }
@@ -218,7 +241,7 @@ func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records
 
 // Commit atomically applies updates that were derived from base, or returns ErrConflict. It deletes
 // the bundles of withdrawn incidents.
-func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) error {
+func (s *Store) Commit(tenant string, base View, updates []lifecycle.Update) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.views[tenant].conflicts(base) {
@@ -294,23 +317,10 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 		return fmt.Errorf("store incidents: %w", err)
 	}
 
-	// Readers share the entries of a view, so they are copied.
-	v := s.views[tenant]
-	entries := make([]Entry, 0, len(v.Entries)+len(rows))
-	for _, e := range v.Entries {
-		if _, replaced := rows[e.ID]; !replaced {
-			entries = append(entries, e)
-		}
-	}
-
-	v.Entries = entries
-	for id, r := range rows {
-		if r != nil {
-			v.Entries = append(v.Entries, newEntry(r))
-		}
+	v := s.views[tenant].With(rows)
+	for id := range rows {
 		s.onChange(tenant, id)
 	}
-	slices.SortFunc(v.Entries, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
 
 	var err error
 	for ; len(v.Entries) > s.limit; v.Entries = v.Entries[1:] { // the table has evicted these rows
@@ -326,3 +336,11 @@ func (s *Store) Checkpoint() ([]byte, error) { return s.incidents.Checkpoint(mon
 
 // SetCheckpoint stores the progress of the analysis.
 func (s *Store) SetCheckpoint(value []byte) error { return s.incidents.Commit(monitorKey, nil, value) }
+
+// Detection returns the value of the last SetDetection for a tenant, or nil.
+func (s *Store) Detection(tenant string) ([]byte, error) { return s.incidents.Checkpoint(tenant) }
+
+// SetDetection stores the state of detection of a tenant.
+func (s *Store) SetDetection(tenant string, value []byte) error {
+	return s.incidents.Commit(tenant, nil, value)
+}

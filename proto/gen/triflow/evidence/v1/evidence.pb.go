@@ -88,7 +88,7 @@ type SpanView int32
 const (
 	// Both SPAN_VIEW_LEDGER and SPAN_VIEW_SERVICES.
 	SpanView_SPAN_VIEW_UNSPECIFIED SpanView = 0
-	// The error ratio and the mean duration of each entry operation.
+	// No longer supported.
 	SpanView_SPAN_VIEW_ENTRIES SpanView = 1
 	// The request ledger.
 	SpanView_SPAN_VIEW_LEDGER SpanView = 2

@@ -1171,7 +1171,7 @@ export enum SpanView {
   UNSPECIFIED = 0,
 
   /**
-   * The error ratio and the mean duration of each entry operation.
+   * No longer supported.
    *
    * @generated from enum value: SPAN_VIEW_ENTRIES = 1;
    */

@@ -1,4 +1,4 @@
-package reconcile
+package lifecycle
 
 import (
 	"time"
@@ -17,23 +17,23 @@ const (
 )
 
 // isLive reports whether after has new symptoms that are occurring now. before may be nil.
-func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
+func (st *step) isLive(after, before *diagnosisv1.Incident) bool {
 	last, previous := report.Fault(after).End.UTC(), report.Fault(before).End.UTC()
 	// The rest of the stored data may show that the fault has ended.
-	incomplete := r.Truncated && r.Snapshot.Range.End.UTC().Before(r.Now)
+	incomplete := st.Truncated && st.Snapshot.Range.End.UTC().Before(st.Now)
 	if !report.IsOpen(after) || incomplete || !last.After(previous) {
 		return false
 	}
 
 	// A symptom that was current when it arrived stays so, however late it is analyzed.
-	lag := r.Now.Sub(last)
-	wasCurrent := !r.WriteTime.IsZero() && r.WriteTime.Sub(last).Abs() <= maxLiveLag
+	lag := st.Now.Sub(last)
+	wasCurrent := !st.WriteTime.IsZero() && st.WriteTime.Sub(last).Abs() <= maxLiveLag
 
 	if lag.Abs() <= maxLiveLag || wasCurrent {
 		return true
 	}
 
-	if !r.Provisional || before == nil {
+	if !st.Provisional || before == nil {
 		return false
 	}
 

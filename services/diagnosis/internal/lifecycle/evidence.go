@@ -1,0 +1,155 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// lastExport is the time after the end of an incident in which telemetry still describes it: the default export
+	// interval of metrics.
+	lastExport = time.Minute
+	// An incident that is no longer found resolves after maxSilence even if its services send nothing, and after
+	// maxIdleOperation even if its operations get no requests.
+	maxSilence, maxIdleOperation = 10 * time.Minute, time.Hour
+)
+
+// CanReplay reports whether an incident should be found anew, because the telemetry from its start was written again.
+// That requires that nobody has seen it, and that s still has its evidence.
+func CanReplay(record *diagnosisv1.IncidentRecord, written evidence.Range, s *evidence.Snapshot) bool {
+	start := fault(record).Start
+	isRewritten := written.Start <= start && start < written.End
+
+	// The rest of a long incident is replayed with the next range.
+	support := fromProto(record.GetSupport().GetRange())
+	isSupported := support.End > s.Range.End && measureSupport(s, support).GetPoints() > 0 || hasSupport(s, record.GetSupport())
+
+	return isRewritten && !isSeen(record) && isComplete(s) && isSupported
+}
+
+// isSeen reports whether a notification or a user's action may refer to an incident.
+func isSeen(record *diagnosisv1.IncidentRecord) bool {
+	i := record.GetIncident()
+
+	return i.GetLive() || i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || isPinned(record)
+}
+
+// isPinned reports whether a user or a remediation has acted on the diagnosis of an incident.
+func isPinned(record *diagnosisv1.IncidentRecord) bool {
+	isReviewed := record.GetIncident().GetFeedback() != nil || record.GetIncident().GetDisposition() != nil
+
+	return isReviewed || record.GetManualEnd() != 0 || len(record.GetRemediations()) > 0
+}
+
+func isComplete(s *evidence.Snapshot) bool { return !s.Partial && !s.Reduced }
+
+// isExplainable reports whether the pass may replace the diagnosis of an incident.
+func (st *step) isExplainable(old *diagnosisv1.IncidentRecord) bool {
+	return !isPinned(old) && st.coversStart(old) && hasSupport(st.Snapshot, old.GetSupport())
+}
+
+// isRemovable reports whether the pass may remove an incident that has become a part of another one.
+func (st *step) isRemovable(old *diagnosisv1.IncidentRecord) bool {
+	return !isSeen(old) && isComplete(st.Snapshot) && st.isExplainable(old) && fault(old).End <= st.Snapshot.Range.End
+}
+
+func (st *step) coversStart(old *diagnosisv1.IncidentRecord) bool {
+	return st.Snapshot.Range.Start <= fault(old).Start
+}
+
+// hasNewEvidence reports whether the pass knows more about a resolved incident than its diagnosis did. Otherwise a
+// different result is due to the model or to the sample of traces.
+func (st *step) hasNewEvidence(old, next *diagnosisv1.IncidentRecord) bool {
+	isWritten := st.Written.Duration() > 0 && st.Written.Start <= fault(old).End.Add(lastExport)
+
+	return isWritten || hasMoreSupport(st.Snapshot, old.GetSupport()) || addsChange(next.GetIncident(), old.GetIncident())
+}
+
+// showsRecovery reports whether the snapshot has later data in which an incident would be visible.
+func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
+	s, end := st.Snapshot, fault(old).End
+	if !isComplete(s) {
+		return false
+	}
+
+	since := evidence.Range{Start: max(end, s.Range.Start), End: s.Complete}
+	silence := s.Complete.Sub(end)
+
+	if signals := old.GetSignals(); len(signals) > 0 && signals[0].GetOperation() != "" && silence < maxIdleOperation {
+		return hasRequests(s, signals, since)
+	}
+
+	for n := range s.Series {
+		series := &s.Series[n]
+
+		from, to := series.Bounds(since)
+		if from < to && (silence >= maxSilence || slices.Contains(old.GetIncident().GetServiceIds(), series.Entity)) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// hasRequests reports whether the operation of any signal has requests in r.
+func hasRequests(s *evidence.Snapshot, signals []*diagnosisv1.IncidentRecord_Signal, r evidence.Range) bool {
+	for n := range s.Entries {
+		e := &s.Entries[n]
+
+		for _, signal := range signals {
+			if e.Entity == signal.GetEntity() && e.Operation == signal.GetOperation() && len(r.Select(e.Times)) > 0 {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+// hasMoreSupport reports whether s has telemetry that was missing from an earlier measurement.
+func hasMoreSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Support) bool {
+	now := completeSupport(s, fromProto(earlier.GetRange()))
+	gainedSpans := now.GetSpans() && !earlier.GetSpans()
+	gainedLogs := now.GetLogs() && !earlier.GetLogs()
+	return now.GetPoints() > earlier.GetPoints() || gainedSpans || gainedLogs
+}
+
+// outlasts reports whether the symptoms of next continue after those of old.
+func outlasts(next, old *diagnosisv1.IncidentRecord) bool {
+	excess := fault(next).End.Sub(fault(old).End)
+	if excess > onsetTolerance {
+		return true
+	}
+	return excess > 0 && report.IsOpen(next.GetIncident())
+}
+
+// addsChange reports whether after has a new change that is implicated or coincides with the incident.
+func addsChange(after, before *diagnosisv1.Incident) bool {
+	during := report.Fault(before)
+	during.Start = during.Start.Add(-onsetTolerance)
+
+	for _, c := range after.GetChanges() {
+		if listsChange(before, c) {
+			continue
+		}
+		if c.GetImplicated() || during.Contains(evidence.TimeOf(c.GetTime().AsTime())) {
+			return true
+		}
+	}
+	return false
+}
+
+// listsChange reports whether i has a change with the service, kind and time of c.
+func listsChange(i *diagnosisv1.Incident, c *diagnosisv1.Change) bool {
+	at := c.GetTime().AsTime()
+	for _, o := range i.GetChanges() {
+		if o.GetServiceId() == c.GetServiceId() && o.GetKind() == c.GetKind() && o.GetTime().AsTime().Equal(at) {
+			return true
+		}
+	}
+	return false
+}

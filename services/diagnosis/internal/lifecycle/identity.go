@@ -1,0 +1,271 @@
+package lifecycle
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+// onsetTolerance is how far two estimates of the start of one harm may differ.
+const onsetTolerance = 30 * time.Second
+
+// track is a stored incident with what a pass has found of it.
+type track struct {
+	old *diagnosisv1.IncidentRecord
+	// found has the findings that continue the incident. There are several if the explanation now tells its harms apart.
+	found []*diagnosisv1.IncidentRecord
+	// absorbed has the incidents whose successor it is.
+	absorbed []*diagnosisv1.IncidentRecord
+	// successor is the incident that has its harm now, if found is empty.
+	successor *diagnosisv1.IncidentRecord
+}
+
+// assign gives each finding to the stored incident that has some of its harm. If the harm itself was measured anew,
+// as when traces replace metrics, the time and the place decide. It also returns the findings that are new.
+func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentRecord) {
+	for _, old := range st.Stored {
+		tracks = append(tracks, &track{old: old})
+	}
+
+	for _, f := range st.Found {
+		unclaimed = append(unclaimed, newRecord(st.Snapshot, st.withoutEarlierFault(f)))
+	}
+
+	for _, claims := range []func(*track, *diagnosisv1.IncidentRecord) bool{(*track).hasHarmOf, (*track).hasCauseOf, st.beganWith} {
+		var rest []*diagnosisv1.IncidentRecord
+
+		for _, next := range unclaimed {
+			if t := bestClaim(tracks, next, claims); t != nil {
+				t.found = append(t.found, next)
+			} else {
+				rest = append(rest, next)
+			}
+		}
+
+		unclaimed = rest
+	}
+
+	for _, t := range tracks {
+		if len(t.found) == 0 {
+			t.findSuccessor(tracks)
+		}
+	}
+
+	return tracks, unclaimed
+}
+
+// bestClaim returns the incident that a finding continues, or nil. Among several, it is the one that users watch.
+func bestClaim(tracks []*track, next *diagnosisv1.IncidentRecord, claims func(*track, *diagnosisv1.IncidentRecord) bool) (best *track) {
+	for _, t := range tracks {
+		if claims(t, next) && (best == nil || slices.Compare(t.priority(next), best.priority(next)) > 0) {
+			best = t
+		}
+	}
+
+	return best
+}
+
+func (t *track) priority(next *diagnosisv1.IncidentRecord) []int64 {
+	i := t.old.GetIncident()
+	isShownOpen := report.IsOpen(i) && t.old.GetManualEnd() == 0 && i.GetDisposition() == nil
+
+	return []int64{
+		rank(isShownOpen == report.IsOpen(next.GetIncident())), rank(causeOf(t.old) == causeOf(next)), int64(i.GetSeverity()),
+		-int64(fault(t.old).Start.Sub(fault(next).Start).Abs()),
+	}
+}
+
+func rank(isPreferred bool) int64 {
+	if isPreferred {
+		return 1
+	}
+
+	return 0
+}
+
+// hasHarmOf reports whether the incident has one of the harms of a finding.
+func (t *track) hasHarmOf(next *diagnosisv1.IncidentRecord) bool {
+	if !t.overlaps(next) {
+		return false
+	}
+
+	for _, s := range next.GetSignals() {
+		if hasSignal(t.old, s) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// hasCauseOf reports whether the incident, of which nothing else was found, has the cause of a finding.
+func (t *track) hasCauseOf(next *diagnosisv1.IncidentRecord) bool {
+	return len(t.found) == 0 && causeOf(t.old) == causeOf(next) && t.overlaps(next)
+}
+
+// beganWith reports whether an incident, of which nothing else was found, began with a finding in one of its services.
+func (st *step) beganWith(t *track, next *diagnosisv1.IncidentRecord) bool {
+	isSameOnset := fault(t.old).Start.Sub(fault(next).Start).Abs() <= onsetTolerance
+	bothBeganEarlier := !st.coversStart(t.old) && !st.coversStart(next)
+
+	return len(t.found) == 0 && mayBeSame(t.old, next) && (isSameOnset || bothBeganEarlier)
+}
+
+func (t *track) overlaps(next *diagnosisv1.IncidentRecord) bool {
+	return coincide(fault(t.old), fault(next)) || report.IsOpen(t.old.GetIncident()) && fault(t.old).Overlaps(fault(next))
+}
+
+// findSuccessor links the incident to another one whose findings now include its harm.
+func (t *track) findSuccessor(tracks []*track) {
+	for _, other := range tracks {
+		for _, next := range other.found {
+			if t.hasHarmOf(next) || report.IsOpen(t.old.GetIncident()) && t.hasCauseOf(next) {
+				t.successor = other.old
+				other.absorbed = append(other.absorbed, t.old)
+
+				return
+			}
+		}
+	}
+}
+
+// combined returns one record for all findings of an incident, so that a new explanation does not split it. It has
+// the explanation of the stored cause for as long as that harm continues.
+func (t *track) combined() *diagnosisv1.IncidentRecord {
+	slices.SortStableFunc(t.found, func(a, b *diagnosisv1.IncidentRecord) int {
+		x, y := a.GetIncident(), b.GetIncident()
+
+		return cmp.Or(
+			cmp.Compare(rank(report.IsOpen(y)), rank(report.IsOpen(x))), cmp.Compare(y.GetSeverity(), x.GetSeverity()),
+			cmp.Compare(rank(causeOf(b) == causeOf(t.old)), rank(causeOf(a) == causeOf(t.old))),
+		)
+	})
+
+	first := t.found[0]
+	for _, other := range t.found[1:] {
+		addSignals(first, other.GetSignals())
+		report.AddConcurrent(first.GetIncident(), other.GetIncident())
+	}
+
+	return first
+}
+
+// hasSignal reports whether a record has a harm or a symptom. Harm in the request ledger that begins anew is other harm.
+func hasSignal(record *diagnosisv1.IncidentRecord, s *diagnosisv1.IncidentRecord_Signal) bool {
+	for _, own := range record.GetSignals() {
+		isSamePlace := own.GetEntity() == s.GetEntity() && own.GetPeer() == s.GetPeer() && own.GetOperation() == s.GetOperation()
+		isSameKind := own.GetKind() == s.GetKind() && own.GetHarm() == s.GetHarm()
+		isSameOnset := s.GetHarm() == "" || evidence.Time(s.GetStart()).Sub(evidence.Time(own.GetStart())).Abs() <= onsetTolerance
+
+		if isSamePlace && isSameKind && isSameOnset {
+			return true
+		}
+	}
+
+	return false
+}
+
+func addSignals(record *diagnosisv1.IncidentRecord, signals []*diagnosisv1.IncidentRecord_Signal) {
+	for _, s := range signals {
+		if len(record.GetSignals()) < maxSignals && !hasSignal(record, s) {
+			record.Signals = append(record.Signals, s)
+		}
+	}
+}
+
+// predecessor returns the replayed incident whose ID a new one takes, or nil.
+func (st *step) predecessor(next *diagnosisv1.IncidentRecord) (best *diagnosisv1.IncidentRecord) {
+	for _, old := range st.Replayed {
+		if mayBeSame(old, next) && !st.isTaken(old.GetIncident().GetId()) && (best == nil || causeOf(old) == causeOf(next)) {
+			best = old
+		}
+	}
+
+	return best
+}
+
+func (st *step) isTaken(id string) bool {
+	for _, u := range st.updates {
+		if u.ID() == id {
+			return true
+		}
+	}
+
+	for _, stored := range st.Stored {
+		if stored.GetIncident().GetId() == id {
+			return true
+		}
+	}
+
+	return false
+}
+
+// mayBeSame reports whether two incidents can be interpretations of the same symptoms.
+func mayBeSame(a, b *diagnosisv1.IncidentRecord) bool {
+	return coincide(fault(a), fault(b)) && shareService(a, b)
+}
+
+// shareService reports whether two incidents affect one service, or one of them names none.
+func shareService(a, b *diagnosisv1.IncidentRecord) bool {
+	first, second := a.GetIncident().GetServiceIds(), b.GetIncident().GetServiceIds()
+	for _, id := range first {
+		if slices.Contains(second, id) {
+			return true
+		}
+	}
+
+	return len(first) == 0 || len(second) == 0
+}
+
+// coincide reports whether at least half of the shorter range is within the other.
+func coincide(a, b evidence.Range) bool {
+	return 2*min(a.End, b.End).Sub(max(a.Start, b.Start)) >= min(a.Duration(), b.Duration())
+}
+
+// withoutEarlierFault returns only the later part of a finding that joins a stored incident with a fault that
+// followed it. The harm of that fault is news.
+func (st *step) withoutEarlierFault(f rca.Incident) rca.Incident {
+	if len(f.Diagnosis.Causes) == 0 {
+		return f
+	}
+
+	later := symptomRange(f, f.Diagnosis.Causes[0].Entity)
+
+	for _, old := range st.Stored {
+		start := fault(old).Start
+		isJoined := start.Sub(f.Window.Fault.Start).Abs() <= onsetTolerance && later.Start.Sub(start) > 2*onsetTolerance
+		isExplained := old.GetIncident().GetVerdict() >= diagnosisv1.Verdict_VERDICT_LIKELY
+
+		if isJoined && isExplained && symptomRange(f, causeOf(old)).End < later.End {
+			f.Window.Fault.Start = later.Start
+			f.Episodes = slices.DeleteFunc(slices.Clone(f.Episodes), func(e symptom.Episode) bool { return e.Range.Start < later.Start })
+
+			break
+		}
+	}
+
+	return f
+}
+
+// symptomRange covers the symptoms of an entity and of the calls to it. It is zero if there are none.
+func symptomRange(f rca.Incident, entity string) (r evidence.Range) {
+	for _, e := range f.Episodes {
+		if cmp.Or(e.Peer, e.Entity) != entity {
+			continue
+		}
+
+		if r.Start == 0 || e.Range.Start < r.Start {
+			r.Start = e.Range.Start
+		}
+
+		r.End = max(r.End, e.Range.End)
+	}
+
+	return r
+}

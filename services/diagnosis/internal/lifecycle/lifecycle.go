@@ -1,0 +1,287 @@
+// Package lifecycle is the state machine of incidents. It is the same for harm in the request ledger, for harm in
+// metrics and for bad states, and for live and replayed telemetry. This file has all transitions:
+//
+//	(none)   → open      an analysis finds harm that no incident has
+//	open     → open      its harm continues; the explanation, the severity and the figures may change
+//	open     → resolved  later telemetry shows that all its harm has ended, or another incident has taken it over
+//	resolved → open      its harm has continued after its end
+//
+// An incident is identified by its harm; see identity.go. All decisions use event time. Only live.go reads the clock.
+package lifecycle
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/history"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// HoldTime is how long analyses must contradict an incident before it changes. It spans three live analyses.
+	HoldTime = 10 * time.Second
+	// minDuration is the length of symptoms from which an incident opens with an unconfirmed cause. Before that,
+	// some senders have not exported their part of the evidence.
+	minDuration = 15 * time.Second
+)
+
+// Pass is the result of one analysis with its context.
+type Pass struct {
+	// Snapshot ends at the event time of the pass.
+	Snapshot *evidence.Snapshot
+	Found    []rca.Incident
+	// Stored has the incidents that are open or overlap the snapshot. They are not modified.
+	Stored []*diagnosisv1.IncidentRecord
+	// Replayed has the incidents that a replay has set aside. One that is found again keeps its ID.
+	Replayed []*diagnosisv1.IncidentRecord
+	// Written is the range that is known to have new telemetry. It is empty if a restart or a reported change
+	// caused the pass.
+	Written evidence.Range
+	// Provisional is true if another pass follows soon, so that a decision can wait.
+	Provisional bool
+	// Truncated is true if the data continues after the snapshot.
+	Truncated bool
+	// WriteTime is the wall-clock time of the last write to the analyzed range, if it is known.
+	WriteTime time.Time
+	Now       time.Time
+}
+
+// Update is a change to one incident. Old is nil for a new incident, and New for one that is removed.
+type Update struct {
+	Old, New *diagnosisv1.IncidentRecord
+	// Diagnosed is true if the diagnosis of New comes from this pass.
+	Diagnosed bool
+}
+
+// ID returns the ID of the incident.
+func (u Update) ID() string {
+	if u.New != nil {
+		return u.New.GetIncident().GetId()
+	}
+	return u.Old.GetIncident().GetId()
+}
+
+// step holds the state of one call to Step.
+type step struct {
+	Pass
+	updates  []Update
+	deferred bool
+}
+
+// Step returns the updates that follow from p, and whether it deferred any to a later pass. It is deterministic.
+func Step(p Pass) (updates []Update, deferred bool) {
+	st := step{Pass: p}
+
+	tracks, unclaimed := st.assign()
+	for _, t := range tracks {
+		switch {
+		case fault(t.old).End > p.Snapshot.Range.End:
+			// The incident has seen later data than this pass.
+		case len(t.found) > 0:
+			st.follow(t)
+		case t.successor != nil:
+			st.handOver(t)
+		default:
+			st.resolveUnfound(t.old)
+		}
+	}
+
+	for _, next := range unclaimed {
+		st.open(next)
+	}
+
+	return st.updates, st.deferred
+}
+
+func (st *step) open(next *diagnosisv1.IncidentRecord) {
+	i := next.GetIncident()
+
+	isTentative := fault(next).Duration() < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED
+	if st.Provisional && report.IsOpen(i) && isTentative {
+		st.deferred = true
+		return
+	}
+
+	next.CreateTime = timestamppb.New(st.Now)
+
+	if earlier := st.predecessor(next); earlier != nil {
+		i.Id = earlier.GetIncident().GetId()
+		next.CreateTime = earlier.GetCreateTime()
+	}
+
+	for n := uint32(0); st.isTaken(i.GetId()); n++ {
+		i.Id = id.New(i.GetStartTime().AsTime(), n)
+	}
+
+	st.put(Update{New: next, Diagnosed: true})
+}
+
+// follow updates an incident whose harm was found again.
+func (st *step) follow(t *track) {
+	old, next := t.old, t.combined()
+
+	if reason := history.Outgrows(next, old.GetAtDisposition()); reason != "" && outlasts(next, old) {
+		unmarked := proto.CloneOf(old)
+		report.VoidDisposition(unmarked, reason)
+
+		u := st.revise(unmarked, next)
+		u.Old = old
+		st.put(u)
+
+		return
+	}
+
+	u := st.revise(old, next)
+	for _, absorbed := range t.absorbed {
+		if st.isRemovable(absorbed) {
+			addMessages(u.New.GetIncident(), absorbed.GetIncident().GetMessages()...)
+		}
+	}
+
+	st.put(u)
+}
+
+// revise returns the update of an incident to what was found of its harm.
+func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
+	before, after := old.GetIncident(), next.GetIncident()
+	kept := proto.CloneOf(old)
+
+	// Two analyses may place the end of the same harm one window apart.
+	hasContinued := fault(next).End.Sub(fault(old).End) > eventtime.Step
+	staysResolved := !report.IsOpen(before) && !hasContinued
+
+	switch {
+	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):
+		report.ContinueChart(kept.GetIncident(), after)
+	case !st.isExplainable(old):
+		st.extend(kept, next)
+	case contradicts(after, before) && st.hold(kept):
+	default:
+		after.Id = before.GetId()
+		after.Anomalies = before.GetAnomalies()
+		after.Messages = slices.Clone(before.GetMessages())
+		next.CreateTime = old.GetCreateTime()
+		report.KeepUserInput(after, before)
+		report.RecordRevisions(after, before)
+
+		return Update{Old: old, New: next, Diagnosed: true}
+	}
+
+	return Update{Old: old, New: kept}
+}
+
+// contradicts reports whether the first cause changed other than by becoming more specific.
+func contradicts(after, before *diagnosisv1.Incident) bool {
+	was, is := report.FirstCause(before), report.FirstCause(after)
+	if was == nil {
+		return false
+	}
+
+	refined := was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
+
+	return !refined && !report.SameCause(after, before)
+}
+
+// extend updates the state, the harm and the figures of a record, and keeps its diagnosis.
+func (st *step) extend(record, next *diagnosisv1.IncidentRecord) {
+	i, found := record.GetIncident(), next.GetIncident()
+
+	i.Severity = max(i.GetSeverity(), found.GetSeverity())
+	report.SetEnd(i, max(fault(next).End, fault(record).End), report.IsOpen(found))
+	report.CopyEndEvent(i, found)
+
+	record.DisputeTime = nil
+	if record.GetManualEnd() == 0 && len(record.GetRemediations()) == 0 { // verification checks the harm that an action was for
+		addSignals(record, next.GetSignals())
+	}
+
+	if st.coversStart(record) {
+		i.Impact = found.GetImpact()
+		return
+	}
+
+	report.ContinueChart(i, found)
+	report.ContinueErrors(i, found)
+	report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
+}
+
+// handOver ends an incident whose harm is now a part of another one. If nobody has seen it, only its messages remain.
+func (st *step) handOver(t *track) {
+	if st.isRemovable(t.old) {
+		st.updates = append(st.updates, Update{Old: t.old})
+		return
+	}
+
+	if !report.IsOpen(t.old.GetIncident()) {
+		return
+	}
+
+	next := proto.CloneOf(t.old)
+	if !st.hold(next) {
+		report.SetSuccessor(next.GetIncident(), t.successor.GetIncident().GetId())
+	}
+
+	st.put(Update{Old: t.old, New: next})
+}
+
+// resolveUnfound resolves an open incident whose harm was not found, if the snapshot would have shown it.
+func (st *step) resolveUnfound(old *diagnosisv1.IncidentRecord) {
+	if !report.IsOpen(old.GetIncident()) || !st.showsRecovery(old) {
+		return
+	}
+
+	next := proto.CloneOf(old)
+	if !st.hold(next) {
+		report.SetEnd(next.GetIncident(), fault(old).End, false)
+	}
+
+	st.put(Update{Old: old, New: next})
+}
+
+// hold records that the pass contradicts an incident, and reports whether to keep the incident as it is for now.
+func (st *step) hold(record *diagnosisv1.IncidentRecord) bool {
+	now := st.Snapshot.Range.End.UTC()
+
+	if record.GetDisputeTime() == nil {
+		record.DisputeTime = timestamppb.New(now)
+	}
+
+	if !st.Provisional || now.Sub(record.GetDisputeTime().AsTime()).Abs() >= HoldTime {
+		record.DisputeTime = nil
+		return false
+	}
+
+	st.deferred = true
+
+	return true
+}
+
+// put adds an update with its messages, unless it changes nothing.
+func (st *step) put(u Update) {
+	before, after := u.Old.GetIncident(), u.New.GetIncident()
+
+	if isSilenced := u.New.GetManualEnd() != 0 || after.GetDisposition() != nil; !isSilenced {
+		addMessages(after, messagesFor(report.Public(u.Old), after, st.Snapshot.Range.End)...)
+	}
+
+	reopened := !report.IsOpen(before) && report.IsOpen(after)
+	after.Restored = before.GetRestored() && !reopened // reopening is reported
+	after.Live = before.GetLive() || st.isLive(after, before)
+
+	after.UpdateTime = before.GetUpdateTime()
+	if !proto.Equal(before, after) {
+		after.UpdateTime = timestamppb.New(st.Now)
+	}
+
+	if !proto.Equal(u.Old, u.New) {
+		st.updates = append(st.updates, u)
+	}
+}

@@ -1,0 +1,234 @@
+package lifecycle
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+func seconds(from, to int) evidence.Range {
+	return evidence.Range{Start: evidence.Time(from * 1000), End: evidence.Time(to * 1000)}
+}
+
+// ongoing returns failures of the operation "GET /" of the service web, which are charged to their cause.
+func ongoing(cause string, from, to int) (f rca.Incident) {
+	f.Window.Fault = seconds(from, to)
+	f.Ongoing = true
+	f.Severity = incident.Warning
+	f.Impact.Entities = []string{"web"}
+	f.Episodes = []symptom.Episode{{Entity: "web", Operation: "GET /", Harm: "failed", Peer: cause, Range: f.Window.Fault}}
+
+	return explainedBy(cause, f)
+}
+
+func ended(cause string, from, to int) rca.Incident {
+	f := ongoing(cause, from, to)
+	f.Ongoing = false
+
+	return f
+}
+
+func explainedBy(cause string, f rca.Incident) rca.Incident {
+	f.Diagnosis = rca.Diagnosis{Verdict: rank.Likely, Causes: []rca.Cause{{Entity: cause, Kind: knowledge.Errors, Title: cause}}}
+
+	return f
+}
+
+func withSeverity(severity incident.Severity, f rca.Incident) rca.Incident {
+	f.Severity = severity
+
+	return f
+}
+
+// joined returns the first incident with the harm of the second.
+func joined(first, second rca.Incident) rca.Incident {
+	first.Episodes = slices.Concat(first.Episodes, second.Episodes)
+	first.Window.Fault.Start = min(first.Window.Fault.Start, second.Window.Fault.Start)
+
+	return first
+}
+
+// live returns a pass over the five seconds before now, in which web has served a request.
+func live(now int, found ...rca.Incident) Pass {
+	r := seconds(0, now)
+	times := []evidence.Time{r.End}
+
+	return Pass{
+		Snapshot: &evidence.Snapshot{
+			Range: r, Complete: r.End, Series: []evidence.Series{{Entity: "web", Times: times}},
+			Entries: []evidence.Entry{{Entity: "web", Operation: "GET /", Times: times}},
+		},
+		Found: found, Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
+	}
+}
+
+func edited(p Pass, edit func(*Pass)) Pass {
+	edit(&p)
+
+	return p
+}
+
+func isFinal(p *Pass)    { p.Provisional = false }
+func isPartial(p *Pass)  { p.Snapshot.Partial = true }
+func isIdle(p *Pass)     { p.Snapshot.Entries = nil }
+func isRepeated(p *Pass) { p.Written = evidence.Range{} }
+
+// apply returns the cause and the messages of each incident, in the order of their first messages.
+func apply(passes ...Pass) (incidents []string) {
+	stored := map[string]*diagnosisv1.IncidentRecord{}
+
+	for _, p := range passes {
+		p.Stored = nil
+		for _, id := range slices.Sorted(maps.Keys(stored)) {
+			p.Stored = append(p.Stored, stored[id])
+		}
+
+		updates, _ := Step(p)
+		for _, u := range updates {
+			stored[u.ID()] = u.New
+			if u.New == nil {
+				delete(stored, u.ID())
+			}
+		}
+	}
+
+	for _, record := range stored {
+		var words []string
+
+		for _, m := range record.GetIncident().GetMessages() {
+			kind := strings.ToLower(strings.TrimPrefix(m.GetKind().String(), "INCIDENT_MESSAGE_KIND_"))
+			words = append(words, fmt.Sprint(m.GetTime().GetSeconds(), " ", kind))
+		}
+
+		incidents = append(incidents, strings.Join(words, ", ")+": "+causeOf(record))
+	}
+
+	slices.Sort(incidents)
+
+	return incidents
+}
+
+func TestStep(t *testing.T) {
+	first := live(125, ongoing("a", 100, 120))
+	doubted := func(now int) Pass { return live(now, explainedBy("b", ongoing("a", 100, now))) }
+	graded := func(now int, s incident.Severity) Pass { return live(now, withSeverity(s, ongoing("a", 100, now))) }
+
+	otherService := ongoing("b", 100, 135)
+	otherService.Impact.Entities = []string{"admin"}
+
+	otherOperation := ongoing("a", 200, 220)
+	otherOperation.Episodes[0].Operation = "POST /checkout"
+
+	inMetrics := ongoing("a", 90, 120)
+	inMetrics.Episodes = []symptom.Episode{{Kind: symptom.Errors, Entity: "a", Range: inMetrics.Window.Fault}}
+
+	for name, tc := range map[string]struct {
+		passes []Pass
+		want   []string
+	}{
+		"brief harm waits":              {[]Pass{live(110, ongoing("a", 100, 105))}, nil},
+		"ended harm sends nothing":      {[]Pass{live(125, ended("a", 100, 115))}, []string{": a"}},
+		"harm that ends resolves":       {[]Pass{first, live(140, ended("a", 100, 125))}, []string{"125 opened, 140 resolved: a"}},
+		"brief disagreement is ignored": {[]Pass{first, doubted(130), graded(135, incident.Warning), doubted(140)}, []string{"125 opened: a"}},
+		"lasting disagreement revises":  {[]Pass{first, doubted(130), doubted(140)}, []string{"125 opened, 140 cause_changed: b"}},
+		"final pass revises at once":    {[]Pass{first, edited(doubted(130), isFinal)}, []string{"125 opened, 130 cause_changed: b"}},
+		"one miss is ignored":           {[]Pass{first, live(130)}, []string{"125 opened: a"}},
+		"lasting miss resolves":         {[]Pass{first, live(130), live(140)}, []string{"125 opened, 140 resolved: a"}},
+		"partial snapshot shows no recovery": {
+			[]Pass{first, edited(live(300), isPartial), edited(live(310), isPartial)}, []string{"125 opened: a"},
+		},
+		"idle operation shows no recovery": {
+			[]Pass{first, edited(live(2000), isIdle), edited(live(2010), isIdle)}, []string{"125 opened: a"},
+		},
+		"earlier data changes nothing": {
+			[]Pass{first, live(200, ongoing("a", 100, 200)), edited(live(150, ended("b", 100, 130)), isFinal)}, []string{"125 opened: a"},
+		},
+		"only a new peak escalates": {
+			[]Pass{first, graded(130, incident.Critical), graded(135, incident.Warning), graded(140, incident.Critical)},
+			[]string{"125 opened, 130 escalated: a"},
+		},
+		"same harm does not reopen": {
+			[]Pass{first, live(210, ended("a", 100, 190)), live(305, ongoing("a", 100, 195))}, []string{"125 opened, 210 resolved: a"},
+		},
+		"new harm reopens": {
+			[]Pass{first, live(210, ended("a", 100, 190)), live(305, ongoing("a", 100, 300))},
+			[]string{"125 opened, 210 resolved, 305 opened: a"},
+		},
+		"new operation of the same owner is news": {
+			[]Pass{first, live(220, ongoing("a", 100, 220), otherOperation)}, []string{"125 opened: a", "220 opened: a"},
+		},
+		"harm to other services is news": {
+			[]Pass{first, live(140, otherService), live(150, otherService)}, []string{"125 opened, 150 resolved: a", "140 opened: b"},
+		},
+		"traces take over from metrics": {[]Pass{live(120, inMetrics), first}, []string{"120 opened: a"}},
+		"explanation does not split": {
+			[]Pass{live(125, joined(ongoing("a", 100, 120), ongoing("b", 100, 120))), live(140, ongoing("b", 100, 140), ongoing("a", 100, 140))},
+			[]string{"125 opened: a"},
+		},
+		"incident stays open while any of its harm continues": {
+			[]Pass{
+				live(125, joined(ongoing("a", 100, 120), ongoing("b", 100, 120))),
+				live(150, ended("a", 100, 130), ongoing("b", 100, 150)), live(160, ended("a", 100, 130), ongoing("b", 100, 160)),
+			},
+			[]string{"125 opened, 160 cause_changed: b"},
+		},
+		"later fault is news although it is joined": {
+			[]Pass{first, live(230, joined(ongoing("b", 200, 230), ended("a", 100, 120))), live(240, joined(ongoing("b", 200, 240), ended("a", 100, 120)))},
+			[]string{"125 opened, 240 resolved: a", "230 opened: b"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, apply(tc.passes...)) })
+	}
+}
+
+func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
+	both := func(now int) Pass { return live(now, joined(ongoing("a", 100, now), ongoing("b", 110, now))) }
+	passes := []Pass{live(125, ongoing("a", 100, 125)), live(130, ongoing("a", 100, 130), ongoing("b", 110, 130)), both(140), both(150)}
+
+	require.Equal(t, []string{"125 opened: a", "130 opened, 150 resolved: b"}, apply(passes...))
+
+	for i := range passes {
+		passes[i].Now = passes[i].Now.AddDate(0, 0, 1)
+	}
+
+	require.Equal(t, []string{"125 opened, 130 opened: a"}, apply(passes...))
+}
+
+func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
+	first := live(300, ended("a", 100, 200))
+	later := func() Pass { return edited(live(400, explainedBy("b", ended("a", 100, 200))), isFinal) }
+
+	late := later()
+	late.Written = seconds(50, 400)
+
+	grown := edited(later(), isRepeated)
+	grown.Snapshot.Series[0].Times = []evidence.Time{150_000}
+
+	require.Equal(t, []string{": a"}, apply(first, later()), "later data")
+	require.Equal(t, []string{": a"}, apply(first, edited(later(), isRepeated)), "restart")
+	require.Equal(t, []string{": b"}, apply(first, late), "late data")
+	require.Equal(t, []string{": b"}, apply(first, grown), "late data before a restart")
+}
+
+func TestIncidentKeepsItsFirstAndLatestMessages(t *testing.T) {
+	i := new(diagnosisv1.Incident)
+	for n := range 2 * maxMessages {
+		addMessages(i, &diagnosisv1.IncidentMessage{Title: fmt.Sprint(n)})
+	}
+
+	require.Len(t, i.GetMessages(), maxMessages)
+	require.Equal(t, "0", i.GetMessages()[0].GetTitle())
+	require.Equal(t, "99", i.GetMessages()[maxMessages-1].GetTitle())
+}

@@ -1,0 +1,137 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/storage/table"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+// maxStored limits the stored incidents that one analysis can change.
+const maxStored = 1000
+
+// draft holds the changes of one task to the incidents of a tenant. They are stored together, so that users do not see
+// the stops of a replay.
+type draft struct {
+	// view includes the changes.
+	view store.View
+	// changes is keyed by incident ID.
+	changes map[string]*change
+	// replayed is lifecycle.Pass.Replayed.
+	replayed []*diagnosisv1.IncidentRecord
+}
+
+// change leads from the stored version of an incident to its latest one.
+type change struct {
+	lifecycle.Update
+	// bundle encodes the input of the latest diagnosis. It is nil if the diagnosis has not changed.
+	bundle func() ([]byte, error)
+}
+
+// addUpdates adds the updates that follow from f.
+func (d *draft) addUpdates(updates []lifecycle.Update, f findings) {
+	if len(updates) == 0 {
+		return
+	}
+
+	bundle := sync.OnceValues(f.Encode)
+	rows := map[string]*diagnosisv1.IncidentRecord{}
+
+	for _, u := range updates {
+		id := u.ID()
+		rows[id] = u.New
+
+		if d.changes[id] == nil {
+			d.changes[id] = &change{Update: u}
+		}
+
+		d.changes[id].New = u.New
+
+		if u.Diagnosed {
+			d.changes[id].bundle = bundle
+		}
+	}
+
+	d.view = d.view.With(rows)
+}
+
+// storedNear returns the latest versions of the incidents that are open or overlap r, latest first.
+func (t *taskRun) storedNear(r evidence.Range) (records []*diagnosisv1.IncidentRecord, err error) {
+	for _, e := range slices.Backward(t.view.Entries) {
+		isNear := e.Ongoing || e.Window.Fault.Overlaps(r)
+		if !isNear || len(records) == maxStored {
+			continue
+		}
+
+		if c := t.changes[e.ID]; c != nil {
+			records = append(records, c.New)
+			continue
+		}
+
+		record, err := t.deps.Store.Get(t.task.Tenant, e.ID)
+		if err != nil {
+			return nil, err
+		}
+
+		records = append(records, record)
+	}
+
+	return records, nil
+}
+
+// commit stores the changes with their bundles, and reports whether there were any. Missing anomalies or bundles do
+// not prevent it.
+func (t *taskRun) commit(ctx context.Context) (hasChanged bool, err error) {
+	var updates []lifecycle.Update
+
+	for _, id := range slices.Sorted(maps.Keys(t.changes)) {
+		c := t.changes[id]
+		if proto.Equal(c.Old, c.New) {
+			continue
+		}
+
+		updates = append(updates, c.Update)
+
+		err := t.storeEvidence(ctx, c)
+		if errors.Is(err, table.ErrUnavailable) { // the analysis is repeated, so that the bundle matches
+			return false, err
+		}
+
+		if err != nil && ctx.Err() == nil {
+			t.deps.Log.Warn("failed to store some evidence", "tenant", t.task.Tenant, "incident", id, "error", err)
+		}
+	}
+
+	if len(updates) == 0 {
+		return false, nil
+	}
+
+	return true, t.store(ctx, t.view, updates)
+}
+
+func (t *taskRun) storeEvidence(ctx context.Context, c *change) (err error) {
+	if i := c.New.GetIncident(); i.GetEndTime() != nil {
+		err = anomalies.Refresh(ctx, t.deps.Anomaly, t.deps.Knowledge, i) // the incident may outlive them
+	}
+
+	if c.New == nil || c.bundle == nil {
+		return err
+	}
+
+	bundle, errEncode := c.bundle()
+	if errEncode != nil {
+		return errors.Join(err, errEncode)
+	}
+
+	return errors.Join(err, t.deps.Store.PutBundle(t.task.Tenant, t.view, c.ID(), bundle))
+}

@@ -1,0 +1,106 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+)
+
+// Detection skips the telemetry that is further before a task than these limits and has not been analyzed, as after a
+// long lack of memory. Live data must not wait for more.
+const maxLiveCatchUp, maxCatchUp = time.Hour, 24 * time.Hour
+
+// resume selects the checkpoint from which the task is analyzed.
+func (t *taskRun) resume() (err error) {
+	if err := t.deps.Checkpoints.Rewind(t.task.Tenant, t.task.Range, t.started); err != nil {
+		return err
+	}
+
+	t.resumed, err = t.deps.Checkpoints.For(t.task.Tenant, t.task.Range)
+
+	return err
+}
+
+// catchUp passes the telemetry between the checkpoint and the snapshot of the task through detection.
+func (t *taskRun) catchUp(ctx context.Context) error {
+	if t.resumed.Since == 0 {
+		return nil
+	}
+
+	limit := maxCatchUp
+	if t.task.Provisional {
+		limit = maxLiveCatchUp
+	}
+
+	covered := t.snapshotRange.Start.Add(-checkpoint.History)
+
+	for at := max(t.resumed.Time, covered.Add(-limit)); ; {
+		next, ok := t.state.coverage.Following(at)
+		if !ok || next.Start >= covered {
+			return nil
+		}
+
+		in, err := t.deps.Source.Input(ctx, collect.Request{Range: next, Scope: collect.Overview, Checkpoint: t.resumed.State}, t.view)
+		if err != nil {
+			return err
+		}
+
+		detection := detect.Resume(in.Snapshot)
+		detection.Advance(in.Snapshot, next.End, incident.Dismissals(in.Known))
+
+		if t.resumed, err = t.deps.Checkpoints.Add(t.task.Tenant, detection, next.End); err != nil {
+			return err
+		}
+
+		at = next.End
+	}
+}
+
+// fold passes an overview through detection, and adds a checkpoint if one is due. It returns the events.
+func (t *taskRun) fold(overview findings) (events []detect.Event, err error) {
+	s, dismissed := overview.Snapshot, incident.Dismissals(overview.Known)
+
+	// A state from the future would ignore all windows until then.
+	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxClockSkew))).Add(-checkpoint.Lag)
+
+	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
+	if !isDue && !t.isReplay() {
+		return nil, nil
+	}
+
+	detection := detect.Resume(s)
+
+	if isDue {
+		events = detection.Advance(s, settled, dismissed)
+
+		if _, err := t.deps.Checkpoints.Add(t.task.Tenant, detection, settled); err != nil {
+			return nil, err
+		}
+	}
+
+	events = append(events, detection.Advance(s, s.Range.End, dismissed)...)
+	t.setOrdinaryPause(s, detection)
+
+	return events, nil
+}
+
+func (t *taskRun) setOrdinaryPause(s *evidence.Snapshot, detection *detect.State) {
+	if _, hasLaterData := t.state.following(s.Range.End, t.started); hasLaterData {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.state.ordinaryPause = 0
+
+	if !slices.ContainsFunc(s.Series, func(s evidence.Series) bool { return s.Source == evidence.Metrics }) {
+		t.state.ordinaryPause = detection.OrdinaryPause()
+	}
+}

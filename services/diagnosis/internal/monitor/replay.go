@@ -1,0 +1,205 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	// maxClockSkew is how far the timestamps of live data may be from the clock.
+	maxClockSkew = 5 * time.Minute
+	// maxLag is the age up to which the end of a task is current.
+	maxLag = 90 * time.Second
+	// firstLook is the time after its onset or its end at which harm can be recognized.
+	firstLook = 20 * time.Second
+	// maxExplained is the age up to which an incident is explained again, each time its age has doubled.
+	maxExplained = 16 * time.Minute
+	// maxStops limits the stops of one task, so that other tenants get their turn.
+	maxStops = 16
+)
+
+// isReplay reports whether the task has more than the latest live data.
+func (t *taskRun) isReplay() bool {
+	r := t.task.Range
+
+	return r.Duration() > schedule.MaxLive || t.started.Sub(r.End.UTC()).Abs() > maxLag
+}
+
+// replay analyzes the range of the task as if it were live, up to its last stop. It stops wherever an incident may
+// change, and each stop sees only the earlier data. The overview and its events only tell where to stop. It reports
+// whether it has left stops for the next task.
+func (t *taskRun) replay(ctx context.Context, overview findings, events []detect.Event) (isUnfinished bool, err error) {
+	if err := t.setAsideRewritten(overview.Snapshot); err != nil {
+		return false, err
+	}
+
+	scope := collect.Overview
+	if len(overview.Snapshot.Omitted) > 0 {
+		scope = collect.Neighborhood
+	}
+
+	detection := detect.Resume(overview.Snapshot)
+	at := t.firstUnrecorded()
+	isDeferred := false
+
+	for stops := 0; ; stops++ {
+		next := nextStop(at, events, overview.incidents, t.view.Entries)
+		if isDeferred {
+			next = min(next, at.Add(lifecycle.HoldTime))
+		}
+
+		if next >= t.task.Range.End {
+			return false, nil
+		}
+
+		if stops == maxStops {
+			t.task.Range.End = at
+			return true, nil
+		}
+
+		detection.Advance(overview.Snapshot, next.Add(-checkpoint.Lag), incident.Dismissals(overview.Known))
+
+		if isDeferred, err = t.stopAt(ctx, next, scope, detection); err != nil {
+			return false, err
+		}
+
+		at = next
+		t.task.Written.Start = max(t.task.Written.Start, at)
+	}
+}
+
+// setAsideRewritten removes the incidents from the draft that the replay finds anew.
+func (t *taskRun) setAsideRewritten(s *evidence.Snapshot) error {
+	stored, err := t.storedNear(t.task.Written)
+	if err != nil {
+		return err
+	}
+
+	var updates []lifecycle.Update
+
+	for _, record := range stored {
+		if lifecycle.CanReplay(record, t.task.Written, s) {
+			t.replayed = append(t.replayed, record)
+			updates = append(updates, lifecycle.Update{Old: record})
+		}
+	}
+
+	t.addUpdates(updates, findings{})
+
+	return nil
+}
+
+// firstUnrecorded returns the time up to which the remaining incidents already reflect the range of the task.
+func (t *taskRun) firstUnrecorded() evidence.Time {
+	at := t.task.Range.Start
+
+	for _, e := range t.view.Entries {
+		if e.Live && e.Window.Fault.Overlaps(t.task.Range) {
+			at = max(at, e.Window.Fault.End)
+		}
+	}
+
+	return at
+}
+
+// stopAt updates the draft with the telemetry up to a time. It reports whether a decision was deferred.
+func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, scope collect.Scope, detection *detect.State) (isDeferred bool, err error) {
+	stop := *t
+	stop.task.Range = evidence.Range{Start: at.Add(-lifecycle.HoldTime), End: at}
+	stop.task.Written = evidence.Range{Start: min(t.task.Written.Start, at), End: at}
+	stop.task.Provisional = true
+	stop.snapshotRange = schedule.Expand(stop.task.Range, t.view.Known())
+
+	if stop.resumed.State, err = detection.Encode(); err != nil {
+		return false, err
+	}
+
+	found, err := stop.find(ctx, scope)
+	if err != nil {
+		return false, err
+	}
+
+	_, isDeferred, err = stop.step(ctx, found, scope)
+
+	return isDeferred, err
+}
+
+// nextStop returns the first time after the previous stop at which an incident may change. found has the incidents
+// of the whole range, and recorded those of the stops so far.
+func nextStop(previous evidence.Time, events []detect.Event, found []rca.Incident, recorded []store.Entry) evidence.Time {
+	var times []evidence.Time
+
+	for _, e := range events {
+		times = append(times, e.Time)
+
+		// Live data shows that work is unfinished only after its spans are overdue.
+		if e.Alert.Status != detect.Resolved && !isRecorded(recorded, e.Alert.Range, e.Alert.Owner) {
+			times = append(times, e.Time.Add(firstLook))
+		}
+	}
+
+	for _, e := range recorded {
+		if age := previous.Sub(e.Window.Fault.Start); e.Ongoing && age > 0 && age < maxExplained {
+			times = append(times, previous.Add(max(age, firstLook)))
+		}
+	}
+
+	for _, f := range found {
+		if !hasEvent(events, f) {
+			times = append(times, looksAt(f, previous, recorded)...)
+		}
+	}
+
+	next := evidence.Time(1<<63 - 1)
+
+	for _, at := range times {
+		if at > previous {
+			next = min(next, at)
+		}
+	}
+
+	return next
+}
+
+// looksAt returns the stops for an incident whose harm is in metrics, in states or in absent requests.
+func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (times []evidence.Time) {
+	fault := f.Window.Fault
+
+	if !f.Ongoing {
+		times = append(times, fault.End.Add(firstLook))
+	}
+
+	if previous < fault.End && !isRecorded(recorded, fault, f.Episodes[0].Entity) {
+		age := previous.Sub(fault.Start)
+		times = append(times, max(previous, fault.Start).Add(max(firstLook, age/2)))
+	}
+
+	return times
+}
+
+// hasEvent reports whether an incident began with the alert of an event.
+func hasEvent(events []detect.Event, f rca.Incident) bool {
+	return slices.ContainsFunc(events, func(e detect.Event) bool { return e.Alert.Range.Start == f.Window.Fault.Start })
+}
+
+// isRecorded reports whether an incident affects an entity in r.
+func isRecorded(recorded []store.Entry, r evidence.Range, entity string) bool {
+	for _, e := range recorded {
+		if e.Window.Fault.Overlaps(r) && slices.Contains(e.Services, entity) {
+			return true
+		}
+	}
+
+	return false
+}
