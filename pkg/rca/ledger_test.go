@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -309,24 +310,31 @@ func TestWarmUpOfARolloutIsNotHarm(t *testing.T) {
 
 func TestDailySlowdownIsNotHarm(t *testing.T) {
 	nightly := ledgerFault{account: query, from: 200, to: 230, addedSeconds: 0.3}
-	s := simulate(1, nightly)
 
-	for day := range 2 {
-		require.Len(t, rca.Analyze(s, rca.Model{}), 1)
+	var checkpoint []byte
+	for day, want := range []int{1, 1, 0} {
+		lag := time.Duration(day) * 24 * time.Hour
 
-		lag := time.Duration(day+1) * 24 * time.Hour
-		earlier := simulate(uint64(day+2), nightly)
-		for _, e := range earlier.Entries {
+		s := simulate(uint64(day), nightly)
+		s.Checkpoint = checkpoint
+		s.Range = evidence.Range{Start: s.Range.Start.Add(lag), End: s.Range.End.Add(lag)}
+		s.Complete = s.Range.End
+
+		for _, e := range s.Entries {
 			for i := range e.Times {
-				e.Times[i] = e.Times[i].Add(-lag)
+				e.Times[i] = e.Times[i].Add(lag)
 			}
 		}
 
-		r := evidence.Range{Start: s.Range.Start.Add(-lag), End: s.Range.End.Add(-lag)}
-		s.Earlier = append(s.Earlier, evidence.Earlier{Lag: lag, Range: r, Entries: earlier.Entries})
-	}
+		require.Len(t, rca.Analyze(s, rca.Model{}), want, "day %d", day)
 
-	assert.Empty(t, rca.Analyze(s, rca.Model{}))
+		state := detect.Resume(s)
+		state.Advance(s, s.Range.End, nil)
+
+		var err error
+		checkpoint, err = state.Encode()
+		require.NoError(t, err)
+	}
 }
 
 func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
