@@ -14,7 +14,7 @@ import (
 //
 //	(pending) → Firing    a test fires, and its harm is more than ordinary
 //	Firing    → Holding   its last test ends on evidence of health
-//	Holding   → Resolved  at once or, if the harm has returned before, after twice its longest pause
+//	Holding   → Resolved  at once or, if the harm comes in bursts, when the next one is overdue
 //	Holding   → Firing    the harm returns
 //	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
 //	Firing    → Resolved  a lasting level that pages nobody is adopted as usual
@@ -31,8 +31,12 @@ const (
 	// Harm that lasted at most maxBurst continues its alert after a pause of up to maxPause. Other harm does so
 	// after baseline.Recurrence.
 	maxBurst, maxPause = time.Minute, 15 * time.Minute
-	// minHold is the shortest time for which harm that has returned before keeps its alert open.
-	minHold = time.Minute
+	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
+	// unnoticed, and at least for minHold.
+	heldPauses, minHold = 3, time.Minute
+	// A first burst that has paged stays open for maxPause, except in the trialTime of a new tenant. Users then
+	// inject brief faults, and wait for them to resolve.
+	trialTime = time.Hour
 	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
 	maxIdle = 30 * time.Minute
 	// A level is adopted after it has lasted as long as the earlier history, within these limits.
@@ -51,6 +55,8 @@ type Alert struct {
 	Status Status
 	// Range ends with the last harm.
 	Range evidence.Range
+	// Opened is the end of the window that raised the alert.
+	Opened evidence.Time
 	// Severity is the highest so far.
 	Severity harm.Severity
 	// Members has the harmed operations. It is empty for harm.Missing.
@@ -126,8 +132,6 @@ func (st *step) updateAlerts(firing []Subject) {
 			st.addMembers(a)
 		}
 	}
-
-	st.expireAlerts()
 }
 
 // addHarm passes the harm of the current window from a firing test to its alert.
@@ -147,7 +151,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 
 	// A test stays firing between bursts that are too brief to show health.
 	if pause := st.End.Sub(a.Range.End); pause > minHold && a.Range.End > t.Range.Start {
-		a.Pause = max(a.Pause, min(pause, maxPause))
+		a.resume(pause, st.End.Add(-baseline.Resolution))
 	}
 
 	t.Severity = max(t.Severity, severity)
@@ -159,8 +163,8 @@ func (st *step) addHarm(s Subject, t *Test) {
 		a.Harmed = requestsPerVisit * t.Total.Harmed
 	}
 
-	if !s.isPooled() {
-		a.addMember(s.Operation, t.Range.Start)
+	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
+		a.addMember(t.Operation, t.Range.Start)
 	}
 }
 
@@ -183,19 +187,30 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 		}
 
 		if st.recurs(s, t, a) {
-			a.Pause = max(a.Pause, t.Range.Start.Sub(a.Range.End))
-			a.Burst = t.Range.Start
+			a.resume(t.Range.Start.Sub(a.Range.End), t.Range.Start)
 			return a
 		}
 	}
 
 	st.LastAlertID++
-	a := &Alert{ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Range: t.Range, Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t)}
+	a := &Alert{
+		ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Range: t.Range, Opened: st.End,
+		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
+	}
 	a.Range.Start = st.onset(s, t)
 
 	st.Alerts = append(st.Alerts, a)
 	return a
 }
+
+// resume records that the harm of a has returned after a pause.
+func (a *Alert) resume(pause time.Duration, start evidence.Time) {
+	a.Pause = max(a.Pause, min(pause, maxPause))
+	a.Burst = start
+}
+
+// isBurst reports whether the latest period of harm was brief.
+func (a *Alert) isBurst() bool { return a.Range.End.Sub(a.Burst) <= maxBurst }
 
 // onset returns the start of the alert that a test raises. A gross test knows it best. It includes the harm to
 // other operations that has not fired yet.
@@ -221,7 +236,7 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 // isNews reports whether an operation has begun to fail that was still working after an alert had begun.
 func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 	p := st.Profiles[s.Operation]
-	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Range.Start.Add(baseline.Propagation)) {
+	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation)) {
 		return false
 	}
 
@@ -240,14 +255,20 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 		return true
 	}
 
-	wasBurst := a.Range.End.Sub(a.Burst) <= maxBurst
-	isSoon := a.Status == Holding || pause <= baseline.Recurrence || wasBurst && pause <= maxPause
+	isSoon := a.Status == Holding || pause <= baseline.Recurrence || a.isBurst() && pause <= maxPause
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	followsEdit := st.isEdited(s.Owner, around(t.Range.Start, min(pause, baseline.Propagation), baseline.Propagation))
-	isSameOperation := s.isPooled() || a.Covers(s.Operation)
+	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a)
 
 	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
+}
+
+// harmsMember reports whether an operation of an alert has evidence of the same harm again.
+func (st *step) harmsMember(a *Alert) bool {
+	return slices.ContainsFunc(a.Members, func(m Member) bool {
+		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation}] != nil
+	})
 }
 
 // hasEnded reports whether there is evidence that the harm of a firing test is over. A lack of requests is none,
@@ -283,18 +304,27 @@ func (st *step) endTest(s Subject) {
 	st.addExcursion(s, t)
 }
 
-// mayReturn reports whether harm that has returned before may do so again. Its alert then stays open, so that it
-// does not notify anyone each time. An edit since the last return may be the fix.
+// mayReturn reports whether harm that has ended may return. Its alert then stays open, so that it does not notify
+// anyone each time. An edit since the last harm may be the fix.
 func (st *step) mayReturn(a *Alert) bool {
+	var hold time.Duration
+
+	switch {
+	case a.Pause > 0:
+		hold = max(heldPauses*a.Pause, minHold)
+	case a.Severity > harm.Info && a.isBurst() && a.Range.Start.Sub(st.Since) >= trialTime:
+		hold = maxPause
+	}
+
 	sinceLast := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
-	return a.Pause > 0 && st.End.Sub(a.Range.End) <= max(2*a.Pause, minHold) && !st.isEdited(a.Owner, sinceLast)
+	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, sinceLast)
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and
 // neither is harm that has paged, until a user resolves it.
 func (st *step) isNewLevel(a *Alert) bool {
 	history := time.Duration(st.Windows)*baseline.Resolution - a.Range.Duration()
-	if a.Kind == harm.Failed || a.Range.Duration() < min(max(history, minAdoption), maxAdoption) {
+	if a.Kind == harm.Failed || a.Range.End.Sub(a.Opened) < min(max(history, minAdoption), maxAdoption) {
 		return false
 	}
 	return a.Severity == harm.Info || a.Kind == harm.Rejected || st.isDismissed(a)
@@ -376,15 +406,15 @@ func (s *State) alert(id int64) *Alert {
 	return nil
 }
 
-func (st *step) expireAlerts() {
-	excess := len(st.Alerts) - maxResolved
+func (s *State) expireAlerts() {
+	excess := len(s.Alerts) - maxResolved
 
-	st.Alerts = slices.DeleteFunc(st.Alerts, func(a *Alert) bool {
+	s.Alerts = slices.DeleteFunc(s.Alerts, func(a *Alert) bool {
 		if a.Status != Resolved {
 			return false
 		}
 
 		excess--
-		return excess >= 0 || st.End.Sub(a.Range.End) > resolvedLifetime
+		return excess >= 0 || s.Time.Sub(a.Range.End) > resolvedLifetime
 	})
 }

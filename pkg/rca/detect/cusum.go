@@ -17,6 +17,9 @@ const (
 	// harmEvidence, about a million to one, makes a test fire. A mild test of a counted kind needs twice as much,
 	// so that a brief burst and a few ordinary errors do not add up to it.
 	harmEvidence = 14
+	// editEvidence replaces it for failures that begin with an edit of their owner. That test is made once per
+	// edit, instead of all the time.
+	editEvidence = 11
 	// windowEvidence is the most that one window adds or removes. The requests of a window are not independent: a
 	// pause of 10 s harms all requests in three windows.
 	windowEvidence = harmEvidence / 4.0
@@ -56,6 +59,8 @@ type Subject struct {
 
 func (s Subject) isPooled() bool { return s.Operation == profile.Operation{} }
 
+func (s Subject) pooled() Subject { return Subject{Owner: s.Owner, Kind: s.Kind, Level: s.Level} }
+
 // compareSubjects puts gross before mild tests, and those of operations before the pooled one.
 func compareSubjects(a, b Subject) int {
 	return cmp.Or(
@@ -85,10 +90,12 @@ type Test struct {
 	Background float64
 	// Share is that of the harmed requests in Recent at the end of Range.
 	Share float64
-	Part  evidence.Part
+	// Operation and Part had the most harm at the end of Range.
+	Operation profile.Operation
+	Part      evidence.Part
 
-	// Peak is the largest size of the run, in the unit of Excursion.Size.
-	Peak     float64
+	// Size is that of the run at the end of Range, in the unit of Excursion.Size.
+	Size     float64
 	Severity harm.Severity
 	// Alert is the ID of the alert that the test belongs to, or 0.
 	Alert int64
@@ -147,7 +154,7 @@ func (o *observation) possibleKinds(charges []*evidence.Charge) (kinds []harm.Ki
 
 // start adds the test of a subject and its pooled test, unless they exist or the window has no evidence for them.
 func (st *step) start(s Subject) {
-	pooled := Subject{Owner: s.Owner, Kind: s.Kind, Level: s.Level}
+	pooled := s.pooled()
 	if st.Tests[s] != nil && st.Tests[pooled] != nil {
 		return
 	}
@@ -174,7 +181,7 @@ func (st *step) updateTests() (firing []Subject) {
 			t.add(s, v, st.End)
 		}
 
-		threshold := st.threshold(s)
+		threshold := st.threshold(s, t)
 		t.Evidence = min(t.Evidence, threshold)
 
 		if t.Evidence == threshold && t.differsFromHistory(s) {
@@ -196,16 +203,17 @@ func (st *step) updateTests() (firing []Subject) {
 	return firing
 }
 
-// threshold returns the evidence at which a test fires. Harm that is expected to return needs less.
-func (st *step) threshold(s Subject) float64 {
-	if s.Level == Mild && s.Kind != harm.Slow {
-		return 2 * harmEvidence
-	}
+// threshold returns the evidence at which a test fires. Harm that was to be expected needs less.
+func (st *step) threshold(s Subject, t *Test) float64 {
+	isHolding := func(a *Alert) bool { return a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind }
 
-	for _, a := range st.Alerts {
-		if a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind && s.Level == Gross {
-			return harmEvidence / 2
-		}
+	switch {
+	case s.Level == Gross && slices.ContainsFunc(st.Alerts, isHolding):
+		return harmEvidence / 2
+	case s.Kind == harm.Failed && st.isEdited(s.Owner, around(t.Range.Start, baseline.Propagation, baseline.Propagation)):
+		return editEvidence
+	case s.Level == Mild && s.Kind != harm.Slow:
+		return 2 * harmEvidence
 	}
 	return harmEvidence
 }
@@ -235,6 +243,7 @@ func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 	if isHarmed {
 		t.Range.End = end
 		t.Share = t.Recent.Harmed / t.Recent.Requests
+		t.Operation = cmp.Or(v.operation, t.Operation)
 		t.Part = cmp.Or(v.part, t.Part)
 	}
 }
@@ -243,7 +252,7 @@ func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 // the harmed requests were, the more healthy ones that takes.
 func (t *Test) addHealth(s Subject, v verdict) (isHarmed bool) {
 	mildest := mildAlternative(v.Expected / v.Requests)
-	if s.Level == Mild {
+	if s.Level == Mild && s.Kind == harm.Slow {
 		mildest = v.Alternative / v.Requests
 	}
 

@@ -115,6 +115,7 @@ func (s *State) Step(w Window) []Event {
 		return nil
 	}
 
+	s.expireAlerts()
 	before := s.OpenAlerts()
 
 	st := step{State: s, Window: w, period: baseline.Resolution}
@@ -227,10 +228,19 @@ func (st *step) learn() {
 	const holdEvidence = 2
 
 	for subject, t := range st.Tests {
-		if o := st.byOperation[subject.Operation]; o != nil {
-			o.isHarmed = o.isHarmed || t.Alert != 0
-			o.isSuspect = o.isSuspect || t.Evidence >= holdEvidence
+		o := st.byOperation[subject.Operation]
+		if o == nil {
+			continue
 		}
+
+		pooled := st.Tests[subject.pooled()]
+		hasEvidence := t.Evidence >= holdEvidence
+
+		// A level without an alert is as usual as the profile once it has had as many requests.
+		isEstablished := subject.Kind == harm.Slow && o.profile.Held.Timed >= o.profile.Usual.Timed
+
+		o.isHarmed = o.isHarmed || t.Alert != 0 || hasEvidence && pooled != nil && pooled.Alert != 0
+		o.isSuspect = o.isSuspect || hasEvidence && !isEstablished
 	}
 
 	for _, o := range st.observed {
@@ -243,7 +253,7 @@ func (st *step) learn() {
 		switch {
 		case o.isHarmed:
 			o.profile.Discard()
-		case !o.isSuspect:
+		case !o.isSuspect, o.hasAlwaysFailed():
 			o.profile.Learn()
 			o.service.Seconds = max(o.service.Seconds, o.profile.Latency.Median)
 		}

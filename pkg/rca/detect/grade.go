@@ -11,8 +11,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
-// The numbers of harmed requests, beyond the usual ones, from which harm has each severity.
-const minInfo, minWarning, minCritical = 4.5, 7.5, 20
+// An alert needs minInfo harmed requests beyond the usual ones. A page needs manyHarmed, or fewHarmed if the harm is
+// gross. It is then no more than a warning.
+const minInfo, fewHarmed, manyHarmed = 4.5, 7.5, 20
 
 const (
 	// lasting is the time after which harm to lastingShare of the requests is a page, whatever is ordinary.
@@ -35,6 +36,8 @@ const (
 
 	// A page exceeds the ordinary excursions of its subject by these factors, in requests and in slowdown.
 	ordinaryCountFactor, ordinarySlowdownFactor = 2, 1.25
+	// A slowdown is ordinary up to ordinaryDrifts standard deviations of the level of its operations.
+	ordinaryDrifts = 3
 	// maxOrdinary is the time after which a run is no excursion, however small it is.
 	maxOrdinary = time.Hour
 
@@ -81,16 +84,16 @@ func (st *step) isChronic(s Subject) bool {
 func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	harmed, length := t.Total.excess(), t.Range.Duration()
 	share := max(harmed/t.Total.Requests, t.Recent.excess()/t.Recent.Requests)
-	t.Peak = max(t.Peak, harmed)
+	t.Size = harmed
 
 	if share < lastingShare && st.isDaily(s, t) {
 		return harm.Info, false
 	}
 
-	ordinary := st.ordinary(s)
-	isLasting := length >= lasting && share >= lastingShare && harmed >= minCritical
+	ordinary := st.ordinary(s, length)
+	isLasting := length >= lasting && share >= lastingShare && harmed >= manyHarmed
 
-	if !isLasting && harmed < max(minWarning, ordinaryCountFactor*ordinary) {
+	if !isLasting && harmed < max(minPage(share >= harm.CriticalShare), ordinaryCountFactor*ordinary) {
 		return harm.Info, harmed > ordinary || length >= maxOrdinary
 	}
 
@@ -105,16 +108,24 @@ func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool)
 	switch {
 	case s.Kind == harm.Degraded && isHidden:
 		severity = harm.Info
-	case harmed < minCritical:
+	case harmed < manyHarmed:
 		severity = min(severity, harm.Warning)
 	}
 	return severity, true
 }
 
+func minPage(isGross bool) (harmed float64) {
+	if isGross {
+		return fewHarmed
+	}
+	return manyHarmed
+}
+
 func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	recent, length := &t.Recent, t.Range.Duration()
-	factor := t.slowdown(s)
-	t.Peak = max(t.Peak, factor)
+	factor := recent.slowdown(s.Level)
+	drift := recent.Drift / recent.Requests
+	t.Size = t.Total.slowdown(s.Level)
 
 	isGross := factor >= baseline.GrossFactor
 	isWarmUp := !isGross && baseline.IsWarmUp(t.Range, st.State.Changes, []string{s.Owner, s.Operation.Service}, baseline.WarmUp)
@@ -123,8 +134,8 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		return harm.Info, false
 	}
 
-	ordinary := st.ordinary(s)
-	exceedsOrdinary := factor >= max(warningSlowdown, ordinarySlowdownFactor*ordinary) && t.Total.excess() >= minWarning
+	ordinary := max(st.ordinary(s, length), math.Exp(ordinaryDrifts*drift))
+	exceedsOrdinary := factor >= max(warningSlowdown*math.Exp(drift), ordinarySlowdownFactor*ordinary) && t.Total.excess() >= minPage(isGross)
 	isPerceived := isGross || recent.AddedSeconds >= minWarningDelay*recent.Requests
 	hasAccumulated := length >= harm.MaxStall && (factor-1)*length.Seconds() >= slowdownBudget.Seconds()
 
@@ -134,28 +145,32 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed
-	if isSevere && length >= lasting && t.Total.excess() >= minCritical {
+	if isSevere && length >= lasting && t.Total.excess() >= manyHarmed {
 		return harm.Critical, true
 	}
 	return harm.Warning, true
 }
 
-// slowdown returns a low estimate of the factor by which the recent requests are slower. The geometric mean shows
+// slowdown returns a low estimate of the factor by which the requests are slower. The geometric mean shows
 // that all requests are slower, and ignores outliers. The mean shows that some are far slower.
-func (t *Test) slowdown(s Subject) float64 {
-	r := &t.Recent
-	if s.Level == Mild {
-		return math.Exp((r.Shift - math.Sqrt(r.Variance)) / r.Requests)
+func (t *Tally) slowdown(level Level) float64 {
+	if level == Mild {
+		return math.Exp((t.Shift - math.Sqrt(t.Variance)) / t.Requests)
 	}
 
-	certainty := 1 - 1/math.Sqrt(max(1, r.Harmed))
-	return 1 + certainty*r.AddedSeconds/max(r.UsualSeconds, math.SmallestNonzeroFloat32)
+	certainty := 1 - 1/math.Sqrt(max(1, t.Harmed))
+	return 1 + certainty*t.AddedSeconds/max(t.UsualSeconds, math.SmallestNonzeroFloat32)
 }
 
-// ordinary returns the size of the largest excursion of a subject that needed no page.
-func (s *State) ordinary(subject Subject) (size float64) {
+// ordinary returns the largest size that a run of a given length has had without a page. A brief stall does not
+// excuse a lasting slowdown, and a few errors per hour do not excuse as many at once.
+func (s *State) ordinary(subject Subject, length time.Duration) (size float64) {
 	for _, e := range s.Excursions[subject] {
-		if !e.Paged {
+		switch {
+		case e.Paged:
+		case subject.Kind != harm.Slow:
+			size = max(size, e.Size*min(1, length.Seconds()/e.Range.Duration().Seconds()))
+		case length <= 2*e.Range.Duration():
 			size = max(size, e.Size)
 		}
 	}
@@ -170,7 +185,7 @@ func (s *State) isDaily(subject Subject, t *Test) bool {
 		lag := t.Range.Start.Sub(e.Range.Start)
 		isSameTime := lag.Round(day) > 0 && (lag-lag.Round(day)).Abs() <= baseline.Jitter
 
-		if isSameTime && t.Peak <= 2*e.Size && t.Range.Duration() <= e.Range.Duration()+baseline.Jitter {
+		if isSameTime && t.Size <= 2*e.Size && t.Range.Duration() <= e.Range.Duration()+baseline.Jitter {
 			days[lag.Round(day)] = true
 		}
 	}
@@ -180,11 +195,11 @@ func (s *State) isDaily(subject Subject, t *Test) bool {
 // addExcursion records the run of a test that has ended. If there are too many, the smallest is forgotten.
 func (s *State) addExcursion(subject Subject, t *Test) {
 	earlier := s.Excursions[subject]
-	if t.Peak == 0 || earlier == nil && len(s.Excursions) >= maxSubjects {
+	if t.Size == 0 || earlier == nil && len(s.Excursions) >= maxSubjects {
 		return
 	}
 
-	s.Excursions[subject] = withExcursion(earlier, Excursion{Range: t.Range, Size: t.Peak, Paged: t.Severity > harm.Info})
+	s.Excursions[subject] = withExcursion(earlier, Excursion{Range: t.Range, Size: t.Size, Paged: t.Severity > harm.Info})
 }
 
 func withExcursion(all []Excursion, e Excursion) []Excursion {

@@ -21,6 +21,8 @@ const (
 	priorRequests = 100
 	// minTimed is the number of requests from which a profile describes durations.
 	minTimed = 10
+	// minFailures is the number of requests from which an operation without any success does not work.
+	minFailures = 4
 	// chronicShare is the share of usual failures from which an operation does not work. It is then compared with
 	// workingShare instead.
 	chronicShare, workingShare = 0.5, 0.05
@@ -69,6 +71,8 @@ type Tally struct {
 
 	// Shift is the sum of the logarithms of the durations relative to the usual ones, and Variance its variance.
 	Shift, Variance float64
+	// Drift is the sum of profile.Latency.Drift over the requests.
+	Drift float64
 	// UsualSeconds is the time that the requests usually take. AddedSeconds is the further time in the owner,
 	// which for failures is that of the failed requests.
 	UsualSeconds, AddedSeconds float64
@@ -83,6 +87,7 @@ func (t *Tally) add(o Tally, factor float64) {
 	t.Alternative += factor * o.Alternative
 	t.Shift += factor * o.Shift
 	t.Variance += factor * o.Variance
+	t.Drift += factor * o.Drift
 	t.UsualSeconds += factor * o.UsualSeconds
 	t.AddedSeconds += factor * o.AddedSeconds
 	t.Skipped += factor * o.Skipped
@@ -95,8 +100,9 @@ type verdict struct {
 	Tally
 	// history has the requests in the profiles, and the harmed ones among them.
 	history Tally
-	// part is that of the charge with the most harm.
-	part evidence.Part
+	// operation and part are those of the charge with the most harm.
+	operation profile.Operation
+	part      evidence.Part
 	// background is the number of harmed requests for which no user waits.
 	background float64
 }
@@ -227,7 +233,23 @@ func (o *observation) chargesOf(owner string) []*evidence.Charge {
 
 // isChronic reports whether the operation has failed for as long as it is known.
 func isChronic(p *profile.Profile) bool {
-	return p.Usual.Requests >= minTimed && p.Harmed(harm.Failed, "") >= chronicShare*p.Usual.Requests
+	requests, failed := p.Usual.Requests, p.Usual.Harmed(harm.Failed, "")
+	return requests >= minTimed && failed >= chronicShare*requests || requests >= minFailures && failed >= requests
+}
+
+// hasAlwaysFailed reports whether a rare operation is as old as its service, and has had nothing but failures. It
+// had too few requests in the first windows to be learned from them.
+func (o *observation) hasAlwaysFailed() bool {
+	const maxDistances = 3 // a longer wait for the first request has a probability of 5 %
+
+	p := o.profile
+	requests, failed := p.Usual.Requests+p.Held.Requests, p.Usual.Harmed(harm.Failed, "")+p.Held.Harmed(harm.Failed, "")
+	if requests < minFailures || requests > minTimed || failed < requests {
+		return false
+	}
+
+	distance := p.Seen.Sub(p.Since).Seconds() / (requests - 1)
+	return p.Since.Sub(o.service.Since).Seconds() <= baseline.MinHistory.Seconds()+maxDistances*distance
 }
 
 // judge returns the verdict of the window on a subject. It has no requests if the window says nothing.
@@ -256,6 +278,7 @@ func (st *step) judge(s Subject) (v verdict) {
 
 		if own.Harmed > most {
 			most = own.Harmed
+			v.operation = own.operation
 			v.part = own.part
 		}
 	}
@@ -276,6 +299,7 @@ func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {
 	perRequest := 1 / max(1, o.profile.Weight)
 	v.add(raw.Tally, perRequest)
 	v.history.add(raw.history, perRequest)
+	v.operation = o.operation
 
 	var most float64
 	for _, c := range charges {
@@ -319,7 +343,7 @@ func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verd
 
 	v.Harmed = min(v.Harmed, v.Requests)
 	v.UsualSeconds = v.Harmed * o.profile.Latency.Median
-	v.history = Tally{Requests: o.profile.Requests(s.Kind), Harmed: o.profile.Harmed(s.Kind, s.Owner)}
+	v.history = Tally{Requests: o.profile.Requests(s.Kind), Harmed: o.profile.Usual.Harmed(s.Kind, s.Owner)}
 
 	if s.Kind == harm.Degraded && v.Harmed > 0 && o.lacksCalls(v.Harmed/2) {
 		v.Skipped = v.Harmed
@@ -353,6 +377,7 @@ func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdic
 	v.Requests = o.Timed[o.Index]
 	v.Shift = o.shift
 	v.Variance = v.Requests * deviation * deviation
+	v.Drift = v.Requests * o.profile.Latency.Drift
 	v.UsualSeconds = v.Requests * o.profile.Seconds("")
 	v.AddedSeconds = o.addedSeconds(charges)
 	v.history = Tally{Requests: o.profile.Usual.Timed, Harmed: slow.usual}

@@ -7,6 +7,13 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
+const (
+	// levelRequests is the smallest number of requests that have a level.
+	levelRequests = 10
+	// A new profile assumes priorLevels with the deviation priorDrift. Two real services had 0.26 and 0.39.
+	priorDrift, priorLevels = 0.4, 3
+)
+
 // Histogram has the counts of consecutive buckets of durations. The zero value is empty.
 type Histogram struct {
 	// First is the evidence.Bucket index of the first count.
@@ -20,6 +27,8 @@ type Latency struct {
 	Median, P75, P90 float64
 	// Center and Deviation are the mean and the standard deviation of the natural logarithm of seconds.
 	Center, Deviation float64
+	// Drift is the standard deviation of Levels.
+	Drift float64
 }
 
 // Durations returns the buckets of the timed requests in a window of e. If e has none, all requests have the
@@ -118,4 +127,31 @@ func (h *Histogram) atRank(rank float64) (seconds float64) {
 		position++
 	}
 	return math.Exp2(position / evidence.BucketsPerOctave)
+}
+
+// Levels describes the levels of groups of consecutive requests. A level is the mean of the natural logarithm of
+// their seconds. Durations are autocorrelated, so levels vary more than those of independent requests would.
+type Levels struct {
+	Count, Sum, Squares float64
+}
+
+func (l *Levels) add(o Levels) {
+	l.Count += o.Count
+	l.Sum += o.Sum
+	l.Squares += o.Squares
+}
+
+func (l *Levels) scale(factor float64) {
+	l.Count *= factor
+	l.Sum *= factor
+	l.Squares *= factor
+}
+
+// deviation returns the standard deviation of the levels. It is near priorDrift while there are few.
+func (l *Levels) deviation() float64 {
+	var squares float64
+	if l.Count > 0 {
+		squares = max(0, l.Squares-l.Sum*l.Sum/l.Count)
+	}
+	return math.Sqrt((squares + priorLevels*priorDrift*priorDrift) / (max(0, l.Count-1) + priorLevels))
 }

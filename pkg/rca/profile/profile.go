@@ -57,6 +57,13 @@ type Profile struct {
 	// counts the later ones.
 	Marks    [2]evidence.Time
 	Unmarked float64
+	// Group has the latest requests, which are too few for a level.
+	Group Group
+}
+
+// Group is a number of consecutive requests, and the sum of the logarithms of their seconds.
+type Group struct {
+	Count, Sum float64
 }
 
 // Sums adds up requests. Older ones have less weight.
@@ -64,6 +71,7 @@ type Sums struct {
 	// Requests and Timed are as in evidence.Entry.
 	Requests, Timed float64
 	Durations       Histogram
+	Levels          Levels
 	Charges         []Charge
 }
 
@@ -90,9 +98,17 @@ func (p *Profile) Hold(e *evidence.Entry, window int) {
 
 	for _, b := range Durations(e, window) {
 		held.Durations.add(b.Index, b.Count)
+		p.Group.Count += b.Count
+		p.Group.Sum += b.Count * Log(b.Index)
 	}
 
 	p.updateWeight(e, window)
+
+	if p.Group.Count >= levelRequests*max(1, p.Weight) {
+		level := p.Group.Sum / p.Group.Count
+		held.Levels.add(Levels{Count: 1, Sum: level, Squares: level * level})
+		p.Group = Group{}
+	}
 
 	// A few timeouts would otherwise dominate the mean.
 	scale := 1.0
@@ -136,6 +152,11 @@ func (p *Profile) updateWeight(e *evidence.Entry, window int) {
 
 // Discard forgets the held requests.
 func (p *Profile) Discard() {
+	p.Group = Group{}
+	p.clearHeld()
+}
+
+func (p *Profile) clearHeld() {
 	p.Held = Sums{Durations: Histogram{Counts: p.Held.Durations.Counts[:0]}, Charges: p.Held.Charges[:0]}
 }
 
@@ -144,6 +165,7 @@ func (p *Profile) Learn() {
 	usual, held := &p.Usual, &p.Held
 	usual.Requests += held.Requests
 	usual.Timed += held.Timed
+	usual.Levels.add(held.Levels)
 
 	for i, count := range held.Durations.Counts {
 		usual.Durations.add(held.Durations.First+int32(i), count)
@@ -164,7 +186,7 @@ func (p *Profile) Learn() {
 		p.refresh()
 	}
 
-	p.Discard()
+	p.clearHeld()
 }
 
 func (p *Profile) refresh() {
@@ -175,6 +197,7 @@ func (p *Profile) refresh() {
 	}
 
 	p.Latency = p.Usual.Durations.summary()
+	p.Latency.Drift = p.Usual.Levels.deviation()
 	p.Refreshed = p.Seen
 	p.Unsummarized = 0
 }
@@ -182,13 +205,13 @@ func (p *Profile) refresh() {
 // WasNormalAfter reports whether several requests that ended after t were normal.
 func (p *Profile) WasNormalAfter(t evidence.Time) bool { return p.Marks[0] > t }
 
-// Harmed returns the number of usual requests with a counted kind of harm that an owner is responsible for. An
+// Harmed returns the number of requests with a counted kind of harm that an owner is responsible for. An
 // empty owner stands for all.
-func (p *Profile) Harmed(kind harm.Kind, owner string) (harmed float64) {
+func (s *Sums) Harmed(kind harm.Kind, owner string) (harmed float64) {
 	k := slices.Index(harm.CountedKinds[:], kind)
 
-	for i := range p.Usual.Charges {
-		if c := &p.Usual.Charges[i]; owner == "" || c.Owner == owner {
+	for i := range s.Charges {
+		if c := &s.Charges[i]; owner == "" || c.Owner == owner {
 			harmed += c.Harmed[k]
 		}
 	}
@@ -201,7 +224,7 @@ func (p *Profile) Requests(kind harm.Kind) float64 {
 	case harm.Slow, harm.Unfinished:
 		return p.Usual.Timed
 	case harm.Rejected:
-		return p.Usual.Requests + p.Harmed(harm.Rejected, "")
+		return p.Usual.Requests + p.Usual.Harmed(harm.Rejected, "")
 	}
 	return p.Usual.Requests
 }
@@ -276,6 +299,7 @@ func (s *Sums) scale(factor float64) {
 
 	s.Requests *= factor
 	s.Timed *= factor
+	s.Levels.scale(factor)
 
 	for i := range s.Durations.Counts {
 		s.Durations.Counts[i] *= factor
