@@ -84,7 +84,6 @@ func TestLedgerOfNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 		require.Zero(t, whole.OmittedAccounts)
 
 		for _, req := range []Request{
-			{Scope: Ledger, Services: []string{serviceID(n - 4)}},
 			{Services: []string{serviceID(n - 4)}},
 			{Causes: []string{serviceID(n - 2)}},
 			{Causes: []string{"", serviceID(n - 2)}},
@@ -100,10 +99,7 @@ func TestLedgerOfNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 			faults := rca.Locate(s)
 			require.Len(t, faults, 1)
 			require.Equal(t, serviceID(n-2), faults[0].Owner)
-
-			if req.Scope == Neighborhood {
-				require.Len(t, s.Omitted, n-4)
-			}
+			require.Len(t, s.Omitted, n-4)
 		}
 	}
 }

@@ -76,13 +76,13 @@ func (t *track) priority(next *diagnosisv1.IncidentRecord) []int64 {
 	isShownOpen := report.IsOpen(i) && t.old.GetManualEnd() == 0 && i.GetDisposition() == nil
 
 	return []int64{
-		rank(isShownOpen == report.IsOpen(next.GetIncident())), rank(causeOf(t.old) == causeOf(next)), int64(i.GetSeverity()),
+		oneIf(isShownOpen == report.IsOpen(next.GetIncident())), oneIf(causeOf(t.old) == causeOf(next)), int64(i.GetSeverity()),
 		-int64(fault(t.old).Start.Sub(fault(next).Start).Abs()),
 	}
 }
 
-func rank(isPreferred bool) int64 {
-	if isPreferred {
+func oneIf(condition bool) int64 {
+	if condition {
 		return 1
 	}
 
@@ -142,8 +142,8 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 		x, y := a.GetIncident(), b.GetIncident()
 
 		return cmp.Or(
-			cmp.Compare(rank(report.IsOpen(y)), rank(report.IsOpen(x))), cmp.Compare(y.GetSeverity(), x.GetSeverity()),
-			cmp.Compare(rank(causeOf(b) == causeOf(t.old)), rank(causeOf(a) == causeOf(t.old))),
+			cmp.Compare(oneIf(report.IsOpen(y)), oneIf(report.IsOpen(x))), cmp.Compare(y.GetSeverity(), x.GetSeverity()),
+			cmp.Compare(oneIf(causeOf(b) == causeOf(t.old)), oneIf(causeOf(a) == causeOf(t.old))),
 		)
 	})
 

@@ -63,7 +63,11 @@ func joined(first, second rca.Incident) rca.Incident {
 // live returns a pass over the five seconds before now, in which web has served a request.
 func live(now int, found ...rca.Incident) Pass {
 	r := seconds(0, now)
-	times := []evidence.Time{r.End}
+
+	var times []evidence.Time
+	for second := 5; second <= now; second += 5 {
+		times = append(times, seconds(0, second).End)
+	}
 
 	return Pass{
 		Snapshot: &evidence.Snapshot{
@@ -214,7 +218,7 @@ func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
 	late.Written = seconds(50, 400)
 
 	grown := edited(later(), isRepeated)
-	grown.Snapshot.Series[0].Times = []evidence.Time{150_000}
+	grown.Snapshot.Series = append(grown.Snapshot.Series, evidence.Series{Entity: "b", Times: []evidence.Time{150_000}})
 
 	require.Equal(t, []string{": a"}, apply(first, later()), "later data")
 	require.Equal(t, []string{": a"}, apply(first, edited(later(), isRepeated)), "restart")

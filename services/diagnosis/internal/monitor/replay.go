@@ -105,8 +105,12 @@ func (t *taskRun) firstUnrecorded() evidence.Time {
 	at := t.task.Range.Start
 
 	for _, e := range t.view.Entries {
-		if e.Live && e.Window.Fault.Overlaps(t.task.Range) {
-			at = max(at, e.Window.Fault.End)
+		switch fault := e.Window.Fault; {
+		case !fault.Overlaps(t.task.Range):
+		case e.Ongoing:
+			at = max(at, fault.End)
+		default:
+			at = max(at, fault.End.Add(firstLook))
 		}
 	}
 

@@ -1,0 +1,111 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// message is an incident message without its details.
+type message struct {
+	time evidence.Time
+	text string
+}
+
+// messages returns those of all incidents in the order of their times.
+func (h *harness) messages() (all []message) {
+	for _, i := range h.list().GetIncidents() {
+		for _, m := range i.GetMessages() {
+			kind := strings.TrimPrefix(m.GetKind().String(), "INCIDENT_MESSAGE_KIND_")
+			all = append(all, message{evidence.TimeOf(m.GetTime().AsTime()), fmt.Sprint(kind, " ", m.GetSeverity(), " ", m.GetServiceId())})
+		}
+	}
+
+	slices.SortFunc(all, func(a, b message) int { return int(a.time - b.time) })
+
+	return all
+}
+
+func newLedgerHarness(t *testing.T, slow faults) *harness {
+	h := newHarness(t, slow)
+	h.hasLedger = true
+
+	return h
+}
+
+// streamWindows sends each window when it ends. It calls between after each.
+func (h *harness) streamWindows(from, to float64, between func(window int)) {
+	const perMinute = 12
+
+	for window := int(from * perMinute); window < int(to*perMinute); window++ {
+		start, end := at(0).Add(time.Duration(window)*5*time.Second), at(0).Add(time.Duration(window+1)*5*time.Second)
+
+		h.now = end.UTC()
+		h.written = append(h.written, evidence.Range{Start: start, End: end})
+		h.run(5 * time.Second)
+		between(window)
+	}
+}
+
+func TestReplayAndRestartsSendTheLiveMessages(t *testing.T) {
+	slow := faults{"cart": minutes(3, 5), "mail": minutes(6, 8)}
+
+	live := newLedgerHarness(t, slow)
+	live.streamWindows(0, 9, func(int) {})
+
+	want := live.messages()
+	require.Len(t, want, 6, "each incident opens, escalates and resolves")
+
+	crashing := newLedgerHarness(t, slow)
+	crashing.streamWindows(0, 9, func(window int) {
+		if window%3 == 0 {
+			crashing.crash()
+		}
+	})
+	require.Equal(t, want, crashing.messages())
+
+	for _, parts := range [][][2]float64{{{0, 9}}, {{0, 9}, {0, 9}}, {{0, 4}, {4, 9}}, {{4, 9}, {0, 4}}} {
+		replay := newLedgerHarness(t, slow)
+		for _, part := range parts {
+			replay.send(part[0], part[1])
+		}
+
+		require.Equal(t, want, replay.messages(), parts)
+	}
+
+	prefix := newLedgerHarness(t, slow)
+	prefix.send(0, 6.5)
+	require.Equal(t, want[:4], prefix.messages())
+}
+
+func TestProfilesSurviveRestartAndTheLossOfTheirTelemetry(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(120, 999)})
+	h.send(0, 20)
+	h.run(time.Minute)
+	h.crash()
+
+	h.expired = at(120)
+	h.send(120, 125)
+	h.expect("cart 120-125 OPEN")
+}
+
+func TestRewrittenHistoryRemovesItsIncident(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(3, 5)})
+	h.send(0, 8)
+	h.expect("cart 3-5 RESOLVED")
+
+	id := h.latest().GetId()
+	h.slow = faults{"cart": minutes(3.25, 5)}
+	h.send(0, 8)
+	require.Equal(t, id, h.latest().GetId())
+
+	h.slow = nil
+	h.send(0, 8)
+	h.expect()
+}
