@@ -292,8 +292,8 @@ func (st *step) endTest(s Subject) {
 	t := st.Tests[s]
 	delete(st.Tests, s)
 
-	if a := st.alert(t.Alert); a != nil && s.isPooled() && s.Level == Gross {
-		a.Recovered = t.Range.End
+	if a := st.alert(t.Alert); a != nil && s.isPooled() {
+		a.Recovered = max(a.Recovered, t.Range.End)
 	}
 
 	if st.isChronic(s) && t.Health >= healthEvidence {

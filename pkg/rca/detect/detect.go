@@ -237,7 +237,7 @@ func (st *step) learn() {
 		hasEvidence := t.Evidence >= holdEvidence
 
 		// A level without an alert is as usual as the profile once it has had as many requests.
-		isEstablished := subject.Kind == harm.Slow && o.profile.Held.Timed >= o.profile.Usual.Timed
+		isEstablished := subject.Kind == harm.Slow && t.Firing && o.profile.Held.Timed >= o.profile.Usual.Timed
 
 		o.isHarmed = o.isHarmed || t.Alert != 0 || hasEvidence && pooled != nil && pooled.Alert != 0
 		o.isSuspect = o.isSuspect || hasEvidence && !isEstablished
@@ -253,7 +253,7 @@ func (st *step) learn() {
 		switch {
 		case o.isHarmed:
 			o.profile.Discard()
-		case !o.isSuspect, o.hasAlwaysFailed():
+		case !o.isSuspect, o.hasNeverSucceeded():
 			o.profile.Learn()
 			o.service.Seconds = max(o.service.Seconds, o.profile.Latency.Median)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // An alert needs minInfo harmed requests beyond the usual ones. A page needs manyHarmed, or fewHarmed if the harm is
-// gross. It is then no more than a warning.
+// gross, or minInfo if it is new and outlasts a burst. With fewer than manyHarmed, it is at most a warning.
 const minInfo, fewHarmed, manyHarmed = 4.5, 7.5, 20
 
 const (
@@ -93,7 +93,12 @@ func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool)
 	ordinary := st.ordinary(s, length)
 	isLasting := length >= lasting && share >= lastingShare && harmed >= manyHarmed
 
-	if !isLasting && harmed < max(minPage(share >= harm.CriticalShare), ordinaryCountFactor*ordinary) {
+	needed := minPage(share >= harm.CriticalShare)
+	if isNewError := t.History.Harmed == 0 && share >= lastingShare; isNewError && length > maxBurst {
+		needed = minInfo
+	}
+
+	if !isLasting && harmed < max(needed, ordinaryCountFactor*ordinary) {
 		return harm.Info, harmed > ordinary || length >= maxOrdinary
 	}
 
@@ -141,7 +146,9 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 
 	if !exceedsOrdinary || !isPerceived || !hasAccumulated {
 		followsEdit := st.isEdited(s.Owner, around(t.Range.Start, baseline.MaxRollout/2, baseline.Propagation))
-		return harm.Info, factor > ordinary || followsEdit || length >= maxOrdinary
+		ownFactor := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds)
+
+		return harm.Info, ownFactor > ordinary || followsEdit || length >= maxOrdinary
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed

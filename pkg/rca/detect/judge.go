@@ -237,14 +237,20 @@ func isChronic(p *profile.Profile) bool {
 	return requests >= minTimed && failed >= chronicShare*requests || requests >= minFailures && failed >= requests
 }
 
-// hasAlwaysFailed reports whether a rare operation is as old as its service, and has had nothing but failures. It
-// had too few requests in the first windows to be learned from them.
-func (o *observation) hasAlwaysFailed() bool {
+// hasNeverSucceeded reports whether a rare operation is as old as its service, and has had only failures and
+// rejections. It had too few requests in the first windows to be learned from them.
+func (o *observation) hasNeverSucceeded() bool {
 	const maxDistances = 3 // a longer wait for the first request has a probability of 5 %
 
 	p := o.profile
-	requests, failed := p.Usual.Requests+p.Held.Requests, p.Usual.Harmed(harm.Failed, "")+p.Held.Harmed(harm.Failed, "")
-	if requests < minFailures || requests > minTimed || failed < requests {
+
+	var requests, succeeded float64
+	for _, sums := range []*profile.Sums{&p.Usual, &p.Held} {
+		requests += sums.Requests + sums.Harmed(harm.Rejected, "")
+		succeeded += sums.Requests - sums.Harmed(harm.Failed, "")
+	}
+
+	if requests < minFailures || requests > minTimed || succeeded > 0 {
 		return false
 	}
 
