@@ -19,7 +19,7 @@ const (
 	harmEvidence = 14
 	// editEvidence replaces it for failures that begin with an edit of their owner. That test is made once per
 	// edit, instead of all the time.
-	editEvidence = 11
+	editEvidence = 10
 	// windowEvidence is the most that one window adds or removes. The requests of a window are not independent: a
 	// pause of 10 s harms all requests in three windows.
 	windowEvidence = harmEvidence / 4.0

@@ -236,8 +236,8 @@ func (st *step) learn() {
 		pooled := st.Tests[subject.pooled()]
 		hasEvidence := t.Evidence >= holdEvidence
 
-		// A level without an alert is as usual as the profile once it has had as many requests.
-		isEstablished := subject.Kind == harm.Slow && t.Firing && o.profile.Held.Timed >= o.profile.Usual.Timed
+		// A level that has raised no alert in twice the requests of the profile is the more usual one.
+		isEstablished := subject.Kind == harm.Slow && o.profile.Held.Timed >= 2*o.profile.Usual.Timed
 
 		o.isHarmed = o.isHarmed || t.Alert != 0 || hasEvidence && pooled != nil && pooled.Alert != 0
 		o.isSuspect = o.isSuspect || hasEvidence && !isEstablished

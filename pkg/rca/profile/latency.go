@@ -10,8 +10,9 @@ import (
 const (
 	// levelRequests is the smallest number of requests that have a level.
 	levelRequests = 10
-	// A new profile assumes priorLevels with the deviation priorDrift. Two real services had 0.26 and 0.39.
-	priorDrift, priorLevels = 0.4, 3
+	// A new profile assumes priorLevels with the deviation priorDrift. That is more than the 0.26 and 0.39 of
+	// two real services, because the first minute says little about the next.
+	priorDrift, priorLevels = 0.5, 3
 )
 
 // Histogram has the counts of consecutive buckets of durations. The zero value is empty.
@@ -147,11 +148,14 @@ func (l *Levels) scale(factor float64) {
 	l.Squares *= factor
 }
 
-// deviation returns the standard deviation of the levels. It is near priorDrift while there are few.
-func (l *Levels) deviation() float64 {
+// deviation returns the standard deviation of the levels. While there are few, it is near a prior value, which
+// includes the sampling error of requests with the given deviation.
+func (l *Levels) deviation(ofRequests float64) float64 {
+	prior := priorDrift*priorDrift + ofRequests*ofRequests/levelRequests
+
 	var squares float64
 	if l.Count > 0 {
 		squares = max(0, l.Squares-l.Sum*l.Sum/l.Count)
 	}
-	return math.Sqrt((squares + priorLevels*priorDrift*priorDrift) / (max(0, l.Count-1) + priorLevels))
+	return math.Sqrt((squares + priorLevels*prior) / (max(0, l.Count-1) + priorLevels))
 }

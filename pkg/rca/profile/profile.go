@@ -197,7 +197,7 @@ func (p *Profile) refresh() {
 	}
 
 	p.Latency = p.Usual.Durations.summary()
-	p.Latency.Drift = p.Usual.Levels.deviation()
+	p.Latency.Drift = p.Usual.Levels.deviation(p.Latency.Deviation)
 	p.Refreshed = p.Seen
 	p.Unsummarized = 0
 }
