@@ -123,7 +123,7 @@ func (x *ledgerIndex) isReached(selected map[string]bool, id string) bool {
 // neighborhood, it adds the faults in that part to the causes and the harmed services.
 func (c *collection) readLedger(ctx context.Context) ([]*snapshot.Series, error) {
 	if c.Scope == OnlySeries {
-		return c.read(ctx, ledgerRequest(c.Services))
+		return nil, nil
 	}
 
 	if c.index == nil || c.Scope != Neighborhood {

@@ -26,7 +26,7 @@ const (
 	NeighborhoodAndOverview
 	// Ledger has only Snapshot.Entries. With a checkpoint, it omits history.
 	Ledger
-	// OnlySeries omits history, traces and events. The ledger and the series that are derived from spans
+	// OnlySeries omits history, the ledger, traces and events. The series that are derived from spans
 	// and logs are limited to Request.Services.
 	OnlySeries
 )

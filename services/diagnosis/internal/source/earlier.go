@@ -8,6 +8,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
 
@@ -69,11 +71,11 @@ func shift(r evidence.Range, lag time.Duration) evidence.Range {
 }
 
 // scope returns the times and the sorted entities that a comparison of the incidents needs. Incidents
-// that consist of bad states are never usual.
+// that consist of bad states are never usual, and detection remembers the earlier days of the request ledger.
 func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request) {
 	var compared []rca.Incident
 	for _, i := range incidents {
-		if len(i.Window.Baseline) > 0 {
+		if len(i.Window.Baseline) > 0 && !isAlert(i) {
 			compared = append(compared, i)
 			req.Services = append(req.Services, i.Impact.Entities...)
 		}
@@ -105,4 +107,9 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 
 	req.Range = widened(r)
 	return req
+}
+
+// isAlert reports whether the profiles of its operations have shown the harm of an incident.
+func isAlert(i rca.Incident) bool {
+	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Peer != "" && e.Harm != "" && e.Harm != string(harm.Missing) })
 }
