@@ -38,7 +38,7 @@ type diagnoseCmd struct {
 func (*diagnoseCmd) Help() string {
 	return `Without files, the server explains the time range, whether or not it has an incident.
 
-With files, no server is needed. The command prints the incidents that involve --service. With --start or --end, it explains that time range instead.`
+With files, no server is needed. The command prints the incidents that involve --service, and the messages that they would have caused. With --start or --end, it explains that time range instead.`
 }
 
 // Validate rejects the flags that would be ignored. It allows them in the environment and the
@@ -147,7 +147,8 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	return c.writeIncidents(out, incidents, caveats)
 }
 
-// writeIncidents prints a table of the incidents that involve --service, their details and the caveats.
+// writeIncidents prints a table of the incidents that involve --service, their messages, their details and
+// the caveats.
 func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident, caveats offline.Caveats) error {
 	matchesService := func(id string) bool { return entity.MatchService(c.Service, id) }
 	var incidents []*diagnosisv1.Incident
@@ -162,6 +163,8 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 	if len(incidents) > 0 || caveats.Text() == "" {
 		sections = append(sections, incidentcmd.FormatIncidents(incidents))
 	}
+
+	sections = append(sections, incidentcmd.FormatMessages(incidents))
 
 	for _, i := range incidents {
 		sections = append(sections, incidentcmd.FormatIncident(i))

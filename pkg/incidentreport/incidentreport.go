@@ -29,7 +29,7 @@ var source string
 
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
-	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors,
+	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors, "messages": Messages,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"percent": func(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) },
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {

@@ -9,7 +9,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// FormatIncident returns the summary of an incident, followed by its reasoning and timeline.
+// FormatIncident returns the summary of an incident, followed by its reasoning, timeline and messages.
 func FormatIncident(i *diagnosisv1.Incident) string {
 	var first *diagnosisv1.Cause
 	if len(i.GetCauses()) > 0 {
@@ -22,7 +22,8 @@ func FormatIncident(i *diagnosisv1.Incident) string {
 		cli.Section("Evidence", evidence(first)),
 		cli.Section("Ranked causes", ranked(i.GetCauses())),
 		cli.Section("Rejected alternatives", rejected(i.GetRejectedCauses())),
-		cli.Section("Timeline", timeline(i.GetTimeline())))
+		cli.Section("Timeline", timeline(i.GetTimeline())),
+		cli.Section("Messages", messages(i)))
 }
 
 // FormatDiagnosis returns the details of an on-demand diagnosis and of the concurrent faults.
@@ -137,6 +138,18 @@ func rejected(causes []*diagnosisv1.RejectedCause) (t cli.Table) {
 func timeline(events []*diagnosisv1.TimelineEvent) (t cli.Table) {
 	for _, e := range events {
 		t.Row(incidentreport.FormatTime(e.GetTime()), e.GetDescription())
+	}
+	return t
+}
+
+func messages(i *diagnosisv1.Incident) (t cli.Table) {
+	for _, m := range incidentreport.Messages(i) {
+		text := m.Label() + ", " + incidentreport.EnumWord(m.GetSeverity())
+		if m.HasNewTitle {
+			text += ": " + m.GetTitle()
+		}
+
+		t.Row(incidentreport.FormatTime(m.GetTime()), "after "+m.Delay.String(), text)
 	}
 	return t
 }

@@ -31,6 +31,20 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 	return t.Format("")
 }
 
+// FormatMessages returns a table of the messages of some incidents, oldest first, or "" if they have none.
+func FormatMessages(incidents []*diagnosisv1.Incident) string {
+	all := incidentreport.Messages(incidents...)
+	if len(all) == 0 {
+		return ""
+	}
+
+	t := cli.Table{{"TIME", "AFTER", "KIND", "SEVERITY", "TITLE"}}
+	for _, m := range all {
+		t.Row(incidentreport.FormatTime(m.GetTime()), m.Delay.String(), m.Label(), incidentreport.EnumWord(m.GetSeverity()), m.GetTitle())
+	}
+	return cli.Section("Messages that would have been sent", t)
+}
+
 // formatChanges returns a table with one row per change.
 func formatChanges(changes []*diagnosisv1.Change) string {
 	if len(changes) == 0 {

@@ -41,6 +41,7 @@ func TestIncidentOfEarlierVersionIsMasked(t *testing.T) {
 		return &diagnosisv1.Incident{
 			Id: "token=1", Services: []string{"token=1"}, Warnings: []string{"http://a:" + secret + "@b"},
 			Causes: []*diagnosisv1.Cause{{Explanation: description}},
+			Title:  description, Messages: []*diagnosisv1.IncidentMessage{{Title: description}},
 			Changes: []*diagnosisv1.Change{{Description: description, Fields: []*diagnosisv1.FieldChange{
 				{Path: "data.site.xml", Before: fmt.Sprintf(file, ""), After: after, Redacted: isRedacted},
 				{Path: "data.TIMEOUT", Before: "3s", After: "5ms"},

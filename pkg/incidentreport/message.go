@@ -1,0 +1,66 @@
+package incidentreport
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// Message is a message of an incident, with the properties that depend on the incident and its earlier messages.
+type Message struct {
+	*diagnosisv1.IncidentMessage
+	// IsPage is true for the first message above the severity INFO since the incident opened or reopened.
+	IsPage bool
+	// HasNewTitle is false if the previous message of the incident has the same title.
+	HasNewTitle bool
+	// Delay is the time since the start of the incident, rounded to seconds.
+	Delay time.Duration
+}
+
+// Messages returns the messages of some incidents, oldest first.
+func Messages(incidents ...*diagnosisv1.Incident) []Message {
+	var all []Message
+	for _, i := range incidents {
+		all = append(all, messagesOf(i)...)
+	}
+
+	slices.SortStableFunc(all, func(a, b Message) int { return a.GetTime().AsTime().Compare(b.GetTime().AsTime()) })
+	return all
+}
+
+func messagesOf(i *diagnosisv1.Incident) (messages []Message) {
+	var hasPaged bool
+	var title string
+
+	for _, m := range i.GetMessages() {
+		if m.GetKind() == diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_OPENED {
+			hasPaged = false
+		}
+
+		isResolution := m.GetKind() == diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_RESOLVED
+		isUrgent := m.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO && !isResolution
+		delay := m.GetTime().AsTime().Sub(i.GetStartTime().AsTime())
+
+		messages = append(messages, Message{
+			IncidentMessage: m,
+			IsPage:          isUrgent && !hasPaged,
+			HasNewTitle:     m.GetTitle() != title,
+			Delay:           delay.Round(time.Second),
+		})
+
+		hasPaged = hasPaged || isUrgent
+		title = m.GetTitle()
+	}
+	return messages
+}
+
+// Label returns the kind of m in words, such as "cause changed" or "opened (page)".
+func (m Message) Label() string {
+	kind := strings.ReplaceAll(EnumWord(m.GetKind()), "_", " ")
+	if m.IsPage {
+		return kind + " (page)"
+	}
+	return kind
+}
