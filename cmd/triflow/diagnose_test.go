@@ -22,6 +22,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/internal/testenv"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	"github.com/triflow/triflow/services/diagnosis"
 )
 
@@ -132,10 +133,12 @@ func TestAnalysisShowsProgress(t *testing.T) {
 			return err
 		}
 
+		api := diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL)
+
 		assert.EventuallyWithT(t, func(t *assert.CollectT) {
-			completed, err := offline.CompletedAnalyses(ctx, client)
+			page, err := api.ListIncidents(ctx, connect.NewRequest(new(diagnosisv1.ListIncidentsRequest)))
 			require.NoError(t, err)
-			require.Positive(t, completed)
+			require.WithinRange(t, page.Msg.GetAnalyzedUntil().AsTime(), recordingStart.Add(-time.Hour), recordingStart.Add(time.Hour))
 		}, time.Minute, 100*time.Millisecond)
 		return nil
 	})

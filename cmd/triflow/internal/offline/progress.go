@@ -45,8 +45,8 @@ func (p *Progress) ingesting(reached time.Time, sent, total int) {
 	p.show("Ingesting: %s (%d%%)", reached.UTC().Format(time.RFC3339), 100*sent/total)
 }
 
-func (p *Progress) analyzing(elapsed time.Duration) {
-	p.show("Analyzing: %v", elapsed.Truncate(time.Second))
+func (p *Progress) analyzing(reached time.Time, elapsed time.Duration) {
+	p.show("Analyzing: %s (%v elapsed)", reached.UTC().Format(time.RFC3339), elapsed.Truncate(time.Second))
 }
 
 func (p *Progress) show(format string, args ...any) {

@@ -85,6 +85,10 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		out.AnalyzedTime = timestamppb.New(t)
 	}
 
+	if t, ok := srv.Monitor.AnalyzedUntil(name); ok {
+		out.AnalyzedUntil = timestamppb.New(t.UTC())
+	}
+
 	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool {
 		if before != "" && e.ID >= before {
 			return false
