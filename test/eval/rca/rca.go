@@ -45,6 +45,7 @@ type setResult struct {
 
 type caseResult struct {
 	grade.Result
+	pages    grade.Pages
 	duration time.Duration
 	// evidence has no Snapshot in a variant.
 	evidence fit.Case
@@ -117,7 +118,7 @@ func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, 
 	return results, errors.Join(group.Wait(), server.Stop())
 }
 
-// replay grades the incidents that the telemetry alone opens.
+// replay grades the incidents that the telemetry alone opens, and their pages.
 func (r *caseResult) replay(ctx context.Context, tenant replay.Tenant, c dataset.Case) (grade.Truth, error) {
 	data, err := c.Load()
 	if err != nil {
@@ -129,6 +130,8 @@ func (r *caseResult) replay(ctx context.Context, tenant replay.Tenant, c dataset
 
 	incidents, err := tenant.Incidents(ctx)
 	r.Result, r.duration = data.Truth.Match(incidents), data.Truth.End.Sub(data.Truth.Start)
+	r.pages = data.Truth.MatchPages(incidents)
+
 	return data.Truth, err
 }
 

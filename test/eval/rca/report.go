@@ -12,7 +12,14 @@ import (
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
-const incidentsText = `Each case is sent over OTLP as its own tenant, without the fault time. The answer to a fault is the
+const pagesText = `Each case is sent over OTLP as its own tenant, without the fault time. A page is the first message above
+info since an incident opened or reopened, and uses only the telemetry up to its time. It is in time until
+30 s, or one sample interval, after the end of the fault. It is right if it also names the right entity. The
+delay is that of the right pages, from the start of the fault. Further pages for a fault are repeated, and
+pages without a fault are false. A false all-clear resolves an incident that paged while its fault goes
+on. The last column is from the next table.`
+
+const incidentsText = `These are the incidents in hindsight, after all telemetry was analyzed. The answer to a fault is the
 overlapping incident of /api/v1/incidents whose start is nearest to it; n faults that start together
 share the n nearest. Other incidents are duplicates if they start during the fault, and false if they
 start outside all known faults. Hours is the length of the telemetry, including fault-free cases. The
@@ -24,7 +31,35 @@ traces and logs before the case. The later tables exclude them.`
 
 func report(sets []setResult) string {
 	main := slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Variant })
-	return incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + ablationTable(main) + wrongTable(main)
+	return pagesTable(sets) + incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + ablationTable(main) +
+		wrongPagesTable(main) + wrongTable(main)
+}
+
+func pagesTable(sets []setResult) string {
+	t := newTable("Pages", pagesText,
+		"Set", "Faults", "Paged in time", "First page right", "Median delay", "Repeated", "False", "False all-clears", "Right in hindsight")
+
+	for _, s := range sets {
+		var pages grade.Pages
+		var hindsight grade.Totals
+
+		for _, r := range s.results {
+			pages.Add(r.pages)
+			hindsight.Add(r.Outcomes...)
+		}
+
+		faults := len(pages.First)
+		right, median := pages.Right()
+
+		delay := "-"
+		if right > 0 {
+			delay = fmt.Sprintf("%.0f s", median.Seconds())
+		}
+
+		t.row(s.Name, faults, share(pages.InTime(), faults), share(right, faults), delay,
+			len(pages.Repeated), len(pages.False), len(pages.FalseAllClears), share(hindsight.First, faults))
+	}
+	return t.String()
 }
 
 func incidentsTable(sets []setResult) string {
@@ -122,6 +157,42 @@ func ablationTable(sets []setResult) string {
 		add(feature, weights[feature], string(feature))
 	}
 	return t.String()
+}
+
+func wrongPagesTable(sets []setResult) string {
+	t := newTable("Wrong pages", "Cases with a first page that is missing or names the wrong entity, or with unwanted messages.", "Set", "Case", "Problems")
+
+	for _, s := range sets {
+		for i, r := range s.results {
+			if problems := pageProblems(r.pages); len(problems) > 0 {
+				t.row(s.Name, s.Cases[i].Name, strings.Join(problems, "; "))
+			}
+		}
+	}
+	return t.String()
+}
+
+func pageProblems(pages grade.Pages) (problems []string) {
+	for _, first := range pages.First {
+		switch {
+		case first.Page == nil:
+			problems = append(problems, first.Fault.Name+": no page in time")
+		case !first.Right():
+			problems = append(problems, fmt.Sprintf("%s: %s instead of %s", first.Fault.Name, cmp.Or(first.Page.Cause.Service, "no cause"), first.Fault.Service))
+		}
+	}
+
+	add := func(label string, unwanted []grade.Notification) {
+		if len(unwanted) > 0 {
+			problems = append(problems, fmt.Sprintf("%s: %d", label, len(unwanted)))
+		}
+	}
+
+	add("repeated", pages.Repeated)
+	add("false", pages.False)
+	add("false all-clears", pages.FalseAllClears)
+
+	return problems
 }
 
 func wrongTable(sets []setResult) string {

@@ -19,8 +19,10 @@ import (
 // maxOverhang is the time by which a fault may outlast the telemetry.
 const maxOverhang = time.Hour
 
-// annotation is a truth.json that is written by hand. The package comment describes its fields.
+// annotation is a truth.json that is written by hand, or an element of faults.json. The package comment
+// describes its fields.
 type annotation struct {
+	Name            string
 	StartUnix       float64 `json:"start_unix"`
 	EndUnix         float64 `json:"end_unix"`
 	Entities, Kinds []string
@@ -39,38 +41,40 @@ func hasLabelledRanges(dir string) bool {
 	return err == nil && len(a.Labelled) > 0
 }
 
-// readAnnotation converts the annotation of the given requests.
-func readAnnotation(path string, requests []Request) (grade.Truth, error) {
+// readStrictJSON decodes a file that must have no unknown fields.
+func readStrictJSON(path string, value any) error {
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return grade.Truth{}, err
+		return err
 	}
 
-	var a annotation
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&a); err != nil {
-		return grade.Truth{}, err
-	}
+	return decoder.Decode(value)
+}
 
+// annotatedTruth converts the annotations of the given requests.
+func annotatedTruth(requests []Request, annotations ...annotation) (grade.Truth, error) {
 	first, last, err := extent(requests)
 	if err != nil {
 		return grade.Truth{}, err
 	}
-	if err := a.validate(first, last); err != nil {
-		return grade.Truth{}, err
-	}
 
-	name := filepath.Base(filepath.Dir(path))
 	truth := grade.Truth{Start: first.Add(-eventtime.Step), End: last.Add(eventtime.Step)}
 
-	switch {
-	case a.Faults > 1:
-		for _, entity := range a.Entities {
-			truth.Faults = append(truth.Faults, a.fault(name+"-"+entity, entity))
+	for _, a := range annotations {
+		if err := a.validate(first, last); err != nil {
+			return grade.Truth{}, err
 		}
-	case len(a.Entities) > 0:
-		truth.Faults = []grade.Fault{a.fault(name, a.Entities...)}
+
+		switch {
+		case a.Faults > 1:
+			for _, entity := range a.Entities {
+				truth.Faults = append(truth.Faults, a.fault(a.Name+"-"+entity, entity))
+			}
+		case len(a.Entities) > 0:
+			truth.Faults = append(truth.Faults, a.fault(a.Name, a.Entities...))
+		}
 	}
 	return truth, nil
 }

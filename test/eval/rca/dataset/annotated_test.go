@@ -50,6 +50,29 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 	require.Equal(t, []string{"rate/"}, faults["two"][1].Also)
 }
 
+func TestRecordingWithSequenceOfFaults(t *testing.T) {
+	const telemetry = `{"resourceLogs":[{"timeUnixNano":"100000000000"},{"timeUnixNano":"900000000000"}]}`
+	const faults = `[{"name":"first","start_unix":200,"end_unix":260,"entities":["db"]}, {"name":"harmless","entities":[]},
+		{"name":"second","start_unix":600,"end_unix":660,"entities":["api"]}]`
+
+	encoder, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.json"), []byte(faults), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "otlp.jsonl.zst"), encoder.EncodeAll([]byte(telemetry), nil), 0o600))
+
+	cases := Recordings("own", filepath.Dir(dir)).Cases
+	require.Len(t, cases, 1)
+
+	data, err := cases[0].Load()
+	require.NoError(t, err)
+	require.Equal(t, []grade.Fault{
+		{Name: "first", Service: "db", Start: time.Unix(200, 0), End: time.Unix(260, 0), Also: []string{"db/"}},
+		{Name: "second", Service: "api", Start: time.Unix(600, 0), End: time.Unix(660, 0), Also: []string{"api/"}},
+	}, data.Truth.Faults)
+}
+
 func TestLoadRecordingChecksItsInput(t *testing.T) {
 	// It has spaces, a numeric time and a blank line, as Python programs write them.
 	const telemetry = `{"resourceLogs": [{"timeUnixNano": 100000000000}]}` + "\n\n" + `{"resourceLogs": [{"timeUnixNano": "300000000000"}]}` + "\n"

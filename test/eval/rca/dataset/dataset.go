@@ -6,6 +6,7 @@
 //	pymicro              PyMicro: one latency series per service
 //	rootcausebench       RootCauseBench: scripted metrics, traces, logs and deploys
 //	*/*/truth.json       recordings, beside otlp.jsonl.zst or telemetry.jsonl.zst
+//	*/*/faults.json      recordings with a sequence of faults
 //
 // The converters document their files. The telemetry never depends on the true cause.
 //
@@ -19,6 +20,8 @@
 //	faults                the number of simultaneous faults; if above 1, entities has one name for each
 //	labelled              anomalous ranges without a known cause; such a case is skipped
 //	description           a comment, as are injected_in, object and field
+//
+// A faults.json is a list of annotations, each with the additional field name.
 package dataset
 
 import (
@@ -88,6 +91,8 @@ func Recordings(name string, dirs ...string) Set {
 				s.Cases = append(s.Cases, c)
 			}
 		}
+
+		s.Cases = append(s.Cases, casesWith(dir, "*/faults.json", loadSequence)...)
 	}
 	return s
 }

@@ -16,12 +16,7 @@ import (
 // LoadRecording reads truth.json and the telemetry beside it, which has one request per line. The
 // requests stay JSON, so the result does not depend on the file reader of "triflow diagnose".
 func LoadRecording(dir string) (*Data, error) {
-	files := append(glob(dir, "otlp.jsonl.zst"), glob(dir, "telemetry.jsonl.zst")...)
-	if len(files) != 1 {
-		return nil, fmt.Errorf("%s must contain either otlp.jsonl.zst or telemetry.jsonl.zst", dir)
-	}
-
-	requests, err := readRequests(files[0])
+	requests, err := readRequests(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -37,14 +32,48 @@ func LoadRecording(dir string) (*Data, error) {
 		return d, readJSON(path, &d.Truth)
 	}
 
-	d.Truth, err = readAnnotation(path, requests)
+	a := annotation{Name: filepath.Base(dir)}
+	if err := readStrictJSON(path, &a); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+
+	d.Truth, err = annotatedTruth(requests, a)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
 }
 
-func readRequests(path string) ([]Request, error) {
+// loadSequence reads faults.json and the telemetry beside it.
+func loadSequence(dir string) (*Data, error) {
+	requests, err := readRequests(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	path := filepath.Join(dir, "faults.json")
+
+	var annotations []annotation
+	if err := readStrictJSON(path, &annotations); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+
+	truth, err := annotatedTruth(requests, annotations...)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return &Data{Requests: requests, Truth: truth}, nil
+}
+
+// readRequests reads the telemetry of the recording in dir.
+func readRequests(dir string) ([]Request, error) {
+	files := append(glob(dir, "otlp.jsonl.zst"), glob(dir, "telemetry.jsonl.zst")...)
+	if len(files) != 1 {
+		return nil, fmt.Errorf("%s must contain either otlp.jsonl.zst or telemetry.jsonl.zst", dir)
+	}
+
+	path := files[0]
+
 	lines, err := decompress(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

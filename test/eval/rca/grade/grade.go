@@ -1,4 +1,4 @@
-// Package grade compares incidents with the faults that were injected.
+// Package grade compares incidents and their pages with the faults that were injected.
 package grade
 
 import (
@@ -38,6 +38,7 @@ type Incident struct {
 	ID, Verdict        string
 	StartTime, EndTime time.Time
 	Causes             []Cause
+	Messages           []Message
 }
 
 // Cause is a ranked cause.
@@ -121,9 +122,7 @@ func (t *Truth) Match(incidents []Incident) Result {
 	}
 
 	for i, incident := range incidents {
-		startsDuring := func(f Fault) bool {
-			return !incident.StartTime.Before(f.Start.Add(-t.tolerance())) && incident.StartTime.Before(f.End.Add(t.tolerance()))
-		}
+		startsDuring := func(f Fault) bool { return t.startsDuring(incident, f) }
 		switch {
 		case assigned[i] || slices.ContainsFunc(t.Ungraded, startsDuring):
 			continue
@@ -142,6 +141,20 @@ func (t *Truth) Match(incidents []Incident) Result {
 
 func (t *Truth) tolerance() time.Duration { return max(minTolerance, t.Interval) }
 
+func (t *Truth) startsDuring(i Incident, f Fault) bool {
+	return !i.StartTime.Before(f.Start.Add(-t.tolerance())) && i.StartTime.Before(f.End.Add(t.tolerance()))
+}
+
+// startingWith returns the indexes of the faults that start together with f, including its own.
+func (t *Truth) startingWith(f Fault) (indexes []int) {
+	for i, other := range t.Faults {
+		if other.Start.Sub(f.Start).Abs() <= t.tolerance() {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
 // nearest returns the indexes of the incidents that may answer f.
 func (t *Truth) nearest(f Fault, incidents []Incident) []int {
 	var found []int
@@ -153,14 +166,7 @@ func (t *Truth) nearest(f Fault, incidents []Incident) []int {
 	slices.SortStableFunc(found, func(a, b int) int {
 		return cmp.Compare(incidents[a].StartTime.Sub(f.Start).Abs(), incidents[b].StartTime.Sub(f.Start).Abs())
 	})
-
-	together := 0
-	for _, other := range t.Faults {
-		if other.Start.Sub(f.Start).Abs() <= t.tolerance() {
-			together++
-		}
-	}
-	return found[:min(together, len(found))]
+	return found[:min(len(t.startingWith(f)), len(found))]
 }
 
 // HighConfidence is the confidence from which Totals counts an answer as confident.
