@@ -5,6 +5,7 @@ import {
   ChangeKind,
   type CreateMuteRequest,
   type DiagnoseRequest,
+  IncidentMessageKind,
   IncidentState,
   type SetDispositionRequest,
   Severity,
@@ -97,6 +98,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
         unit: "s",
         points: points.map((p) => ({ ...p, owners: { cart: p.value - 0.01, frontend: 0.01 } })),
         baseline: 0.02,
+        usualRange: { low: 0.012, high: 0.035 },
       },
     },
     history: {
@@ -119,6 +121,10 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       ],
     },
     timeline: [{ time: at(20), description: "The incident started." }],
+    messages: [
+      { time: at(30), kind: IncidentMessageKind.OPENED, severity: Severity.INFO, title: "cart is slow" },
+      { time: at(55), kind: IncidentMessageKind.ESCALATED, severity: Severity.WARNING, title: "cart is slow" },
+    ],
     anomalies: [anomaly],
   };
 

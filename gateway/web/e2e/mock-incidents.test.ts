@@ -39,7 +39,8 @@ test("summarizes an incident on the first screen", async () => {
   await page.getByText("No plan: No playbook matches.").waitFor();
 
   const answers = {
-    "Who is harmed?": /750 requests.*frontend: latency, by owner:cartfrontend.*Deploy: cart 2.0/s,
+    "Who is harmed?":
+      /750 requests.*frontend: latency, by owner:cartfrontendUsual range 12 ms to 35 ms.*Deploy: cart 2.0/s,
     "Where?":
       /Possible cause.*cartbad deploy · version 2.0.*frontend.*charged for 96%.*Tied with cart-db, slow dependency/s,
     "How?": /Only version 2.0.*lock wait timeout.*Example trace/s,
@@ -63,6 +64,8 @@ test("summarizes an incident on the first screen", async () => {
   for (const summary of await page.locator(".fold > summary").all()) await summary.click();
   expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
   await page.getByText("The incident started.").waitFor();
+  await page.getByText("Opened after 10 s · Info · cart is slow").waitFor();
+  await page.getByText("Escalated after 35 s · Warning", { exact: true }).waitFor();
   expect(await page.getByText("Latency rose from 20 ms to 200 ms.").count()).toBe(1);
   await expectAccessible(page);
 });

@@ -57,6 +57,8 @@ export interface ChartProps {
   stacked?: boolean;
   /** Periods to shade as anomalous. */
   periods?: Bounds[];
+  /** The range in which the values, or the totals of a stacked chart, usually lie. */
+  usualRange?: { low: number; high: number };
   /** Events such as deploys. */
   markers?: { time: number; label: string }[];
   /** The searches for the data behind the chart, its PromQL query, and the URL of the signals of its incident. */
@@ -68,7 +70,7 @@ const minDrag = 5;
 
 /** A chart that shows values on hover, zooms on drag, and links to the traces and logs of its range. */
 export function Chart(props: ChartProps) {
-  const { label, lines, bounds, barMillis, stacked, periods, markers, related } = props;
+  const { label, lines, bounds, barMillis, stacked, periods, usualRange, markers, related } = props;
   const [readout, setReadout] = useState("");
   const [zoom, setZoom] = useState<Bounds>();
   // The plot outlives renders, so its callbacks read the latest props.
@@ -123,17 +125,18 @@ export function Chart(props: ChartProps) {
             return [from, to];
           },
         },
-        y: { range: (_, min, max) => withHeadroom(yRange(min, max, latest.current.lines), latest.current) },
+        y: { range: (_, min, max) => withHeadroom(yRange(min, max, latest.current), latest.current) },
       },
       cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } },
       hooks: {
         setCursor: [(u) => setReadout((stacked ? stackedValue : nearestValue)(u, latest.current))],
         setSelect: [onSelect],
         drawAxes: [(u) => drawClipped(u, drawBackground), (u) => drawClipped(u, drawMarkers)],
+        draw: [(u) => drawClipped(u, drawUsualRange)],
       },
     },
     `${lines.length} ${barMillis} ${stacked}`,
-    [lines, bounds, zoom, periods, markers],
+    [lines, bounds, zoom, periods, usualRange, markers],
   );
 
   const times = data[0];
@@ -276,8 +279,10 @@ function timeLabels(ticks: number[]): string[] {
 }
 
 /** Returns a y-axis range for the values and baselines. With a baseline, it omits zero if that would hide a small change. */
-function yRange(min: number, max: number, lines: Line[]): [number, number] {
+function yRange(min: number, max: number, { lines, usualRange }: ChartProps): [number, number] {
   const expected = lines.flatMap((line) => line.band?.map((b) => b.expected) ?? []);
+  if (usualRange) expected.push(0, usualRange.high);
+
   const [low, high] = [Math.min(min, ...expected), Math.max(max, ...expected)];
   const margin = (high - low) / 4;
   return expected.length > 0 && margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
@@ -326,6 +331,27 @@ function drawBackground(u: uPlot, { lines, periods = [] }: ChartProps): void {
     for (const b of band) ctx.lineTo(x(b.time), y(b.expected));
     ctx.stroke();
   }
+}
+
+/** Draws the usual range in front of the series, because stacked areas are opaque. */
+function drawUsualRange(u: uPlot, { usualRange }: ChartProps): void {
+  if (!usualRange) return;
+
+  const { ctx, bbox } = u;
+  const top = u.valToPos(usualRange.high, "y", true);
+  const bottom = u.valToPos(usualRange.low, "y", true);
+
+  ctx.fillStyle = ctx.strokeStyle = cssValue(u, "--text");
+  ctx.globalAlpha = 0.14;
+  ctx.fillRect(bbox.left, top, bbox.width, bottom - top);
+
+  ctx.globalAlpha = 0.7;
+  ctx.beginPath();
+  for (const y of [top, bottom]) {
+    ctx.moveTo(bbox.left, y);
+    ctx.lineTo(bbox.left + bbox.width, y);
+  }
+  ctx.stroke();
 }
 
 /** The number of rows of marker labels. */

@@ -1,7 +1,14 @@
 // Display labels for API enums.
 
 import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
-import { CauseKind, ChangeKind, HealthState, Severity, Verdict } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import {
+  CauseKind,
+  ChangeKind,
+  HealthState,
+  IncidentMessageKind,
+  Severity,
+  Verdict,
+} from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
 
@@ -76,6 +83,14 @@ export const incidentSeverityLabels: Record<Severity, [Tone, string]> = {
   [Severity.INFO]: ["off", "Info"],
   [Severity.WARNING]: ["warn", "Warning"],
   [Severity.CRITICAL]: ["bad", "Critical"],
+};
+
+export const messageLabels: Record<IncidentMessageKind, string> = {
+  [IncidentMessageKind.UNSPECIFIED]: "Changed",
+  [IncidentMessageKind.OPENED]: "Opened",
+  [IncidentMessageKind.ESCALATED]: "Escalated",
+  [IncidentMessageKind.CAUSE_CHANGED]: "Cause changed",
+  [IncidentMessageKind.RESOLVED]: "Resolved",
 };
 
 export const traceLabels: Record<TraceState, [Tone, string]> = {

@@ -79,7 +79,7 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 		return nil
 	}
 
-	stride := max(1, (to-from+faultPoints-1)/faultPoints)
+	stride := windowsPerPoint(to - from)
 	out := &diagnosisv1.Chart{Title: text(chartTitle(s)), Unit: chartUnit(s)}
 	for i := from - stride*min(baselinePoints, from/stride); i < to; i += stride {
 		end, mean := min(i+stride, to), 0.0
@@ -92,6 +92,9 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 	return out
 }
 
+// windowsPerPoint returns the number of adjacent windows that a chart averages.
+func windowsPerPoint(faultWindows int) int { return max(1, (faultWindows+faultPoints-1)/faultPoints) }
+
 // impactChart returns the chart of the harm of an incident, or nil.
 func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
 	harm := in.Impact.Series
@@ -103,10 +106,19 @@ func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
 	}
 
 	v := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)})
-	out := v.chart(harm)
 
-	if in.Impact.Series != nil && in.Impact.Worst != nil {
-		v.addOwners(out, in.Impact.Worst.SeriesByOwner())
+	out := v.chart(harm)
+	if out == nil {
+		return nil
+	}
+
+	if worst := in.Impact.Worst; worst != nil && in.Impact.Series != nil {
+		v.addOwners(out, worst.SeriesByOwner())
+
+		if worst.Normal != nil {
+			v.setUsual(out, harm, worst)
+			return out
+		}
 	}
 
 	var sum, n float64
@@ -171,7 +183,7 @@ func symptomSeries(s *evidence.Snapshot, in rca.Incident) *evidence.Series {
 }
 
 // ContinueChart adds the later points of the impact chart of found to that of i, if both show the same
-// series. It keeps the earlier points, which the snapshot of a long incident no longer has.
+// series. It keeps the usual range and the earlier points, which the snapshot of a long incident no longer has.
 func ContinueChart(i, found *diagnosisv1.Incident) {
 	chart, later := i.GetImpact().GetChart(), found.GetImpact().GetChart()
 	if chart == nil || chart.GetTitle() != later.GetTitle() {

@@ -25,6 +25,8 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
   const period = { from: millis(incident.startTime), to: incidentRange(incident).to };
   const owners = ownerLines(chart);
   const isStacked = owners.length > 0;
+  const { usualRange } = chart;
+  const usualText = usualRange && `Usual range ${format(usualRange.low)} to ${format(usualRange.high)}`;
   const { hasTraces, hasLogs } = useTelemetry(incident);
 
   const related = {
@@ -48,6 +50,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
         {!isStacked && chart.baseline !== undefined && (
           <span class="is-baseline">Baseline {format(chart.baseline)}</span>
         )}
+        {usualText && <span class="is-usual">{usualText}</span>}
         <span class="is-period">{incident.id ? "Incident" : "Analyzed range"}</span>
         {markers.map((m) => (
           <span key={`${m.time} ${m.label}`} class="sr-only">
@@ -61,6 +64,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
         stacked={isStacked}
         format={format}
         periods={[period]}
+        usualRange={usualRange}
         markers={markers}
         related={related}
       />

@@ -7,9 +7,9 @@ import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/dia
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { nextSteps } from "../../model/incident";
-import { pluralize } from "../../model/labels";
+import { incidentSeverityLabels, messageLabels, pluralize } from "../../model/labels";
 import { currentPlan, isPending, isRunning } from "../../model/plan";
-import { millis } from "../../model/time";
+import { formatDuration, millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { useRoute } from "../../router";
 import { AnomalyTable } from "../anomalies";
@@ -25,7 +25,7 @@ import { Signals } from "./signals";
 import { StateButtons } from "./state";
 import { NextSteps, Summary } from "./summary";
 
-/** An incident: its five answers, action and history, followed by the folded reasoning and timeline. */
+/** An incident: its five answers, action and history, followed by the folded reasoning, timeline and messages. */
 export function IncidentPage({ id }: { id: string }) {
   const result = useQuery(
     `incident ${id}`,
@@ -122,6 +122,7 @@ function Content({ incident }: { incident: Incident }) {
           </Fold>
         )}
         <Timeline incident={incident} />
+        {incident.messages.length > 0 && <Messages incident={incident} />}
       </div>
     </>
   );
@@ -145,6 +146,31 @@ function Timeline({ incident: { timeline, anomalies } }: { incident: Incident })
           </details>
         )}
       </div>
+    </Fold>
+  );
+}
+
+/** The notifications of an incident. A title is shown only if it differs from the previous one. */
+function Messages({ incident: { messages, live, startTime } }: { incident: Incident }) {
+  return (
+    <Fold title={live ? "Messages" : "Messages that would have been sent"} count={messages.length}>
+      <ol class="incident-timeline">
+        {messages.map(({ time, kind, severity, title }, i) => {
+          const [, severityLabel] = incidentSeverityLabels[severity];
+          const delay = formatDuration(millis(time) - millis(startTime));
+          const hasNewTitle = title !== messages[i - 1]?.title;
+
+          return (
+            <li key={i}>
+              <TimeOfDay ms={millis(time)} />{" "}
+              <span>
+                {messageLabels[kind]} after {delay} · {severityLabel}
+                {hasNewTitle && ` · ${title}`}
+              </span>
+            </li>
+          );
+        })}
+      </ol>
     </Fold>
   );
 }

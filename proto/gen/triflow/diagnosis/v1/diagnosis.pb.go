@@ -3407,7 +3407,8 @@ type Chart struct {
 	// The usual value. It is set only in Impact, if it is known. For an operation with traces it comes from the
 	// profile of the operation, and otherwise it is the mean before the fault, outside other incidents.
 	Baseline *float64 `protobuf:"fixed64,4,opt,name=baseline,proto3,oneof" json:"baseline,omitempty"`
-	// The range in which the value usually lies. It is set only in Impact, for an operation with traces.
+	// The range in which the value usually lies. It is set only in Impact, for an operation with traces
+	// whose value varies.
 	UsualRange    *UsualRange `protobuf:"bytes,5,opt,name=usual_range,json=usualRange,proto3" json:"usual_range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1617,7 +1617,8 @@ export type Chart = Message<"triflow.diagnosis.v1.Chart"> & {
   baseline?: number | undefined;
 
   /**
-   * The range in which the value usually lies. It is set only in Impact, for an operation with traces.
+   * The range in which the value usually lies. It is set only in Impact, for an operation with traces
+   * whose value varies.
    *
    * @generated from field: triflow.diagnosis.v1.UsualRange usual_range = 5;
    */
