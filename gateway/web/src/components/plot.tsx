@@ -351,6 +351,7 @@ function drawUsualRange(u: uPlot, { usualRange }: ChartProps): void {
     ctx.moveTo(bbox.left, y);
     ctx.lineTo(bbox.left + bbox.width, y);
   }
+
   ctx.stroke();
 }
 
