@@ -810,7 +810,11 @@ type Incident struct {
 	ReopenReason string `protobuf:"bytes,33,opt,name=reopen_reason,json=reopenReason,proto3" json:"reopen_reason,omitempty"`
 	// What receivers were told or, if the incident is not live, would have been told. Oldest first. An incident
 	// keeps its first message and the latest 49. User actions, mutes and plans are not included.
-	Messages      []*IncidentMessage `protobuf:"bytes,34,rep,name=messages,proto3" json:"messages,omitempty"`
+	Messages []*IncidentMessage `protobuf:"bytes,34,rep,name=messages,proto3" json:"messages,omitempty"`
+	// Whether the operations have failed since they were first seen. Such an incident gets no remediation plan.
+	Chronic bool `protobuf:"varint,35,opt,name=chronic,proto3" json:"chronic,omitempty"`
+	// Whether the incident ended without a recovery, because its level became the usual one.
+	Adopted       bool `protobuf:"varint,36,opt,name=adopted,proto3" json:"adopted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,6 +1085,20 @@ func (x *Incident) GetMessages() []*IncidentMessage {
 		return x.Messages
 	}
 	return nil
+}
+
+func (x *Incident) GetChronic() bool {
+	if x != nil {
+		return x.Chronic
+	}
+	return false
+}
+
+func (x *Incident) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
+	}
+	return false
 }
 
 // IncidentMessage is a change of an incident that causes a notification. It is a page if it is the first one
@@ -5811,6 +5829,8 @@ type ListTenantsResponse struct {
 	Tenants []string               `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
 	// How far the analysis is behind its schedule, in the tenant with the longest delay.
 	AnalysisDelay *durationpb.Duration `protobuf:"bytes,2,opt,name=analysis_delay,json=analysisDelay,proto3" json:"analysis_delay,omitempty"`
+	// How long all tenants have sent no telemetry, beyond their ordinary pauses.
+	IdleTime      *durationpb.Duration `protobuf:"bytes,3,opt,name=idle_time,json=idleTime,proto3" json:"idle_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5855,6 +5875,13 @@ func (x *ListTenantsResponse) GetTenants() []string {
 func (x *ListTenantsResponse) GetAnalysisDelay() *durationpb.Duration {
 	if x != nil {
 		return x.AnalysisDelay
+	}
+	return nil
+}
+
+func (x *ListTenantsResponse) GetIdleTime() *durationpb.Duration {
+	if x != nil {
+		return x.IdleTime
 	}
 	return nil
 }
@@ -6090,7 +6117,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xa3\r\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xd7\r\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -6129,7 +6156,9 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\ahistory\x18\x1f \x01(\v2\x1d.triflow.diagnosis.v1.HistoryR\ahistory\x12=\n" +
 	"\tdowngrade\x18  \x01(\v2\x1f.triflow.diagnosis.v1.DowngradeR\tdowngrade\x12#\n" +
 	"\rreopen_reason\x18! \x01(\tR\freopenReason\x12A\n" +
-	"\bmessages\x18\" \x03(\v2%.triflow.diagnosis.v1.IncidentMessageR\bmessages\"\xc9\x02\n" +
+	"\bmessages\x18\" \x03(\v2%.triflow.diagnosis.v1.IncidentMessageR\bmessages\x12\x18\n" +
+	"\achronic\x18# \x01(\bR\achronic\x12\x18\n" +
+	"\aadopted\x18$ \x01(\bR\aadopted\"\xc9\x02\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -6518,10 +6547,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x18ListServiceStatesRequest\"W\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
 	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
-	"\x12ListTenantsRequest\"q\n" +
+	"\x12ListTenantsRequest\"\xa9\x01\n" +
 	"\x13ListTenantsResponse\x12\x18\n" +
 	"\atenants\x18\x01 \x03(\tR\atenants\x12@\n" +
-	"\x0eanalysis_delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\ranalysisDelay\"c\n" +
+	"\x0eanalysis_delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\ranalysisDelay\x126\n" +
+	"\tidle_time\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bidleTime\"c\n" +
 	"\x19ListMetricMeaningsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x1a\n" +
@@ -6868,52 +6898,53 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	73,  // 105: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
 	72,  // 106: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
 	84,  // 107: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	80,  // 108: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	46,  // 109: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	48,  // 110: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	27,  // 111: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	50,  // 112: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	52,  // 113: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	54,  // 114: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	56,  // 115: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	16,  // 116: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	18,  // 117: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	59,  // 118: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	61,  // 119: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	63,  // 120: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	68,  // 121: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	70,  // 122: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	21,  // 123: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	23,  // 124: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	25,  // 125: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	74,  // 126: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	78,  // 127: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	76,  // 128: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	47,  // 129: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	49,  // 130: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	28,  // 131: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	51,  // 132: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	53,  // 133: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	55,  // 134: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	57,  // 135: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	17,  // 136: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	19,  // 137: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	60,  // 138: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	62,  // 139: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	64,  // 140: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	69,  // 141: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	71,  // 142: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	22,  // 143: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	24,  // 144: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	26,  // 145: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	75,  // 146: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	79,  // 147: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	77,  // 148: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	129, // [129:149] is the sub-list for method output_type
-	109, // [109:129] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	84,  // 108: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	80,  // 109: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	46,  // 110: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	48,  // 111: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	27,  // 112: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	50,  // 113: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	52,  // 114: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	54,  // 115: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	56,  // 116: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	16,  // 117: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	18,  // 118: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	59,  // 119: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	61,  // 120: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	63,  // 121: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	68,  // 122: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	70,  // 123: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	21,  // 124: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	23,  // 125: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	25,  // 126: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	74,  // 127: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	78,  // 128: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	76,  // 129: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	47,  // 130: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	49,  // 131: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	28,  // 132: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	51,  // 133: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	53,  // 134: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	55,  // 135: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	57,  // 136: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	17,  // 137: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	19,  // 138: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	60,  // 139: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	62,  // 140: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	64,  // 141: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	69,  // 142: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	71,  // 143: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	22,  // 144: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	24,  // 145: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	26,  // 146: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	75,  // 147: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	79,  // 148: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	77,  // 149: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	130, // [130:150] is the sub-list for method output_type
+	110, // [110:130] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }

@@ -1441,7 +1441,9 @@ type Span struct {
 	Unidentified bool `protobuf:"varint,17,opt,name=unidentified,proto3" json:"unidentified,omitempty"`
 	Orphan       bool `protobuf:"varint,18,opt,name=orphan,proto3" json:"orphan,omitempty"`
 	// The attributes that may define a cohort. A trace has at most 256.
-	Attributes    []*Attribute `protobuf:"bytes,19,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	Attributes []*Attribute `protobuf:"bytes,19,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	// The response refuses the credentials of the caller.
+	Denied        bool `protobuf:"varint,20,opt,name=denied,proto3" json:"denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1607,6 +1609,13 @@ func (x *Span) GetAttributes() []*Attribute {
 		return x.Attributes
 	}
 	return nil
+}
+
+func (x *Span) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
 }
 
 // Attribute is an attribute of a span, of its events or of its resource.
@@ -2305,7 +2314,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06weight\x18\x03 \x01(\x01R\x06weight\x12/\n" +
-	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\"\xfc\x03\n" +
+	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\"\x94\x04\n" +
 	"\x04Span\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x11R\x06parent\x12\x16\n" +
@@ -2328,7 +2337,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06orphan\x18\x12 \x01(\bR\x06orphan\x12>\n" +
 	"\n" +
 	"attributes\x18\x13 \x03(\v2\x1e.triflow.evidence.v1.AttributeR\n" +
-	"attributes\"O\n" +
+	"attributes\x12\x16\n" +
+	"\x06denied\x18\x14 \x01(\bR\x06denied\"O\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1a\n" +
