@@ -88,13 +88,29 @@ func TestDependencyThatDeniesCallsIsNotUnavailable(t *testing.T) {
 	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(130), Spans: []evidence.Span{
 		{Parent: -1, Entity: "web", Name: "POST /checkout"},
 		{Parent: 0, Entity: "orders", Name: "create"},
-		{Parent: 1, Entity: "orders", Name: "POST", Peer: database, Error: "HTTP 401"},
+		{Parent: 1, Entity: "orders", Name: "POST", Peer: database, Error: "HTTP 401", Denied: true},
 		{Parent: 1, Entity: "orders", Name: "GET", Peer: database, Error: "HTTP 404"},
 	}}}
 
 	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
 	assert.Equal(t, database+" access_denied", causeOf(found))
 	assert.Equal(t, "HTTP 401", found.Diagnosis.Causes[0].ErrorText)
+}
+
+func TestKnowledgeBaseDefinesTheTextOfAccessErrors(t *testing.T) {
+	base, err := knowledge.Load(knowledge.File{Text: `symptoms: [{name: access_errors, description: refused credentials, text: NOAUTH}]`})
+	require.NoError(t, err)
+
+	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1})
+	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(130), Spans: []evidence.Span{
+		{Parent: -1, Entity: "web", Name: "POST /checkout"},
+		{Parent: 0, Entity: "orders", Name: "create"},
+		{Parent: 1, Entity: "orders", Name: "GET", Peer: database, Failed: true, Error: "NOAUTH Authentication required"},
+	}}}
+
+	found := incidentIn(t, rca.Analyze(s, rca.Model{Knowledge: base}), database)
+	assert.Equal(t, database+" access_denied", causeOf(found))
+	assert.Contains(t, found.Diagnosis.Causes[0].NextSteps[0].Text, "denies their calls")
 }
 
 func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {

@@ -63,4 +63,5 @@ func TestSampledTraceHasCodeOfRejectedCall(t *testing.T) {
 	span := h.sample(8).GetTraces()[0].GetSpans()[0]
 	require.False(t, span.GetFailed())
 	require.Equal(t, "HTTP 403", span.GetError())
+	require.True(t, span.GetDenied())
 }

@@ -198,6 +198,8 @@ type Span struct {
 	// Error is the exception, status message, error type or response code of a failed span. If
 	// Failed is false, it is the response code of a rejected request, such as "HTTP 403", or empty.
 	Error string `json:"error,omitempty"`
+	// Denied is true if the response refuses the credentials of the caller.
+	Denied bool `json:"denied,omitempty"`
 	// Query is the statement of a database call, without its literals.
 	Query string `json:"query,omitempty"`
 	// Orphan is true if the span has a parent that did not arrive.

@@ -10,21 +10,18 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 var resolverAddress = regexp.MustCompile(` on (\S+:53)\b`)
 
-func (a *analysis) isLookupError(text string) bool {
-	pattern := a.Knowledge.Symptom(dnsErrors).Text
-	return pattern != nil && pattern.MatchString(text)
-}
+func (a *analysis) isLookupError(text string) bool { return a.isErrorOf(dnsErrors, text) }
 
-// isDenied reports whether an error is a response code that refuses the credentials of the caller.
-func isDenied(text string) bool {
-	return knowledge.Default().Symptom(accessErrors).Text.MatchString(text)
+// isErrorOf reports whether the knowledge base assigns the text of an error to a symptom.
+func (a *analysis) isErrorOf(kind symptom.Kind, text string) bool {
+	pattern := a.Knowledge.Symptom(kind).Text
+	return pattern != nil && pattern.MatchString(text)
 }
 
 // resolver returns the DNS resolver as the cause of failed calls to several names.

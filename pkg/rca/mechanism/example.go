@@ -139,7 +139,7 @@ func (a *analysis) showsHarm(s *evidence.Span) bool {
 	case harm.Failed:
 		return s.Failed
 	case harm.Degraded:
-		return s.Failed || isDenied(s.Error)
+		return s.Failed || s.Denied
 	case harm.Rejected:
 		return isRejected(s)
 	}

@@ -89,7 +89,7 @@ func (a *analysis) owner(charged symptom.Observation) rank.Located {
 		cause.OtherSuspect = a.Fault.FaultyDependency
 	case charged.Kind == symptom.Lag && a.main.Kind == harm.Unfinished:
 		cause.Doubt = "Check whether {entity} has stopped consuming, or only its spans are missing."
-	case a.main.Kind == harm.Degraded && isDenied(charged.ErrorText):
+	case a.main.Kind == harm.Degraded && a.isErrorOf(accessErrors, charged.ErrorText):
 		cause.Doubt = "The requests report success. Check which work is lost when {entity} denies their calls."
 	case a.main.Kind == harm.Degraded:
 		cause.Doubt = "The requests report success. Check whether users see the errors of {entity}, or a fallback hides them."

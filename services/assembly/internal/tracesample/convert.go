@@ -115,6 +115,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		}
 
 		out.Error = truncate.Valid(text, maxTextBytes)
+		out.Denied = node.Handling == spanclass.Denied
 	}
 	return out
 }

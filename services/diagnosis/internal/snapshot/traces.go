@@ -88,7 +88,7 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(peer),
 			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
 			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
-			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Attributes: newAttributes(s.GetAttributes(), texts),
+			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Denied: s.GetDenied(), Attributes: newAttributes(s.GetAttributes(), texts),
 		}
 		if s.GetUnidentified() {
 			t.unidentified = append(t.unidentified, len(t.Spans))
