@@ -30,9 +30,9 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 	ranked := fallback.Find(fallback.Input{
 		Snapshot: s, Prepared: prepared, Model: m, Known: known, Charged: charged,
 		Stopped: func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
-		Observe: func(w symptom.Window, usual []string) []symptom.Observation {
+		Observe: func(w symptom.Window, ignored []string) []symptom.Observation {
 			symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
-				return slices.Contains(usual, cmp.Or(o.Peer, o.Entity))
+				return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
 			})
 			return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
 		},

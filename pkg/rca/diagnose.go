@@ -53,12 +53,16 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	}
 
 	known = withBaseline(known)
-	w := window(afterBaseline(s, r, m, known), known)
+	w := window(afterBaseline(s, r, m, known), affecting(s, known, focus))
 
 	s = change.WithEdits(s)
 	all := findStates(s, m)
 	prepared := series.Prepare(s)
-	observations := append(observe(s, prepared, w, m), all.in(r).observations()...)
+
+	var observations []symptom.Observation
+	for _, p := range partition(s, known) {
+		observations = append(observations, p.observe(s, prepared, all.in(r), window(w.Fault, p.known), m)...)
+	}
 
 	var faults []Diagnosis
 	if charged := during(r, findInLedger(s, prepared, m, all, known, r)); len(charged) > 0 {
@@ -90,6 +94,18 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	return limitToEvidence(s, d)
 }
 
+// affecting returns the known incidents that affect an entity in focus, or all if there is none.
+func affecting(s *evidence.Snapshot, known []incident.Known, focus []string) (relevant []incident.Known) {
+	graph := incident.NewGraph(s)
+
+	for _, k := range known {
+		if len(focus) == 0 || slices.ContainsFunc(focus, func(id string) bool { return graph.Affects(k, id) }) {
+			relevant = append(relevant, k)
+		}
+	}
+	return relevant
+}
+
 // afterBaseline returns the part of r that can be compared with earlier data. If r starts before the data
 // or with it, that part starts with the first incident. Without an incident, r is limited to the data.
 func afterBaseline(s *evidence.Snapshot, r evidence.Range, m Model, known []incident.Known) evidence.Range {
@@ -107,13 +123,6 @@ func afterBaseline(s *evidence.Snapshot, r evidence.Range, m Model, known []inci
 		}
 	}
 	return r
-}
-
-// Health returns the state of every entity in r, sorted by ID. The baseline is the earlier data outside
-// known incidents.
-func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []rank.Health {
-	w := window(r, withBaseline(known))
-	return rank.AssessHealth(s, w, append(observe(s, series.Prepare(s), w, m), findStates(s, m).in(r).observations()...), m)
 }
 
 // during returns the incidents that overlap r by more than the uncertainty of their ends, or lie within it.
@@ -166,23 +175,6 @@ func affects(d Diagnosis, entities []string) bool {
 		}
 	}
 	return false
-}
-
-// window returns r with all earlier time outside the given incidents as its baseline.
-func window(r evidence.Range, known []incident.Known) symptom.Window {
-	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
-	w, from := symptom.Window{Fault: r}, evidence.Time(0)
-	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
-		if until := min(k.Window.Fault.Start, r.Start); from < until {
-			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
-		}
-
-		from = max(from, k.Window.Fault.End)
-	}
-	if from < r.Start {
-		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
-	}
-	return w
 }
 
 // observe returns the deviations from the baseline.

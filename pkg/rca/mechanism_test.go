@@ -110,7 +110,7 @@ func TestKnowledgeBaseDefinesTheTextOfAccessErrors(t *testing.T) {
 
 	found := incidentIn(t, rca.Analyze(s, rca.Model{Knowledge: base}), database)
 	assert.Equal(t, database+" access_denied", causeOf(found))
-	assert.Contains(t, found.Diagnosis.Causes[0].NextSteps[0].Text, "denies their calls")
+	assert.Contains(t, fmt.Sprint(found.Diagnosis.Causes[0].NextSteps), "denies their calls")
 }
 
 func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {

@@ -17,7 +17,7 @@ func Suspects(s *evidence.Snapshot, known ...incident.Known) (services []string)
 
 	for i := range s.Series {
 		entry := &s.Series[i]
-		if !slices.Contains(services, entry.Entity) && harm.IsElevated(entry, abnormal, s.Range.End) {
+		if !slices.Contains(services, entry.Entity) && harm.IsElevated(entry, abnormal(entry.Entity), s.Range.End) {
 			services = append(services, entry.Entity)
 		}
 	}
@@ -37,10 +37,7 @@ func Locate(s *evidence.Snapshot, known ...incident.Known) (faults []owner.Fault
 	return faults
 }
 
-// knownTimes returns the times of known incidents.
-func knownTimes(s *evidence.Snapshot, known []incident.Known) (abnormal []evidence.Range) {
-	for _, k := range known {
-		abnormal = append(abnormal, k.Until(s.Range.Start))
-	}
-	return abnormal
+// knownTimes returns a function that gives the times of the known incidents that affect an entity.
+func knownTimes(s *evidence.Snapshot, known []incident.Known) func(entity string) []evidence.Range {
+	return incident.NewGraph(s).Times(known, s.Range.Start)
 }

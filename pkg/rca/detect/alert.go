@@ -358,8 +358,9 @@ func (a *Alert) Covers(op profile.Operation) bool {
 }
 
 func (st *step) isDismissed(a *Alert) bool {
-	for _, r := range st.Dismissed {
-		if r.End <= st.End && r.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation {
+	for _, k := range st.Dismissed {
+		isSame := k.Has(a.Owner) && k.Window.Fault.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation
+		if isSame && k.Dismissed <= st.End {
 			return true
 		}
 	}

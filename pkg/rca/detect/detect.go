@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
@@ -74,8 +75,8 @@ type Window struct {
 	Age time.Duration
 	// IsPartial is true if the entries of some services were not read.
 	IsPartial bool
-	// Dismissed has the times from the start of an incident until a user resolved it.
-	Dismissed []evidence.Range
+	// Dismissed has the incidents that a user resolved.
+	Dismissed []incident.Known
 }
 
 // Entry is one window of an entry of the ledger.

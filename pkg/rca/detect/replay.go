@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
 // Resume returns the state from which the ledger of a snapshot is judged: its checkpoint, or else a new state.
@@ -22,7 +23,7 @@ func Resume(snapshot *evidence.Snapshot) *State {
 
 // Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns their events.
 // dismissed is as in Window.
-func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []evidence.Range) (events []Event) {
+func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []incident.Known) (events []Event) {
 	entries := make([]Entry, len(snapshot.Entries))
 
 	var times []evidence.Time

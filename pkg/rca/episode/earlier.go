@@ -46,7 +46,7 @@ func newEarlierDay(e *evidence.Earlier) earlierDay {
 func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
 	days := 0
 	for _, day := range f.earlier {
-		if t.RepeatsOn(day.Earlier, r, f.onset(t, r), day.tracks[q]...) {
+		if t.RepeatsOn(day.Earlier, r, f.onset(q.entity, t, r), day.tracks[q]...) {
 			days++
 		}
 	}

@@ -43,7 +43,7 @@ type Episode struct {
 type finder struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
-	known    []evidence.Range
+	known    func(entity string) []evidence.Range
 	senders  *baseline.Senders
 	// end has the time of the last point of each source.
 	end map[evidence.Source]evidence.Time
@@ -54,8 +54,9 @@ type finder struct {
 }
 
 // Find returns the episodes in the prepared series, error logs and traces of s, including those
-// below baseline.Threshold, which can corroborate each other. known has the ranges of earlier incidents.
-func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
+// below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
+// incidents of an entity.
+func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
 
@@ -96,7 +97,7 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 		e.Episode = symptom.Episode{Kind: q.kind, Entity: q.entity, Peer: q.peer}
 		e.Range, e.Significance = t.Range(r), r.Significance
 		e.Gross = slices.Max(t.Values[r.From:r.To]) >= baseline.GrossFactor*r.Before
-		e.Range.Start = f.onset(t, r)
+		e.Range.Start = f.onset(q.entity, t, r)
 		e.Ongoing = r.Open && !f.hasStopped(source, t)
 		episodes = append(episodes, e)
 	}
@@ -117,8 +118,8 @@ func rangesOf(episodes []Episode) (ranges []evidence.Range) {
 
 // onset returns the start of r, or that of the known incident that r continues after a gap in the
 // snapshot.
-func (f *finder) onset(t *baseline.Track, r baseline.Run) evidence.Time {
-	if onset, ok := t.Continues(r, f.known, f.snapshot.Range); ok {
+func (f *finder) onset(entity string, t *baseline.Track, r baseline.Run) evidence.Time {
+	if onset, ok := t.Continues(r, f.known(entity), f.snapshot.Range); ok {
 		return onset
 	}
 

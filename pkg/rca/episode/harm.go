@@ -56,10 +56,10 @@ func (f *finder) withHarm(e Episode, h harm.Harm, abnormal []evidence.Range) Epi
 		return e
 	}
 
-	h = h.In(h.WindowOf(e.Range, slices.Concat(f.known, abnormal)))
+	h = h.In(h.WindowOf(e.Range, slices.Concat(f.known(e.Entity), abnormal)))
 
 	isSlowCall := e.Kind == symptom.CallLatency
-	if !h.Matters(f.known) || isSlowCall && !f.delaysCaller(e.Entity, h) {
+	if !h.Matters(f.known(e.Entity)) || isSlowCall && !f.delaysCaller(e.Entity, h) {
 		return e
 	}
 	if h.Kind == harm.Failed && f.isHidden(e, h) {

@@ -33,7 +33,7 @@ func (f *finder) inLogs() []Episode {
 		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
 		for q, t := range logTracks(grid, errors[entity]) {
 			t.Received = f.received(evidence.Logs)
-			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
+			runs := t.Scan(f.known(q.entity), func(r baseline.Run) bool { return followsLoad(loads, t, r) })
 
 			for _, e := range f.episodes(evidence.Logs, t, runs, q) {
 				var h harm.Harm

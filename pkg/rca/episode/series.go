@@ -21,7 +21,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			skipRampUp(p, t, f.traffic[p.Entity])
 
 			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
-			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
+			runs := t.Scan(f.known(p.Entity), func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)
 			} else if t.Step >= baseline.MinDuration && len(p.Counts) > 0 && p.Source == evidence.Metrics {

@@ -30,8 +30,8 @@ type Input struct {
 	Charged []Diagnosed
 	// Stopped reports whether an entity was stopped on purpose in a range.
 	Stopped func(entity string, r evidence.Range) bool
-	// Observe returns the deviations and bad states in a window, without those of the entities in usual.
-	Observe func(w symptom.Window, usual []string) []symptom.Observation
+	// Observe returns the deviations and bad states in a window, without those of some entities.
+	Observe func(w symptom.Window, ignored []string) []symptom.Observation
 }
 
 // Diagnosed is an incident with its diagnosis.
@@ -47,12 +47,15 @@ type finder struct {
 	Input
 	threshold float64
 	calls     map[call]bool
+	graph     incident.Graph
+	// knownTimes gives the times of the known incidents of an entity.
+	knownTimes func(entity string) []evidence.Range
 	// usual has the significant episodes that earlier days had too.
 	usual episodes
 	// first precedes all data of the snapshot.
 	first evidence.Time
-	// abnormal has the ranges that are excluded from baselines.
-	abnormal []evidence.Range
+	// abnormal has the periods that are excluded from the baselines of the entities that they affect.
+	abnormal []incident.Known
 }
 
 // Find returns the incidents that overlap the range of the snapshot, sorted by start.
@@ -61,9 +64,10 @@ func Find(in Input) []Diagnosed {
 	all, lost := f.findEpisodes()
 	all = slices.DeleteFunc(all, f.inLedger())
 
-	groups := f.groupByOnset(f.withoutPauses(all))
+	groups := f.groupByOnset(f.withoutPauses(all), f.mayBeOneFault)
 	for _, g := range groups {
-		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - baseline.Resolution) / 2), End: g.fault.End})
+		fault := evidence.Range{Start: g.fault.Start.Add(-(g.step - baseline.Resolution) / 2), End: g.fault.End}
+		f.abnormal = append(f.abnormal, incident.Known{Window: symptom.Window{Fault: fault}, Entities: g.episodes.entities()})
 	}
 
 	var incidents []Diagnosed
@@ -81,6 +85,8 @@ func Find(in Input) []Diagnosed {
 func newFinder(in Input) *finder {
 	s := in.Snapshot
 	f := &finder{Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End, calls: map[call]bool{}}
+	f.graph = incident.NewGraph(s)
+	f.knownTimes = f.graph.Times(in.Known, s.Range.Start)
 
 	for _, e := range s.Edges {
 		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
@@ -95,12 +101,9 @@ func newFinder(in Input) *finder {
 		f.first = min(f.first, s.Traces[0].Start-1)
 	}
 
-	for _, k := range in.Known {
-		f.abnormal = append(f.abnormal, k.Window.Fault)
-	}
-
+	f.abnormal = slices.Clone(in.Known)
 	for _, c := range in.Charged {
-		f.abnormal = append(f.abnormal, c.Window.Fault)
+		f.abnormal = append(f.abnormal, incident.Known{Window: c.Window, Entities: c.Impact.Entities})
 	}
 	return f
 }
@@ -108,7 +111,7 @@ func newFinder(in Input) *finder {
 // findEpisodes returns the unusual episodes in series and traces, and the silences that mean lost telemetry.
 func (f *finder) findEpisodes() (all, lost episodes) {
 	found, lost := f.findSilences()
-	found = append(episode.Find(f.Snapshot, f.Prepared, f.knownRanges()), found...)
+	found = append(episode.Find(f.Snapshot, f.Prepared, f.knownTimes), found...)
 
 	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
 	return found.filter(f.isUnusual), lost
@@ -133,38 +136,40 @@ func (f *finder) isHarmless(g *group) bool {
 func (f *finder) withoutPauses(all episodes) episodes {
 	const maxPause, minRatio = 5 * baseline.Resolution, 4
 
-	var lasting []evidence.Range
+	var lasting episodes
 	for _, e := range all {
 		if f.isSignificant(e) && e.Kind != symptom.Memory && e.Range.Duration() >= minRatio*maxPause {
-			lasting = append(lasting, evidence.Range{Start: e.Range.Start.Add(-e.Step), End: e.Range.End})
+			e.Range.Start = e.Range.Start.Add(-e.Step)
+			lasting = append(lasting, e)
 		}
 	}
 
 	return all.filter(func(e episode.Episode) bool {
 		isBrief := !e.Ongoing && !isFailure(e) && e.Range.Duration() <= maxPause
-		return !isBrief || !slices.ContainsFunc(lasting, e.Range.Overlaps)
-	})
-}
+		surrounds := func(long episode.Episode) bool {
+			return long.Range.Overlaps(e.Range) && !f.graph.Separates(long.Entity, e.Entity)
+		}
 
-// knownRanges returns the times of the known incidents. An ongoing one lasts at least until the
-// range of the snapshot begins.
-func (in Input) knownRanges() []evidence.Range {
-	ranges := make([]evidence.Range, len(in.Known))
-	for i, k := range in.Known {
-		ranges[i] = k.Until(in.Snapshot.Range.Start)
-	}
-	return ranges
+		return !isBrief || !slices.ContainsFunc(lasting, surrounds)
+	})
 }
 
 // diagnose ranks the causes of g. It returns one incident for each independent cause that has decisive
 // symptoms of its own, and otherwise one for the first cause.
 func (f *finder) diagnose(g *group) []Diagnosed {
-	w := f.window(g.fault)
+	w := f.window(g)
 	if g.background.Duration() > 0 {
 		w.Baseline = []evidence.Range{g.background}
 	}
 
-	first := rank.Rank(f.Snapshot, w, f.Observe(w, f.usualEntities(g)), f.focus(g), f.Model)
+	affected, ignored := g.episodes.entities(), f.usualEntities(g)
+	for _, e := range f.Snapshot.Entities {
+		if f.separates(affected, e.ID) {
+			ignored = append(ignored, e.ID)
+		}
+	}
+
+	first := rank.Rank(f.Snapshot, w, f.Observe(w, ignored), f.focus(g), f.Model)
 	others := first.Concurrent
 	first.Concurrent = nil
 
@@ -213,17 +218,37 @@ func (f *finder) usualEntities(g *group) (entities []string) {
 }
 
 func (f *finder) incident(g *group, d rank.Diagnosis) Diagnosed {
-	return Diagnosed{f.assess(g, f.window(g.fault)), d.Unconfirmed()}
+	return Diagnosed{f.assess(g, f.window(g)), d.Unconfirmed()}
 }
 
-// window returns fault with its baseline. That of a fault during a scheduled job is the earlier part of
+// window returns the time of g with its baseline. That of a fault during a scheduled job is the earlier part of
 // that job, whose symptoms are no evidence.
-func (f *finder) window(fault evidence.Range) symptom.Window {
+func (f *finder) window(g *group) symptom.Window {
+	fault, affected := g.fault, g.episodes.entities()
+
 	first := f.first
 	for _, e := range f.usual {
-		if e.Range.Contains(fault.Start) && fault.Start.Sub(e.Range.Start) >= max(time.Minute, baseline.MinCompared*e.Step) {
+		isDuringJob := e.Range.Contains(fault.Start) && fault.Start.Sub(e.Range.Start) >= max(time.Minute, baseline.MinCompared*e.Step)
+		if isDuringJob && !f.separates(affected, e.Entity) {
 			first = max(first, e.Range.Start)
 		}
 	}
-	return symptom.Window{Fault: fault, Baseline: baseline.Before(fault, first, f.abnormal)}
+
+	var abnormal []evidence.Range
+	for _, k := range f.abnormal {
+		if slices.ContainsFunc(affected, func(id string) bool { return f.graph.Affects(k, id) }) {
+			abnormal = append(abnormal, k.Window.Fault)
+		}
+	}
+	return symptom.Window{Fault: fault, Baseline: baseline.Before(fault, first, abnormal)}
+}
+
+// separates reports whether the symptoms of an entity cannot belong to a fault of some others.
+func (f *finder) separates(others []string, entity string) bool {
+	for _, id := range others {
+		if !f.graph.Separates(id, entity) {
+			return false
+		}
+	}
+	return len(others) > 0
 }

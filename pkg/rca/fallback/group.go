@@ -43,6 +43,16 @@ func (es episodes) at(entity string) episodes {
 	return es.filter(func(e episode.Episode) bool { return isAt(e, entity) })
 }
 
+// entities returns the sorted entities of the episodes.
+func (es episodes) entities() (ids []string) {
+	for _, e := range es {
+		ids = append(ids, e.Entity)
+	}
+
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 func isAt(e episode.Episode, entity string) bool {
 	return location(e) == entity || e.Entity == entity && e.Kind == symptom.PoolWait
 }
@@ -157,8 +167,8 @@ func (f *finder) isSignificant(e episode.Episode) bool { return e.Significance >
 // its surroundings, so the usual threshold is too low.
 func (f *finder) isDecisive(e episode.Episode) bool { return e.Significance >= 2*f.threshold }
 
-// groupByOnset returns the significant sets of episodes that began together, sorted by start.
-func (f *finder) groupByOnset(all episodes) []*group {
+// groupByOnset returns the significant sets of episodes that belong together, sorted by start.
+func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Episode) bool) []*group {
 	// Each set forms around its first element, so precise and significant episodes go first.
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b episode.Episode) int {
@@ -169,7 +179,7 @@ func (f *finder) groupByOnset(all episodes) []*group {
 	})
 	var sets []episodes
 	for _, e := range all {
-		if i := slices.IndexFunc(sets, func(set episodes) bool { return beganTogether(set[0], e) }); i >= 0 {
+		if i := slices.IndexFunc(sets, func(set episodes) bool { return belongTogether(set[0], e) }); i >= 0 {
 			sets[i] = append(sets[i], e)
 		} else {
 			sets = append(sets, episodes{e})
@@ -186,6 +196,10 @@ func (f *finder) groupByOnset(all episodes) []*group {
 }
 
 func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start) }
+
+func (f *finder) mayBeOneFault(a, b episode.Episode) bool {
+	return beganTogether(a, b) && !f.graph.Separates(a.Entity, b.Entity)
+}
 
 func beganTogether(a, b episode.Episode) bool {
 	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= max(propagation, max(a.Step, b.Step)*3/2)

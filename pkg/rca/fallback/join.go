@@ -30,11 +30,12 @@ func (g *group) overlaps(r evidence.Range) bool {
 func (f *finder) join(groups []*group) []*group {
 	var joined []*group
 	for _, g := range groups {
-		earlier := latestReaching(joined, g.fault.Start)
+		related := f.related(joined, g)
+		earlier := latestReaching(related, g.fault.Start)
 		continues := earlier != nil && f.continues(g, earlier)
 
-		if earlier == nil && len(joined) > 0 && f.recurs(g, joined[len(joined)-1]) {
-			earlier = joined[len(joined)-1]
+		if earlier == nil && len(related) > 0 && f.recurs(g, related[len(related)-1]) {
+			earlier = related[len(related)-1]
 			earlier.longestPause = max(earlier.longestPause, g.fault.Start.Sub(earlier.fault.End))
 			continues = true
 		}
@@ -58,6 +59,18 @@ func (f *finder) join(groups []*group) []*group {
 		g.ongoing = g.ongoing || baseline.MayRecur(g.longestPause, f.Snapshot.Range.End.Sub(g.fault.End))
 	}
 	return joined
+}
+
+// related returns the groups whose fault may have caused the symptoms of g.
+func (f *finder) related(groups []*group, g *group) (related []*group) {
+	affected := g.episodes.entities()
+
+	for _, other := range groups {
+		if slices.ContainsFunc(other.episodes, func(e episode.Episode) bool { return !f.separates(affected, e.Entity) }) {
+			related = append(related, other)
+		}
+	}
+	return related
 }
 
 // recurs reports whether g is the harm of an earlier group, which has returned after a pause.
@@ -123,7 +136,7 @@ func (f *finder) followsDeploy(g, earlier *group) bool {
 // wasDismissed reports whether a user resolved the incident of g before t.
 func (f *finder) wasDismissed(g *group, t evidence.Time) bool {
 	for _, k := range f.Known {
-		isSame := k.Window.Fault.Start.Sub(g.fault.Start).Abs() <= g.tolerance()
+		isSame := k.Window.Fault.Start.Sub(g.fault.Start).Abs() <= g.tolerance() && slices.ContainsFunc(g.episodes.entities(), k.Has)
 		if isSame && g.fault.Start < k.Dismissed && k.Dismissed <= t {
 			return true
 		}

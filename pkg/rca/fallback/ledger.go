@@ -20,7 +20,7 @@ func (f *finder) inLedger() func(episode.Episode) bool {
 		// A fault disturbs the code paths, the traffic and the resources around it.
 		for _, c := range f.Charged {
 			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= baseline.Smoothing
-			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) {
+			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) && !f.separates(c.Impact.Entities, e.Entity) {
 				return true
 			}
 		}

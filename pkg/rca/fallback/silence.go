@@ -14,7 +14,7 @@ import (
 // findSilences returns the silences that can be symptoms, and those that mean lost telemetry. Only that of an
 // entity that is down is harm.
 func (f *finder) findSilences() (symptoms, lost episodes) {
-	for _, p := range silence.Find(silence.Input{Snapshot: f.Snapshot, Prepared: f.Prepared, Known: f.knownRanges(), Stopped: f.Stopped}) {
+	for _, p := range silence.Find(silence.Input{Snapshot: f.Snapshot, Prepared: f.Prepared, Known: f.knownTimes, Stopped: f.Stopped}) {
 		e := episode.Episode{Step: p.Step, Usual: p.Usual, Shows: harm.Unmeasured(harm.Unanswered, p.Entity, p.Start)}
 		e.Episode = symptom.Episode{Kind: symptom.Silence, Entity: p.Entity, Range: p.Range, Ongoing: p.Ongoing, Significance: p.Significance()}
 
@@ -51,12 +51,14 @@ func (f *finder) lostTelemetry(lost episodes, others []Diagnosed) (incidents []D
 	lost = lost.filter(func(e episode.Episode) bool {
 		return !slices.ContainsFunc(others, func(d Diagnosed) bool { return f.explainsSilence(d, e) })
 	})
-	for _, g := range f.groupByOnset(lost) {
+
+	// Systems without calls between them may share a Collector.
+	for _, g := range f.groupByOnset(lost, beganTogether) {
 		if !g.overlaps(f.Snapshot.Range) {
 			continue
 		}
 
-		i := incident.Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: incident.Info, Episodes: g.symptoms(), TelemetryLost: true}
+		i := incident.Incident{Window: f.window(g), Ongoing: g.ongoing, Severity: incident.Info, Episodes: g.symptoms(), TelemetryLost: true}
 		for _, e := range i.Episodes {
 			i.Impact.Entities = append(i.Impact.Entities, e.Entity)
 		}

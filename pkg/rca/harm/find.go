@@ -18,7 +18,7 @@ const ExportDelay = 15 * time.Second
 type Finder struct {
 	snapshot *evidence.Snapshot
 	ratios   []*evidence.Series
-	known    []evidence.Range
+	known    func(entity string) []evidence.Range
 	senders  *baseline.Senders
 	// clock has the windows with any span or metric.
 	clock []evidence.Time
@@ -31,8 +31,9 @@ type Finder struct {
 }
 
 // NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
-// counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
-func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
+// counts, from spans and from metrics. known gives the times of the earlier incidents of an entity, which are no
+// baseline. Only Missing calls it.
+func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entity string) []evidence.Range) *Finder {
 	f := &Finder{snapshot: s, ratios: ratios, known: known, serves: map[string]bool{}, delays: map[string]time.Duration{}}
 	f.senders = baseline.NewSenders(s)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)
@@ -89,7 +90,7 @@ func (f *Finder) Series(h Harm, charges []*evidence.Charge) *evidence.Series {
 }
 
 // IsElevated reports whether the error ratio or the mean duration of an entry operation is abnormal at a
-// time, whether or not that is significant enough for an incident. known is as in NewFinder.
+// time, whether or not that is significant enough for an incident. known has the times of its earlier incidents.
 func IsElevated(s *evidence.Series, known []evidence.Range, now evidence.Time) bool {
 	if len(s.Times) == 0 || now.Sub(s.Times[len(s.Times)-1]) > baseline.Staleness {
 		return false

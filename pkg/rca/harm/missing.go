@@ -117,7 +117,7 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 		return !wasObserved || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
 	}
 
-	for _, g := range requestsOf(e, running, f.snapshot.Complete).Scan(f.known, isHarmless) {
+	for _, g := range requestsOf(e, running, f.snapshot.Complete).Scan(f.known(e.Entity), isHarmless) {
 		isExplained := false
 		for _, h := range outages {
 			isExplained = isExplained || h.Entry.Entity == e.Entity && h.Window.Fault.Overlaps(g.Range)
@@ -138,13 +138,13 @@ func (f *Finder) outages(e *evidence.Entry) (harms []Harm) {
 		return stopped == ""
 	}
 
-	for _, g := range requestsOf(e, f.clock, f.snapshot.Complete).Scan(f.known, isHarmless) {
+	for _, g := range requestsOf(e, f.clock, f.snapshot.Complete).Scan(f.known(e.Entity), isHarmless) {
 		stopped, outage := f.stoppedService(e, g.Range)
 
 		h := absent(e, g)
 		h.Stopped = stopped
 
-		if h.Matters(f.known) && f.isSignificant(h, outage.Significance()) && !f.isDailyAbsence(e.Entity, g.Range) {
+		if h.Matters(f.known(e.Entity)) && f.isSignificant(h, outage.Significance()) && !f.isDailyAbsence(e.Entity, g.Range) {
 			harms = append(harms, h)
 		}
 	}

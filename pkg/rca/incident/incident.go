@@ -2,6 +2,9 @@
 package incident
 
 import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -23,11 +26,13 @@ type Incident struct {
 	TelemetryLost bool `json:"telemetry_lost,omitempty"`
 }
 
-// Known is an incident found by an earlier analysis. Its time is never used as a baseline, and it
-// keeps its onset when the snapshot no longer has the data of that time.
+// Known is an incident found by an earlier analysis. Its time is no baseline for the entities that it
+// affects, and it keeps its onset when the snapshot no longer has the data of that time.
 type Known struct {
 	Window  symptom.Window `json:"window"`
 	Ongoing bool           `json:"ongoing"`
+	// Entities has the IDs of the entities with symptoms. If it is empty, the incident affects all entities.
+	Entities []string `json:"entities,omitempty"`
 	// Dismissed, if set, is the time at which a user resolved the incident. New symptoms after it form
 	// another incident even if they have the same cause.
 	Dismissed evidence.Time `json:"dismissed,omitempty"`
@@ -42,14 +47,19 @@ func (k Known) Until(t evidence.Time) evidence.Range {
 	return r
 }
 
-// Dismissals returns the time from the start of each incident that a user resolved until then.
-func Dismissals(known []Known) (dismissed []evidence.Range) {
+// Dismissals returns the incidents that a user resolved.
+func Dismissals(known []Known) (dismissed []Known) {
 	for _, k := range known {
 		if k.Dismissed != 0 {
-			dismissed = append(dismissed, evidence.Range{Start: k.Window.Fault.Start, End: k.Dismissed})
+			dismissed = append(dismissed, k)
 		}
 	}
 	return dismissed
+}
+
+// Has reports whether an entity had symptoms in k. The caller of an unidentified dependency stands for that.
+func (k Known) Has(id string) bool {
+	return len(k.Entities) == 0 || slices.Contains(k.Entities, entity.Identified(id))
 }
 
 // Severity classifies an incident by its harm.

@@ -51,8 +51,8 @@ type Input struct {
 	Snapshot *evidence.Snapshot
 	// Prepared is the result of series.Prepare for Snapshot.
 	Prepared []series.Prepared
-	// Known has the times of earlier incidents.
-	Known []evidence.Range
+	// Known, if set, gives the times of the earlier incidents of an entity.
+	Known func(entity string) []evidence.Range
 	// Stopped reports whether an entity was stopped on purpose in a range.
 	Stopped func(entity string, r evidence.Range) bool
 }
@@ -95,7 +95,12 @@ func (f *finder) silencesOf(id string, source evidence.Source) (periods []Period
 		return silence{Gap: g, entity: id, source: source, active: activity.Times[:g.Earlier]}
 	}
 
-	for _, g := range activity.Scan(f.Known, func(g baseline.Gap) bool { return f.isPause(silenceOf(g)) }) {
+	var known []evidence.Range
+	if f.Known != nil {
+		known = f.Known(id)
+	}
+
+	for _, g := range activity.Scan(known, func(g baseline.Gap) bool { return f.isPause(silenceOf(g)) }) {
 		s := silenceOf(g)
 		periods = append(periods, Period{Gap: g, Entity: id, Reason: f.explain(s), Step: activity.Step, Usual: f.isUsual(s)})
 	}

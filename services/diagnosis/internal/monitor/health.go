@@ -18,8 +18,8 @@ import (
 
 const (
 	// window is the length of the latest data that is assessed. It is the default export interval of
-	// metrics. The start or end of an incident shortens it to no less than minWindow.
-	window, minWindow = time.Minute, 10 * time.Second
+	// metrics.
+	window = time.Minute
 	// missedExports is the number of sampling intervals without data after which a report expires.
 	missedExports = 3
 )
@@ -38,17 +38,7 @@ type HealthReport struct {
 // assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
 func assessHealth(s *evidence.Snapshot, scope collect.Scope, model rca.Model, known []incident.Known, now time.Time) HealthReport {
 	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
-	anyOngoing := false
-	for _, k := range known {
-		transition := k.Window.Fault.End
-		if k.Ongoing {
-			anyOngoing = true
-			transition = k.Window.Fault.Start
-		}
-		if r.Contains(transition) {
-			r.Start = min(transition, r.End.Add(-minWindow))
-		}
-	}
+	anyOngoing := slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing })
 
 	hosts := map[string]bool{}
 	for _, e := range s.Entities {

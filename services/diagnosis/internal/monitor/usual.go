@@ -24,7 +24,7 @@ func (m *Monitor) input(ctx context.Context, state *tenantState, req collect.Req
 		if u.Window.Fault.Start < r.Start && u.Window.Fault.Overlaps(r) {
 			req.Baselines = append(req.Baselines, u.Window.Baseline...)
 			req.Services = append(req.Services, u.Impact.Entities...)
-			known = append(known, incident.Known{Window: u.Window, Ongoing: true})
+			known = append(known, incident.Known{Window: u.Window, Ongoing: true, Entities: u.Impact.Entities})
 		}
 	}
 

@@ -56,6 +56,8 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 // Known returns what later analyses need to know about a stored incident.
 func Known(record *diagnosisv1.IncidentRecord) incident.Known {
 	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
+	k.Entities = record.GetIncident().GetServiceIds()
+
 	if marked := record.GetAtDisposition(); marked != nil && k.Dismissed == 0 {
 		k.Dismissed = report.Fault(marked.GetIncident()).End
 	}

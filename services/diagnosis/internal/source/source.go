@@ -124,7 +124,7 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 			continue
 		}
 
-		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active, Dismissed: e.Dismissed})
+		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active, Entities: e.Entities, Dismissed: e.Dismissed})
 		if active && len(req.Baselines) < maxBaselines {
 			req.Baselines = append(req.Baselines, e.Window.Baseline...)
 		}
