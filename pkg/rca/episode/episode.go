@@ -29,8 +29,6 @@ type Episode struct {
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
-	// InSpans is true if the spans of the entity count the requests that the episode describes.
-	InSpans bool
 	// Sampled is true for an episode in sampled traces. Those of earlier days are not read.
 	Sampled bool
 	// Gross is true if the series reached several times its normal level.
@@ -44,7 +42,9 @@ type finder struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
 	known    func(entity string) []evidence.Range
-	senders  *baseline.Senders
+	// charged has the entities whose requests the ledger judges.
+	charged map[string]bool
+	senders *baseline.Senders
 	// end has the time of the last point of each source.
 	end map[evidence.Source]evidence.Time
 	// traffic has the series that measure the load of each entity.
@@ -55,10 +55,11 @@ type finder struct {
 
 // Find returns the episodes in the prepared series, error logs and traces of s, including those
 // below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
-// incidents of an entity.
+// incidents of an entity. The requests of an entity with charges in the ledger are not examined.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
+	f.charged = s.Owners()
 
 	f.end = map[evidence.Source]evidence.Time{}
 	for i := range s.Series {
@@ -78,12 +79,11 @@ func (f *finder) inTraces() (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
 
-	for _, e := range flow.Episodes(f.snapshot) {
+	for _, e := range flow.Episodes(f.snapshot, f.charged) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
-		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
-		traced := Episode{Episode: e, Step: step, InSpans: !isStructural, Sampled: true}
+		traced := Episode{Episode: e, Step: step, Sampled: true}
 		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harmInTraces(e.Kind), e.Entity), nil))
 	}
 	return episodes

@@ -94,9 +94,7 @@ func (f *finder) harmIn(p *series.Prepared, q quantity, e Episode) harm.Harm {
 // harmInTraces returns the kind of harm that a symptom in sampled traces shows.
 func harmInTraces(kind symptom.Kind) harm.Kind {
 	switch kind {
-	case symptom.CodePath:
-		return harm.Unfinished
-	case symptom.LostContext:
+	case symptom.CodePath, symptom.LostContext: // no request is known to be harmed
 		return harm.BadState
 	case symptom.ErrorOrigin:
 		return harm.Failed

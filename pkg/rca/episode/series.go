@@ -3,7 +3,6 @@ package episode
 import (
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -16,6 +15,10 @@ import (
 func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
+		if isInLedger := f.charged[p.Entity] && (p.Source == evidence.Spans || describesRequests(p)); isInLedger {
+			continue
+		}
+
 		for q, t := range tracks(p) {
 			t.Received = f.received(p.Source)
 			skipRampUp(p, t, f.traffic[p.Entity])
@@ -24,9 +27,6 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			runs := t.Scan(f.known(p.Entity), func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)
-			} else if t.Step >= baseline.MinDuration && len(p.Counts) > 0 && p.Source == evidence.Metrics {
-				// Distant samples would join consecutive faults that spans distinguish.
-				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.spansCover(p, t.Range(r)) })
 			}
 
 			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
@@ -35,7 +35,6 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			found := f.episodes(p.Source, t, runs, q)
 			for i, r := range runs {
 				found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
-				found[i].InSpans = p.Source == evidence.Spans || describesRequests(p) && f.spansCover(p, t.Range(r))
 				// An outage is never usual.
 				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
 					found[i].Usual = false
@@ -52,16 +51,6 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	}
 	discountNoise(gauged, baseline.Threshold(len(f.snapshot.Series)))
 	return append(counted, gauged...)
-}
-
-// spansCover reports whether the spans of an entity measure the requests of the metric p in r. They do
-// not if they lack failures that p has, because a span may have the wrong status.
-func (f *finder) spansCover(p *series.Prepared, r evidence.Range) bool {
-	traced := f.senders.Windows(baseline.Sender{Entity: p.Entity}, evidence.Spans)
-	isDense := func(r evidence.Range) bool { return 2*len(r.Select(traced)) >= int(r.Duration()/Resolution) }
-
-	before := evidence.Range{Start: r.Start.Add(-2 * time.Minute), End: r.Start}
-	return isDense(r) && isDense(before) && !p.ExceedsSpanErrors(f.prepared, r)
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

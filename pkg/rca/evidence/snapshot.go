@@ -107,6 +107,21 @@ func (s *Snapshot) Windows(entity string, source Source) (times []Time) {
 	return times
 }
 
+// Owners returns the entities to which the request ledger charges any call.
+func (s *Snapshot) Owners() map[string]bool {
+	isPositive := func(calls float64) bool { return calls > 0 }
+
+	owners := map[string]bool{}
+	for i := range s.Entries {
+		for _, c := range s.Entries[i].Charges {
+			if slices.ContainsFunc(c.Calls, isPositive) || slices.ContainsFunc(c.FailedCalls, isPositive) {
+				owners[c.Owner] = true
+			}
+		}
+	}
+	return owners
+}
+
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
 // and the onsets of incidents that began before it.
 type Earlier struct {

@@ -3,6 +3,7 @@ package fallback_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -212,4 +213,38 @@ func TestServiceWithoutTracesIsDownIfOthersBecomeIdleWithIt(t *testing.T) {
 
 		checkCauses(t, s.analyze(), want)
 	}
+}
+
+func TestRequestsOfAnEntityWithChargesOpenNoIncident(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("web").failing(0.5, 300, ongoing))
+	s.gauge("web", "latency", 10, constant(0.02).with(2, 300, ongoing))
+	require.Equal(t, incident.Critical, s.onlyIncident(t).Severity)
+
+	one, none := []float64{1}, []float64{0}
+	s.Entries = []evidence.Entry{{Entity: "web", Times: []evidence.Time{at(600)}, Requests: one, Timed: one, Charges: []evidence.Charge{{
+		Owner: "web", Part: evidence.PartSelf, Calls: one, Seconds: one,
+		FailedCalls: none, FailedSeconds: none, Failed: none, Degraded: none, Rejected: none, Unfinished: none,
+	}}}}
+	require.Empty(t, s.analyze())
+}
+
+func TestChangedCodePathWithoutHarmIsInfo(t *testing.T) {
+	const server, client = 2, 3
+
+	s := newSystem(600)
+	s.chain(constant(10), healthy("web"))
+
+	for second := range 600 {
+		spans := []evidence.Span{{Parent: -1, Entity: "web", Name: "GET /", Kind: server, Duration: 20 * time.Millisecond}}
+		if second < 300 {
+			spans = append(spans, evidence.Span{Parent: 0, Entity: "web", Name: "SELECT", Kind: client, Peer: "db", Duration: time.Millisecond})
+		}
+
+		s.Traces = append(s.Traces, evidence.Trace{ID: fmt.Sprint(second), Start: at(second), Weight: 1, Spans: spans})
+	}
+
+	found := s.onlyIncident(t)
+	require.Equal(t, symptom.CodePath, found.Episodes[0].Kind)
+	require.Equal(t, incident.Info, found.Severity)
 }

@@ -37,9 +37,26 @@ func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
 
 // Episodes returns the periods in which requests changed their code path, lost their trace context,
 // failed with a new error or were much slower. It needs only a few earlier requests as a baseline.
-func Episodes(s *evidence.Snapshot) []symptom.Episode {
+//
+// For the entities in charged, it returns only changes of structure. The ledger has their delays and errors.
+func Episodes(s *evidence.Snapshot, charged map[string]bool) []symptom.Episode {
 	x := newIndex(s, func(evidence.Time) bool { return true })
-	return slices.Concat(x.delayEpisodes(), x.errorEpisodes(), x.lostContextEpisodes(), x.pathEpisodes())
+
+	var harms []symptom.Episode
+	if hasUnchargedSpans(s, charged) {
+		harms = slices.Concat(x.delayEpisodes(), x.errorEpisodes())
+		harms = slices.DeleteFunc(harms, func(e symptom.Episode) bool { return charged[e.Entity] })
+	}
+	return slices.Concat(harms, x.lostContextEpisodes(), x.pathEpisodes())
+}
+
+func hasUnchargedSpans(s *evidence.Snapshot, charged map[string]bool) bool {
+	for _, t := range s.Traces {
+		if slices.ContainsFunc(t.Spans, func(span evidence.Span) bool { return !charged[span.Entity] }) {
+			return true
+		}
+	}
+	return false
 }
 
 // selectTraces returns a filter for the start times of the traces to compare.

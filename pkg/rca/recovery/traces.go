@@ -13,7 +13,7 @@ import (
 
 // inTraces checks the selected subjects that have episodes in the sampled traces.
 func (c *checker) inTraces(selected func(symptom.Kind) bool) (signals []Signal) {
-	episodes := sync.OnceValue(func() []symptom.Episode { return flow.Episodes(c.Snapshot) })
+	episodes := sync.OnceValue(func() []symptom.Episode { return flow.Episodes(c.Snapshot, nil) })
 	for _, s := range c.Subjects {
 		if !selected(s.Kind) {
 			continue

@@ -98,34 +98,6 @@ func (p *Prepared) divideBy(requests []float64) {
 
 func isFractional(v float64) bool { return v != math.Trunc(v) }
 
-// ExceedsSpanErrors reports whether p is the error ratio of a well-known request metric, and has
-// failures in r of which the spans of its entity show few or none. prepared is the result of Prepare.
-func (p *Prepared) ExceedsSpanErrors(prepared []Prepared, r evidence.Range) bool {
-	// The counts also differ because of sampling and because their intervals are not aligned.
-	const minFactor = 4
-
-	if p.Source != evidence.Metrics || p.Kind != symptom.Errors || !p.Ratio || p.Guessed() {
-		return false
-	}
-
-	failed := p.failuresIn(r)
-	r.Start = r.Start.Add(-baseline.Interval(p.Times))
-	for _, spans := range pointers(prepared) {
-		if spans.Signal == evidence.Errors && spans.subject() == (subject{entity: p.Entity}) {
-			return failed > minFactor*spans.failuresIn(r)
-		}
-	}
-	return false
-}
-
-// failuresIn returns the number of failed requests in r, given an error ratio with counts.
-func (p *Prepared) failuresIn(r evidence.Range) (failed float64) {
-	for i, to := p.Bounds(r); i < min(to, len(p.Counts)); i++ {
-		failed += p.Values[i] * p.Counts[i]
-	}
-	return failed
-}
-
 // ErrorRatios returns the error ratios that cover all operations of a service and have request counts.
 // It omits metrics whose meaning is guessed.
 func ErrorRatios(prepared []Prepared) (ratios []*evidence.Series) {
