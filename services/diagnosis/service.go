@@ -64,6 +64,7 @@ type Service struct {
 	monitor   *monitor.Monitor
 	server    api.Server
 	diagnoser *alerts.Diagnoser
+	gauges    metric.Registration
 	untrack   func() // removes the cache from the memory budget
 }
 
@@ -106,9 +107,14 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, errors.Join(err, db.Close())
 	}
 
+	gauges, err := m.ObserveIdleTime()
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
 	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
-	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser, untrack: func() {}}, nil
+	return &Service{store: db, monitor: m, server: server, diagnoser: diagnoser, gauges: gauges, untrack: func() {}}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -127,6 +133,8 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 
 // Run analyzes telemetry and alerts until ctx is canceled, then closes the store.
 func (s *Service) Run(ctx context.Context) error {
+	defer func() { _ = s.gauges.Unregister() }() // it fails only if it is repeated
+
 	var workers sync.WaitGroup
 	workers.Go(func() { s.diagnoser.Run(ctx) })
 	s.monitor.Run(ctx)

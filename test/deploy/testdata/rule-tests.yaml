@@ -34,6 +34,16 @@ tests:
           - {labels: '{alertname="TriflowMemoryLimitTooSmall", namespace="ops", severity="warning"}', value: 1}
           - {labels: '{alertname="TriflowDiskFillingUp", namespace="ops", severity="warning"}', value: 1}
           - {labels: '{alertname="TriflowStorageDamaged", namespace="ops", severity="warning"}', value: 1}
+  - name: ordinary pause
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 1+0x20}
+      - {series: 'triflow_ingestion_accepted_total{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 9+0x20}
+      - {series: 'triflow_diagnosis_idle_seconds{job="ops/triflow", namespace="ops", pod="triflow-0"}', values: 0+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, namespace, severity) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
   - name: scrape fails
     interval: 1m
     input_series:

@@ -34,7 +34,10 @@ spec:
             summary: Triflow is down or cannot be scraped.
             description: No incidents are detected. Check the events and logs of the pod {{ $name }}-0.
         - alert: TriflowNoTelemetry
-          expr: sum by (namespace, pod) (rate(triflow_ingestion_accepted_total{ {{- $job -}} }[5m])) == 0
+          # The idle time does not count the ordinary pauses of the tenants.
+          expr: >-
+            sum by (namespace, pod) (rate(triflow_ingestion_accepted_total{ {{- $job -}} }[5m])) == 0
+            unless on (namespace) triflow_diagnosis_idle_seconds{ {{- $job -}} } < 300
           for: 5m
           labels: {severity: warning}
           annotations:

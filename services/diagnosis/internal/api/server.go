@@ -244,7 +244,9 @@ func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest)
 			tenants = append(tenants, name)
 		}
 	}
-	return &diagnosisv1.ListTenantsResponse{Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay())}, nil
+	return &diagnosisv1.ListTenantsResponse{
+		Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay()), IdleTime: durationpb.New(srv.Monitor.ShortestIdleTime()),
+	}, nil
 }
 
 // hasRecentIncident reports whether a tenant has an incident that is open or was recently resolved.

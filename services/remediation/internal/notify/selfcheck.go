@@ -101,7 +101,7 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 		unreachable = append(unreachable, "ingestion")
 	}
 
-	delay, err := c.analysisDelay(ctx)
+	analysis, err := c.pollDiagnosis(ctx)
 	if err != nil {
 		unreachable = append(unreachable, "diagnosis")
 	}
@@ -109,15 +109,18 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 		add("TriflowServiceDown", "critical", tolerance, "Triflow cannot reach its service for "+strings.Join(unreachable, " and "))
 	}
 
+	// Only diagnosis knows the ordinary pauses of the tenants.
+	isSilent := now.Sub(c.accepted.increased) >= maxSilence && analysis.GetIdleTime().AsDuration() >= maxSilence
+
 	switch {
 	case now.Sub(c.unstored.increased) < retryGap:
 		add("TriflowRejectingTelemetry", "critical", 0, "Triflow rejects telemetry because its disk or WAL is full or cannot be written")
 	case now.Sub(c.shed.increased) < retryGap:
 		add("TriflowOverloaded", "warning", tolerance, "Triflow rejects telemetry because it is overloaded")
-	case now.Sub(c.accepted.increased) >= maxSilence && !slices.Contains(unreachable, "ingestion"):
+	case isSilent && len(unreachable) == 0:
 		add("TriflowNoTelemetry", "warning", 0, "Triflow has received no telemetry since "+c.accepted.increased.Format(time.RFC3339))
 	}
-	if late := c.lateStages(delay, now); len(late) > 0 {
+	if late := c.lateStages(analysis.GetAnalysisDelay().AsDuration(), now); len(late) > 0 {
 		add("TriflowFallingBehind", "warning", tolerance/2, fmt.Sprintf("Triflow is more than %v behind in %s", tolerance, strings.Join(late, ", ")))
 	}
 
@@ -168,12 +171,11 @@ func (c *Checker) pollIngestion(ctx context.Context, now time.Time) error {
 	return err
 }
 
-func (c *Checker) analysisDelay(ctx context.Context) (time.Duration, error) {
+func (c *Checker) pollDiagnosis(ctx context.Context) (*diagnosisv1.ListTenantsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	out, err := c.diagnosis.ListTenants(ctx, &diagnosisv1.ListTenantsRequest{})
-	return out.GetAnalysisDelay().AsDuration(), err
+	return c.diagnosis.ListTenants(ctx, &diagnosisv1.ListTenantsRequest{})
 }
 
 // lateStages returns the sorted stages that have not finished the work that they had a while ago.

@@ -20,7 +20,7 @@ type peers struct {
 	grpc.ClientConnInterface
 	accepted, done uint64
 	rejected       ingestionv1.RejectedCount
-	delay          time.Duration
+	delay, idle    time.Duration
 	damage         Damage
 	err            error
 }
@@ -33,6 +33,7 @@ func (p *peers) Invoke(_ context.Context, _ string, _, out any, _ ...grpc.CallOp
 		out.Destinations = []*ingestionv1.Destination{{Name: "logs", Done: p.done, BacklogItems: p.accepted - p.done}}
 	case *diagnosisv1.ListTenantsResponse:
 		out.AnalysisDelay = durationpb.New(p.delay)
+		out.IdleTime = durationpb.New(p.idle)
 	}
 	return p.err
 }
@@ -40,6 +41,7 @@ func (p *peers) Invoke(_ context.Context, _ string, _, out any, _ ...grpc.CallOp
 func (p *peers) serve() {
 	p.done = p.accepted
 	p.accepted += 100
+	p.idle = 0
 }
 
 func (p *peers) reject(reason string) {
@@ -59,7 +61,8 @@ func TestConditions(t *testing.T) {
 		"burst":          {func(p *peers) { p.serve(); p.reject("overload") }, 20 * time.Second, nil},
 		"overload":       {func(p *peers) { p.serve(); p.reject("overload") }, 3 * time.Minute, []string{"3m0s TriflowOverloaded", "5m20s"}},
 		"invalid items":  {func(p *peers) { p.serve(); p.reject("malformed") }, 10 * time.Minute, nil},
-		"no telemetry":   {func(p *peers) { p.done = p.accepted }, 6 * time.Minute, []string{"5m50s TriflowNoTelemetry", "7m0s"}},
+		"no telemetry":   {func(p *peers) { p.done = p.accepted; p.idle += 10 * time.Second }, 6 * time.Minute, []string{"5m50s TriflowNoTelemetry", "7m0s"}},
+		"ordinary pause": {func(p *peers) { p.done = p.accepted }, 20 * time.Minute, nil},
 		"slow consumer":  {func(p *peers) { p.accepted += 100; p.done += 5 }, 20 * time.Minute, []string{"3m50s TriflowFallingBehind", "21m10s"}},
 		"slow analysis":  {func(p *peers) { p.serve(); p.delay = 5 * time.Minute }, 2 * time.Minute, []string{"2m0s TriflowFallingBehind", "3m0s"}},
 		"quarantine":     {func(p *peers) { p.serve(); p.damage.Stores = 1 }, time.Minute, []string{"1m0s TriflowStorageDamaged", "2m0s"}},
