@@ -229,12 +229,7 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-
-	open := make([]*diagnosisv1.Incident, len(records))
-	for i, r := range records {
-		open[i] = r.GetIncident()
-	}
-	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(open)}, nil
+	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(records)}, nil
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {

@@ -117,11 +117,12 @@ func (r HealthReport) Unknown(reason string) HealthReport {
 }
 
 // States returns the states ordered by name and ID. open has the open incidents, latest first.
-func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.ServiceState {
+func (r HealthReport) States(open []*diagnosisv1.IncidentRecord) []*diagnosisv1.ServiceState {
 	states := make([]*diagnosisv1.ServiceState, len(r.Services))
 	for n, h := range r.Services {
 		s := &diagnosisv1.ServiceState{Service: entity.ServiceName(h.Entity), ServiceId: h.Entity, Reason: h.Reason}
-		for _, i := range open {
+		for _, record := range open {
+			i := record.GetIncident()
 			if c := report.FirstCause(i); c.GetServiceId() == h.Entity {
 				// The service can be healthy only if the diagnosis is wrong.
 				h.Degraded += h.Healthy * c.GetConfidence()
@@ -148,6 +149,13 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 			}
 		}
 
+		// The recent baseline may include the harm, but the incident does not depend on that.
+		if record := harming(open, h.Entity); record != nil {
+			h.Degraded += h.Healthy
+			h.Healthy = 0
+			s.Reason = cmp.Or(s.GetReason(), record.GetIncident().GetImpact().GetSummary())
+		}
+
 		if r.Partial {
 			h.Unknown += h.Healthy
 			h.Healthy = 0
@@ -167,6 +175,22 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 
 	slices.SortFunc(states, compareStates)
 	return states
+}
+
+// harming returns the first incident that harms an entry operation of a service, or nil.
+func harming(open []*diagnosisv1.IncidentRecord, service string) *diagnosisv1.IncidentRecord {
+	for _, record := range open {
+		if record.GetIncident().GetImpact().GetServiceId() == service {
+			return record
+		}
+
+		for _, s := range record.GetSignals() {
+			if s.GetEntity() == service && s.GetHarm() != "" {
+				return record
+			}
+		}
+	}
+	return nil
 }
 
 // compareStates orders states by service name and then by service ID.
