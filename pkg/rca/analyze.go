@@ -41,8 +41,30 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 	incidents := withChanges(s, all.addIncidents(s, append(charged, ranked...), m))
 	for i := range incidents {
 		incidents[i].Diagnosis = limitToEvidence(s, incidents[i].Diagnosis)
+		describeChronic(&incidents[i])
 	}
 	return incidents
+}
+
+// describeChronic makes a chronic incident say what was counted. Its failures did not rise, and have no onset.
+func describeChronic(i *Incident) {
+	if !i.Chronic || i.Impact.Worst == nil {
+		return
+	}
+
+	statement := i.Impact.Worst.Entry.Name() + " has failed since it was first seen"
+	if len(i.Diagnosis.Causes) == 0 {
+		i.Diagnosis.Title = statement
+		return
+	}
+
+	c := &i.Diagnosis.Causes[0]
+	c.Explanation = statement + ", so there is no healthy time to compare with. " + i.Impact.Worst.String()
+	if c.HarmShare != "" {
+		c.Explanation += " " + c.HarmShare
+	}
+
+	c.Title = statement + ": " + c.Title
 }
 
 // limitToEvidence returns d, which is not confirmed if s is reduced.

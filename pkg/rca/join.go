@@ -32,6 +32,8 @@ func merge(earlier, later Incident) Incident {
 	out.Window.Fault.Start = earlier.Window.Fault.Start
 	out.Window.Fault.End = max(earlier.Window.Fault.End, later.Window.Fault.End)
 	out.Ongoing = earlier.Ongoing || later.Ongoing
+	out.Chronic = earlier.Chronic && later.Chronic
+	out.Adopted = out.Adopted && !out.Ongoing
 	out.Episodes = slices.Concat(out.Episodes, other.Episodes)
 	out.Impact.Entities = slices.Clone(out.Impact.Entities)
 	out.Impact.Add(other.Impact.Entities...)

@@ -158,6 +158,7 @@ func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incide
 	out := incident.Of(f.Harms())
 	out.Window = w
 	out.Severity = incident.Severity(f.Severity().String())
+	out.Chronic = f.Chronic
 	out.Adopted = f.Adopted && !f.Ongoing
 	out.Ongoing = f.Ongoing
 

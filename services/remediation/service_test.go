@@ -183,6 +183,14 @@ func TestReplayedIncidentGetsNoPlan(t *testing.T) {
 	})
 }
 
+func TestChronicIncidentGetsNoPlan(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.incident.Chronic = true })
+		f.expect(time.Minute)
+		require.Contains(t, f.list().GetNoPlanReason(), "since it was first seen")
+	})
+}
+
 func TestAutomaticRequiresConfirmedCause(t *testing.T) {
 	for reason, change := range map[string]func(*diagnosisv1.Incident){
 		"not confirmed": func(i *diagnosisv1.Incident) { i.Verdict = diagnosisv1.Verdict_VERDICT_LIKELY },

@@ -19,6 +19,8 @@ type Incident struct {
 	Impact   Impact   `json:"impact"`
 	// Episodes has the harms and their symptoms, most significant first. It is not empty.
 	Episodes []symptom.Episode `json:"episodes"`
+	// Chronic is true if the operations have failed since they were first seen.
+	Chronic bool `json:"chronic,omitempty"`
 	// Adopted is true if the incident did not recover, but ended because its level became the usual one.
 	Adopted bool `json:"adopted,omitempty"`
 	// TelemetryLost is true if the entities send no telemetry and nothing shows a fault. Such an

@@ -222,6 +222,7 @@ func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.
 	next := proto.CloneOf(old)
 	i := next.GetIncident()
 	i.Severity = max(i.GetSeverity(), found.GetSeverity())
+	i.Adopted = found.GetAdopted()
 	report.SetEnd(i, max(end, fault(old).End), report.IsOpen(found))
 	if r.coversStart(old) {
 		i.Impact = found.GetImpact()

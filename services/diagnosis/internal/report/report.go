@@ -57,6 +57,8 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	}
 	setLocation(out, s)
 	out.Timeline = timeline(in)
+	out.Chronic = in.Chronic
+	out.Adopted = in.Adopted
 	SetEnd(out, fault.End, in.Ongoing)
 	return out
 }

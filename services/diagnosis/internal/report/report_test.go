@@ -113,3 +113,19 @@ func TestEditKeepsHarmlessURLParameters(t *testing.T) {
 	require.Equal(t, url+"&api_key="+kube.Mask, fields[1].GetBefore())
 	require.True(t, fields[1].GetRedacted())
 }
+
+func TestAdoptedLevelIsNoRecovery(t *testing.T) {
+	in := rca.Incident{Incident: incident.Incident{
+		Window: symptom.Window{Fault: evidence.Range{Start: 1000, End: 9000}}, Adopted: true,
+		Episodes: []symptom.Episode{{Kind: symptom.Latency, Entity: "web"}},
+	}}
+
+	out := Incident(new(evidence.Snapshot), in)
+	require.True(t, out.GetAdopted())
+
+	SetEnd(out, 10_000, false)
+	require.Equal(t, "The symptoms continue, and their level is now the usual one", eventsOf(out, resolved)[0].GetDescription())
+
+	SetEnd(out, 11_000, true)
+	require.False(t, out.GetAdopted())
+}

@@ -94,12 +94,18 @@ func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
 	i.LastTime = timestamp(last)
 	if ongoing {
 		i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, nil
+		i.Adopted = false
 		setEvents(i, resolved)
 		return
 	}
 
+	description := "The symptoms ended"
+	if i.GetAdopted() {
+		description = "The symptoms continue, and their level is now the usual one"
+	}
+
 	i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamp(last)
-	setEvents(i, resolved, event(last, resolved, "The symptoms ended"))
+	setEvents(i, resolved, event(last, resolved, description))
 }
 
 // SetFeedback sets the feedback of i and the corresponding title and event.

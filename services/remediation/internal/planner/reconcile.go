@@ -134,6 +134,8 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 		return "remediation is stopped until a backup is restored or it is resumed"
 	case !incident.GetLive():
 		return "the incident is historical, because it was found in old telemetry"
+	case incident.GetChronic():
+		return "the operation has failed since it was first seen, so there is no healthy state to restore"
 	case playbook.CauseOf(incident) == nil:
 		return "the incident has no diagnosed cause"
 	}

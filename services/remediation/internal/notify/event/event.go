@@ -115,6 +115,8 @@ type Incident struct {
 	Resolution     string `json:"resolution,omitempty"`
 	ResolvedBy     string `json:"resolvedBy,omitempty"`
 	AcknowledgedBy string `json:"acknowledgedBy,omitempty"`
+	// Adopted is true if the incident ended without a recovery, because its level became the usual one.
+	Adopted bool `json:"adopted,omitempty"`
 	// Disposition is "a false alarm" or "a duplicate of ID" if a user resolved the incident as one.
 	Disposition string `json:"disposition,omitempty"`
 	// ReopenReason says why the incident has lost its disposition.
@@ -194,6 +196,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Location:    Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
 		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
 		Disposition: incidentreport.DispositionPhrase(in.GetDisposition()), History: clip(in.GetHistory().GetSummary()),
+		Adopted:      in.GetAdopted(),
 		ReopenReason: clip(in.GetReopenReason()),
 	}
 	if in.GetFeedback() != nil {

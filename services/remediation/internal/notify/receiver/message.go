@@ -69,6 +69,9 @@ func summary(e event.Event) string {
 		if e.Incident.Disposition != "" {
 			return "Resolved as " + e.Incident.Disposition + ": " + e.Incident.Title
 		}
+		if e.Incident.Adopted && e.Incident.ResolvedBy == "" {
+			return "Now the usual level: " + e.Incident.Title
+		}
 		return "Resolved: " + e.Incident.Title
 	case event.ApprovalRequired:
 		return "Approval required: " + e.Plan.Title
