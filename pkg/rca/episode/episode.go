@@ -42,8 +42,8 @@ type finder struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
 	known    func(entity string) []evidence.Range
-	// charged has the entities whose requests the ledger judges.
-	charged map[string]bool
+	// charged has the time in which each entity has charges in the ledger.
+	charged map[string]evidence.Range
 	senders *baseline.Senders
 	// end has the time of the last point of each source.
 	end map[evidence.Source]evidence.Time
@@ -55,7 +55,7 @@ type finder struct {
 
 // Find returns the episodes in the prepared series, error logs and traces of s, including those
 // below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
-// incidents of an entity. The requests of an entity with charges in the ledger are not examined.
+// incidents of an entity. The requests of an entity are not examined while the ledger has its charges.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
@@ -79,7 +79,12 @@ func (f *finder) inTraces() (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
 
-	for _, e := range flow.Episodes(f.snapshot, f.charged) {
+	isCharged := map[string]bool{}
+	for id := range f.charged {
+		isCharged[id] = true
+	}
+
+	for _, e := range flow.Episodes(f.snapshot, isCharged) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 

@@ -15,7 +15,7 @@ import (
 func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
-		if isInLedger := f.charged[p.Entity] && (p.Source == evidence.Spans || describesRequests(p)); isInLedger {
+		if f.isInLedger(p) {
 			continue
 		}
 
@@ -30,6 +30,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			}
 
 			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
+			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.beginsInLedger(p, t.Range(r)) })
 			// Runs before the start of an instance belong to its predecessor.
 			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return t.Range(r).End < p.Started })
 			found := f.episodes(p.Source, t, runs, q)
@@ -51,6 +52,26 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	}
 	discountNoise(gauged, baseline.Threshold(len(f.snapshot.Series)))
 	return append(counted, gauged...)
+}
+
+// isInLedger reports whether the ledger has the requests that p describes, for all the time of p.
+func (f *finder) isInLedger(p *series.Prepared) bool {
+	charged, ok := f.charged[p.Entity]
+	if !ok || p.Source == evidence.Spans {
+		return ok
+	}
+
+	startsEarlier := charged.Start.Sub(p.Times[0]) > baseline.Smoothing
+	endsLater := p.Times[len(p.Times)-1].Sub(charged.End) > baseline.Smoothing
+	return describesRequests(p) && !startsEarlier && !endsLater
+}
+
+// beginsInLedger reports whether the ledger can judge the requests of p from the start of r. It cannot before it has
+// a baseline, or after tracing has stopped.
+func (f *finder) beginsInLedger(p *series.Prepared, r evidence.Range) bool {
+	charged, ok := f.charged[p.Entity]
+	hasBaseline := r.Start.Sub(charged.Start) >= baseline.MinHistory
+	return ok && describesRequests(p) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

@@ -6,6 +6,7 @@
 package evidence
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -107,15 +108,22 @@ func (s *Snapshot) Windows(entity string, source Source) (times []Time) {
 	return times
 }
 
-// Owners returns the entities to which the request ledger charges any call.
-func (s *Snapshot) Owners() map[string]bool {
-	isPositive := func(calls float64) bool { return calls > 0 }
+// Owners returns the entities to which the request ledger charges any call, with their first and last such window.
+func (s *Snapshot) Owners() map[string]Range {
+	owners := map[string]Range{}
 
-	owners := map[string]bool{}
-	for i := range s.Entries {
-		for _, c := range s.Entries[i].Charges {
-			if slices.ContainsFunc(c.Calls, isPositive) || slices.ContainsFunc(c.FailedCalls, isPositive) {
-				owners[c.Owner] = true
+	for _, e := range s.Entries {
+		for _, c := range e.Charges {
+			r := owners[c.Owner]
+			for i, t := range e.Times {
+				if c.Calls[i] > 0 || c.FailedCalls[i] > 0 {
+					r.Start = min(cmp.Or(r.Start, t), t)
+					r.End = max(r.End, t)
+				}
+			}
+
+			if r.End != 0 {
+				owners[c.Owner] = r
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package fallback_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -221,12 +222,24 @@ func TestRequestsOfAnEntityWithChargesOpenNoIncident(t *testing.T) {
 	s.gauge("web", "latency", 10, constant(0.02).with(2, 300, ongoing))
 	require.Equal(t, incident.Critical, s.onlyIncident(t).Severity)
 
-	one, none := []float64{1}, []float64{0}
-	s.Entries = []evidence.Entry{{Entity: "web", Times: []evidence.Time{at(600)}, Requests: one, Timed: one, Charges: []evidence.Charge{{
-		Owner: "web", Part: evidence.PartSelf, Calls: one, Seconds: one,
-		FailedCalls: none, FailedSeconds: none, Failed: none, Degraded: none, Rejected: none, Unfinished: none,
-	}}}}
-	require.Empty(t, s.analyze())
+	// chargeUntil adds a ledger in which web is healthy.
+	chargeUntil := func(second int) {
+		times := evidence.Range{End: at(second)}.Select(s.Series[0].Times)
+		one, none := slices.Repeat([]float64{1}, len(times)), make([]float64, len(times))
+
+		s.Entries = []evidence.Entry{{Entity: "web", Times: times, Requests: one, Timed: one, Charges: []evidence.Charge{{
+			Owner: "web", Part: evidence.PartSelf, Calls: one, Seconds: one,
+			FailedCalls: none, FailedSeconds: none, Failed: none, Degraded: none, Rejected: none, Unfinished: none,
+		}}}}
+	}
+
+	for _, end := range []int{600, 400} {
+		chargeUntil(end)
+		require.Empty(t, s.analyze(), "charges until %d s", end)
+	}
+
+	chargeUntil(100)
+	require.Equal(t, symptom.Latency, s.onlyIncident(t).Episodes[0].Kind, "the metric counts after tracing has stopped")
 }
 
 func TestChangedCodePathWithoutHarmIsInfo(t *testing.T) {

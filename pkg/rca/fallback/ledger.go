@@ -9,16 +9,18 @@ import (
 
 // inLedger returns a function that reports whether the request ledger decides about an episode.
 func (f *finder) inLedger() func(episode.Episode) bool {
-	isTraced := f.Snapshot.Owners()
+	owners := f.Snapshot.Owners()
 	return func(e episode.Episode) bool {
 		if e.Kind == symptom.Silence && countsBacklog(f.Snapshot, e.Entity, e.Range) {
 			return true
 		}
 
+		_, isTraced := owners[e.Entity]
+
 		// A fault disturbs the code paths, the traffic and the resources around it.
 		for _, c := range f.Charged {
 			beganTogether := e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= baseline.Smoothing
-			if c.Window.Fault.Overlaps(e.Range) && (isTraced[e.Entity] || beganTogether) && !f.separates(c.Impact.Entities, e.Entity) {
+			if c.Window.Fault.Overlaps(e.Range) && (isTraced || beganTogether) && !f.separates(c.Impact.Entities, e.Entity) {
 				return true
 			}
 		}
