@@ -29,8 +29,6 @@ type Episode struct {
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
-	// InSpans is true if the spans of the entity count the requests that the episode describes.
-	InSpans bool
 	// Sampled is true for an episode in sampled traces. Those of earlier days are not read.
 	Sampled bool
 	// Gross is true if the series reached several times its normal level.
@@ -43,8 +41,10 @@ type Episode struct {
 type finder struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
-	known    []evidence.Range
-	senders  *baseline.Senders
+	known    func(entity string) []evidence.Range
+	// charged has the time in which each entity has charges in the ledger.
+	charged map[string]evidence.Range
+	senders *baseline.Senders
 	// end has the time of the last point of each source.
 	end map[evidence.Source]evidence.Time
 	// traffic has the series that measure the load of each entity.
@@ -54,10 +54,12 @@ type finder struct {
 }
 
 // Find returns the episodes in the prepared series, error logs and traces of s, including those
-// below baseline.Threshold, which can corroborate each other. known has the ranges of earlier incidents.
-func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
+// below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
+// incidents of an entity. The requests of an entity are not examined while the ledger has its charges.
+func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
+	f.charged = s.Owners()
 
 	f.end = map[evidence.Source]evidence.Time{}
 	for i := range s.Series {
@@ -77,12 +79,16 @@ func (f *finder) inTraces() (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
 
-	for _, e := range flow.Episodes(f.snapshot) {
+	isCharged := map[string]bool{}
+	for id := range f.charged {
+		isCharged[id] = true
+	}
+
+	for _, e := range flow.Episodes(f.snapshot, isCharged) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
-		isStructural := e.Kind == symptom.CodePath || e.Kind == symptom.LostContext
-		traced := Episode{Episode: e, Step: step, InSpans: !isStructural, Sampled: true}
+		traced := Episode{Episode: e, Step: step, Sampled: true}
 		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harmInTraces(e.Kind), e.Entity), nil))
 	}
 	return episodes
@@ -96,7 +102,7 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 		e.Episode = symptom.Episode{Kind: q.kind, Entity: q.entity, Peer: q.peer}
 		e.Range, e.Significance = t.Range(r), r.Significance
 		e.Gross = slices.Max(t.Values[r.From:r.To]) >= baseline.GrossFactor*r.Before
-		e.Range.Start = f.onset(t, r)
+		e.Range.Start = f.onset(q.entity, t, r)
 		e.Ongoing = r.Open && !f.hasStopped(source, t)
 		episodes = append(episodes, e)
 	}
@@ -117,8 +123,8 @@ func rangesOf(episodes []Episode) (ranges []evidence.Range) {
 
 // onset returns the start of r, or that of the known incident that r continues after a gap in the
 // snapshot.
-func (f *finder) onset(t *baseline.Track, r baseline.Run) evidence.Time {
-	if onset, ok := t.Continues(r, f.known, f.snapshot.Range); ok {
+func (f *finder) onset(entity string, t *baseline.Track, r baseline.Run) evidence.Time {
+	if onset, ok := t.Continues(r, f.known(entity), f.snapshot.Range); ok {
 		return onset
 	}
 

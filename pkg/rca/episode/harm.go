@@ -56,10 +56,10 @@ func (f *finder) withHarm(e Episode, h harm.Harm, abnormal []evidence.Range) Epi
 		return e
 	}
 
-	h = h.In(h.WindowOf(e.Range, slices.Concat(f.known, abnormal)))
+	h = h.In(h.WindowOf(e.Range, slices.Concat(f.known(e.Entity), abnormal)))
 
 	isSlowCall := e.Kind == symptom.CallLatency
-	if !h.Matters(f.known) || isSlowCall && !f.delaysCaller(e.Entity, h) {
+	if !h.Matters(f.known(e.Entity)) || isSlowCall && !f.delaysCaller(e.Entity, h) {
 		return e
 	}
 	if h.Kind == harm.Failed && f.isHidden(e, h) {
@@ -94,9 +94,7 @@ func (f *finder) harmIn(p *series.Prepared, q quantity, e Episode) harm.Harm {
 // harmInTraces returns the kind of harm that a symptom in sampled traces shows.
 func harmInTraces(kind symptom.Kind) harm.Kind {
 	switch kind {
-	case symptom.CodePath:
-		return harm.Unfinished
-	case symptom.LostContext:
+	case symptom.CodePath, symptom.LostContext: // no request is known to be harmed
 		return harm.BadState
 	case symptom.ErrorOrigin:
 		return harm.Failed

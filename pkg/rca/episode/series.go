@@ -3,7 +3,6 @@ package episode
 import (
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -16,26 +15,27 @@ import (
 func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
+		if f.isInLedger(p) {
+			continue
+		}
+
 		for q, t := range tracks(p) {
 			t.Received = f.received(p.Source)
 			skipRampUp(p, t, f.traffic[p.Entity])
 
 			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
-			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
+			runs := t.Scan(f.known(p.Entity), func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)
-			} else if t.Step >= baseline.MinDuration && len(p.Counts) > 0 && p.Source == evidence.Metrics {
-				// Distant samples would join consecutive faults that spans distinguish.
-				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.spansCover(p, t.Range(r)) })
 			}
 
 			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
+			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.beginsInLedger(p, t.Range(r)) })
 			// Runs before the start of an instance belong to its predecessor.
 			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return t.Range(r).End < p.Started })
 			found := f.episodes(p.Source, t, runs, q)
 			for i, r := range runs {
 				found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
-				found[i].InSpans = p.Source == evidence.Spans || describesRequests(p) && f.spansCover(p, t.Range(r))
 				// An outage is never usual.
 				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
 					found[i].Usual = false
@@ -54,14 +54,24 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	return append(counted, gauged...)
 }
 
-// spansCover reports whether the spans of an entity measure the requests of the metric p in r. They do
-// not if they lack failures that p has, because a span may have the wrong status.
-func (f *finder) spansCover(p *series.Prepared, r evidence.Range) bool {
-	traced := f.senders.Windows(baseline.Sender{Entity: p.Entity}, evidence.Spans)
-	isDense := func(r evidence.Range) bool { return 2*len(r.Select(traced)) >= int(r.Duration()/Resolution) }
+// isInLedger reports whether the ledger has the requests that p describes, for all the time of p.
+func (f *finder) isInLedger(p *series.Prepared) bool {
+	charged, ok := f.charged[p.Entity]
+	if !ok || p.Source == evidence.Spans {
+		return ok
+	}
 
-	before := evidence.Range{Start: r.Start.Add(-2 * time.Minute), End: r.Start}
-	return isDense(r) && isDense(before) && !p.ExceedsSpanErrors(f.prepared, r)
+	startsEarlier := charged.Start.Sub(p.Times[0]) > baseline.Smoothing
+	endsLater := p.Times[len(p.Times)-1].Sub(charged.End) > baseline.Smoothing
+	return describesRequests(p) && !startsEarlier && !endsLater
+}
+
+// beginsInLedger reports whether the ledger can judge the requests of p from the start of r. It cannot before it has
+// a baseline, or after tracing has stopped.
+func (f *finder) beginsInLedger(p *series.Prepared, r evidence.Range) bool {
+	charged, ok := f.charged[p.Entity]
+	hasBaseline := r.Start.Sub(charged.Start) >= baseline.MinHistory
+	return ok && describesRequests(p) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

@@ -6,6 +6,7 @@
 package evidence
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -107,6 +108,28 @@ func (s *Snapshot) Windows(entity string, source Source) (times []Time) {
 	return times
 }
 
+// Owners returns the entities to which the request ledger charges any call, with their first and last such window.
+func (s *Snapshot) Owners() map[string]Range {
+	owners := map[string]Range{}
+
+	for _, e := range s.Entries {
+		for _, c := range e.Charges {
+			r := owners[c.Owner]
+			for i, t := range e.Times {
+				if c.Calls[i] > 0 || c.FailedCalls[i] > 0 {
+					r.Start = min(cmp.Or(r.Start, t), t)
+					r.End = max(r.End, t)
+				}
+			}
+
+			if r.End != 0 {
+				owners[c.Owner] = r
+			}
+		}
+	}
+	return owners
+}
+
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
 // and the onsets of incidents that began before it.
 type Earlier struct {
@@ -198,6 +221,8 @@ type Span struct {
 	// Error is the exception, status message, error type or response code of a failed span. If
 	// Failed is false, it is the response code of a rejected request, such as "HTTP 403", or empty.
 	Error string `json:"error,omitempty"`
+	// Denied is true if the response refuses the credentials of the caller.
+	Denied bool `json:"denied,omitempty"`
 	// Query is the statement of a database call, without its literals.
 	Query string `json:"query,omitempty"`
 	// Orphan is true if the span has a parent that did not arrive.

@@ -18,7 +18,7 @@ const ExportDelay = 15 * time.Second
 type Finder struct {
 	snapshot *evidence.Snapshot
 	ratios   []*evidence.Series
-	known    []evidence.Range
+	known    func(entity string) []evidence.Range
 	senders  *baseline.Senders
 	// clock has the windows with any span or metric.
 	clock []evidence.Time
@@ -31,8 +31,9 @@ type Finder struct {
 }
 
 // NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
-// counts, from spans and from metrics. known has the times of earlier incidents, which are no baseline.
-func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known []evidence.Range) *Finder {
+// counts, from spans and from metrics. known gives the times of the earlier incidents of an entity, which are no
+// baseline. Only Missing calls it.
+func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entity string) []evidence.Range) *Finder {
 	f := &Finder{snapshot: s, ratios: ratios, known: known, serves: map[string]bool{}, delays: map[string]time.Duration{}}
 	f.senders = baseline.NewSenders(s)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)

@@ -18,8 +18,8 @@ import (
 
 const (
 	// window is the length of the latest data that is assessed. It is the default export interval of
-	// metrics. The start or end of an incident shortens it to no less than minWindow.
-	window, minWindow = time.Minute, 10 * time.Second
+	// metrics.
+	window = time.Minute
 	// missedExports is the number of sampling intervals without data after which a report expires.
 	missedExports = 3
 )
@@ -38,17 +38,7 @@ type HealthReport struct {
 // assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
 func assessHealth(s *evidence.Snapshot, scope collect.Scope, model rca.Model, known []incident.Known, now time.Time) HealthReport {
 	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
-	anyOngoing := false
-	for _, k := range known {
-		transition := k.Window.Fault.End
-		if k.Ongoing {
-			anyOngoing = true
-			transition = k.Window.Fault.Start
-		}
-		if r.Contains(transition) {
-			r.Start = min(transition, r.End.Add(-minWindow))
-		}
-	}
+	anyOngoing := slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing })
 
 	hosts := map[string]bool{}
 	for _, e := range s.Entities {
@@ -127,11 +117,12 @@ func (r HealthReport) Unknown(reason string) HealthReport {
 }
 
 // States returns the states ordered by name and ID. open has the open incidents, latest first.
-func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.ServiceState {
+func (r HealthReport) States(open []*diagnosisv1.IncidentRecord) []*diagnosisv1.ServiceState {
 	states := make([]*diagnosisv1.ServiceState, len(r.Services))
 	for n, h := range r.Services {
 		s := &diagnosisv1.ServiceState{Service: entity.ServiceName(h.Entity), ServiceId: h.Entity, Reason: h.Reason}
-		for _, i := range open {
+		for _, record := range open {
+			i := record.GetIncident()
 			if c := report.FirstCause(i); c.GetServiceId() == h.Entity {
 				// The service can be healthy only if the diagnosis is wrong.
 				h.Degraded += h.Healthy * c.GetConfidence()
@@ -158,6 +149,13 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 			}
 		}
 
+		// The recent baseline may include the harm, but the incident does not depend on that.
+		if record := harming(open, h.Entity); record != nil {
+			h.Degraded += h.Healthy
+			h.Healthy = 0
+			s.Reason = cmp.Or(s.GetReason(), record.GetIncident().GetImpact().GetSummary())
+		}
+
 		if r.Partial {
 			h.Unknown += h.Healthy
 			h.Healthy = 0
@@ -177,6 +175,22 @@ func (r HealthReport) States(open []*diagnosisv1.Incident) []*diagnosisv1.Servic
 
 	slices.SortFunc(states, compareStates)
 	return states
+}
+
+// harming returns the first incident that harms an entry operation of a service, or nil.
+func harming(open []*diagnosisv1.IncidentRecord, service string) *diagnosisv1.IncidentRecord {
+	for _, record := range open {
+		if record.GetIncident().GetImpact().GetServiceId() == service {
+			return record
+		}
+
+		for _, s := range record.GetSignals() {
+			if s.GetEntity() == service && s.GetHarm() != "" {
+				return record
+			}
+		}
+	}
+	return nil
 }
 
 // compareStates orders states by service name and then by service ID.
