@@ -2,8 +2,6 @@ package monitor
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -11,16 +9,18 @@ import (
 	"github.com/triflow/triflow/pkg/instrument"
 )
 
-// ShortestIdleTime returns the least IdleTime of all tenants. Without tenants, it is that of an unknown one.
+// ShortestIdleTime returns how long all tenants have sent no telemetry beyond their ordinary pauses, up to a day.
 func (m *Monitor) ShortestIdleTime() time.Duration {
 	m.mu.Lock()
-	tenants := slices.Collect(maps.Keys(m.tenants))
-	m.mu.Unlock()
+	defer m.mu.Unlock()
 
-	shortest := m.IdleTime("")
-	for _, name := range tenants {
-		shortest = min(shortest, m.IdleTime(name))
+	shortest := maxIdleTime
+	for _, state := range m.tenants {
+		if !state.written.IsZero() {
+			shortest = min(shortest, max(0, m.polled.Sub(state.written)-pauseFactor*state.ordinaryPause))
+		}
 	}
+
 	return shortest
 }
 

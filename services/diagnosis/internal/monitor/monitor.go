@@ -47,6 +47,8 @@ const (
 	warnDelay, warnInterval = 30 * time.Second, time.Minute
 	// maxFailures is the number of retries after which a range that cannot be analyzed is skipped.
 	maxFailures = 3
+	// maxIdleTime limits the reported time without telemetry.
+	maxIdleTime = 24 * time.Hour
 	// maxInvalidations limits the calls of Invalidate per tenant between two polls.
 	maxInvalidations = 1000
 )
@@ -384,11 +386,10 @@ func (m *Monitor) Delay() time.Duration {
 func (m *Monitor) IdleTime(tenant string) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	const maxIdle = 24 * time.Hour
 	if state := m.tenants[tenant]; state != nil && !state.written.IsZero() {
-		return min(max(0, m.polled.Sub(state.written)), maxIdle)
+		return min(max(0, m.polled.Sub(state.written)), maxIdleTime)
 	}
-	return maxIdle
+	return maxIdleTime
 }
 
 // Health returns the latest assessment of a tenant's services, with unknown states if it is outdated.

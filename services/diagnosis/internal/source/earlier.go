@@ -111,5 +111,5 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 
 // isAlert reports whether the profiles of its operations have shown the harm of an incident.
 func isAlert(i rca.Incident) bool {
-	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Peer != "" && e.Harm != "" && e.Harm != string(harm.Missing) })
+	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" && e.Harm != string(harm.Missing) })
 }
