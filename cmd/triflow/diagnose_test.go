@@ -100,10 +100,16 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		require.Regexp(t, `payment +calls from web +72 of 72`, out)
 		require.Regexp(t, `web +POST /checkout +72 of 72`, out)
 	})
-	t.Run("fault from the start", func(t *testing.T) {
-		out, warnings := diagnose(t, "--output", "json", "--service", "payment", checkoutRecording(t, 300, true))
+	t.Run("short recording as JSON", func(t *testing.T) {
+		out, warnings := diagnose(t, "--output", "json", "--service", "payment", checkoutRecording(t, 36, true))
 		require.True(t, json.Valid([]byte(out)), out)
-		require.Equal(t, "triflow: warning: payment: calls from web: 600 of 600 failed, with no baseline to compare with\n", warnings)
+		require.Contains(t, warnings, "triflow: warning: payment: calls from web: 72 of 72 failed, with no baseline to compare with\n")
+		require.NotContains(t, warnings, "POST /checkout")
+	})
+	t.Run("fault from the start", func(t *testing.T) {
+		out, _ := diagnose(t, checkoutRecording(t, 300, true))
+		require.Regexp(t, `Messages that would have been sent\n.*\n.* opened +info +payment is unavailable\n`, out)
+		require.NotContains(t, out, "(page)")
 	})
 	t.Run("only metrics", func(t *testing.T) {
 		out, _ := diagnose(t, metricsRecording(t))
