@@ -195,8 +195,8 @@ func (st *step) extend(record, next *diagnosisv1.IncidentRecord) {
 	i, found := record.GetIncident(), next.GetIncident()
 
 	i.Severity = max(i.GetSeverity(), found.GetSeverity())
+	i.Adopted = found.GetAdopted()
 	report.SetEnd(i, max(fault(next).End, fault(record).End), report.IsOpen(found))
-	report.CopyEndEvent(i, found)
 
 	record.DisputeTime = nil
 	if record.GetManualEnd() == 0 && len(record.GetRemediations()) == 0 { // verification checks the harm that an action was for

@@ -167,13 +167,6 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 	setEvents(i, alerted, events...)
 }
 
-// CopyEndEvent gives i the event with which found ends, if it does. That event tells how the incident ended.
-func CopyEndEvent(i, found *diagnosisv1.Incident) {
-	if events := eventsOf(found, resolved); len(events) > 0 {
-		setEvents(i, resolved, event(Fault(i).End, resolved, events[0].GetDescription()))
-	}
-}
-
 // SetSuccessor resolves i because the incident with another ID now has its harm.
 func SetSuccessor(i *diagnosisv1.Incident, id string) {
 	end := Fault(i).End
