@@ -51,10 +51,6 @@ func Threshold(n int) float64 {
 	return perTrack + math.Log10(float64(max(n, minTracks)))
 }
 
-// EditThreshold replaces Threshold for failures that begin with an edit of their owner. That test is made once
-// per edit on a few tracks, instead of all the time on all of them.
-const EditThreshold = 5
-
 // MayRecur reports whether a harm that has already returned after a pause may do so again, given the time since its
 // last sign. Its incident then stays open, so that it does not notify anyone each time.
 func MayRecur(longestPause, since time.Duration) bool {

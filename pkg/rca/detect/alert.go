@@ -14,7 +14,7 @@ import (
 //
 //	(pending) → Firing    a test fires, and its harm is more than ordinary
 //	Firing    → Holding   its last test ends on evidence of health
-//	Holding   → Resolved  at once or, if the harm comes in bursts, when the next one is overdue
+//	Holding   → Resolved  at once or, if the harm is likely to return, when it is overdue
 //	Holding   → Firing    the harm returns
 //	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
 //	Firing    → Resolved  a lasting level that pages nobody is adopted as usual
@@ -34,8 +34,10 @@ const (
 	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
 	// unnoticed, and at least for minHold.
 	heldPauses, minHold = 3, time.Minute
-	// A first burst that has paged stays open for maxPause, except in the trialTime of a new tenant. Users then
-	// inject brief faults, and wait for them to resolve.
+	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long.
+	regressionHold = 2 * time.Hour
+	// A first burst that has paged stays open for maxPause. Neither applies in the trialTime of a new tenant, in
+	// which users inject brief faults and wait for them to resolve.
 	trialTime = time.Hour
 	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
 	maxIdle = 30 * time.Minute
@@ -66,6 +68,8 @@ type Alert struct {
 
 	// Chronic is true if the operations have failed for as long as they are known.
 	Chronic bool
+	// IsRegression is true for a slowdown that began with an edit of its owner.
+	IsRegression bool
 	// Adopted is true if the alert ended because its level became the usual one.
 	Adopted bool
 
@@ -198,6 +202,7 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
+	a.IsRegression = s.Kind == harm.Slow && st.followsEdit(s.Owner, a.Range.Start)
 
 	st.Alerts = append(st.Alerts, a)
 	return a
@@ -309,15 +314,20 @@ func (st *step) endTest(s Subject) {
 func (st *step) mayReturn(a *Alert) bool {
 	var hold time.Duration
 
+	fixedSince := a.Range.End.Add(-minHold)
+	isTrial := a.Range.Start.Sub(st.Since) < trialTime
+
 	switch {
+	case a.IsRegression && a.Severity == harm.Info && !isTrial:
+		hold = regressionHold
+		fixedSince = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
 	case a.Pause > 0:
 		hold = max(heldPauses*a.Pause, minHold)
-	case a.Severity > harm.Info && a.isBurst() && a.Range.Start.Sub(st.Since) >= trialTime:
+	case a.Severity > harm.Info && a.isBurst() && !isTrial:
 		hold = maxPause
 	}
 
-	sinceLast := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
-	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, sinceLast)
+	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, evidence.Range{Start: fixedSince, End: st.End})
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and

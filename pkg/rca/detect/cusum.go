@@ -84,7 +84,7 @@ type Test struct {
 
 	// Total covers the run, and Recent its last part.
 	Total, Recent Tally
-	// History has the requests with which the run is compared.
+	// History has the requests with which the run is compared. It is the mean over the harmed requests.
 	History Tally
 	// Background is the part of Total.Harmed for which no user waits.
 	Background float64
@@ -229,8 +229,10 @@ func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 	t.Seen = end
 	t.Idle = 0
 
-	if v.history.Requests > t.History.Requests {
-		t.History = v.history
+	if v.Harmed > 0 {
+		weight := v.Harmed / max(t.Total.Harmed, v.Harmed)
+		t.History.add(t.History, -weight)
+		t.History.add(v.history, weight)
 	}
 
 	isHarmed := v.evidence() > 0

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
 // An alert needs minInfo harmed requests beyond the usual ones. A page needs manyHarmed, or fewHarmed if the harm is
@@ -145,10 +146,10 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	hasAccumulated := length >= harm.MaxStall && (factor-1)*length.Seconds() >= slowdownBudget.Seconds()
 
 	if !exceedsOrdinary || !isPerceived || !hasAccumulated {
-		followsEdit := st.isEdited(s.Owner, around(t.Range.Start, baseline.MaxRollout/2, baseline.Propagation))
-		ownFactor := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds)
+		// The delay in the owner must be unusual by itself, unless it adds to that of another.
+		isUnusual := factor > ordinary && (1+recent.AddedSeconds/recent.UsualSeconds > ordinary || st.hasSlowAlert(t.Operation))
 
-		return harm.Info, ownFactor > ordinary || followsEdit || length >= maxOrdinary
+		return harm.Info, isUnusual || st.followsEdit(s.Owner, t.Range.Start) || length >= maxOrdinary
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed
@@ -156,6 +157,10 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		return harm.Critical, true
 	}
 	return harm.Warning, true
+}
+
+func (s *State) hasSlowAlert(op profile.Operation) bool {
+	return slices.ContainsFunc(s.Alerts, func(a *Alert) bool { return a.Status == Firing && a.Kind == harm.Slow && a.Covers(op) })
 }
 
 // slowdown returns a low estimate of the factor by which the requests are slower. The geometric mean shows
@@ -236,6 +241,11 @@ func (s *State) isEdited(id string, r evidence.Range) bool {
 		}
 	}
 	return false
+}
+
+// followsEdit reports whether harm began during the rollout of an edit of its owner.
+func (s *State) followsEdit(owner string, start evidence.Time) bool {
+	return s.isEdited(owner, around(start, baseline.MaxRollout, baseline.Propagation))
 }
 
 func around(t evidence.Time, before, after time.Duration) evidence.Range {

@@ -22,7 +22,7 @@ const (
 	// minTimed is the number of requests from which a profile describes durations.
 	minTimed = 10
 	// minFailures is the number of requests from which an operation without any success does not work.
-	minFailures = 4
+	minFailures = 3
 	// chronicShare is the share of usual failures from which an operation does not work. It is then compared with
 	// workingShare instead.
 	chronicShare, workingShare = 0.5, 0.05
@@ -98,7 +98,8 @@ func (t *Tally) excess() float64 { return t.Harmed - t.Expected }
 // verdict is what one window says about a subject.
 type verdict struct {
 	Tally
-	// history has the requests in the profiles, and the harmed ones among them.
+	// history has the requests in the profiles, and the harmed ones among them. A pooled verdict has only those of
+	// the operations with harm, because the history of one operation does not show that another is unusual.
 	history Tally
 	// operation and part are those of the charge with the most harm.
 	operation profile.Operation
@@ -240,7 +241,8 @@ func isChronic(p *profile.Profile) bool {
 // hasNeverSucceeded reports whether a rare operation is as old as its service, and has had only failures and
 // rejections. It had too few requests in the first windows to be learned from them.
 func (o *observation) hasNeverSucceeded() bool {
-	const maxDistances = 3 // a longer wait for the first request has a probability of 5 %
+	// The first of minFailures random requests comes later than this many of their mean distances in 4% of cases.
+	const maxDistances = 8
 
 	p := o.profile
 
@@ -279,8 +281,11 @@ func (st *step) judge(s Subject) (v verdict) {
 
 		own := st.judgeOperation(s, o)
 		v.add(own.Tally, 1)
-		v.history.add(own.history, 1)
 		v.background += own.background
+
+		if own.Harmed > 0 {
+			v.history.add(own.history, 1)
+		}
 
 		if own.Harmed > most {
 			most = own.Harmed

@@ -1,0 +1,254 @@
+package detect_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+const seeds = 5
+
+func busy(faults ...fault) route {
+	return route{name: "GET /", perSecond: 2, failing: 0.001, faults: faults}
+}
+
+func rare(faults ...fault) route {
+	return route{name: "GET /invoice", perSecond: 1.0 / 60, faults: faults}
+}
+
+func TestHealthyTrafficRaisesNoAlert(t *testing.T) {
+	flaky := route{name: "GET /beacon", perSecond: 0.5, failing: 0.1}
+
+	for seed := range uint64(seeds) {
+		assert.Empty(t, ledger{seed: seed, routes: []route{busy(), rare(), flaky}}.periods(3*hour), "seed %d", seed)
+	}
+}
+
+func TestFaultPagesOnceAndResolvesAfterItsEnd(t *testing.T) {
+	var bursts []fault
+	for from := 2 * hour; from < 3*hour; from += 10 * minute {
+		bursts = append(bursts, fault{from: from, to: from + 30*time.Second, failing: 1})
+	}
+
+	for name, c := range map[string]struct {
+		harmed route
+		kind   harm.Kind
+		// These are the longest delays of the page and of the resolution.
+		page, resolution time.Duration
+	}{
+		"failures after one minute": {busy(fault{from: minute, to: 4 * minute, failing: 1}), harm.Failed, 20 * time.Second, 30 * time.Second},
+		"slowdown after one minute": {busy(fault{from: minute, to: 4 * minute, slower: 10}), harm.Slow, minute, 30 * time.Second},
+		"three times slower":        {busy(fault{from: hour, to: 2 * hour, slower: 3}), harm.Slow, 2 * minute, minute},
+		"rare route":                {rare(fault{from: hour, to: 3 * hour, failing: 1}), harm.Failed, 15 * minute, 30 * minute},
+		"creep":                     {busy(fault{from: 3 * hour, to: 6 * hour, slower: 8, isRamp: true}), harm.Slow, hour, minute},
+		"two percent":               {busy(fault{from: hour, to: 3 * hour, failing: 0.02}), harm.Failed, 30 * minute, hour},
+		"bursts":                    {busy(bursts...), harm.Failed, 20 * time.Second, 30 * minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			from, to := c.harmed.faults[0].from, c.harmed.faults[len(c.harmed.faults)-1].to
+
+			for seed := range uint64(seeds) {
+				l := ledger{seed: seed, routes: []route{c.harmed, {name: "GET /other", perSecond: 1}}}
+
+				periods := slices.DeleteFunc(l.periods(to+c.resolution), func(p *period) bool { return p.paged == 0 })
+				require.Len(t, periods, 1, "seed %d", seed)
+
+				p := periods[0]
+				assert.Equal(t, c.kind, p.Kind)
+				assert.True(t, p.Covers(operation(c.harmed.name)), "seed %d", seed)
+				assert.Greater(t, p.paged, from, "seed %d", seed)
+				assert.LessOrEqual(t, p.paged, from+c.page, "seed %d", seed)
+				assert.Greater(t, p.resolved, to, "seed %d", seed)
+			}
+		})
+	}
+}
+
+func TestOperationThatHasAlwaysFailedIsInfo(t *testing.T) {
+	for _, perSecond := range []float64{2, 0.1, 0.03} {
+		for seed := range uint64(seeds) {
+			broken := route{name: "GET /cart", perSecond: perSecond, failing: 1}
+
+			periods := ledger{seed: seed, routes: []route{busy(), broken}}.periods(hour)
+			require.Len(t, periods, 1, "%v per second, seed %d", perSecond, seed)
+
+			assert.True(t, periods[0].Chronic, "%v per second, seed %d", perSecond, seed)
+			assert.Zero(t, periods[0].paged)
+			assert.Zero(t, periods[0].resolved)
+		}
+	}
+}
+
+func TestChronicAlertResolvesWhenItsOperationWorks(t *testing.T) {
+	fixed := route{name: "GET /cart", perSecond: 1, faults: []fault{{to: 10 * minute, failing: 1}, {from: 20 * minute, to: hour, failing: 1}}}
+
+	periods := ledger{routes: []route{busy(), fixed}}.periods(25 * minute)
+	require.Len(t, periods, 2)
+
+	assert.Greater(t, periods[0].resolved, 10*minute)
+	assert.Greater(t, periods[1].paged, 20*minute)
+}
+
+func TestSlowerDeployIsInfoUntilItIsAdopted(t *testing.T) {
+	for seed := range uint64(seeds) {
+		l := ledger{seed: seed, routes: []route{busy(fault{from: hour, to: day, slower: 1.6})}, deploys: []time.Duration{hour}}
+
+		periods := l.periods(4 * hour)
+		require.Len(t, periods, 1, "seed %d", seed)
+
+		assert.Zero(t, periods[0].paged)
+		assert.Less(t, periods[0].opened, hour+5*minute)
+		assert.True(t, periods[0].Adopted)
+	}
+}
+
+func TestSlowdownThatHasPagedIsAdoptedOnlyAfterAUserResolvesIt(t *testing.T) {
+	l := ledger{routes: []route{busy(fault{from: hour, to: day, slower: 5})}}
+	s := detect.NewState()
+
+	periods := periodsOf(l.fold(s, 0, 4*hour))
+	require.Len(t, periods, 1)
+	require.Zero(t, periods[0].resolved)
+
+	w := l.window(4*hour + baseline.Resolution)
+	w.Dismissed = []evidence.Range{{Start: periods[0].Range.Start, End: s.Time}}
+
+	events := s.Step(w)
+	require.Len(t, events, 1)
+	assert.True(t, events[0].Alert.Adopted)
+	assert.Empty(t, l.fold(s, 4*hour+baseline.Resolution, 5*hour))
+}
+
+func TestFailuresOfAnotherOperationAreNews(t *testing.T) {
+	beacon := route{name: "GET /beacon", perSecond: 2, faults: []fault{{from: 5 * minute, to: hour, failing: 1}}}
+	checkout := route{name: "POST /checkout", perSecond: 1, faults: []fault{{from: 15 * minute, to: hour, failing: 1}}}
+
+	periods := ledger{routes: []route{beacon, checkout}}.periods(20 * minute)
+	require.Len(t, periods, 2)
+
+	assert.Equal(t, []detect.Member{{Operation: operation(checkout.name), Since: monday.Add(15 * minute)}}, periods[1].Members)
+	assert.Greater(t, periods[1].paged, 15*minute)
+}
+
+func TestBriefStallDoesNotExcuseALastingSlowdown(t *testing.T) {
+	stall := fault{from: 10 * minute, to: 10*minute + 30*time.Second, slower: 50}
+
+	periods := ledger{routes: []route{busy(stall, fault{from: hour, to: 2 * hour, slower: 4})}}.periods(hour + 3*minute)
+	require.Len(t, periods, 2)
+
+	assert.Zero(t, periods[0].paged)
+	assert.NotZero(t, periods[1].paged)
+}
+
+func TestAlertWhoseRequestsStoppedLongAgoResolvesWithAnEvent(t *testing.T) {
+	l := ledger{routes: []route{busy(fault{from: 5 * minute, to: 6 * minute, failing: 1})}}
+	s := detect.NewState()
+
+	events := l.fold(s, 0, 6*minute)
+	events = append(events, l.fold(s, day, day+minute)...)
+
+	periods := periodsOf(events)
+	require.Len(t, periods, 1)
+	assert.NotZero(t, periods[0].resolved)
+}
+
+func TestMorningWithoutItsTrafficPages(t *testing.T) {
+	const friday = 4 * day
+
+	steady := route{name: "GET /", perSecond: 0.1}
+	for midnight := time.Duration(0); midnight < friday; midnight += day {
+		steady.faults = append(steady.faults, fault{from: midnight + 8*hour, to: midnight + 18*hour, traffic: 6})
+	}
+
+	steady.faults = append(steady.faults, fault{from: friday + 12*hour, to: friday + 18*hour, traffic: 6})
+
+	periods := ledger{routes: []route{steady}, step: minute}.periods(friday + 14*hour)
+	require.Len(t, periods, 1)
+
+	assert.Equal(t, harm.Missing, periods[0].Kind)
+	assert.InDelta(t, friday+9*hour, periods[0].paged, float64(30*minute))
+	assert.Greater(t, periods[0].resolved, friday+12*hour)
+}
+
+func TestOrdinaryPauseIgnoresTheTwoLongest(t *testing.T) {
+	l := ledger{routes: []route{{name: "GET /", perSecond: 10}}}
+	s := detect.NewState()
+	s.Step(l.window(minute))
+
+	for _, pause := range []time.Duration{hour, 5 * minute, 30 * minute} {
+		require.Zero(t, s.OrdinaryPause())
+		s.Step(l.window(s.Time.Sub(monday) + pause))
+	}
+
+	assert.Equal(t, 5*minute, s.OrdinaryPause())
+}
+
+func TestLimitOfProfilesKeepsThoseInUse(t *testing.T) {
+	s := detect.NewState()
+
+	for window := range 24 {
+		l := ledger{routes: []route{{name: "GET /", perSecond: 10}}}
+		for i := range 500 {
+			l.routes = append(l.routes, route{name: fmt.Sprint("GET /", window, "/", i), perSecond: 1})
+		}
+
+		s.Step(l.window(time.Duration(window+1) * baseline.Resolution))
+	}
+
+	assert.InDelta(t, 9500, len(s.Profiles), 500)
+	assert.Less(t, s.Profiles[operation("GET /")].Since, monday.Add(baseline.MinHistory))
+}
+
+func BenchmarkStep(b *testing.B) {
+	const entries, distinct = 5000, 24
+
+	var l ledger
+	for i := range entries {
+		l.routes = append(l.routes, route{name: fmt.Sprint("GET /", i), perSecond: 1, failing: 0.001})
+	}
+
+	// Each service has ten operations.
+	var windows []detect.Window
+	for n := range distinct {
+		w := l.window(time.Duration(n+1) * baseline.Resolution)
+		for _, e := range w.Entries {
+			e.Entity = e.Operation[:max(len("GET /0"), len(e.Operation)-1)]
+			e.Charges[0].Owner = e.Entity
+		}
+
+		slices.SortStableFunc(w.Entries, func(a, b detect.Entry) int { return cmp.Compare(a.Entity, b.Entity) })
+		windows = append(windows, w)
+	}
+
+	s := detect.NewState()
+	step := func() {
+		w := windows[s.Windows%distinct]
+		w.End = monday.Add(time.Duration(s.Windows+1) * baseline.Resolution)
+
+		for _, e := range w.Entries {
+			e.Times[0] = w.End
+		}
+
+		s.Step(w)
+	}
+
+	for range distinct {
+		step()
+	}
+
+	b.ReportAllocs()
+
+	for b.Loop() {
+		step()
+	}
+}
