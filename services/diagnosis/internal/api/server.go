@@ -85,6 +85,10 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		out.AnalyzedTime = timestamppb.New(t)
 	}
 
+	if t, ok := srv.Monitor.AnalyzedUntil(name); ok {
+		out.AnalyzedUntil = timestamppb.New(t.UTC())
+	}
+
 	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool {
 		if before != "" && e.ID >= before {
 			return false
@@ -229,12 +233,7 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-
-	open := make([]*diagnosisv1.Incident, len(records))
-	for i, r := range records {
-		open[i] = r.GetIncident()
-	}
-	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(open)}, nil
+	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(records)}, nil
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
@@ -244,7 +243,9 @@ func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest)
 			tenants = append(tenants, name)
 		}
 	}
-	return &diagnosisv1.ListTenantsResponse{Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay())}, nil
+	return &diagnosisv1.ListTenantsResponse{
+		Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay()), IdleTime: durationpb.New(srv.Monitor.ShortestIdleTime()),
+	}, nil
 }
 
 // hasRecentIncident reports whether a tenant has an incident that is open or was recently resolved.

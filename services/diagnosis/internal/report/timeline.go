@@ -94,12 +94,18 @@ func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
 	i.LastTime = timestamp(last)
 	if ongoing {
 		i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, nil
+		i.Adopted = false
 		setEvents(i, resolved)
 		return
 	}
 
+	description := "The symptoms ended"
+	if i.GetAdopted() {
+		description = "The symptoms continue, and their level is now the usual one"
+	}
+
 	i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamp(last)
-	setEvents(i, resolved, event(last, resolved, "The symptoms ended"))
+	setEvents(i, resolved, event(last, resolved, description))
 }
 
 // SetFeedback sets the feedback of i and the corresponding title and event.
@@ -159,13 +165,6 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 		}
 	}
 	setEvents(i, alerted, events...)
-}
-
-// CopyEndEvent gives i the event with which found ends, if it does. That event tells how the incident ended.
-func CopyEndEvent(i, found *diagnosisv1.Incident) {
-	if events := eventsOf(found, resolved); len(events) > 0 {
-		setEvents(i, resolved, event(Fault(i).End, resolved, events[0].GetDescription()))
-	}
 }
 
 // SetSuccessor resolves i because the incident with another ID now has its harm.

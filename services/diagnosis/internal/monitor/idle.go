@@ -1,0 +1,36 @@
+package monitor
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/instrument"
+)
+
+// ShortestIdleTime returns how long all tenants have sent no telemetry beyond their ordinary pauses, up to a day.
+func (m *Monitor) ShortestIdleTime() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	shortest := maxIdleTime
+	for _, state := range m.tenants {
+		if !state.written.IsZero() {
+			shortest = min(shortest, max(0, m.polled.Sub(state.written)-pauseFactor*state.ordinaryPause))
+		}
+	}
+
+	return shortest
+}
+
+// ObserveIdleTime exports ShortestIdleTime as a gauge until the result is unregistered.
+func (m *Monitor) ObserveIdleTime() (metric.Registration, error) {
+	set := instrument.NewSet(m.deps.Meter, "triflow.diagnosis.")
+	idle := set.FloatGauge("idle", "s", "Time for which all tenants have sent no telemetry, beyond their ordinary pauses.")
+
+	return set.Observe(func(_ context.Context, o metric.Observer) error {
+		o.ObserveFloat64(idle, m.ShortestIdleTime().Seconds())
+		return nil
+	})
+}
