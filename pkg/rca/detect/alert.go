@@ -34,7 +34,8 @@ const (
 	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
 	// unnoticed, and at least for minHold.
 	heldPauses, minHold = 3, time.Minute
-	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long.
+	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long. It
+	// stays open twice as long while there is new evidence of it.
 	regressionHold = 2 * time.Hour
 	// A first burst that has paged stays open for maxPause. Neither applies in the trialTime of a new tenant, in
 	// which users inject brief faults and wait for them to resolve.
@@ -264,15 +265,15 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	followsEdit := st.isEdited(s.Owner, around(t.Range.Start, min(pause, baseline.Propagation), baseline.Propagation))
-	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a)
+	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
 	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
 }
 
 // harmsMember reports whether an operation of an alert has evidence of the same harm again.
-func (st *step) harmsMember(a *Alert) bool {
+func (st *step) harmsMember(a *Alert, level Level) bool {
 	return slices.ContainsFunc(a.Members, func(m Member) bool {
-		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation}] != nil
+		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation, Level: level}] != nil
 	})
 }
 
@@ -321,6 +322,10 @@ func (st *step) mayReturn(a *Alert) bool {
 	case a.IsRegression && a.Severity == harm.Info && !isTrial:
 		hold = regressionHold
 		fixedSince = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
+
+		if st.harmsMember(a, Mild) {
+			hold = 2 * regressionHold
+		}
 	case a.Pause > 0:
 		hold = max(heldPauses*a.Pause, minHold)
 	case a.Severity > harm.Info && a.isBurst() && !isTrial:

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
 // An alert needs minInfo harmed requests beyond the usual ones. A page needs manyHarmed, or fewHarmed if the harm is
@@ -146,8 +145,8 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	hasAccumulated := length >= harm.MaxStall && (factor-1)*length.Seconds() >= slowdownBudget.Seconds()
 
 	if !exceedsOrdinary || !isPerceived || !hasAccumulated {
-		// The delay in the owner must be unusual by itself, unless it adds to that of another.
-		isUnusual := factor > ordinary && (1+recent.AddedSeconds/recent.UsualSeconds > ordinary || st.hasSlowAlert(t.Operation))
+		// The delay in the owner must be unusual by itself.
+		isUnusual := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds) > ordinary
 
 		return harm.Info, isUnusual || st.followsEdit(s.Owner, t.Range.Start) || length >= maxOrdinary
 	}
@@ -157,10 +156,6 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		return harm.Critical, true
 	}
 	return harm.Warning, true
-}
-
-func (s *State) hasSlowAlert(op profile.Operation) bool {
-	return slices.ContainsFunc(s.Alerts, func(a *Alert) bool { return a.Status == Firing && a.Kind == harm.Slow && a.Covers(op) })
 }
 
 // slowdown returns a low estimate of the factor by which the requests are slower. The geometric mean shows
