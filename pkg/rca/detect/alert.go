@@ -145,7 +145,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 
 	a := st.alert(t.Alert)
 	if a == nil {
-		if !ok {
+		if !ok && !st.prolongsAlert(s, t) {
 			return
 		}
 
@@ -171,6 +171,18 @@ func (st *step) addHarm(s Subject, t *Test) {
 	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
 		a.addMember(t.Operation, t.Range.Start)
 	}
+}
+
+// prolongsAlert reports whether a test has found the next burst of an open alert. That burst may be too small to
+// raise an alert itself.
+func (st *step) prolongsAlert(s Subject, t *Test) bool {
+	if s.Level != Gross || s.Kind == harm.Slow || st.isChronic(s) {
+		return false
+	}
+
+	return slices.ContainsFunc(st.Alerts, func(a *Alert) bool {
+		return a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind && !a.Chronic && st.recurs(s, t, a)
+	})
 }
 
 // alertFor returns the alert that a test joins, reopens or raises.

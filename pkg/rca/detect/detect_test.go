@@ -75,6 +75,17 @@ func TestFaultPagesOnceAndResolvesAfterItsEnd(t *testing.T) {
 	}
 }
 
+func TestSmallBurstsKeepTheirAlertOpen(t *testing.T) {
+	faults := []fault{{from: 2 * hour, to: 2*hour + 30*time.Second, failing: 1}}
+	for from := 2*hour + 10*minute; from < 3*hour; from += 10 * minute {
+		faults = append(faults, fault{from: from, to: from + 15*time.Second, failing: 1, traffic: 0.1})
+	}
+
+	periods := ledger{routes: []route{busy(faults...)}}.periods(3 * hour)
+	require.Len(t, periods, 1)
+	assert.Zero(t, periods[0].resolved)
+}
+
 func TestOperationThatHasAlwaysFailedIsInfo(t *testing.T) {
 	for _, perSecond := range []float64{2, 0.1, 0.03} {
 		for seed := range uint64(seeds) {
