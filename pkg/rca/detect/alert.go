@@ -14,7 +14,7 @@ import (
 //
 //	(pending) → Firing    a test fires, and its harm is more than ordinary
 //	Firing    → Holding   its last test ends on evidence of health
-//	Holding   → Resolved  at once or, if the harm comes in bursts, when the next one is overdue
+//	Holding   → Resolved  at once or, if the harm is likely to return, when it is overdue
 //	Holding   → Firing    the harm returns
 //	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
 //	Firing    → Resolved  a lasting level that pages nobody is adopted as usual
@@ -34,8 +34,11 @@ const (
 	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
 	// unnoticed, and at least for minHold.
 	heldPauses, minHold = 3, time.Minute
-	// A first burst that has paged stays open for maxPause, except in the trialTime of a new tenant. Users then
-	// inject brief faults, and wait for them to resolve.
+	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long. It
+	// stays open twice as long while there is new evidence of it.
+	regressionHold = 2 * time.Hour
+	// A first burst that has paged stays open for maxPause. Neither applies in the trialTime of a new tenant, in
+	// which users inject brief faults and wait for them to resolve.
 	trialTime = time.Hour
 	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
 	maxIdle = 30 * time.Minute
@@ -66,6 +69,8 @@ type Alert struct {
 
 	// Chronic is true if the operations have failed for as long as they are known.
 	Chronic bool
+	// IsRegression is true for a slowdown that began with an edit of its owner.
+	IsRegression bool
 	// Adopted is true if the alert ended because its level became the usual one.
 	Adopted bool
 
@@ -140,7 +145,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 
 	a := st.alert(t.Alert)
 	if a == nil {
-		if !ok {
+		if !ok && !st.prolongsAlert(s, t) {
 			return
 		}
 
@@ -166,6 +171,18 @@ func (st *step) addHarm(s Subject, t *Test) {
 	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
 		a.addMember(t.Operation, t.Range.Start)
 	}
+}
+
+// prolongsAlert reports whether a test has found the next burst of an open alert. That burst may be too small to
+// raise an alert itself.
+func (st *step) prolongsAlert(s Subject, t *Test) bool {
+	if s.Level != Gross || s.Kind == harm.Slow || st.isChronic(s) {
+		return false
+	}
+
+	return slices.ContainsFunc(st.Alerts, func(a *Alert) bool {
+		return a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind && !a.Chronic && st.recurs(s, t, a)
+	})
 }
 
 // alertFor returns the alert that a test joins, reopens or raises.
@@ -198,6 +215,7 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
+	a.IsRegression = s.Kind == harm.Slow && st.followsEdit(s.Owner, a.Range.Start)
 
 	st.Alerts = append(st.Alerts, a)
 	return a
@@ -259,15 +277,15 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	followsEdit := st.isEdited(s.Owner, around(t.Range.Start, min(pause, baseline.Propagation), baseline.Propagation))
-	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a)
+	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
 	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
 }
 
 // harmsMember reports whether an operation of an alert has evidence of the same harm again.
-func (st *step) harmsMember(a *Alert) bool {
+func (st *step) harmsMember(a *Alert, level Level) bool {
 	return slices.ContainsFunc(a.Members, func(m Member) bool {
-		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation}] != nil
+		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation, Level: level}] != nil
 	})
 }
 
@@ -309,15 +327,24 @@ func (st *step) endTest(s Subject) {
 func (st *step) mayReturn(a *Alert) bool {
 	var hold time.Duration
 
+	fixedSince := a.Range.End.Add(-minHold)
+	isTrial := a.Range.Start.Sub(st.Since) < trialTime
+
 	switch {
+	case a.IsRegression && a.Severity == harm.Info && !isTrial:
+		hold = regressionHold
+		fixedSince = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
+
+		if st.harmsMember(a, Mild) {
+			hold = 2 * regressionHold
+		}
 	case a.Pause > 0:
 		hold = max(heldPauses*a.Pause, minHold)
-	case a.Severity > harm.Info && a.isBurst() && a.Range.Start.Sub(st.Since) >= trialTime:
+	case a.Severity > harm.Info && a.isBurst() && !isTrial:
 		hold = maxPause
 	}
 
-	sinceLast := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
-	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, sinceLast)
+	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, evidence.Range{Start: fixedSince, End: st.End})
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and

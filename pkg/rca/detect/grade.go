@@ -145,10 +145,10 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	hasAccumulated := length >= harm.MaxStall && (factor-1)*length.Seconds() >= slowdownBudget.Seconds()
 
 	if !exceedsOrdinary || !isPerceived || !hasAccumulated {
-		followsEdit := st.isEdited(s.Owner, around(t.Range.Start, baseline.MaxRollout/2, baseline.Propagation))
-		ownFactor := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds)
+		// The delay in the owner must be unusual by itself.
+		isUnusual := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds) > ordinary
 
-		return harm.Info, ownFactor > ordinary || followsEdit || length >= maxOrdinary
+		return harm.Info, isUnusual || st.followsEdit(s.Owner, t.Range.Start) || length >= maxOrdinary
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed
@@ -236,6 +236,11 @@ func (s *State) isEdited(id string, r evidence.Range) bool {
 		}
 	}
 	return false
+}
+
+// followsEdit reports whether harm began during the rollout of an edit of its owner.
+func (s *State) followsEdit(owner string, start evidence.Time) bool {
+	return s.isEdited(owner, around(start, baseline.MaxRollout, baseline.Propagation))
 }
 
 func around(t evidence.Time, before, after time.Duration) evidence.Range {
