@@ -107,6 +107,7 @@ func (p *Profile) Hold(e *evidence.Entry, window int) {
 	if p.Group.Count >= levelRequests*max(1, p.Weight) {
 		level := p.Group.Sum / p.Group.Count
 		held.Levels.add(Levels{Count: 1, Sum: level, Squares: level * level})
+
 		p.Group = Group{}
 	}
 
