@@ -39,6 +39,8 @@ type Incident struct {
 	StartTime, EndTime time.Time
 	Causes             []Cause
 	Messages           []Message
+	// Chronic is true for operations that fail from the start of the data. Labels do not cover those.
+	Chronic bool
 }
 
 // Cause is a ranked cause.

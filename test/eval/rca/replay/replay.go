@@ -90,7 +90,8 @@ func (t Tenant) Send(ctx context.Context, requests []dataset.Request) error {
 // store about every second.
 const publishDelay = 3 * time.Second
 
-// Incidents waits until the stored telemetry is analyzed and returns the incidents, latest first.
+// Incidents waits until the stored telemetry is analyzed and returns the incidents that are not chronic,
+// latest first.
 func (t Tenant) Incidents(ctx context.Context) (incidents []grade.Incident, err error) {
 	stored := time.Now().Add(publishDelay)
 	err = poll(ctx, "the analysis", func() (bool, error) {
@@ -104,7 +105,7 @@ func (t Tenant) Incidents(ctx context.Context) (incidents []grade.Incident, err 
 			return false, fmt.Errorf("more than %s incidents", maxIncidents)
 		}
 
-		incidents = page.Incidents
+		incidents = slices.DeleteFunc(page.Incidents, func(i grade.Incident) bool { return i.Chronic })
 		return page.AnalyzedTime.After(stored), err
 	})
 	return incidents, err
